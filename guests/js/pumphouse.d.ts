@@ -1,21 +1,22 @@
-/** Rejects the message: it can never be handled. */
+/** Throw this to reject the message because it is invalid. */
 export class Unacceptable extends Error {}
-/** Rejects the message: it is fine, and handling it failed for good. */
+/** Throw this to reject the message because handling it failed and another try won't help. */
 export class DeliveryError extends Error {}
 
-/** What becomes of the message. */
+/** The handler's answer. Create one with `ack`, `defer` or `reject`. */
 export type Outcome =
   | { tag: "ack" }
   | { tag: "defer"; val: number | null }
   | { tag: "reject"; val: { reason: "unacceptable" | "delivery-error" | "none"; description: string } };
 
-/** Done: the message is removed. */
+/** Success: the message is removed. */
 export function ack(): Outcome;
-/** Not now: it comes back after so many milliseconds, or after the subscription's backoff. */
+/** Try again later: after this many milliseconds, or after the subscription's `retry` delay. */
 export function defer(milliseconds?: number | null): Outcome;
-/** Never, without a reason. The text is for people. */
+/** Give up without a reason. */
 export function reject(description: string): Outcome;
 
+/** The fields of a message. In tests, set only those that you need. */
 export interface Fields {
   id: string;
   source: string;
@@ -27,28 +28,33 @@ export interface Fields {
   body: Uint8Array | string;
 }
 
-/** One delivery of one message. */
+/** A message, as the broker delivered it this time. */
 export class Message {
   constructor(fields?: Partial<Fields>);
+  /** The broker's ID. It stays the same when the message is delivered again. */
   readonly id: string;
+  /** The queue or subscription, by its name in the configuration. */
   readonly source: string;
-  /** The deliveries before this one: 0 the first time. */
+  /** How often the message was delivered before: 0 the first time. */
   readonly deliveryCount: number;
-  /** Pairs of name and value, in the broker's order. */
+  /** Pairs of name and value. */
   readonly headers: [string, string][];
   readonly contentType: string | null;
   readonly orderingKey: string | null;
-  /** Milliseconds since 1970, or null. */
+  /** Milliseconds since 1970 (UTC). */
   readonly publishedAt: number | null;
-  /** The bytes as sent. */
   readonly body: Uint8Array;
-  /** The value of the first header of that name. */
+  /** Returns the first header with this name. */
   header(name: string): string | undefined;
-  /** The body as text. What is no UTF-8 is unacceptable. */
+  /** Returns the body as text. Throws `Unacceptable` if it isn't UTF-8. */
   text(): string;
-  /** The body as JSON. What is none is unacceptable. */
+  /** Parses the body as JSON. Throws `Unacceptable` if it isn't JSON. */
   json(): unknown;
 }
 
-/** The component's export: `export const incomingHandler = handler(handle)`. */
+/**
+ * Makes a function the component's handler: `export const incomingHandler = handler(handle)`.
+ *
+ * Any exception other than `Unacceptable` and `DeliveryError` counts as temporary: the message is tried again later.
+ */
 export function handler(handle: (message: Message) => Outcome): { handle(fields: Partial<Fields>): Outcome };

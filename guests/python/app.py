@@ -1,4 +1,4 @@
-"""The component: puts `handle` of handler.py behind the interface. Its bindings are there when it is built."""
+"""Connects handler.py to Pumphouse. componentize-py generates the module `wit_world` during the build."""
 
 import wit_world.exports
 from wit_world.imports import types
@@ -9,7 +9,7 @@ import pumphouse
 
 class IncomingHandler(wit_world.exports.IncomingHandler):
     def handle(self, message: types.Message) -> types.Outcome:
-        fields = pumphouse.Message(
+        received = pumphouse.Message(
             body=message.body,
             id=message.id,
             source=message.source,
@@ -19,15 +19,15 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
             ordering_key=message.ordering_key,
             published_at=message.published_at,
         )
-        return wit(pumphouse.answer(handler.handle, fields))
+        return to_wit(pumphouse.answer(handler.handle, received))
 
 
-def wit(outcome: pumphouse.Outcome) -> types.Outcome:
+def to_wit(outcome: pumphouse.Outcome) -> types.Outcome:
     match outcome:
         case pumphouse.Ack():
             return types.Outcome_Ack()
         case pumphouse.Defer(milliseconds):
             return types.Outcome_Defer(milliseconds)
         case pumphouse.Reject(description, reason):
-            known = types.RejectionReason[reason.upper().replace("-", "_")]
-            return types.Outcome_Reject(types.Rejection(known, description))
+            wit_reason = types.RejectionReason[reason.upper().replace("-", "_")]
+            return types.Outcome_Reject(types.Rejection(wit_reason, description))

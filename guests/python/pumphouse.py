@@ -1,6 +1,7 @@
-"""What a message handler for Pumphouse is given and gives.
+"""The messages that a Pumphouse handler receives and the answers that it gives.
 
-Plain Python: it runs as it is, for tests, and in a component, where app.py puts it behind the interface.
+This module is plain Python, so you can test a handler without building it. In the built component, app.py connects it
+to Pumphouse.
 """
 
 import json
@@ -10,28 +11,28 @@ from typing import Any, Callable, Optional, Union
 
 
 class Unacceptable(Exception):
-    """Rejects the message: it can never be handled."""
+    """Rejects the message because it is invalid."""
 
 
 class DeliveryError(Exception):
-    """Rejects the message: it is fine, and handling it failed for good."""
+    """Rejects the message because handling it failed and another try won't help."""
 
 
 @dataclass(frozen=True)
 class Ack:
-    """Done: the message is removed."""
+    """Success: the message is removed."""
 
 
 @dataclass(frozen=True)
 class Defer:
-    """Not now: it comes back after so many milliseconds, or after the subscription's backoff."""
+    """Try again later: after this many milliseconds, or after the subscription's `retry` delay."""
 
     milliseconds: Optional[int] = None
 
 
 @dataclass(frozen=True)
 class Reject:
-    """Never, without a reason or with one: `unacceptable`, `delivery-error`. The text is for people."""
+    """Give up. `reason` is "unacceptable", "delivery-error" or "none"."""
 
     description: str
     reason: str = "none"
@@ -42,53 +43,55 @@ Outcome = Union[Ack, Defer, Reject]
 
 @dataclass(frozen=True)
 class Message:
-    """One delivery of one message."""
+    """A message, as the broker delivered it this time. In tests, set only the fields that you need."""
 
     body: bytes = b""
+    #: The broker's ID. It stays the same when the message is delivered again.
     id: str = "test-1"
+    #: The queue or subscription, by its name in the configuration.
     source: str = "test"
-    #: The deliveries before this one: 0 the first time.
+    #: How often the message was delivered before: 0 the first time.
     delivery_count: int = 0
-    #: Pairs of name and value, in the broker's order.
+    #: Pairs of name and value.
     headers: list[tuple[str, str]] = field(default_factory=list)
     content_type: Optional[str] = None
     ordering_key: Optional[str] = None
-    #: Milliseconds since 1970.
+    #: Milliseconds since 1970 (UTC).
     published_at: Optional[int] = None
 
     def header(self, name: str) -> Optional[str]:
-        """The value of the first header of that name."""
+        """Returns the first header with this name."""
         return next((value for found, value in self.headers if found == name), None)
 
     def text(self) -> str:
-        """The body as text. What is no UTF-8 is unacceptable."""
+        """Returns the body as text. Raises Unacceptable if it isn't UTF-8."""
         try:
             return self.body.decode()
         except UnicodeDecodeError as error:
-            raise Unacceptable(f"the body is not UTF-8: {error.reason}") from error
+            raise Unacceptable(f"the body isn't UTF-8: {error.reason}") from error
 
     def json(self) -> Any:
-        """The body as JSON. What is none is unacceptable."""
+        """Parses the body as JSON. Raises Unacceptable if it isn't JSON."""
         try:
             return json.loads(self.text())
         except ValueError as error:
-            raise Unacceptable(f"the body is no JSON: {error}") from error
+            raise Unacceptable(f"the body isn't JSON: {error}") from error
 
 
 def answer(handle: Callable[[Message], Outcome], message: Message) -> Outcome:
-    """The outcome of a handler: what it returns, or what an exception says.
+    """Calls the handler and turns an exception into an answer.
 
-    An exception that is no rejection is a passing trouble: it goes to standard error, the message is deferred.
+    Any exception other than Unacceptable and DeliveryError counts as temporary: the message is tried again later.
     """
     try:
         outcome = handle(message)
         if isinstance(outcome, (Ack, Defer, Reject)):
             return outcome
-        raise TypeError("the handler returned no outcome")
+        raise TypeError(f"the handler must return Ack, Defer or Reject, not {outcome!r}")
     except Unacceptable as error:
         return Reject(str(error), "unacceptable")
     except DeliveryError as error:
         return Reject(str(error), "delivery-error")
-    except Exception:  # whatever it is, it is not an answer
+    except Exception:
         traceback.print_exc()
         return Defer()

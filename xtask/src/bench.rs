@@ -1,4 +1,4 @@
-//! The benchmarks: ratios within one run, beside their targets.
+//! Runs the benchmarks, which compare ratios within one run with their targets.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use crate::guests;
 use crate::run;
 
 pub(crate) fn run(only: Option<&str>) -> Result<()> {
-    guests::build_some(&["bench-guest", "bare-guest", "hostile-busy", "hostile-loop", "orders"])?;
+    guests::build_some(&["bench", "bare", "hostile", "orders"])?;
     let mut arguments = vec!["run", "--release", "-p", "pumphouse-bench", "--"];
     arguments.extend(only);
     let mut bench = run::cargo(&arguments);
@@ -20,7 +20,8 @@ pub(crate) fn run(only: Option<&str>) -> Result<()> {
     run::run(&mut bench)
 }
 
-/// A plug-in host to compare with: a workspace of its own, with an engine of its own. None where it does not build.
+/// Builds another plug-in host for comparison. It has its own workspace and its own engine. Returns `None` if it
+/// doesn't build.
 fn peer() -> Option<PathBuf> {
     let folder = run::target().join("peer");
     let manifest = run::root().join("tests/peer/Cargo.toml");

@@ -1,4 +1,4 @@
-//! The WebAssembly components: a workspace of their own, for a target of their own.
+//! Builds the WebAssembly components, which have their own workspace and target.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -17,19 +17,19 @@ pub(crate) fn build() -> Result<()> {
     run(cargo(&["build", "--release", "--target", TARGET]).current_dir(root().join("guests")))
 }
 
-/// Builds those in other languages, too.
+/// Also builds the components in other languages.
 pub(crate) fn build_all() -> Result<()> {
     build()?;
     run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
     languages::build(&pumphouse())
 }
 
-/// The host's binary, as cargo leaves it. It makes components of modules.
+/// The host's binary as cargo builds it. It can turn modules into components.
 pub(crate) fn pumphouse() -> PathBuf {
     target().join("debug/pumphouse")
 }
 
-/// Builds some packages of them.
+/// Builds only some packages.
 pub(crate) fn build_some(packages: &[&str]) -> Result<()> {
     ensure_target()?;
     let mut arguments = vec!["build", "--quiet", "--release", "--target", TARGET];
@@ -37,7 +37,7 @@ pub(crate) fn build_some(packages: &[&str]) -> Result<()> {
     run(cargo(&arguments).current_dir(root().join("guests")))
 }
 
-/// The native tests of the SDK, and what must hold of the built components.
+/// Runs the SDK's native tests and the checks of the built components.
 pub(crate) fn test() -> Result<()> {
     run(cargo(&["test"]).current_dir(root().join("guests")))
 }

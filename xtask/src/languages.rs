@@ -1,7 +1,7 @@
-//! The example handler in other languages than Rust, each by the tools that a handler's author uses.
+//! Builds the example handler in languages other than Rust, with the tools that a handler's author would use.
 //!
-//! A component is built again only when its sources or its tools changed. A language whose tools this machine has not is
-//! left out, and said to be; where `PUMPHOUSE_ALL_GUESTS` is set, as in CI, that is an error.
+//! A component is only built if its sources or tools changed. A language whose tools are missing is skipped with a
+//! message. If `PUMPHOUSE_ALL_GUESTS` is set, as in CI, a missing tool is an error.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,27 +11,27 @@ use anyhow::{Context, Result, bail};
 
 use crate::run::{root, run, target};
 
-/// Set where a language that can't be built is a mistake.
+/// If this variable is set, missing tools are an error.
 const ALL: &str = "PUMPHOUSE_ALL_GUESTS";
-/// A folder for what is fetched, kept from one clone to the next.
+/// The folder for downloaded tools, which several clones can share.
 const CACHE: &str = "PUMPHOUSE_TEST_CACHE";
 
-/// What all of them are built against, and by.
+/// Files that affect the components of all languages.
 const SHARED: [&str; 3] = ["wit", "host/cli/template/world.wit.in", "xtask/src/languages.rs"];
 
 struct Language {
     name: &'static str,
-    /// A program that must be there, and the arguments that have it say its version.
+    /// Required programs, with arguments that succeed if the program is installed.
     needs: &'static [(&'static str, &'static [&'static str])],
     advice: &'static str,
-    /// What the component is made of.
+    /// The files that affect the component.
     sources: &'static [&'static str],
-    /// Whether the tools make a module, of which the host's binary makes a component.
+    /// Whether the tools only build a module, which the host's binary turns into a component.
     wraps: bool,
     build: fn(&Workshop, &Path) -> Result<()>,
 }
 
-const LANGUAGES: [Language; 5] = [
+const LANGUAGES: [Language; 4] = [
     Language {
         name: "c",
         needs: &[PYTHON],
@@ -47,14 +47,6 @@ const LANGUAGES: [Language; 5] = [
         sources: &["guests/go", "host/cli/src/commands/wrap.rs"],
         wraps: true,
         build: go,
-    },
-    Language {
-        name: "js",
-        needs: &NODE,
-        advice: "install Node 20 or later with npm",
-        sources: &["guests/js", "host/cli/template/ts/package-lock.json.in"],
-        wraps: false,
-        build: js,
     },
     Language {
         name: "ts",
@@ -77,18 +69,18 @@ const LANGUAGES: [Language; 5] = [
 const PYTHON: (&str, &[&str]) = ("python3", &["-m", "pip", "--version"]);
 const NODE: [(&str, &[&str]); 2] = [("node", &["--version"]), ("npm", &["--version"])];
 
-/// Builds what is not there, or changed.
+/// Builds all components that are missing or out of date.
 pub(crate) fn build(pumphouse: &Path) -> Result<()> {
     build_without_host(pumphouse)?;
     build_with_host(pumphouse)
 }
 
-/// Those whose tools need nothing of the host, which may be in the making.
+/// Builds the components that don't need the host's binary.
 pub(crate) fn build_without_host(pumphouse: &Path) -> Result<()> {
     build_some(pumphouse, |language| !language.wraps)
 }
 
-/// Those that the host's binary makes components of.
+/// Builds the components that need the host's binary.
 pub(crate) fn build_with_host(pumphouse: &Path) -> Result<()> {
     build_some(pumphouse, |language| language.wraps)
 }
@@ -112,13 +104,13 @@ fn build_some(pumphouse: &Path, which: fn(&Language) -> bool) -> Result<()> {
     Ok(())
 }
 
-/// Where the components go.
+/// The folder of the built components.
 fn folder() -> PathBuf {
     root().join("guests/target/languages")
 }
 
 impl Language {
-    /// The program that is not there.
+    /// Returns the first required program that doesn't run.
     fn missing(&self) -> Option<&'static str> {
         let there = |program: &str, arguments: &[&str]| {
             let mut command = Command::new(program);
@@ -129,10 +121,9 @@ impl Language {
     }
 }
 
-/// Folders and tools.
 struct Workshop {
     pumphouse: PathBuf,
-    /// The world that the tools which want one are given.
+    /// The folder with the WIT world, for tools that need one.
     wit: PathBuf,
     tools: PathBuf,
 }
@@ -162,7 +153,7 @@ impl Workshop {
         Ok(fs::write(marked, mark)?)
     }
 
-    /// A folder with packages of Python, by a file that pins them.
+    /// Installs the Python packages of a requirements file, unless they are installed. Returns their folder.
     fn packages(&self, requirements: &str) -> Result<PathBuf> {
         let requirements = root().join(requirements);
         let folder =
@@ -176,7 +167,8 @@ impl Workshop {
         Ok(folder)
     }
 
-    /// A folder with `node_modules`, by the lock of a project's template.
+    /// Installs the Node packages of the project template, unless they are installed. Returns the folder of their
+    /// programs.
     fn modules(&self) -> Result<PathBuf> {
         let template = root().join("host/cli/template/ts");
         let lock = template.join("package-lock.json.in");
@@ -229,11 +221,6 @@ fn go(shop: &Workshop, component: &Path) -> Result<()> {
     shop.wrap(&module, component)
 }
 
-fn js(shop: &Workshop, component: &Path) -> Result<()> {
-    let sources = root().join("guests/js");
-    quickjs(shop, &sources.join("orders/handler.js"), &sources, component)
-}
-
 fn ts(shop: &Workshop, component: &Path) -> Result<()> {
     let (bin, sources) = (shop.modules()?, root().join("guests/js"));
     let bundle = component.with_extension("js");
@@ -241,12 +228,8 @@ fn ts(shop: &Workshop, component: &Path) -> Result<()> {
     let mut esbuild = Command::new(bin.join("esbuild"));
     esbuild.arg(sources.join("orders/handler.ts")).args(["--bundle", "--format=esm"]);
     run(esbuild.arg(format!("--outfile={}", bundle.display())))?;
-    quickjs(shop, &bundle, &folder(), component)
-}
-
-fn quickjs(shop: &Workshop, entry: &Path, sources: &Path, component: &Path) -> Result<()> {
-    let mut tool = Command::new(shop.modules()?.join("componentize-qjs"));
-    tool.arg("--wit").arg(&shop.wit).arg("--js").arg(entry).arg("--module-root").arg(sources);
+    let mut tool = Command::new(bin.join("componentize-qjs"));
+    tool.arg("--wit").arg(&shop.wit).arg("--js").arg(&bundle).arg("--module-root").arg(folder());
     run(tool.arg("--sync").arg("--output").arg(component))
 }
 
@@ -257,12 +240,12 @@ fn python(shop: &Workshop, component: &Path) -> Result<()> {
     tool.arg(packages.join("bin/componentize-py"));
     tool.arg("--wit-path").arg(&shop.wit).args(["--world", "project", "componentize", "app"]);
     tool.arg("--python-path").arg(&sources).arg("--python-path").arg(sources.join("orders"));
-    // Else it leaves compiled modules among the sources.
+    // Otherwise Python writes compiled modules next to the sources.
     tool.env("PYTHONPATH", packages).env("PYTHONDONTWRITEBYTECODE", "1");
     run(tool.arg("--output").arg(component))
 }
 
-/// What tells sources from others: a number of their paths and bytes.
+/// Returns a hash of the files' paths and contents.
 fn mark(paths: impl Iterator<Item = PathBuf>) -> Result<String> {
     let mut files = Vec::new();
     paths.into_iter().try_for_each(|path| collect(&path, &mut files))?;
@@ -292,7 +275,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     Ok(())
 }
 
-/// A file or a folder with all that is in it.
+/// Copies a file, or a folder with its contents.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     let mut files = Vec::new();
     collect(from, &mut files)?;

@@ -1,4 +1,4 @@
-//! What must hold of the text of the program.
+//! Checks formatting, lints and documentation.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! What takes minutes or longer: the figures of the hostile guests, the soak, fuzzing that follows coverage.
+//! Commands that take minutes: measuring the hostile guests, the soak test, and fuzzing with coverage.
 
 use std::process::Command;
 
@@ -7,10 +7,10 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::guests;
 use crate::run::{cargo, forget_own, root, run};
 
-const MINUTES: &str = "1";
+const MINUTES: &str = "10";
 const SECONDS: &str = "60";
 
-/// Measures the hostile guests, or those whose names have this in them, and writes their table.
+/// Measures the hostile guests, or only those whose name contains `named`, and writes their table.
 pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     guests::build()?;
     let mut suite = cargo(&["test", "--release", "-p", "pumphouse-hostile", "--test", "hostile"]);
@@ -18,15 +18,19 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     run(suite.env("PUMPHOUSE_WRITE_HOSTILE", "figures"))
 }
 
-/// `[--minutes N]`
+/// `[--minutes N] [--seed N]`
 pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
-    let minutes = match arguments {
-        [] => MINUTES,
-        ["--minutes", minutes] => minutes,
-        _ => bail!("usage: cargo xtask soak [--minutes N]"),
-    };
+    let mut soak = cargo(&["test", "-p", "pumphouse-e2e", "--no-default-features"]);
+    soak.args(["--test", "embedded", "--", "soak::"]).env("PUMPHOUSE_SOAK_MINUTES", MINUTES);
+    for option in arguments.chunks(2) {
+        match option {
+            ["--minutes", minutes] => soak.env("PUMPHOUSE_SOAK_MINUTES", minutes),
+            ["--seed", seed] => soak.env("PUMPHOUSE_SOAK_SEED", seed),
+            _ => bail!("usage: cargo xtask soak [--minutes N] [--seed N]"),
+        };
+    }
     guests::build()?;
-    run(&mut cargo(&["run", "-p", "pumphouse-hostile", "--bin", "soak", "--", minutes]))
+    run(&mut soak)
 }
 
 /// `[TARGET] [--seconds N]`
@@ -49,14 +53,14 @@ pub(crate) fn fuzz(arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// New inputs go to a folder that is not committed; the committed ones are where it begins.
+/// Starts with the committed inputs, and saves new ones in a folder that isn't committed.
 fn fuzz_one(target: &str, seconds: u64) -> Command {
     let found = format!("fuzz/target/corpus/{target}");
     let committed = format!("fuzz/corpus/{target}");
-    // A folder that is there already is as good.
+    // The folder may already exist.
     let _ = std::fs::create_dir_all(root().join(&found));
     let mut command = Command::new("cargo");
-    // Without this toolchain's own variables, which would win over the other's.
+    // This toolchain's variables would override `+nightly`.
     command.env_remove("CARGO").env_remove("RUSTUP_TOOLCHAIN").current_dir(root());
     forget_own(&mut command);
     command.args([
@@ -76,7 +80,7 @@ fn fuzz_one(target: &str, seconds: u64) -> Command {
     command
 }
 
-/// The programs in `fuzz/`.
+/// The names of the programs in `fuzz/fuzz_targets`.
 fn targets() -> Result<Vec<String>> {
     let mut targets = Vec::new();
     for entry in std::fs::read_dir(root().join("fuzz/fuzz_targets"))? {

@@ -1,4 +1,4 @@
-//! `cargo xtask …`: everything that is done with this repository, by one command each.
+//! `cargo xtask …`: one command for each task in this repository.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
 
 mod bench;
@@ -24,7 +24,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   conformance              run the conformance suite and write docs/conformance.md
   bench [NAME]             run the benchmarks and print their ratios
   hostile [NAME]           measure the hostile guests, or those with such a name, and write docs/hostile.md
-  soak [--minutes N]       hostile and honest tenants, swaps and kills, for minutes
+  soak [--minutes N] [--seed N]
+                           check that no message is lost, with random settings, messages and restarts
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";

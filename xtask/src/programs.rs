@@ -1,4 +1,4 @@
-//! The test programs, with the output of each shown when it has ended and what failed at the end.
+//! Runs the test programs. Prints the output of each when it ends, and lists the failures at the end.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,16 +15,16 @@ use serde_json::Value;
 
 use crate::run::{cargo, run, target};
 
-/// Packages whose tests start whole hosts beside brokers, and hold them to their bounds: one program after another.
+/// Packages whose tests start whole hosts and brokers and have time limits. Their programs run one after another.
 const ALONE: [&str; 2] = ["pumphouse-conformance", "pumphouse-e2e"];
-/// Others that are tested at once. They wait about half of the time.
+/// Number of other packages that run concurrently. Their tests spend about half of the time waiting.
 const AT_ONCE: usize = 2;
-/// Those that take longest begin first, so that none is left alone at the end.
+/// The slowest packages. They start first, so that none runs alone at the end.
 const LONGEST: [&str; 3] = ["pumphouse-rocketmq", "pumphouse-sandbox", "pumphouse-test-brokers"];
-/// A package whose tests wait for brokers nearly all the time: more at once than there are processors.
+/// A package whose tests mostly wait for brokers, and its number of test threads. More threads than processors help it.
 const WAITING: (&str, &str) = ("pumphouse-rocketmq", "6");
 
-/// Tests these packages, given as cargo takes them, with something added to the environment.
+/// Builds and runs the tests of these packages, with additional environment variables. `packages` are cargo arguments.
 pub(crate) fn test(packages: &[&str], environment: &[(&str, &str)]) -> Result<()> {
     let ended = run_all(build(packages)?, environment);
     let (many, failed) = (ended.len(), ended.into_iter().filter_map(Result::err));
@@ -37,7 +37,7 @@ pub(crate) fn test(packages: &[&str], environment: &[(&str, &str)]) -> Result<()
     run(&mut cargo(&arguments))
 }
 
-/// Runs all programs. Those of one package never run at once.
+/// Runs all programs. Those of one package never run concurrently.
 fn run_all(programs: Vec<Program>, environment: &[(&str, &str)]) -> Vec<Result<()>> {
     let (alone, others): (Vec<_>, Vec<_>) =
         programs.into_iter().partition(|program| ALONE.contains(&program.package.as_str()));
@@ -57,7 +57,7 @@ fn run_all(programs: Vec<Program>, environment: &[(&str, &str)]) -> Vec<Result<(
     ended
 }
 
-/// The programs of each package, those that begin first at the end.
+/// Groups the programs by package. The caller takes packages from the end, so the slowest come last.
 fn by_package(programs: Vec<Program>) -> Vec<Vec<Program>> {
     let mut packages: BTreeMap<String, Vec<Program>> = BTreeMap::new();
     for program in programs {
@@ -69,7 +69,7 @@ fn by_package(programs: Vec<Program>) -> Vec<Vec<Program>> {
     packages.into_iter().map(|(_, programs)| programs).collect()
 }
 
-/// Builds the programs as `cargo test` does.
+/// Builds the programs like `cargo test` does.
 fn build(packages: &[&str]) -> Result<Vec<Program>> {
     let mut arguments = vec!["test", "--no-run", "--message-format=json-render-diagnostics"];
     arguments.extend(packages);
@@ -84,10 +84,9 @@ fn build(packages: &[&str]) -> Result<Vec<Program>> {
     Ok(messages.filter_map(|message: Value| Program::of(&message)).collect())
 }
 
-/// A test program that was built.
 struct Program {
     executable: PathBuf,
-    /// The folder of its package.
+    /// The folder of the package.
     folder: PathBuf,
     package: String,
     version: String,
@@ -99,7 +98,7 @@ impl Program {
         if !message.pointer("/profile/test")?.as_bool()? {
             return None;
         }
-        // `path+file:///…/host/cli#pumphouse@0.1.0`; the name is left out where the folder has it.
+        // For example `path+file:///…/host/cli#pumphouse@0.1.0`. Cargo omits the name if the folder has the same name.
         let (place, id) = message["package_id"].as_str()?.rsplit_once('#')?;
         let (package, version) = match id.split_once('@') {
             Some((package, version)) => (package, version),
@@ -114,7 +113,7 @@ impl Program {
         })
     }
 
-    /// Runs it as cargo does, and shows what it printed when it has ended.
+    /// Runs the program in the same environment as cargo would, and prints its output when it ends.
     fn run(&self, environment: &[(&str, &str)]) -> Result<()> {
         let name = format!("{}/{}", self.package, self.target);
         let began = Instant::now();

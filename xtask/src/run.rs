@@ -1,25 +1,25 @@
-//! Running other programs, and saying which.
+//! Runs other programs and prints their command lines.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-/// The top of the repository.
+/// The root of the repository.
 pub(crate) fn root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     here.parent().unwrap_or(here).to_owned()
 }
 
-/// Where cargo puts what it builds.
+/// Cargo's target directory.
 pub(crate) fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
-/// How the variables begin that tell a program of its own package.
+/// Prefixes of the variables that describe xtask's own package.
 const OWN: [&str; 2] = ["CARGO_PKG_", "CARGO_MANIFEST_"];
 
-/// A cargo command at the top of the repository.
+/// Prepares a cargo command in the root of the repository.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(root());
@@ -27,8 +27,8 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
     command
 }
 
-/// Build scripts look at what cargo says of this program's own package, and what depends on them would be compiled anew
-/// by whoever starts cargo from elsewhere.
+/// Removes the variables that describe xtask's own package. Build scripts read them, so cargo would compile many
+/// packages again whenever it is started without xtask.
 pub(crate) fn forget_own(command: &mut Command) {
     for (name, _) in std::env::vars_os() {
         if OWN.iter().any(|own| name.as_encoded_bytes().starts_with(own.as_bytes())) {
@@ -37,7 +37,7 @@ pub(crate) fn forget_own(command: &mut Command) {
     }
 }
 
-/// Runs to the end, showing what it prints.
+/// Prints the command, runs it, and shows its output.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     let said = say(command);
     println!("\n$ {said}");
@@ -54,7 +54,7 @@ fn say(command: &Command) -> String {
     words.map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
 }
 
-/// What a program prints, or why it could not be asked.
+/// Runs the command and returns its output.
 pub(crate) fn output(command: &mut Command) -> Result<String> {
     let said = say(command);
     let output = command.output().with_context(|| format!("{said} could not be started"))?;

@@ -1,4 +1,4 @@
-//! The tests, with what they need.
+//! Runs the tests, after building and installing everything that they need.
 
 use std::panic::resume_unwind;
 use std::process::Command;
@@ -11,7 +11,7 @@ use crate::languages;
 use crate::programs;
 use crate::run::{cargo, run, target};
 
-/// Packages whose tests need nothing but Rust, the cloud SDKs not even compiled.
+/// Packages whose tests need only Rust. They don't compile the cloud SDKs.
 const EMBEDDED: [&str; 9] = [
     "pumphouse-contract",
     "pumphouse-pump",
@@ -23,37 +23,37 @@ const EMBEDDED: [&str; 9] = [
     "pumphouse-admin",
     "pumphouse",
 ];
-/// What the program that starts the servers is told, so that no test waits for an installation.
+/// Installs all test servers in advance, so that no test waits for a download.
 const INSTALL: [&str; 2] = ["install", "all"];
-/// Builds that program before all else, and a small test with it: with no test among what is built, dependencies have
-/// other features, and would be compiled again.
+/// Builds the program that installs the servers, and one small test. Without a test, cargo would choose other features
+/// for the dependencies and compile them again later.
 const SERVERS: [&str; 6] =
     ["build", "--workspace", "--bin", "pumphouse-test-brokers", "--test", "grpc"];
-/// Packages that can leave the cloud transports out.
+/// Packages that can be built without the cloud transports.
 const TRANSPORTS_OPTIONAL: [&str; 4] =
     ["pumphouse-conformance", "pumphouse-e2e", "pumphouse-fuzzing", "pumphouse-hostile"];
 
-/// Tells the tests which binary to start: with `-p pumphouse` they would compile one anew, and most of its dependencies
-/// with it.
+/// Names the binary that the tests start. Building it with `-p pumphouse` would compile it and most of its dependencies
+/// again.
 const BINARY: &str = "PUMPHOUSE_BINARY";
 
 fn built() -> String {
     guests::pumphouse().display().to_string()
 }
 
-/// Everything, against real servers.
+/// Runs all tests, with real servers.
 pub(crate) fn everything() -> Result<()> {
     guests::build()?;
     guests::test()?;
     run(&mut cargo(&SERVERS))?;
     let host = guests::pumphouse();
     thread::scope(|scope| {
-        // Downloads mostly: the compiler has the processors meanwhile.
+        // This mostly downloads, so the compiler can use the processors.
         let fetched = scope.spawn(|| {
             run(Command::new(target().join("debug/pumphouse-test-brokers")).args(INSTALL))?;
             languages::build_without_host(&host)
         });
-        // All at once: a package for itself has other features of its dependencies, too.
+        // Build everything together: a single package would use other features of its dependencies.
         let built = run(&mut cargo(&["build", "--workspace", "--all-targets"]));
         built.and(fetched.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })?;
@@ -61,7 +61,7 @@ pub(crate) fn everything() -> Result<()> {
     programs::test(&["--workspace"], &[(BINARY, &built())])
 }
 
-/// What needs Rust alone.
+/// Runs the tests that need only Rust.
 pub(crate) fn embedded() -> Result<()> {
     guests::build()?;
     guests::test()?;
@@ -74,7 +74,7 @@ pub(crate) fn embedded() -> Result<()> {
     programs::test(&arguments, &[("PUMPHOUSE_ONLY", "embedded"), (BINARY, &built())])
 }
 
-/// The conformance suite alone, writing its table.
+/// Runs the conformance suite and writes its table.
 pub(crate) fn write_conformance() -> Result<()> {
     guests::build()?;
     run(cargo(&["run", "-p", "pumphouse-test-brokers", "--"]).args(INSTALL))?;

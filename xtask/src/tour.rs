@@ -1,6 +1,7 @@
-//! The tour: what a message goes through, shown on the embedded broker by the host as a user runs it.
+//! The tour of `cargo xtask quickstart`. It runs the real host with the embedded broker, and shows what can happen to a
+//! message.
 //!
-//! Every step says what it does, shows what came of it, and fails where that is not what was expected.
+//! Each step prints what it does and the result. It fails if the result is not the expected one.
 #![expect(clippy::indexing_slicing, reason = "a JSON value that is indexed answers null")]
 
 mod host;
@@ -15,14 +16,13 @@ use crate::guests;
 use crate::run::{cargo, run, target};
 use host::Host;
 
-/// The components of the tour, by package, with the file name that each is built to.
-const COMPONENTS: [(&str, &str); 6] = [
+/// The components of the tour: package and file name.
+const COMPONENTS: [(&str, &str); 5] = [
     ("orders", "orders.wasm"),
-    ("conformance-guest", "conformance.wasm"),
+    ("conformance", "conformance.wasm"),
     ("version-one", "version_one.wasm"),
     ("version-two", "version_two.wasm"),
-    ("hostile-panic", "hostile_panic.wasm"),
-    ("hostile-loop", "hostile_loop.wasm"),
+    ("hostile", "hostile.wasm"),
 ];
 
 pub(crate) fn tour() -> Result<()> {
@@ -40,7 +40,7 @@ pub(crate) fn tour() -> Result<()> {
     Ok(())
 }
 
-/// A fresh folder for the tour; the one of the last tour makes room.
+/// Creates an empty folder for the tour, and deletes the one of the last tour.
 fn folder() -> Result<PathBuf> {
     let folder = target().join("quickstart");
     if folder.exists() {

@@ -1,4 +1,4 @@
-//! Acknowledges whatever it is given, without the standard library and thereby without an import of WASI.
+//! Acknowledges every message. It doesn't use the standard library, so it doesn't import WASI: benchmarks compare both.
 
 #![cfg(target_family = "wasm")]
 #![no_std]
@@ -24,12 +24,12 @@ impl Guest for Bare {
 
 export!(Bare);
 
-/// Where the host puts what it passes; with the standard library the C library brings this itself.
+/// Allocates the memory that the host writes a message to. The standard library would provide this function.
 ///
 /// # Safety
 ///
-/// `old` is null, or a block that an earlier call gave. No alignment of the canonical ABI is above the one
-/// that `realloc` keeps.
+/// `old` is null or a block that an earlier call returned. The canonical ABI needs no larger alignment than `realloc`
+/// guarantees.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn cabi_realloc(
     old: *mut u8,
@@ -40,7 +40,7 @@ unsafe extern "C" fn cabi_realloc(
     if size == 0 {
         return core::ptr::without_provenance_mut(align);
     }
-    // SAFETY: the caller's promise.
+    // SAFETY: see above.
     let block: *mut u8 = unsafe { realloc(old.cast(), size) }.cast();
     if block.is_null() { core::arch::wasm32::unreachable() } else { block }
 }
@@ -50,7 +50,7 @@ fn panic(_info: &PanicInfo<'_>) -> ! {
     core::arch::wasm32::unreachable()
 }
 
-/// The C library's allocator, which the target links anyway and which needs nothing from the host.
+/// The C library's allocator, which needs nothing from the host.
 struct Libc;
 
 #[link(name = "c")]
@@ -60,8 +60,8 @@ unsafe extern "C" {
     fn free(block: *mut c_void);
 }
 
-// SAFETY: `aligned_alloc` returns null or a block of its own of that size and alignment; the size is a multiple
-// of the alignment, as C wants it. `free` takes what `aligned_alloc` gave.
+// SAFETY: `aligned_alloc` returns null or a new block of this size and alignment. It requires a size that is a multiple
+// of the alignment. `free` accepts these blocks.
 unsafe impl GlobalAlloc for Libc {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let size = layout.size().next_multiple_of(layout.align());

@@ -1,4 +1,4 @@
-//! The plainest handler of the SDK: it acknowledges whatever it is given.
+//! The simplest handler: it acknowledges every message.
 
 use pumphouse_sdk::{Message, Outcome};
 

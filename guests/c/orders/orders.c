@@ -1,4 +1,4 @@
-/* Takes orders that arrive as JSON: the rules of guests/vectors/README.md, in C. */
+/* The example handler of guests/vectors/README.md in C. */
 #include "ph_json.h"
 
 typedef struct {
@@ -6,7 +6,7 @@ typedef struct {
     uint64_t quantity;
     bool cancelled;
     bool waits;
-    uint64_t available_in; /* seconds until the goods are there */
+    uint64_t available_in; /* seconds until the goods are in stock */
 } order;
 
 static bool read_order(ph_text body, order *to) {
@@ -20,12 +20,11 @@ static bool read_order(ph_text body, order *to) {
     return !to->waits || ph_json_number(&available, &to->available_in);
 }
 
-/* Whether the message came as often as its sender allows. */
-static bool is_given_up(const ph_message *message) {
-    ph_text most = ph_header_value(message, "give-up-after");
-    ph_json number = {PH_JSON_NUMBER, most};
+static bool gave_up(const ph_message *message) {
+    ph_text limit = ph_header_value(message, "give-up-after");
+    ph_json number = {PH_JSON_NUMBER, limit};
     uint64_t deliveries;
-    return most.len > 0 && ph_json_number(&number, &deliveries) && message->delivery_count >= deliveries;
+    return limit.len > 0 && ph_json_number(&number, &deliveries) && message->delivery_count >= deliveries;
 }
 
 ph_outcome handle(const ph_message *message) {
@@ -33,13 +32,13 @@ ph_outcome handle(const ph_message *message) {
     order order;
     if (ph_is(ph_header_value(message, "hold"), "yes")) return ph_defer();
     if (!ph_body_text(message, &body) || !read_order(body, &order)) {
-        return ph_reject(PH_UNACCEPTABLE, "the body is no order");
+        return ph_reject(PH_UNACCEPTABLE, "the body isn't an order");
     }
     if (order.quantity == 0) {
-        return ph_reject(PH_UNACCEPTABLE, "order %s is for nothing", order.id);
+        return ph_reject(PH_UNACCEPTABLE, "order %s has quantity 0", order.id);
     }
     if (order.cancelled) return ph_reject(PH_NONE, "order %s was cancelled", order.id);
-    if (is_given_up(message)) {
+    if (gave_up(message)) {
         unsigned tries = message->delivery_count;
         return ph_reject(PH_DELIVERY_ERROR, "order %s was tried %u times", order.id, tries);
     }

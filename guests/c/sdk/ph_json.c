@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#define DEEPEST 64
+#define MAX_DEPTH 64
 
 typedef struct {
     const char *at;
@@ -47,7 +47,7 @@ static int hex(char digit) {
     return digit >= 'A' && digit <= 'F' ? digit - 'A' + 10 : -1;
 }
 
-/* Four hexadecimal digits. */
+/* Reads four hexadecimal digits. */
 static bool read_unit(reader *r, uint32_t *unit) {
     *unit = 0;
     for (int digits = 0; digits < 4; digits++, r->at++) {
@@ -58,7 +58,7 @@ static bool read_unit(reader *r, uint32_t *unit) {
     return true;
 }
 
-/* What follows `\u`: one unit, or two that belong together. */
+/* Reads the character after `\u`, which may consist of two escapes. */
 static bool read_escaped(reader *r, uint32_t *point) {
     uint32_t low;
     if (!read_unit(r, point)) return false;
@@ -70,7 +70,7 @@ static bool read_escaped(reader *r, uint32_t *point) {
 }
 
 typedef struct {
-    char *text; /* NULL: nothing is kept */
+    char *text; /* NULL: only count */
     size_t room;
     size_t len;
 } writer;
@@ -142,14 +142,14 @@ static bool skip_array(reader *r) {
     return next_is(r, ']');
 }
 
-/* Whether a string of the text, which stands there with its quotes, is this name. */
+/* Compares a JSON string with a member's name. */
 static bool names(ph_text string, const char *name) {
     char kept[128];
     ph_json value = {PH_JSON_STRING, string};
     return ph_json_text(&value, kept, sizeof kept) && strcmp(kept, name) == 0;
 }
 
-/* Skips an object, and notes the member of a name. */
+/* Skips an object. If `name` is set, stores the last member with this name. */
 static bool skip_object(reader *r, const char *name, ph_json *member, bool *found) {
     if (!next_is(r, '{')) return false;
     skip_space(r);
@@ -185,7 +185,7 @@ static bool skip_kind(reader *r, ph_json_kind *kind) {
 static bool skip_value(reader *r, ph_json *value) {
     skip_space(r);
     const char *start = r->at;
-    if (++r->depth > DEEPEST || !skip_kind(r, &value->kind)) return false;
+    if (++r->depth > MAX_DEPTH || !skip_kind(r, &value->kind)) return false;
     r->depth--;
     value->raw = (ph_text){start, (size_t)(r->at - start)};
     skip_space(r);

@@ -1,4 +1,4 @@
-/* A small reader of JSON objects, without allocating. */
+/* Reads JSON objects without allocating memory. */
 #ifndef PH_JSON_H
 #define PH_JSON_H
 
@@ -13,19 +13,20 @@ typedef enum {
     PH_JSON_OBJECT
 } ph_json_kind;
 
-/* A value, as it stands in the text. */
+/* A value within a JSON text. */
 typedef struct {
     ph_json_kind kind;
     ph_text raw;
 } ph_json;
 
-/* Whether a text is one JSON object and nothing else. */
+/* Checks that a text is a JSON object. Call this first. */
 bool ph_json_is_object(ph_text text);
-/* A member of an object for which `ph_json_is_object` holds; the last one where the name stands there twice. */
+/* Finds a member of an object by name. Returns false if it doesn't exist. */
 bool ph_json_member(ph_text object, const char *name, ph_json *value);
-/* The value as a whole number from 0 on. */
+/* Reads a whole number. Returns false if the value isn't one, or is negative. */
 bool ph_json_number(const ph_json *value, uint64_t *number);
-/* The value as text, closed by a zero. False where it is none, or needs more room than there is. */
+/* Reads a string into a buffer of `room` bytes, with a zero at the end. Returns false if the value isn't a string or
+ * doesn't fit. */
 bool ph_json_text(const ph_json *value, char *text, size_t room);
 
 #endif

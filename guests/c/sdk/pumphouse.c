@@ -1,4 +1,3 @@
-/* What a handler is given and gives, as plain C. How it crosses the boundary is in pumphouse_abi.c. */
 #include "pumphouse.h"
 
 #include <stdarg.h>
@@ -23,7 +22,7 @@ ph_outcome ph_reject(ph_reason reason, const char *format, ...) {
     va_end(arguments);
     if (length >= (int)sizeof outcome.description) {
         size_t end = sizeof outcome.description - 1;
-        /* Back to where the last character that was cut begins, if one was. */
+        /* Don't end in the middle of a UTF-8 character. */
         size_t start = end;
         while (start > 0 && continues((unsigned char)outcome.description[start - 1])) start--;
         unsigned char lead = start > 0 ? (unsigned char)outcome.description[start - 1] : 0;
@@ -45,7 +44,7 @@ ph_text ph_header_value(const ph_message *message, const char *name) {
     return (ph_text){NULL, 0};
 }
 
-/* The bytes of the character that begins here; 0 where none does. */
+/* The length of the UTF-8 character that starts here; 0 if it is invalid. */
 static size_t character(const uint8_t *at, size_t left) {
     uint8_t lead = at[0];
     if (lead < 0x80) return 1;

@@ -1,4 +1,4 @@
-/* How a message comes in and an outcome goes out: the canonical ABI of `pumphouse:handler@1.0.0`, by hand. */
+/* The component model's canonical ABI for `pumphouse:handler@1.0.0`. */
 #include "pumphouse.h"
 
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #define IMPORT(module, name) __attribute__((import_module(module), import_name(name)))
 #define HANDLE "pumphouse:handler/incoming-handler@1.0.0#handle"
 
-/* What the host wrote for a call is freed when the call is over. */
+/* Memory that the host writes a message to. It is freed after the call. */
 typedef struct block {
     struct block *next;
     max_align_t memory[];
@@ -30,7 +30,7 @@ static void *take(size_t size) {
 EXPORT("cabi_realloc")
 void *ph_abi_realloc(void *old, size_t old_size, size_t align, size_t size) {
     if (size == 0) return (void *)align;
-    (void)align; /* never more than 8 here, and malloc gives as much */
+    (void)align; /* at most 8, which malloc guarantees */
     void *memory = take(size);
     if (old_size > 0) memcpy(memory, old, old_size < size ? old_size : size);
     return memory;
@@ -148,7 +148,7 @@ void ph_log(ph_level level, const char *text) {
 
 typedef struct {
     uint8_t failed;
-    abi_optional_text value; /* or the error: its kind and its text */
+    abi_optional_text value; /* if `failed`: the error */
 } abi_setting;
 
 IMPORT("wasi:config/store@0.2.0-rc.1", "get")
@@ -162,7 +162,7 @@ bool ph_config(const char *name, ph_text *value) {
     return true;
 }
 
-IMPORT("pumphouse:secrets/store@1.0.0", "get")
+IMPORT("pumphouse:handler/secrets@1.0.0", "get")
 void ph_abi_secret(const char *name, size_t len, abi_optional_text *to);
 
 bool ph_secret(const char *name, ph_text *value) {
@@ -172,7 +172,7 @@ bool ph_secret(const char *name, ph_text *value) {
     return secret.there;
 }
 
-#else /* natively, for tests */
+#else /* for tests: print log lines, read settings and secrets from the environment */
 
 void ph_log(ph_level level, const char *text) { fprintf(stderr, "%d: %s\n", (int)level, text); }
 

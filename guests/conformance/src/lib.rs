@@ -1,25 +1,24 @@
-//! Does what the message's body says, so that a test decides what a handler does and the real pump runs it.
+//! Does what its message's body says, so that a test can control a real handler.
 //!
-//! A body is a command, as JSON: `{"do": NAME, …}`, or the name alone where a command stands inside another.
+//! The body is a command in JSON: `{"do": NAME, …}`. A command within another may also be a name alone.
 //!
-//! | `do` | what happens | more keys |
+//! | `do` | what the handler does | more keys |
 //! |---|---|---|
 //! | `ack` | acknowledges | |
-//! | `defer` | defers | `ms`: the delay; absent: the subscription's backoff |
+//! | `defer` | defers | `ms`: the delay |
 //! | `reject` | rejects | `reason`: `unacceptable`, `delivery-error` or `none` (the default); `text` |
 //! | `trap` | panics | `text` |
 //! | `loop` | never ends | |
-//! | `memory` | takes memory until it gets no more | |
-//! | `sleep` | waits, then does `then` | `ms`; `then`: a command, `ack` by default |
-//! | `log` | logs, then does `then` | `text`; `then` |
-//! | `report` | logs all that it was given but the body, as JSON with the context `report`, then does `then` | `then` |
-//! | `expect-count` | acknowledges if the delivery count is `n`, else rejects with the count as `text` | `n` |
-//! | `sequence` | does the step with the number of the delivery count, the last one from then on | `steps` |
+//! | `memory` | allocates until it gets no more | |
+//! | `sleep` | waits, then runs `then` | `ms`; `then`: a command, `ack` by default |
+//! | `log` | logs `text`, then runs `then` | `text`; `then` |
+//! | `report` | logs the message without its body as JSON, with the context `report`, then runs `then` | `then` |
+//! | `expect-count` | acknowledges if the delivery count is `n`, otherwise rejects | `n` |
+//! | `sequence` | runs one of the `steps`: the first on the first delivery, and so on; the last one is repeated | `steps` |
 //!
-//! A body that is no JSON object with a `do` is acknowledged: it is an ordinary message. A command that can't be
-//! understood is rejected as `delivery-error`, since the mistake is the test's.
+//! Any other body is acknowledged. An invalid command is rejected as `delivery-error`, because the test is wrong.
 //!
-//! Before anything else every call logs `id=… count=… source=… bytes=…` with the context `call`.
+//! Each call first logs `id=… count=… source=… bytes=…` with the context `call`.
 
 use std::hint::black_box;
 use std::time::{Duration, UNIX_EPOCH};
@@ -34,12 +33,12 @@ fn handle(message: Message) -> Outcome {
     let seen = format!("id={id} count={delivery_count} source={source} bytes={}", body.len());
     log::line(log::Level::Info, "call", &seen);
     match serde_json::from_slice::<Value>(body) {
-        Ok(command) if command.get("do").is_some() => obey(&command, &message),
+        Ok(command) if command.get("do").is_some() => run(&command, &message),
         _ => Outcome::ack(),
     }
 }
 
-fn obey(command: &Value, message: &Message) -> Outcome {
+fn run(command: &Value, message: &Message) -> Outcome {
     let name = command.get("do").unwrap_or(command).as_str().unwrap_or_default();
     match name {
         "ack" => Outcome::ack(),
@@ -47,9 +46,9 @@ fn obey(command: &Value, message: &Message) -> Outcome {
             Outcome::Defer(command.get("ms").and_then(Value::as_u64).map(Duration::from_millis))
         }
         "reject" => reject(command),
-        "trap" => panic!("told to trap: {}", text(command)),
-        "loop" => spin(),
-        "memory" => hoard(),
+        "trap" => panic!("trap: {}", text(command)),
+        "loop" => compute_forever(),
+        "memory" => allocate(),
         "sleep" => {
             std::thread::sleep(Duration::from_millis(number(command, "ms")));
             then(command, message)
@@ -64,12 +63,12 @@ fn obey(command: &Value, message: &Message) -> Outcome {
         }
         "expect-count" => expect_count(number(command, "n"), message),
         "sequence" => sequence(command, message),
-        _ => misunderstood(command),
+        _ => unknown(command),
     }
 }
 
 fn then(command: &Value, message: &Message) -> Outcome {
-    command.get("then").map_or(Outcome::Ack, |next| obey(next, message))
+    command.get("then").map_or(Outcome::Ack, |next| run(next, message))
 }
 
 fn reject(command: &Value) -> Outcome {
@@ -77,7 +76,7 @@ fn reject(command: &Value) -> Outcome {
         Some("unacceptable") => Reason::Unacceptable,
         Some("delivery-error") => Reason::DeliveryError,
         Some("none") | None => Reason::None,
-        Some(_) => return misunderstood(command),
+        Some(_) => return unknown(command),
     };
     Outcome::reject(reason, text(command))
 }
@@ -93,15 +92,15 @@ fn expect_count(expected: u64, message: &Message) -> Outcome {
 
 fn sequence(command: &Value, message: &Message) -> Outcome {
     let steps = command.get("steps").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-    let turn = usize::try_from(message.delivery_count).unwrap_or(usize::MAX);
-    match steps.get(turn).or(steps.last()) {
-        Some(step) => obey(step, message),
-        None => misunderstood(command),
+    let step = usize::try_from(message.delivery_count).unwrap_or(usize::MAX);
+    match steps.get(step).or(steps.last()) {
+        Some(step) => run(step, message),
+        None => unknown(command),
     }
 }
 
-fn misunderstood(command: &Value) -> Outcome {
-    Outcome::delivery_error(format!("the conformance guest doesn't know the command {command}"))
+fn unknown(command: &Value) -> Outcome {
+    Outcome::delivery_error(format!("unknown command {command}"))
 }
 
 fn report(message: &Message) -> String {
@@ -118,17 +117,17 @@ fn report(message: &Message) -> String {
     .to_string()
 }
 
-fn spin() -> ! {
-    let mut turns = 0_u64;
+fn compute_forever() -> ! {
+    let mut steps = 0_u64;
     loop {
-        turns = black_box(turns.wrapping_add(1));
+        steps = black_box(steps.wrapping_add(1));
     }
 }
 
-fn hoard() -> ! {
-    let mut hoard = Vec::new();
+fn allocate() -> ! {
+    let mut blocks = Vec::new();
     loop {
-        hoard.push(black_box(vec![1_u8; 1 << 20]));
+        blocks.push(black_box(vec![1_u8; 1 << 20]));
     }
 }
 
@@ -144,57 +143,57 @@ fn number(command: &Value, name: &str) -> u64 {
 mod tests {
     use super::*;
 
-    fn nth(count: u32, body: &str) -> Outcome {
+    fn outcome(count: u32, body: &str) -> Outcome {
         handle(Message::test(body).with_delivery_count(count))
     }
 
     #[test]
     fn an_ordinary_message_is_acknowledged() {
         for body in ["", "hello", "{", "7", "{}", r#"{"other":1}"#] {
-            assert_eq!(nth(0, body), Outcome::ack(), "{body}");
+            assert_eq!(outcome(0, body), Outcome::ack(), "{body}");
         }
     }
 
     #[test]
-    fn the_outcomes_are_those_asked_for() {
+    fn each_outcome_can_be_requested() {
         let text = r#"{"do":"reject","reason":"unacceptable","text":"no"}"#;
-        assert_eq!(nth(0, r#"{"do":"ack"}"#), Outcome::ack());
-        assert_eq!(nth(0, r#"{"do":"defer"}"#), Outcome::defer());
+        assert_eq!(outcome(0, r#"{"do":"ack"}"#), Outcome::ack());
+        assert_eq!(outcome(0, r#"{"do":"defer"}"#), Outcome::defer());
         assert_eq!(
-            nth(0, r#"{"do":"defer","ms":1500}"#),
+            outcome(0, r#"{"do":"defer","ms":1500}"#),
             Outcome::defer_for(Duration::from_millis(1500))
         );
-        assert_eq!(nth(0, text), Outcome::unacceptable("no"));
-        assert_eq!(nth(0, r#"{"do":"reject"}"#), Outcome::reject(Reason::None, ""));
+        assert_eq!(outcome(0, text), Outcome::unacceptable("no"));
+        assert_eq!(outcome(0, r#"{"do":"reject"}"#), Outcome::reject(Reason::None, ""));
     }
 
     #[test]
-    fn a_sequence_follows_the_count_and_stays_at_its_end() {
+    fn a_sequence_follows_the_delivery_count_and_repeats_its_last_step() {
         let body = r#"{"do":"sequence","steps":["defer",{"do":"defer","ms":1},"ack"]}"#;
-        assert_eq!(nth(0, body), Outcome::defer());
-        assert_eq!(nth(1, body), Outcome::defer_for(Duration::from_millis(1)));
-        assert_eq!(nth(2, body), Outcome::ack());
-        assert_eq!(nth(9, body), Outcome::ack());
+        assert_eq!(outcome(0, body), Outcome::defer());
+        assert_eq!(outcome(1, body), Outcome::defer_for(Duration::from_millis(1)));
+        assert_eq!(outcome(2, body), Outcome::ack());
+        assert_eq!(outcome(9, body), Outcome::ack());
     }
 
     #[test]
-    fn an_unexpected_count_is_told() {
-        assert_eq!(nth(2, r#"{"do":"expect-count","n":2}"#), Outcome::ack());
+    fn an_unexpected_count_is_rejected() {
+        assert_eq!(outcome(2, r#"{"do":"expect-count","n":2}"#), Outcome::ack());
         assert_eq!(
-            nth(3, r#"{"do":"expect-count","n":2}"#),
+            outcome(3, r#"{"do":"expect-count","n":2}"#),
             Outcome::delivery_error("expected count 2, saw count 3")
         );
     }
 
     #[test]
-    fn a_command_goes_on_with_the_next() {
-        assert_eq!(nth(0, r#"{"do":"sleep","ms":1,"then":"defer"}"#), Outcome::defer());
-        assert_eq!(nth(0, r#"{"do":"log","text":"x"}"#), Outcome::ack());
-        assert_eq!(nth(0, r#"{"do":"report","then":{"do":"defer"}}"#), Outcome::defer());
+    fn a_command_can_run_another_one() {
+        assert_eq!(outcome(0, r#"{"do":"sleep","ms":1,"then":"defer"}"#), Outcome::defer());
+        assert_eq!(outcome(0, r#"{"do":"log","text":"x"}"#), Outcome::ack());
+        assert_eq!(outcome(0, r#"{"do":"report","then":{"do":"defer"}}"#), Outcome::defer());
     }
 
     #[test]
-    fn a_mistaken_command_is_never_acknowledged() {
+    fn an_invalid_command_is_never_acknowledged() {
         for body in [
             r#"{"do":"akc"}"#,
             r#"{"do":7}"#,
@@ -202,7 +201,7 @@ mod tests {
             r#"{"do":"sequence","steps":[]}"#,
             r#"{"do":"reject","reason":"bad mood"}"#,
         ] {
-            let outcome = nth(0, body);
+            let outcome = outcome(0, body);
             assert!(
                 matches!(outcome, Outcome::Reject { reason: Reason::DeliveryError, .. }),
                 "{body}: {outcome:?}"
@@ -211,13 +210,13 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "told to trap: now")]
-    fn a_trap_says_what_it_was_told() {
-        let _ = nth(0, r#"{"do":"trap","text":"now"}"#);
+    #[should_panic(expected = "trap: now")]
+    fn a_trap_has_its_text() {
+        let _ = outcome(0, r#"{"do":"trap","text":"now"}"#);
     }
 
     #[test]
-    fn a_report_shows_what_came_with_the_body() {
+    fn a_report_shows_the_message() {
         let message = Message::test("")
             .with_header("k", "v")
             .with_ordering_key("customer")

@@ -1,4 +1,4 @@
-// Orders takes orders that arrive as JSON: the rules of guests/vectors/README.md, in Go.
+// The example handler of guests/vectors/README.md in Go.
 package main
 
 import (
@@ -10,14 +10,14 @@ import (
 
 func init() { pumphouse.Handle(handle) }
 
-// main is not called.
+// main is never called.
 func main() {}
 
 type order struct {
 	ID        *string `json:"id"`
 	Quantity  *uint32 `json:"quantity"`
 	Cancelled bool    `json:"cancelled"`
-	// AvailableIn is the seconds until the goods are there. None: they are there.
+	// AvailableIn is the number of seconds until the goods are in stock.
 	AvailableIn *uint32 `json:"available_in"`
 }
 
@@ -31,12 +31,12 @@ func handle(message *pumphouse.Message) error {
 	}
 	switch {
 	case order.ID == nil || order.Quantity == nil:
-		return pumphouse.Unacceptable("the body is no order")
+		return pumphouse.Unacceptable("the body isn't an order")
 	case *order.Quantity == 0:
-		return pumphouse.Unacceptable("order %s is for nothing", *order.ID)
+		return pumphouse.Unacceptable("order %s has quantity 0", *order.ID)
 	case order.Cancelled:
 		return pumphouse.Reject("order %s was cancelled", *order.ID)
-	case isGivenUp(message):
+	case gaveUp(message):
 		return pumphouse.DeliveryError("order %s was tried %d times", *order.ID, message.DeliveryCount)
 	case order.AvailableIn != nil:
 		return pumphouse.DeferFor(time.Duration(*order.AvailableIn) * time.Second)
@@ -44,9 +44,8 @@ func handle(message *pumphouse.Message) error {
 	return nil
 }
 
-// isGivenUp says whether the message came as often as its sender allows.
-func isGivenUp(message *pumphouse.Message) bool {
-	most, there := message.Header("give-up-after")
-	deliveries, err := strconv.ParseUint(most, 10, 32)
-	return there && err == nil && uint64(message.DeliveryCount) >= deliveries
+func gaveUp(message *pumphouse.Message) bool {
+	limit, _ := message.Header("give-up-after")
+	deliveries, err := strconv.ParseUint(limit, 10, 32)
+	return err == nil && uint64(message.DeliveryCount) >= deliveries
 }

@@ -1,4 +1,4 @@
-;; The frame of every handler in handlers/: the types of pumphouse:handler@1.0.0, and the export.
+;; The common parts of the components in handlers/: the types and the export of pumphouse:handler@1.0.0.
 (component
   (import "pumphouse:handler/types@1.0.0" (instance $types
     (type $headers (list (tuple string string)))
@@ -30,8 +30,8 @@
   (alias core export $instance "memory" (core memory $memory))
   (alias core export $instance "realloc" (core func $realloc))
 
-  ;; Answers a message whose body is `good` itself, with the outcome at 8192, where memory is zero: `ack`. So each of
-  ;; the guests has a message that it behaves on.
+  ;; Acknowledges a message with the body `good` without calling the guest. The answer is at address 8192, where memory
+  ;; is zero: `ack`.
   (core module $gate
     (import "guest" "memory" (memory 0))
     (import "guest" "handle" (func $handle (param i32) (result i32)))

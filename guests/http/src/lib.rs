@@ -1,4 +1,4 @@
-//! Calls out as its message says, and rejects the message with what came of it.
+//! Sends the HTTP requests that its message describes, then rejects the message with the answers as its description.
 
 #![cfg(target_family = "wasm")]
 
@@ -13,10 +13,11 @@ use wasip2::io::streams::{InputStream, OutputStream, StreamError};
 
 pumphouse_sdk::handler!(handle);
 
-const SHOWN: usize = 1_000;
+/// Bytes of an answer that are reported.
+const MAX_SHOWN: usize = 1_000;
 const MILLION: u64 = 1_000_000;
 
-/// What to do: the requests, all begun before the first is waited for.
+/// All requests are sent before the first answer is awaited.
 #[derive(Deserialize)]
 struct Plan {
     requests: Vec<Request>,
@@ -30,9 +31,9 @@ struct Request {
     authority: String,
     path: String,
     headers: Vec<(String, String)>,
-    /// Bytes of a body; none is sent where there are none.
+    /// Length of the body.
     body: usize,
-    /// Whether a redirect is followed, as any library of a guest would.
+    /// Whether to follow a redirect, as HTTP libraries do.
     follow: bool,
     first_byte_ms: Option<u64>,
     between_bytes_ms: Option<u64>,
@@ -54,7 +55,6 @@ impl Default for Request {
     }
 }
 
-/// What came of a request.
 #[derive(Serialize, Default)]
 struct Answer {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -145,7 +145,7 @@ fn scheme(text: &str) -> Scheme {
     }
 }
 
-/// Writes until all is written or the other side takes no more.
+/// Writes until everything is written or the connection closes.
 fn write(stream: &OutputStream, mut left: usize) {
     let chunk = [b'x'; 16 * 1024];
     while left > 0 {
@@ -163,7 +163,7 @@ fn read(request: &Request, response: IncomingResponse) -> Answer {
     let status = response.status();
     let location = response.headers().get("location");
     if let (true, 300..400, Some(location)) = (request.follow, status, location.first()) {
-        return followed(request, &String::from_utf8_lossy(location));
+        return follow(request, &String::from_utf8_lossy(location));
     }
     let mut answer = Answer { status: Some(status), ..Answer::default() };
     let Ok(body) = response.consume() else { return Answer::error("no body") };
@@ -174,8 +174,7 @@ fn read(request: &Request, response: IncomingResponse) -> Answer {
     answer
 }
 
-/// What a guest's library does: another request.
-fn followed(request: &Request, location: &str) -> Answer {
+fn follow(request: &Request, location: &str) -> Answer {
     let (scheme, rest) = location.split_once("://").unwrap_or(("http", location));
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let next = Request {
@@ -192,7 +191,7 @@ fn read_all(stream: &InputStream, answer: &mut Answer) -> Result<(), String> {
         match stream.blocking_read(64 * 1024) {
             Ok(bytes) => {
                 answer.bytes += bytes.len();
-                let room = SHOWN.saturating_sub(answer.body.len());
+                let room = MAX_SHOWN.saturating_sub(answer.body.len());
                 let shown = bytes.get(..room).unwrap_or(&bytes);
                 answer.body.push_str(&String::from_utf8_lossy(shown));
             }

@@ -1,23 +1,22 @@
-//! The handler's settings: text by name, from `grants.config = { name = "value" }` of the configuration.
+//! Reads the handler's settings. Needs `grants.config = { NAME = "value" }`.
 //!
-//! A component that calls one of these functions needs that grant. In native tests the settings are those
-//! that the test's own thread has made with `config::set_for_test`.
+//! In tests, set them with `config::set_for_test`.
 
 use std::fmt;
 
-/// Why a setting could not be had.
+/// Why a setting can't be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// The store could not be asked.
+    /// The source of the settings returned an error.
     Upstream(String),
-    /// The store could not be read.
+    /// Reading failed.
     Io(String),
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Upstream(text) => write!(f, "the settings can't be asked for: {text}"),
+            Self::Upstream(text) => write!(f, "the source of the settings failed: {text}"),
             Self::Io(text) => write!(f, "the settings can't be read: {text}"),
         }
     }
@@ -25,20 +24,20 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// The setting of that name; `None` where the configuration has no such name.
+/// Returns the setting with this name, or `None` if the configuration doesn't contain it.
 ///
 /// # Errors
 ///
-/// The host could not ask or read its store. With `?` that defers the message.
+/// Fails if the host can't read its settings. With `?`, the message is tried again later.
 pub fn get(name: &str) -> Result<Option<String>, Error> {
     imp::get(name)
 }
 
-/// Every setting, in the order of the names.
+/// Returns all settings, sorted by name.
 ///
 /// # Errors
 ///
-/// The host could not ask or read its store. With `?` that defers the message.
+/// Fails if the host can't read its settings. With `?`, the message is tried again later.
 pub fn all() -> Result<Vec<(String, String)>, Error> {
     imp::all()
 }
@@ -60,7 +59,7 @@ mod imp {
         static SETTINGS: RefCell<BTreeMap<String, String>> = const { RefCell::new(BTreeMap::new()) };
     }
 
-    /// Makes or replaces a setting for the calling thread, that is, for one test.
+    /// Sets a setting for the current test.
     pub fn set_for_test(name: impl Into<String>, value: impl Into<String>) {
         SETTINGS.with_borrow_mut(|settings| settings.insert(name.into(), value.into()));
     }

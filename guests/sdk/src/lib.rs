@@ -1,6 +1,6 @@
-//! Message handlers for Pumphouse.
+//! Write message handlers for Pumphouse.
 //!
-//! A handler is one function from a [`Message`] to an [`Outcome`], or to a `Result` of it:
+//! A handler is a function that receives a [`Message`] and returns an [`Outcome`] or a `Result`:
 //!
 //! ```
 //! use pumphouse_sdk::{Failure, Message, Outcome};
@@ -8,37 +8,30 @@
 //! pumphouse_sdk::handler!(handle);
 //!
 //! fn handle(message: Message) -> Result<Outcome, Failure> {
-//!     let text = message.body_str()?; // not UTF-8: rejected as unacceptable
+//!     let text = message.body_str()?; // rejects the message if it isn't UTF-8
 //!     let amount: u64 = text.trim().parse().map_err(Failure::unacceptable)?;
 //!     Ok(if amount > 0 { Outcome::ack() } else { Outcome::defer() })
 //! }
 //! ```
 //!
-//! Built as a `cdylib` for `wasm32-wasip2`, the crate is a component that the host can run. The same
-//! function is tested natively with `cargo test`, on a message made by [`Message::test`]; no WebAssembly
-//! is involved.
+//! Test the function with `cargo test` and [`Message::test`]. To build it for Pumphouse, set the crate's type to
+//! `cdylib` and the target to `wasm32-wasip2`.
 //!
-//! # What an error means
+//! # Errors
 //!
-//! An `Err` is a [`Failure`], or anything that can be shown as text and thereby becomes one:
+//! - [`Failure::unacceptable`] rejects the message because it is invalid. [`Message::body_str`] and `Message::json`
+//!   return this error.
+//! - [`Failure::delivery_error`] rejects the message because handling it failed and another try won't help.
+//! - Any other error counts as temporary. It is printed to standard error, and the message is tried again later.
+//! - After a panic, the message is tried again later, too, unless the subscription says `on_fault = "reject"`.
 //!
-//! - [`Failure::unacceptable`] rejects the message: it can never be handled.
-//!   [`Message::body_str`] and `Message::json` fail this way.
-//! - [`Failure::delivery_error`] rejects it too: the message is fine, and handling it failed for good.
-//! - Every other error, converted by `?`, is taken for a passing trouble. Its text is written to the
-//!   standard error stream, and the message is deferred with the subscription's backoff.
+//! # Permissions
 //!
-//! A panic is not an answer. The host records it as a fault, together with the panic's message, and the
-//! message is deferred, or rejected where the subscription says so.
-//!
-//! # What a handler may do
-//!
-//! Nothing is granted by default. A component that uses [`log`] needs `grants.logging`, one that uses
-//! [`config`] needs `grants.config`, one that uses [`secrets`] needs `grants.secrets`; a component that uses
-//! none of them imports none. Outgoing HTTP is `wasi:http`, with a crate of your choice, and needs
-//! `grants.http`. Files, sockets, environment variables and arguments do not exist for a handler.
+//! [`log`], [`config`] and [`secrets`] need a grant in the handler's configuration, but only if you call them. For HTTP,
+//! use a crate for `wasi:http` and grant `grants.http`. A handler has no files, sockets, environment variables or
+//! arguments.
 
-// The bindings name this crate as the handler's own crate does.
+// The bindings refer to this crate by its name.
 #[cfg(target_family = "wasm")]
 extern crate self as pumphouse_sdk;
 
@@ -54,12 +47,9 @@ pub mod wit;
 pub use message::Message;
 pub use outcome::{Failure, IntoOutcome, Outcome, Reason};
 
-/// Makes a function the handler of this component.
+/// Makes a function the component's handler. Call it once in a crate.
 ///
-/// The function takes a [`Message`] and returns whatever is [`IntoOutcome`]: an [`Outcome`], or a `Result`
-/// of one. It is named once in a crate, whose type is `cdylib`.
-///
-/// On other targets than WebAssembly the macro only checks the function's type.
+/// On targets other than WebAssembly, the macro only checks the function's type.
 #[macro_export]
 macro_rules! handler {
     ($handle:path) => {

@@ -1,63 +1,62 @@
-//! Lines for the operator's log.
+//! Writes to the host's log. Needs `grants.logging = true`.
 //!
-//! Each line stands beside the message's id and the handler's name and version. A component that calls one
-//! of these functions needs `grants.logging = true`. A handler that logs past its budget of bytes ends with
-//! a fault. In native tests the lines go to the standard error stream.
+//! The host adds the handler's name and version and the message's ID to each line. If a handler logs too much, the
+//! host drops lines. In tests, lines go to standard error.
 
-/// How much a line matters.
+/// The severity of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
-    /// The finest detail; off unless someone is looking for a fault.
+    /// Every detail, for finding a bug.
     Trace,
-    /// For whoever works on the handler.
+    /// Details for developers.
     Debug,
-    /// What is worth knowing in daily operation.
+    /// Normal events.
     Info,
-    /// Something is odd, and the work goes on.
+    /// Something unexpected; the handler continues.
     Warn,
-    /// Something failed.
+    /// An operation failed.
     Error,
-    /// The handler cannot go on.
+    /// The handler can't continue.
     Critical,
 }
 
-/// Adds a line at [`Level::Trace`].
+/// Writes a line at [`Level::Trace`].
 pub fn trace(text: impl AsRef<str>) {
     line(Level::Trace, "", text.as_ref());
 }
 
-/// Adds a line at [`Level::Debug`].
+/// Writes a line at [`Level::Debug`].
 pub fn debug(text: impl AsRef<str>) {
     line(Level::Debug, "", text.as_ref());
 }
 
-/// Adds a line at [`Level::Info`].
+/// Writes a line at [`Level::Info`].
 pub fn info(text: impl AsRef<str>) {
     line(Level::Info, "", text.as_ref());
 }
 
-/// Adds a line at [`Level::Warn`].
+/// Writes a line at [`Level::Warn`].
 pub fn warn(text: impl AsRef<str>) {
     line(Level::Warn, "", text.as_ref());
 }
 
-/// Adds a line at [`Level::Error`].
+/// Writes a line at [`Level::Error`].
 pub fn error(text: impl AsRef<str>) {
     line(Level::Error, "", text.as_ref());
 }
 
-/// Adds a line at [`Level::Critical`].
+/// Writes a line at [`Level::Critical`].
 pub fn critical(text: impl AsRef<str>) {
     line(Level::Critical, "", text.as_ref());
 }
 
-/// Adds one line. `context` says which part of the handler speaks; an empty one is fine.
+/// Writes a line. `context` names the part of the handler that writes it; it may be empty.
 #[cfg(target_family = "wasm")]
 pub fn line(level: Level, context: &str, text: &str) {
     crate::wit::log(level, context, text);
 }
 
-/// Adds one line. `context` says which part of the handler speaks; an empty one is fine.
+/// Writes a line. `context` names the part of the handler that writes it; it may be empty.
 #[cfg(not(target_family = "wasm"))]
 pub fn line(level: Level, context: &str, text: &str) {
     eprintln!("{level:?} {context} {text}");

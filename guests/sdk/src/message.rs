@@ -1,74 +1,72 @@
-//! What a handler is given.
+//! The message that a handler receives.
 
 use std::time::SystemTime;
 
 use crate::Failure;
 
-/// One delivery of one message.
+/// A message, as the broker delivered it this time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Message {
-    /// The broker's id of the message. It stays the same over every redelivery.
+    /// The broker's ID for the message. It stays the same when the message is delivered again.
     pub id: String,
 
-    /// The name of the source that the message came from, as the configuration spells it.
+    /// The queue or subscription that the message came from, by its name in the configuration.
     pub source: String,
 
-    /// How many deliveries of this message came before this one: 0 the first time.
+    /// How often the message was delivered before: 0 the first time.
     ///
-    /// On brokers whose counter is approximate (Amazon SQS) it is at least the number of earlier deliveries
-    /// that reached a handler.
+    /// The broker counts. Amazon SQS sometimes counts too many, never too few.
     pub delivery_count: u32,
 
-    /// What the sender attached, in the order in which the broker gives it. A binary value is in base64, a
-    /// number in decimal digits.
+    /// The sender's headers, as pairs of name and value. Binary values are in base64, numbers are in decimal.
     pub headers: Vec<(String, String)>,
 
-    /// The media type of the body, where the sender named one.
+    /// The body's media type, if the sender named one.
     pub content_type: Option<String>,
 
-    /// Messages of one key are handled one after another on an ordered source. `None`: no order is kept.
+    /// Messages with the same key are handled in order, one after another, if the source supports it.
     pub ordering_key: Option<String>,
 
-    /// When the broker took the message, to the millisecond, where the broker tells.
+    /// When the broker accepted the message, if the broker says so.
     pub published_at: Option<SystemTime>,
 
-    /// The body, byte for byte as it was sent.
+    /// The body, unchanged.
     pub body: Vec<u8>,
 }
 
 impl Message {
-    /// The body as text.
+    /// Returns the body as text.
     ///
     /// # Errors
     ///
-    /// A body that is not UTF-8 is a [`Failure`] that rejects the message as unacceptable.
+    /// Fails if the body isn't UTF-8. With `?`, the message is rejected as invalid.
     pub fn body_str(&self) -> Result<&str, Failure> {
         std::str::from_utf8(&self.body)
-            .map_err(|error| Failure::unacceptable(format_args!("the body is not UTF-8: {error}")))
+            .map_err(|error| Failure::unacceptable(format_args!("the body isn't UTF-8: {error}")))
     }
 
-    /// The body, read as JSON.
+    /// Parses the body as JSON.
     ///
     /// # Errors
     ///
-    /// A body that is not JSON, or not of the shape of `T`, is a [`Failure`] that rejects the message as
-    /// unacceptable.
+    /// Fails if the body isn't JSON or doesn't fit `T`. With `?`, the message is rejected as invalid.
     #[cfg(feature = "json")]
     pub fn json<'a, T: serde::Deserialize<'a>>(&'a self) -> Result<T, Failure> {
-        serde_json::from_slice(&self.body)
-            .map_err(|error| Failure::unacceptable(format_args!("the body can't be read: {error}")))
+        serde_json::from_slice(&self.body).map_err(|error| {
+            Failure::unacceptable(format_args!("the body isn't the expected JSON: {error}"))
+        })
     }
 
-    /// The first header of that name, upper and lower case being different.
+    /// Returns the first header with this name. Upper and lower case differ.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 }
 
-/// Messages for tests of a handler.
+/// Messages for tests.
 impl Message {
-    /// A first delivery of a message with that body, id `test-message`, from the source `test`.
+    /// Creates a message with this body that is delivered for the first time.
     pub fn test(body: impl Into<Vec<u8>>) -> Self {
         Self {
             id: "test-message".into(),
@@ -82,49 +80,49 @@ impl Message {
         }
     }
 
-    /// The same message with that id.
+    /// Sets the ID.
     #[must_use]
     pub fn with_id(mut self, id: impl Into<String>) -> Self {
         self.id = id.into();
         self
     }
 
-    /// The same message from that source.
+    /// Sets the source.
     #[must_use]
     pub fn with_source(mut self, source: impl Into<String>) -> Self {
         self.source = source.into();
         self
     }
 
-    /// The same message after so many earlier deliveries.
+    /// Sets how often the message was delivered before.
     #[must_use]
     pub fn with_delivery_count(mut self, earlier: u32) -> Self {
         self.delivery_count = earlier;
         self
     }
 
-    /// The same message with one more header at the end.
+    /// Adds a header.
     #[must_use]
     pub fn with_header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.headers.push((name.into(), value.into()));
         self
     }
 
-    /// The same message with that media type.
+    /// Sets the media type.
     #[must_use]
     pub fn with_content_type(mut self, content_type: impl Into<String>) -> Self {
         self.content_type = Some(content_type.into());
         self
     }
 
-    /// The same message with that ordering key.
+    /// Sets the ordering key.
     #[must_use]
     pub fn with_ordering_key(mut self, key: impl Into<String>) -> Self {
         self.ordering_key = Some(key.into());
         self
     }
 
-    /// The same message, published at that time.
+    /// Sets the time of publication.
     #[must_use]
     pub fn with_published_at(mut self, time: SystemTime) -> Self {
         self.published_at = Some(time);

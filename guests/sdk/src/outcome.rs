@@ -1,115 +1,114 @@
-//! What a handler answers.
+//! The answers that a handler can give.
 
 use std::fmt::Display;
 use std::time::Duration;
 
-/// What becomes of the message.
+/// The handler's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Outcome {
-    /// Done: the message is removed from its source.
+    /// Success: the message is removed.
     Ack,
 
-    /// Not now: the message is released and comes back after that delay, or after the subscription's backoff
-    /// where it is `None`. The host takes whole milliseconds, a fraction rounded up, and shortens a delay that
-    /// the broker can't give. At the subscription's budget a deferral becomes a rejection.
+    /// Try again later: after this delay, or after the subscription's `retry` delay.
+    ///
+    /// If the broker can't delay the message that long, it comes back earlier. When the message has used up its
+    /// `max_deliveries`, it goes to `dead_letter` instead.
     Defer(Option<Duration>),
 
-    /// Never: the message is copied to the destination of the reason, then removed from its source.
+    /// Give up: the message moves to another destination, which depends on the reason.
     Reject {
-        /// Decides the destination.
+        /// Decides where the message goes.
         reason: Reason,
-        /// Why, for the person who will look at the rejected message.
+        /// An explanation for the person who looks at the rejected message.
         description: String,
     },
 }
 
-/// Where a rejected message goes.
+/// Why a message is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// The message itself can never be handled: it goes to the invalid-message destination, or to the
-    /// dead-letter destination where there is none.
+    /// The message is invalid. It goes to `invalid_message`, or to `dead_letter` if there is none.
     Unacceptable,
 
-    /// The message is fine and handling it failed for good: it goes to the dead-letter destination.
+    /// Handling the message failed and another try won't help. It goes to `dead_letter`.
     DeliveryError,
 
-    /// No reason is given: it goes to the dead-letter destination.
+    /// No reason. It goes to `dead_letter`.
     None,
 }
 
 impl Outcome {
-    /// Done.
+    /// Success: the message is removed.
     pub fn ack() -> Self {
         Self::Ack
     }
 
-    /// Not now; again after the subscription's backoff.
+    /// Try again after the subscription's `retry` delay.
     pub fn defer() -> Self {
         Self::Defer(None)
     }
 
-    /// Not now; again after that delay.
+    /// Try again after this delay.
     pub fn defer_for(delay: Duration) -> Self {
         Self::Defer(Some(delay))
     }
 
-    /// Never, for that reason.
+    /// Give up.
     pub fn reject(reason: Reason, description: impl Display) -> Self {
         Self::Reject { reason, description: description.to_string() }
     }
 
-    /// Never, because the message itself can't be handled.
+    /// Give up because the message is invalid.
     pub fn unacceptable(description: impl Display) -> Self {
         Self::reject(Reason::Unacceptable, description)
     }
 
-    /// Never, because handling it failed for good.
+    /// Give up because handling the message failed and another try won't help.
     pub fn delivery_error(description: impl Display) -> Self {
         Self::reject(Reason::DeliveryError, description)
     }
 }
 
-/// Why a handler could not answer with an [`Outcome`] of its own; for use with `?`.
+/// An error that decides what happens to the message.
 ///
-/// Whatever can be shown as text becomes [`Failure::Defer`] by itself.
+/// `?` turns any other error into [`Failure::Defer`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// A passing trouble, with its text: it is written to the standard error stream, and the message is
-    /// deferred with the subscription's backoff.
+    /// A temporary problem: the text is printed to standard error, and the message is tried again after the
+    /// subscription's `retry` delay.
     Defer(String),
 
     /// The message is rejected.
     Reject {
-        /// Decides the destination.
+        /// Decides where the message goes.
         reason: Reason,
-        /// Why, for the person who will look at the rejected message.
+        /// An explanation for the person who looks at the rejected message.
         description: String,
     },
 }
 
 impl Failure {
-    /// The message itself can't be handled. Fits `map_err`.
+    /// The message is invalid. For `map_err`.
     pub fn unacceptable(description: impl Display) -> Self {
         Self::Reject { reason: Reason::Unacceptable, description: description.to_string() }
     }
 
-    /// Handling the message failed for good. Fits `map_err`.
+    /// Handling the message failed and another try won't help. For `map_err`.
     pub fn delivery_error(description: impl Display) -> Self {
         Self::Reject { reason: Reason::DeliveryError, description: description.to_string() }
     }
 }
 
 impl<E: Display> From<E> for Failure {
-    /// The alternate form shows an error's causes where the error's type supports it.
     fn from(error: E) -> Self {
-        Self::Defer(format!("{error:#}"))
+        Self::Defer(format!("{error:#}")) // `#` adds the causes of an anyhow error
     }
 }
 
-/// What a handler function may return.
+/// The types that a handler may return: [`Outcome`], or a `Result` of it.
 pub trait IntoOutcome {
-    /// The answer to the host.
+    /// Converts the value into an answer.
     fn into_outcome(self) -> Outcome;
 }
 

@@ -1,11 +1,9 @@
-//! The handler's secrets: text by name, each granted by `grants.secrets.NAME` of the configuration.
+//! Reads the handler's secrets. Needs `grants.secrets.NAME = { env = "VARIABLE" }`.
 //!
-//! A component that calls this needs a grant of at least one secret. The host writes `[secret NAME]` where a
-//! secret stands as it is in a log line, a panic's message or a rejection's description; it does not find one
-//! that is encoded or cut in pieces. In native tests the secrets are those that the test's own thread has made
-//! with `secrets::set_for_test`.
+//! If a secret appears in a log line, a panic or a rejection, the host replaces it with `[secret NAME]`. It doesn't
+//! recognize a secret that you have encoded or split. In tests, set secrets with `secrets::set_for_test`.
 
-/// The secret of that name; `None` where the configuration grants no such name.
+/// Returns the secret with this name, or `None` if the configuration doesn't grant it.
 pub fn get(name: &str) -> Option<String> {
     imp::get(name)
 }
@@ -25,7 +23,7 @@ mod imp {
         static SECRETS: RefCell<BTreeMap<String, String>> = const { RefCell::new(BTreeMap::new()) };
     }
 
-    /// Makes or replaces a secret for the calling thread, that is, for one test.
+    /// Sets a secret for the current test.
     pub fn set_for_test(name: impl Into<String>, value: impl Into<String>) {
         SECRETS.with_borrow_mut(|secrets| secrets.insert(name.into(), value.into()));
     }

@@ -1,5 +1,4 @@
-//! Between the generated bindings and the SDK's own types. Not part of the public interface: only the
-//! `handler!` macro looks in here.
+//! Converts between the generated bindings and the SDK's types. Not a public API: only the `handler!` macro uses it.
 
 #![allow(missing_docs, unreachable_pub)]
 
@@ -15,16 +14,6 @@ pub mod bindings {
         generate_all,
         pub_export_macro: true,
         export_macro_name: "export_handler",
-        runtime_path: "::pumphouse_sdk::wit::runtime",
-    });
-}
-
-/// A world of its own, so that a handler without secrets is what it was.
-#[allow(unsafe_code, clippy::all, clippy::restriction)]
-mod secrets_bindings {
-    wit_bindgen::generate!({
-        path: "wit",
-        world: "pumphouse:secrets/client",
         runtime_path: "::pumphouse_sdk::wit::runtime",
     });
 }
@@ -68,7 +57,7 @@ impl From<crate::Outcome> for Outcome {
     }
 }
 
-/// Rounded up, so that a message never comes back before the time that was asked for.
+/// Rounds up, so that a message never comes back too early.
 fn millis(delay: Duration) -> u64 {
     delay.as_nanos().div_ceil(1_000_000).try_into().unwrap_or(u64::MAX)
 }
@@ -95,11 +84,7 @@ pub(crate) fn log(level: Level, context: &str, text: &str) {
     logging::log(level, context, text);
 }
 
-pub(crate) mod secrets {
-    pub(crate) fn get(name: &str) -> Option<String> {
-        super::secrets_bindings::pumphouse::secrets::store::get(name)
-    }
-}
+pub(crate) use bindings::pumphouse::handler::secrets;
 
 pub(crate) mod config {
     use super::store;

@@ -1,4 +1,4 @@
-//! Reads the secret `token` and gives it away in the way that its message names.
+//! Reads the secret `token` and leaks it in the way that its message names.
 
 use pumphouse_sdk::{Failure, Message, Outcome, config, log, secrets};
 

@@ -1,4 +1,4 @@
-//! What is asked, and what is answered.
+//! The admin paths and their responses.
 
 use axum::extract::DefaultBodyLimit;
 use axum::extract::State;
@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::{AdminPorts, queues, tenants};
 
-/// The media type that scrapers know.
+/// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 pub(crate) fn router(ports: AdminPorts) -> Router {
@@ -31,7 +31,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .with_state(ports)
 }
 
-/// An answer that is true for this moment alone.
+/// A JSON response that must not be cached.
 pub(crate) fn now(status: StatusCode, body: impl Serialize) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], Json(body)).into_response()
 }
@@ -48,7 +48,6 @@ async fn health() -> Response {
 #[derive(Serialize)]
 struct Readiness {
     ready: bool,
-    /// The subscriptions that are not.
     not_ready: Vec<NotReady>,
 }
 
@@ -78,7 +77,7 @@ impl From<SubscriptionStatus> for NotReady {
 #[derive(Serialize)]
 struct Status {
     version: &'static str,
-    /// Why the configuration on disk is not in force.
+    /// Why the configuration file isn't in use.
     configuration_problem: Option<String>,
     subscriptions: Vec<Subscription>,
     handlers: Vec<Handler>,
@@ -141,7 +140,7 @@ struct Refusal {
     error: String,
 }
 
-/// Says what was wrong with a request.
+/// A JSON response with an error message.
 pub(crate) fn refuse(status: StatusCode, error: impl Into<String>) -> Response {
     now(status, Refusal { error: error.into() })
 }

@@ -1,4 +1,4 @@
-//! The queues of the embedded broker, for an operator on the same machine: publish, and look.
+//! Lets an operator on the same machine publish to the embedded broker's queues and see their messages.
 
 use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_contract::ports::{PublishError, Queues, Waiting};
+use pumphouse_contract::ports::{PublishError, QueuedMessage, Queues};
 use pumphouse_contract::{HeaderValue, Headers, Outgoing};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -16,11 +16,10 @@ use tokio::sync::Semaphore;
 use crate::AdminPorts;
 use crate::answers::{now, refuse};
 
-/// The longest request: a message of 4 MiB in base64, and what is around it.
+/// Maximum size of a request: a message of 4 MiB in base64, and the JSON around it.
 pub(crate) const LONGEST_REQUEST: usize = 6 << 20;
-/// The most messages of one look.
 const MOST_SHOWN: usize = 100;
-/// Looks at once. Each holds its bodies twice, as they are and as they are shown.
+/// Maximum number of concurrent requests to see messages. Each keeps every body in memory twice, raw and encoded.
 const LOOKS_AT_ONCE: usize = 4;
 
 static LOOKS: Semaphore = Semaphore::const_new(LOOKS_AT_ONCE);
@@ -51,7 +50,8 @@ pub(crate) async fn publish(
         Ok(queues) => queues,
         Err(refusal) => return *refusal,
     };
-    // A page in a browser can send no such request without asking first, and nobody answers that question.
+    // Protects against web pages: a browser sends JSON to another site only after a preflight request, and we don't
+    // allow any.
     if !is_json(&headers) {
         return refuse(
             StatusCode::UNSUPPORTED_MEDIA_TYPE,
@@ -102,9 +102,9 @@ struct Item {
     content_type: Option<String>,
     ordering_key: Option<String>,
     published_at: Option<String>,
-    /// The body, where it is text.
+    /// The body if it is UTF-8 text.
     body: Option<String>,
-    /// The body, where it is not.
+    /// The body if it isn't UTF-8 text.
     body_base64: Option<String>,
 }
 
@@ -121,7 +121,7 @@ pub(crate) async fn peek(
     };
     let max = look.max.unwrap_or(MOST_SHOWN).min(MOST_SHOWN);
     let Ok(_look) = LOOKS.try_acquire() else {
-        let error = "too many looks into queues at once; ask again";
+        let error = "too many requests for messages; try again";
         return refuse(StatusCode::TOO_MANY_REQUESTS, error);
     };
     match queues.peek(&queue, max).await {
@@ -132,9 +132,9 @@ pub(crate) async fn peek(
     }
 }
 
-impl From<Waiting> for Item {
-    fn from(waiting: Waiting) -> Self {
-        let Waiting { message, deliveries, state } = waiting;
+impl From<QueuedMessage> for Item {
+    fn from(waiting: QueuedMessage) -> Self {
+        let QueuedMessage { message, deliveries, state } = waiting;
         let text = std::str::from_utf8(&message.body).ok().map(str::to_owned);
         Self {
             id: message.id.clone(),
@@ -157,7 +157,7 @@ fn shown(value: &HeaderValue) -> String {
     }
 }
 
-/// The queues, where there are any and the request was meant for this host.
+/// Returns the queues if the host has any and the `Host` header is valid.
 fn allowed(ports: &AdminPorts, headers: &HeaderMap) -> Result<Arc<dyn Queues>, Box<Response>> {
     let Some(queues) = &ports.queues else {
         let error = "this host has no embedded broker";
@@ -171,7 +171,8 @@ fn allowed(ports: &AdminPorts, headers: &HeaderMap) -> Result<Arc<dyn Queues>, B
     Ok(queues.clone())
 }
 
-/// Whether a `Host` header names an address. A name could be anyone's who made it point here.
+/// Whether a `Host` header contains an IP address or `localhost`. Any other name could belong to an attacker who
+/// points it here (DNS rebinding).
 fn is_address(host: &str) -> bool {
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.chars().all(|c| c.is_ascii_digit()) => name,
@@ -190,7 +191,9 @@ fn is_json(headers: &HeaderMap) -> bool {
 fn failed(error: &PublishError) -> Response {
     let status = match error {
         PublishError::Missing(..) => StatusCode::NOT_FOUND,
-        PublishError::Refused(..) => StatusCode::UNPROCESSABLE_ENTITY,
+        PublishError::Refused(..) | PublishError::CopyRefused(..) => {
+            StatusCode::UNPROCESSABLE_ENTITY
+        }
         PublishError::Unavailable(..) => StatusCode::SERVICE_UNAVAILABLE,
     };
     refuse(status, error.to_string())

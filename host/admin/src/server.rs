@@ -1,12 +1,18 @@
-//! Accepts and bounds connections, so that no client can hold the host.
+//! Accepts connections and limits them, so that no client can block the others.
 
+use std::convert::Infallible;
 use std::future::Future;
 use std::io;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use axum::response::Response;
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::net::{TcpListener, TcpStream};
@@ -14,50 +20,54 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
+use crate::stages::{Connection, Stage, Stages};
 use crate::{AdminPorts, answers};
 
-/// How many connections are open at once; more wait to be accepted.
-pub const MOST_CONNECTIONS: usize = 64;
+/// Maximum number of open connections: the sum of all stages, and some that are closing.
+const MAX_CONNECTIONS: usize = 512;
 
 /// How long a client may take to send its request.
 pub const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a connection may last. It carries one request.
+/// Maximum duration of a connection. Each carries one request.
 pub const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long open connections may last once serving ends.
+/// How long open connections may last after the shutdown begins.
 pub const STOP_GRACE: Duration = Duration::from_secs(2);
 
-/// The longest wait between two attempts to accept where the system has no room for a connection.
+/// How long to wait after the system refused to accept a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 
-/// The most bytes of a request's line and headers.
+/// Maximum size of the request line and headers together.
 const HEADER_BYTES: usize = 16 * 1024;
 
-/// Answers on `listener` until `shutdown` is done, and then for at most [`STOP_GRACE`].
+/// Serves requests on `listener` until `shutdown` completes, and then finishes open ones for at most [`STOP_GRACE`].
 ///
-/// A connection carries one request, lasts at most [`CONNECTION_TIMEOUT`] and has [`HEADER_TIMEOUT`] to ask; a
-/// request's body is bounded. At most [`MOST_CONNECTIONS`] are open at once. Dropping the future closes them all.
+/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`]. The client must send the request's
+/// headers within [`HEADER_TIMEOUT`]. The size of the body is limited. If too many connections are at the same stage
+/// of a request, the oldest of them is closed. Dropping the future closes all connections.
 ///
 /// # Errors
-/// The listener has no address: it is not one.
+/// Fails if the listener's address can't be read.
 pub async fn serve(
     listener: TcpListener,
     ports: AdminPorts,
     shutdown: impl Future<Output = ()> + Send,
 ) -> io::Result<()> {
     let address = listener.local_addr()?;
-    tracing::info!(%address, "admin listener serves");
+    tracing::info!(%address, "admin listener started");
     let router = answers::router(ports);
     let (stop, stopping) = watch::channel(());
+    let stages = Arc::<Stages>::default();
     let mut connections = JoinSet::new();
     let mut shutdown = pin!(shutdown);
     loop {
-        // Each branch can be dropped at any await: a connection is either accepted and spawned or still queued.
+        // Every branch is cancel safe: a connection is either accepted and spawned, or still queued.
         tokio::select! {
             () = &mut shutdown => break,
-            stream = accept(&listener), if connections.len() < MOST_CONNECTIONS => {
-                connections.spawn(converse(stream, router.clone(), stopping.clone()));
+            stream = accept(&listener), if connections.len() < MAX_CONNECTIONS => {
+                let place = Arc::new(Connection::new(stages.clone()));
+                connections.spawn(converse(stream, router.clone(), place, stopping.clone()));
             }
             Some(ended) = connections.join_next() => note(ended),
         }
@@ -69,14 +79,14 @@ pub async fn serve(
     Ok(())
 }
 
-/// The next connection. A client that is gone again is none; a system without room is asked again.
+/// Waits for the next connection. Ignores clients that have disconnected, and retries after other errors.
 async fn accept(listener: &TcpListener) -> TcpStream {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => return stream,
             Err(error) if is_of_one_connection(&error) => {}
             Err(error) => {
-                tracing::warn!(%error, "admin listener can't accept a connection");
+                tracing::warn!(%error, "admin connection not accepted");
                 sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -92,38 +102,51 @@ fn is_of_one_connection(error: &io::Error) -> bool {
     )
 }
 
-/// One request and its answer.
-async fn converse(stream: TcpStream, router: Router, stopping: watch::Receiver<()>) {
-    let bounded = timeout(CONNECTION_TIMEOUT, answer(stream, router, stopping)).await;
-    match bounded {
-        Ok(Ok(())) => {}
-        // Clients come and go as they like.
-        Ok(Err(error)) => tracing::debug!(%error, "admin connection failed"),
-        Err(_) => tracing::debug!("admin connection took too long"),
+/// Serves one request.
+async fn converse(
+    stream: TcpStream,
+    router: Router,
+    place: Arc<Connection>,
+    mut stopping: watch::Receiver<()>,
+) {
+    let handling = place.clone();
+    let service = service_fn(move |request| handle(request, router.clone(), handling.clone()));
+    let mut connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_TIMEOUT)
+        .max_buf_size(HEADER_BYTES)
+        .keep_alive(false)
+        .serve_connection(TokioIo::new(stream), service);
+    let ended = tokio::select! {
+        ended = &mut connection => ended,
+        // The sender is dropped when serving ends. Requests that haven't arrived by then aren't answered.
+        _ = stopping.changed() => {
+            std::pin::Pin::new(&mut connection).graceful_shutdown();
+            connection.await
+        }
+        () = place.replaced() => return abort(connection.into_parts().io.into_inner()),
+        () = sleep(CONNECTION_TIMEOUT) => return abort(connection.into_parts().io.into_inner()),
+    };
+    if let Err(error) = ended {
+        tracing::debug!(%error, "admin connection failed");
     }
 }
 
-async fn answer(
-    stream: TcpStream,
+/// Closes a slow client's connection, and discards the data that the system would still send.
+fn abort(stream: TcpStream) {
+    tracing::debug!("slow admin connection closed");
+    let _ = stream.set_zero_linger();
+}
+
+async fn handle(
+    request: Request<Incoming>,
     router: Router,
-    mut stopping: watch::Receiver<()>,
-) -> hyper::Result<()> {
-    let mut connection = pin!(
-        http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(HEADER_TIMEOUT)
-            .max_buf_size(HEADER_BYTES)
-            .keep_alive(false)
-            .serve_connection(TokioIo::new(stream), TowerToHyperService::new(router))
-    );
-    tokio::select! {
-        result = connection.as_mut() => result,
-        // The sender is dropped when serving ends: who has not asked by then is not answered.
-        _ = stopping.changed() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    }
+    place: Arc<Connection>,
+) -> Result<Response, Infallible> {
+    place.enter(Stage::Handling);
+    let answer = TowerToHyperService::new(router).call(request).await;
+    place.enter(Stage::Answer);
+    answer
 }
 
 async fn finish(mut connections: JoinSet<()>) {
@@ -139,6 +162,6 @@ async fn finish(mut connections: JoinSet<()>) {
 
 fn note(ended: Result<(), JoinError>) {
     if let Err(error) = ended {
-        tracing::error!(%error, "an admin request ended without an answer");
+        tracing::error!(%error, "admin request failed");
     }
 }

@@ -1,4 +1,4 @@
-//! Tenants and handlers: what they may use, and what they have used.
+//! Tenants and handlers with their limits and usage.
 
 use std::collections::BTreeMap;
 
@@ -6,20 +6,19 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use pumphouse_contract::Account;
+use pumphouse_contract::Usage;
+use pumphouse_contract::effective_limits::Limit;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
-use pumphouse_contract::terms::Limit;
 use serde::{Deserialize, Serialize};
 
 use crate::AdminPorts;
 use crate::answers::{now, refuse};
 
-/// How many are on a page where the request doesn't say.
+/// Page size if the request has none.
 const DEFAULT_PAGE: usize = 100;
-/// The most on a page.
 const LARGEST_PAGE: usize = 1_000;
 
-/// Which page of a list: those whose name comes after `after`, at most `limit` of them.
+/// A page of a list: at most `limit` entries with names after `after`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Page {
@@ -28,7 +27,6 @@ pub(crate) struct Page {
     after: String,
 }
 
-/// Which handlers.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HandlersPage {
@@ -43,7 +41,7 @@ type Asked<T> = Result<Query<T>, QueryRejection>;
 #[derive(Serialize)]
 struct TenantList {
     tenants: Vec<Tenant>,
-    /// What to ask for after this page; none at the end.
+    /// The value of `after` for the next page. `None` on the last page.
     next: Option<String>,
 }
 
@@ -56,16 +54,15 @@ struct HandlerList {
 #[derive(Serialize)]
 struct Tenant {
     name: String,
-    /// How many handlers are loaded or known.
     handlers: usize,
-    /// Those whose file on disk is not the version in use.
+    /// Handlers whose file on disk isn't the version in use.
     problems: usize,
     limits: BTreeMap<&'static str, String>,
     weight: u32,
-    computing: usize,
+    running: usize,
     waiting: usize,
-    slowed: bool,
-    account: Used,
+    throttled: bool,
+    usage: Used,
 }
 
 #[derive(Serialize)]
@@ -75,14 +72,14 @@ struct Handler {
     digest: String,
     component: String,
     problem: Option<String>,
-    runtime: Option<String>,
+    instances: Option<&'static str>,
     limits: BTreeMap<&'static str, String>,
-    /// Names, and whom HTTP may be spoken to with; never a value.
+    /// Names and HTTP destinations, but never secret values.
     grants: Vec<String>,
-    account: Used,
+    usage: Used,
 }
 
-/// An account, as it is shown.
+/// Resource usage in JSON.
 #[derive(Serialize)]
 struct Used {
     calls: u64,
@@ -93,9 +90,9 @@ struct Used {
     limit_trips: BTreeMap<&'static str, u64>,
     dropped: u64,
     cpu_seconds: f64,
-    waited_seconds: f64,
+    wait_seconds: f64,
     memory_peak_bytes: u64,
-    memory_lately_bytes: u64,
+    memory_recent_peak_bytes: u64,
     host_calls: u64,
     bytes_in: u64,
     bytes_out: u64,
@@ -106,30 +103,30 @@ struct Used {
     instances_peak: u64,
 }
 
-impl From<Account> for Used {
-    fn from(account: Account) -> Self {
-        let faults = account.fault_kinds().map(|(kind, faults)| (kind.label(), faults)).collect();
-        let limit_trips = account.limit_trips().collect();
+impl From<Usage> for Used {
+    fn from(usage: Usage) -> Self {
+        let faults = usage.fault_kinds().map(|(kind, faults)| (kind.label(), faults)).collect();
+        let limit_trips = usage.limit_trips().collect();
         Self {
-            calls: account.calls,
-            acks: account.acks,
-            defers: account.defers,
-            rejects: account.rejects,
+            calls: usage.calls,
+            acks: usage.acks,
+            defers: usage.defers,
+            rejects: usage.rejects,
             faults,
             limit_trips,
-            dropped: account.dropped,
-            cpu_seconds: account.cpu.as_secs_f64(),
-            waited_seconds: account.waited.as_secs_f64(),
-            memory_peak_bytes: account.memory_peak,
-            memory_lately_bytes: account.memory_peak_lately,
-            host_calls: account.host_calls,
-            bytes_in: account.bytes_in,
-            bytes_out: account.bytes_out,
-            log_lines: account.log_lines,
-            log_bytes: account.log_bytes,
-            log_dropped: account.log_dropped,
-            instances: account.instances,
-            instances_peak: account.instances_peak,
+            dropped: usage.dropped,
+            cpu_seconds: usage.cpu.as_secs_f64(),
+            wait_seconds: usage.waited.as_secs_f64(),
+            memory_peak_bytes: usage.memory_peak,
+            memory_recent_peak_bytes: usage.memory_recent_peak,
+            host_calls: usage.host_calls,
+            bytes_in: usage.bytes_in,
+            bytes_out: usage.bytes_out,
+            log_lines: usage.log_lines,
+            log_bytes: usage.log_bytes,
+            log_dropped: usage.log_dropped,
+            instances: usage.instances,
+            instances_peak: usage.instances_peak,
         }
     }
 }
@@ -174,8 +171,8 @@ pub(crate) async fn handlers(
     let listed = ports.handlers.list().into_iter().filter(wanted);
     let (shown, next) = cut(listed, page.limit, |handler| &handler.name);
     let tenants = ports.tenants.list();
-    let accounts = accounts(&tenants);
-    let handlers = shown.into_iter().map(|one| shown_handler(&ports, one, &accounts)).collect();
+    let usages = usages(&tenants);
+    let handlers = shown.into_iter().map(|one| shown_handler(&ports, one, &usages)).collect();
     now(StatusCode::OK, HandlerList { handlers, next })
 }
 
@@ -189,11 +186,11 @@ pub(crate) async fn handler(
         return refuse(StatusCode::NOT_FOUND, format!("there is no handler {name:?}"));
     };
     let tenants = ports.tenants.list();
-    let accounts = accounts(&tenants);
-    now(StatusCode::OK, shown_handler(&ports, handler, &accounts))
+    let usages = usages(&tenants);
+    now(StatusCode::OK, shown_handler(&ports, handler, &usages))
 }
 
-/// A page of a list that is in order, and the name after which the next one begins.
+/// Returns one page of a sorted list, and the last name on it if more follow.
 fn cut<T>(
     mut listed: impl Iterator<Item = T>,
     limit: Option<usize>,
@@ -210,7 +207,7 @@ fn tenant_of(handler: &str) -> &str {
     handler.split_once('/').map_or("", |(tenant, _)| tenant)
 }
 
-/// By tenant, how many handlers have one.
+/// Number of handlers with a problem, by tenant.
 fn problems(handlers: &[HandlerStatus]) -> BTreeMap<String, usize> {
     let mut problems = BTreeMap::new();
     for handler in handlers.iter().filter(|handler| handler.problem.is_some()) {
@@ -219,10 +216,10 @@ fn problems(handlers: &[HandlerStatus]) -> BTreeMap<String, usize> {
     problems
 }
 
-/// By full name.
-fn accounts(tenants: &[TenantStatus]) -> BTreeMap<&str, Account> {
+/// Usage by the handler's full name.
+fn usages(tenants: &[TenantStatus]) -> BTreeMap<&str, Usage> {
     let handlers = tenants.iter().flat_map(|tenant| &tenant.handlers);
-    handlers.map(|handler| (handler.name.as_str(), handler.account)).collect()
+    handlers.map(|handler| (handler.name.as_str(), handler.usage)).collect()
 }
 
 fn limits(limits: Vec<Limit>) -> BTreeMap<&'static str, String> {
@@ -234,16 +231,16 @@ fn shown_tenant(
     tenant: TenantStatus,
     problems: &BTreeMap<String, usize>,
 ) -> Tenant {
-    let terms = ports.terms.of_tenant(&tenant.name);
+    let terms = ports.terms.tenant(&tenant.name);
     Tenant {
         handlers: tenant.handlers.len(),
         problems: problems.get(&tenant.name).copied().unwrap_or_default(),
         limits: terms.map(|terms| limits(terms.limits)).unwrap_or_default(),
         weight: tenant.weight,
-        computing: tenant.computing,
+        running: tenant.running,
         waiting: tenant.waiting,
-        slowed: tenant.slowed,
-        account: tenant.account.into(),
+        throttled: tenant.throttled,
+        usage: tenant.usage.into(),
         name: tenant.name,
     }
 }
@@ -251,13 +248,13 @@ fn shown_tenant(
 fn shown_handler(
     ports: &AdminPorts,
     handler: HandlerStatus,
-    accounts: &BTreeMap<&str, Account>,
+    usages: &BTreeMap<&str, Usage>,
 ) -> Handler {
     let HandlerStatus { name, digest, component, problem } = handler;
-    let account = accounts.get(name.as_str()).copied().unwrap_or_default();
-    let (mut runtime, mut granted, mut of_calls) = (None, Vec::new(), Vec::new());
-    if let Some(terms) = ports.terms.of_handler(&name) {
-        (runtime, granted, of_calls) = (Some(terms.runtime), terms.grants, terms.limits);
+    let usage = usages.get(name.as_str()).copied().unwrap_or_default();
+    let (mut instances, mut granted, mut of_calls) = (None, Vec::new(), Vec::new());
+    if let Some(terms) = ports.terms.handler(&name) {
+        (instances, granted, of_calls) = (Some(terms.instances), terms.grants, terms.limits);
     }
     Handler {
         tenant: tenant_of(&name).to_owned(),
@@ -265,9 +262,9 @@ fn shown_handler(
         digest,
         component,
         problem,
-        runtime,
+        instances,
         limits: limits(of_calls),
         grants: granted,
-        account: account.into(),
+        usage: usage.into(),
     }
 }

@@ -1,17 +1,15 @@
-//! The admin listener, over real sockets.
+//! Tests the admin listener over real sockets.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot set itself up should say so at once")]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use pumphouse_admin::{
-    AdminPorts, CONNECTION_TIMEOUT, HEADER_TIMEOUT, MOST_CONNECTIONS, STOP_GRACE, serve,
-};
+use pumphouse_admin::{AdminPorts, CONNECTION_TIMEOUT, HEADER_TIMEOUT, STOP_GRACE, serve};
 use pumphouse_contract::ports::{
-    Condition, HandlerStatus, HandlerTerms, Handlers, SubscriptionStatus, Subscriptions,
-    TenantStatus, TenantTerms, Tenants, Terms,
+    Condition, EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus, Handlers,
+    SubscriptionStatus, Subscriptions, TenantStatus, Tenants,
 };
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -55,12 +53,12 @@ impl Tenants for Orders {
     }
 }
 
-impl Terms for Orders {
-    fn of_tenant(&self, _: &str) -> Option<TenantTerms> {
+impl EffectiveLimits for Orders {
+    fn tenant(&self, _: &str) -> Option<EffectiveTenant> {
         None
     }
 
-    fn of_handler(&self, _: &str) -> Option<HandlerTerms> {
+    fn handler(&self, _: &str) -> Option<EffectiveHandler> {
         None
     }
 }
@@ -142,7 +140,7 @@ struct Answer {
 }
 
 impl Answer {
-    /// Reads until the other side closes, which it does after each answer.
+    /// Reads until the server closes the connection, which it does after each response.
     async fn read(stream: &mut TcpStream) -> Self {
         let mut bytes = Vec::new();
         stream.read_to_end(&mut bytes).await.unwrap();
@@ -194,9 +192,9 @@ async fn a_host_is_ready_where_every_subscription_is() {
     }
 }
 
-/// FR-31: a rejected configuration is told, and does not make the host unready.
+/// A rejected configuration is reported, but doesn't make the host unready.
 #[tokio::test]
-async fn fr_31_the_status_says_why_the_configuration_on_disk_is_not_in_force() {
+async fn the_status_says_why_the_configuration_on_disk_is_not_in_force() {
     let admin = Admin::start().await;
     assert_eq!(admin.get("/status").await.json()["configuration_problem"], Value::Null);
     *admin.house.rejected.lock().unwrap() = Some("line 3: unknown key".into());
@@ -280,7 +278,7 @@ async fn a_request_that_is_none_or_too_long_is_refused() {
     let long =
         format!("GET /healthz HTTP/1.1\r\nhost: admin\r\nx: {}\r\n\r\n", "y".repeat(64 * 1024));
     let mut stream = admin.connect().await;
-    // The answer may come, and the connection close, before all was sent.
+    // The server may respond and close the connection before everything is sent.
     let _ = stream.write_all(long.as_bytes()).await;
     let mut bytes = Vec::new();
     let _ = stream.read_to_end(&mut bytes).await;
@@ -288,7 +286,7 @@ async fn a_request_that_is_none_or_too_long_is_refused() {
     assert_eq!(admin.get("/healthz").await.status, 200);
 }
 
-/// A body is not read, however large it says it is.
+/// The body isn't read, whatever its declared size.
 #[tokio::test]
 async fn a_body_is_never_waited_for() {
     let admin = Admin::start().await;
@@ -298,23 +296,29 @@ async fn a_body_is_never_waited_for() {
     assert!(began.elapsed() < HEADER_TIMEOUT, "{:?}", began.elapsed());
 }
 
-/// FR-20: clients that say nothing hold every connection, and the next is answered all the same.
+/// More clients than the listener allows send only part of a request, or don't read the response.
 #[tokio::test]
-async fn fr_20_slow_clients_can_not_hold_the_listener() {
-    let admin = Admin::start().await;
-    let mut slow = Vec::new();
-    for n in 0..MOST_CONNECTIONS + 10 {
-        let mut stream = admin.connect().await;
-        if n % 2 == 0 {
-            stream.write_all(b"GET /healthz HTTP/1.1\r\nx").await.unwrap();
+async fn slow_clients_do_not_delay_health_checks() {
+    let admin = Admin::start_with(Arc::new(|| "x".repeat(8 << 20))).await;
+    for request in [
+        "",
+        "GET /healthz HTTP/1.1\r\nx",
+        "POST /v1/queues/orders/messages HTTP/1.1\r\nhost: admin\r\ncontent-length: 99\r\n\r\n{",
+        "GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n",
+    ] {
+        let mut slow = Vec::new();
+        for _ in 0..600 {
+            let mut stream = admin.connect().await;
+            stream.write_all(request.as_bytes()).await.unwrap();
+            slow.push(stream);
         }
-        slow.push(stream);
+        for path in ["/healthz", "/readyz", "/metrics"] {
+            let answer = tokio::time::timeout(Duration::from_secs(1), admin.get(path)).await;
+            assert_eq!(answer.map(|answer| answer.status), Ok(200), "{path} during {request:?}");
+        }
     }
-    let answer = tokio::time::timeout(HEADER_TIMEOUT * 3, admin.get("/healthz")).await.unwrap();
-    assert_eq!(answer.status, 200);
 }
 
-/// A client that does not read its answer is cut off.
 #[tokio::test]
 async fn a_client_that_does_not_read_is_cut_off() {
     let admin = Admin::start_with(Arc::new(|| "x".repeat(64 * 1024 * 1024))).await;
@@ -333,7 +337,7 @@ async fn stopping_takes_no_longer_than_its_grace() {
     let idle = admin.connect().await;
     let mut asking = admin.connect().await;
     asking.write_all(b"GET /healthz HTTP/1.1\r\nx").await.unwrap();
-    // Both were accepted once a later one was answered.
+    // The server accepts connections in order, so it has accepted both when it answers this one.
     assert_eq!(admin.get("/healthz").await.status, 200);
     let took = admin.stop().await;
     assert!(took < STOP_GRACE + Duration::from_secs(1), "{took:?}");

@@ -1,6 +1,6 @@
-//! Tenants and handlers over HTTP: limits, grants, accounts, page by page.
+//! Tests tenants and handlers over HTTP: limits, grants, usage and pages.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot set itself up should say so at once")]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use pumphouse_admin::{AdminPorts, serve};
 use pumphouse_contract::ports::{
-    HandlerStatus, HandlerTerms, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
-    TenantTerms, Tenants, Terms,
+    EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus, Handlers,
+    SubscriptionStatus, Subscriptions, TenantStatus, Tenants,
 };
-use pumphouse_contract::{Account, Ended, Fault, FaultKind, HandlerAccount};
+use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-/// So many tenants `t0000`, `t0001`, …, each with three handlers.
+/// A host with this many tenants, named `t0000`, `t0001` and so on, with three handlers each.
 struct House(usize);
 
 impl House {
@@ -25,8 +25,8 @@ impl House {
     }
 }
 
-fn account() -> Account {
-    let mut account = Account {
+fn usage() -> Usage {
+    let mut usage = Usage {
         calls: 7,
         acks: 7,
         cpu: Duration::from_millis(1_500),
@@ -35,12 +35,12 @@ fn account() -> Account {
         bytes_in: 100,
         bytes_out: 10,
         log_dropped: 3,
-        ..Account::default()
+        ..Usage::default()
     };
     for kind in [FaultKind::Memory, FaultKind::Memory, FaultKind::Trap] {
-        account.enter(&Ended::fault(Fault::new(kind, "")));
+        usage.add(&CallReport::fault(Fault::new(kind, "")));
     }
-    account
+    usage
 }
 
 impl Subscriptions for House {
@@ -70,32 +70,32 @@ impl Handlers for House {
 
 impl Tenants for House {
     fn list(&self) -> Vec<TenantStatus> {
-        let handler = |name: String| HandlerAccount { name, account: account() };
+        let handler = |name: String| HandlerUsage { name, usage: usage() };
         self.names()
             .map(|name| TenantStatus {
                 handlers: ["a", "b", "c"].map(|h| handler(format!("{name}/{h}"))).to_vec(),
                 name,
-                account: account(),
+                usage: usage(),
                 weight: 100,
-                computing: 1,
+                running: 1,
                 waiting: 2,
-                slowed: true,
+                throttled: true,
             })
             .collect()
     }
 }
 
-impl Terms for House {
-    fn of_tenant(&self, name: &str) -> Option<TenantTerms> {
+impl EffectiveLimits for House {
+    fn tenant(&self, name: &str) -> Option<EffectiveTenant> {
         let limits = vec![("messages_rate", "10 a second".to_owned())];
-        Some(TenantTerms { name: name.into(), handlers: 3, limits })
+        Some(EffectiveTenant { name: name.into(), handlers: 3, limits })
     }
 
-    fn of_handler(&self, name: &str) -> Option<HandlerTerms> {
-        (!name.ends_with('c')).then(|| HandlerTerms {
+    fn handler(&self, name: &str) -> Option<EffectiveHandler> {
+        (!name.ends_with('c')).then(|| EffectiveHandler {
             name: name.into(),
             component: "orders.wasm".into(),
-            runtime: "lean, a fresh instance for each message".into(),
+            instances: "a fresh one for each message",
             limits: vec![("memory", "16MiB".to_owned())],
             grants: vec!["logging".into(), "secrets.token".into()],
         })
@@ -138,8 +138,8 @@ fn shown_account() -> Value {
     json!({
         "calls": 10, "acks": 7, "defers": 0, "rejects": 0,
         "faults": { "memory": 2, "trap": 1 }, "limit_trips": { "memory": 2 }, "dropped": 0,
-        "cpu_seconds": 1.5, "waited_seconds": 0.0,
-        "memory_peak_bytes": 1 << 20, "memory_lately_bytes": 0,
+        "cpu_seconds": 1.5, "wait_seconds": 0.0,
+        "memory_peak_bytes": 1 << 20, "memory_recent_peak_bytes": 0,
         "host_calls": 9, "bytes_in": 100, "bytes_out": 10,
         "log_lines": 0, "log_bytes": 0, "log_dropped": 3, "instances": 0, "instances_peak": 0,
     })
@@ -151,8 +151,8 @@ async fn a_tenant_shows_its_limits_and_its_account() {
     let expected = json!({
         "name": "t0001", "handlers": 3, "problems": 1,
         "limits": { "messages_rate": "10 a second" },
-        "weight": 100, "computing": 1, "waiting": 2, "slowed": true,
-        "account": shown_account(),
+        "weight": 100, "running": 1, "waiting": 2, "throttled": true,
+        "usage": shown_account(),
     });
     assert_eq!(get(address, "/v1/tenants/t0001").await, (200, expected.clone()));
     let (status, page) = get(address, "/v1/tenants").await;
@@ -166,19 +166,19 @@ async fn a_handler_shows_its_limits_the_names_of_its_grants_and_its_account() {
     let address = start(1).await;
     let expected = json!({
         "name": "t0000/b", "tenant": "t0000", "digest": "0123abcd", "component": "orders.wasm",
-        "problem": "not a component", "runtime": "lean, a fresh instance for each message",
+        "problem": "not a component", "instances": "a fresh one for each message",
         "limits": { "memory": "16MiB" }, "grants": ["logging", "secrets.token"],
-        "account": shown_account(),
+        "usage": shown_account(),
     });
     assert_eq!(get(address, "/v1/handlers/t0000/b").await, (200, expected));
-    // One that the configuration no longer has.
+    // A handler that was removed from the configuration.
     let (_, gone) = get(address, "/v1/handlers/t0000/c").await;
-    assert_eq!((&gone["runtime"], &gone["grants"]), (&Value::Null, &json!([])));
+    assert_eq!((&gone["instances"], &gone["grants"]), (&Value::Null, &json!([])));
     assert_eq!(get(address, "/v1/handlers/t0000/d").await.0, 404);
     assert_eq!(get(address, "/v1/handlers/t0000").await.0, 404);
 }
 
-/// Ten thousand handlers are read page by page, each once and in order.
+/// Reads ten thousand handlers page by page. Each appears once and in order.
 #[tokio::test]
 async fn a_long_list_comes_in_pages() {
     let address = start(3_334).await;

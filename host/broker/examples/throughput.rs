@@ -1,8 +1,8 @@
-//! How many messages a second go through the broker: published, received and settled.
+//! Measures how many messages per second the broker can publish, receive and settle.
 //!
-//! `cargo run --release -p pumphouse-broker --example throughput [SECONDS] [DIRECTORY]`: the durable broker's store is
-//! made in a new directory under the one that is named, else under the system's temporary one. What is slow there is
-//! the disk's sync, so measure where the state will be.
+//! Run it with `cargo run --release -p pumphouse-broker --example throughput [SECONDS] [DIRECTORY]`. The durable
+//! broker's store goes into a new directory inside `DIRECTORY`, or inside the system's temporary directory. The
+//! disk's sync time dominates the result, so measure on the disk that will hold the state.
 #![allow(clippy::print_stdout, reason = "it prints what it measured")]
 #![allow(clippy::expect_used, reason = "a measurement that fails has nothing to say")]
 
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use bytes::Bytes;
 use pumphouse_broker::Broker;
-use pumphouse_contract::ports::{Action, Ask, Settlement, Sink, Source};
+use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement, Sink, Source};
 use pumphouse_contract::{Clock, Delivery, Mono, Outgoing, Timestamp};
 
 const BODY: &[u8] = &[7; 1024];
@@ -56,7 +56,7 @@ async fn main() {
     }
 }
 
-/// Messages a second, each task publishing, receiving and settling `batch` messages at a time.
+/// Messages per second. Each task publishes, receives and settles `batch` messages at a time.
 async fn run(broker: &Broker, tasks: usize, batch: usize, length: Duration) -> f64 {
     broker.create("queue").await.expect("a queue");
     let settled = Arc::new(AtomicU64::new(0));
@@ -86,8 +86,8 @@ async fn turn(source: &dyn Source, sink: &dyn Sink, batch: usize) -> u64 {
         let outgoing = Outgoing { body: Bytes::from_static(BODY), ..Outgoing::default() };
         sink.publish(outgoing).await.expect("published");
     }
-    let ask = Ask { max: batch, wait: Duration::ZERO, lease: LEASE };
-    let deliveries = source.receive(ask).await.expect("received");
+    let request = ReceiveRequest { max: batch, wait: Duration::ZERO, lease: LEASE };
+    let deliveries = source.receive(request).await.expect("received");
     let ack = |one: Delivery| Settlement { receipt: one.receipt, action: Action::Ack };
     let answers = source.settle(deliveries.into_iter().map(ack).collect()).await;
     answers.iter().filter(|answer| answer.is_ok()).count() as u64

@@ -1,4 +1,4 @@
-//! The broker itself: its queues, and how it is opened and closed.
+//! The broker: its queues, and how it opens and closes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasher, RandomState};
@@ -21,7 +21,7 @@ use crate::source::QueueSource;
 use crate::store::{Store, Stored};
 use crate::writer::Writer;
 
-/// The embedded broker. Cloning it gives another handle on the same one.
+/// The embedded broker. Clones share the same queues.
 #[derive(Clone)]
 pub struct Broker(pub(crate) Arc<Inner>);
 
@@ -36,46 +36,48 @@ pub(crate) struct Inner {
     pub(crate) backing: Backing,
     pub(crate) queues: Arc<Queues>,
     pub(crate) quota: Arc<Quota>,
-    /// Marks the receipts and message ids of this opening.
+    /// A random number for this run of the broker. It is part of every receipt and message id.
     pub(crate) opening: u32,
     serial: AtomicU64,
     sequence: AtomicU64,
     closed: AtomicBool,
 }
 
-/// Where a change must be before it is seen.
+/// Where a change must be stored before anyone sees it.
 pub(crate) enum Backing {
     Memory,
     Durable(Writer),
 }
 
 impl Broker {
-    /// A broker in memory within [`Limits::MEMORY`]. What it holds ends with it.
+    /// Creates a broker in memory with the limits [`Limits::MEMORY`]. Its messages are lost when it is dropped.
     #[must_use]
     pub fn memory(clock: Arc<dyn Clock>) -> Self {
         Self::memory_within(clock, Limits::MEMORY)
     }
 
-    /// A broker in memory within other limits.
+    /// Creates a broker in memory with the given limits.
     #[must_use]
     pub fn memory_within(clock: Arc<dyn Clock>, limits: Limits) -> Self {
         Self::new(clock, Backing::Memory, Arc::default(), Quota::new(limits))
     }
 
-    /// The durable broker of a state directory, within [`Limits::DURABLE`]. The directory is made where it is not
-    /// there, and is this broker's alone until it is closed. Leases and delays that an earlier process left go on
-    /// for what is left of them.
+    /// Opens the durable broker of a state directory with the limits [`Limits::DURABLE`]. Creates the directory if it
+    /// doesn't exist, and locks it until the broker is closed.
+    ///
+    /// Messages that an earlier process had received but not settled are available again. Delays continue.
     ///
     /// # Errors
-    /// Another host has the directory; it can't be used; or the store in it is damaged, or of a newer version.
+    /// Fails if another host uses the directory, if the directory can't be used, or if its store is damaged or was
+    /// written by a newer version.
     pub async fn open(directory: &Path, clock: Arc<dyn Clock>) -> Result<Self, BrokerError> {
         Self::open_within(directory, clock, Limits::DURABLE).await
     }
 
-    /// The durable broker within other limits.
+    /// Opens the durable broker with the given limits.
     ///
     /// # Errors
-    /// As for [`Self::open`].
+    /// Fails like [`Self::open`].
     pub async fn open_within(
         directory: &Path,
         clock: Arc<dyn Clock>,
@@ -92,7 +94,7 @@ impl Broker {
         queues: Arc<Queues>,
         quota: Arc<Quota>,
     ) -> Self {
-        // The standard library's hasher starts from the system's random numbers.
+        // The standard library seeds this hasher with random numbers from the system.
         let random = RandomState::new().hash_one(std::process::id());
         Self(Arc::new(Inner {
             clock,
@@ -106,10 +108,10 @@ impl Broker {
         }))
     }
 
-    /// Makes a queue; one that is there stays as it is.
+    /// Creates a queue. Does nothing if it exists.
     ///
     /// # Errors
-    /// No queue can have that name, or the store does not take it.
+    /// Fails if the name isn't valid, or if the store can't save the queue.
     pub async fn create(&self, queue: &str) -> Result<(), BrokerError> {
         check_name(queue)?;
         self.0.usable()?;
@@ -130,45 +132,46 @@ impl Broker {
         Ok(writer.answer(answer).await?)
     }
 
-    /// Whether there is a queue of that name.
+    /// Whether the queue exists.
     #[must_use]
     pub fn exists(&self, queue: &str) -> bool {
         self.0.queues.get(queue).is_some()
     }
 
-    /// The queues by name.
+    /// The names of all queues, sorted.
     #[must_use]
     pub fn queues(&self) -> Vec<String> {
         self.0.queues.names()
     }
 
-    /// How full a queue is; none where there is no such queue.
+    /// The number of messages in a queue and the age of the oldest. `None` if the queue doesn't exist.
     #[must_use]
     pub fn depth(&self, queue: &str) -> Option<Depth> {
         self.0.queues.get(queue).map(|queue| self.0.depth(&queue))
     }
 
-    /// A queue to receive from. It need not be there yet: receiving says so as long as it is not.
+    /// A source that receives from a queue. The queue may be created later. Until then, receiving fails.
     ///
     /// # Errors
-    /// No queue can have that name, or the broker is closed.
+    /// Fails if the name isn't valid or the broker is closed.
     pub fn source(&self, queue: &str) -> Result<Arc<dyn Source>, BrokerError> {
         check_name(queue)?;
         self.0.usable()?;
         Ok(Arc::new(QueueSource::new(self.clone(), queue)))
     }
 
-    /// A queue to publish to. It need not be there yet: publishing says so as long as it is not.
+    /// A sink that publishes to a queue. The queue may be created later. Until then, publishing fails.
     ///
     /// # Errors
-    /// No queue can have that name, or the broker is closed.
+    /// Fails if the name isn't valid or the broker is closed.
     pub fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>, BrokerError> {
         check_name(queue)?;
         self.0.usable()?;
         Ok(Arc::new(QueueSink::new(self.clone(), queue)))
     }
 
-    /// Why the store takes nothing more, where it failed; for readiness. Only opening it anew helps then.
+    /// Why the store failed, for readiness checks. `None` if it works. A failed store works again only after a
+    /// restart.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
         match &self.0.backing {
@@ -177,8 +180,8 @@ impl Broker {
         }
     }
 
-    /// Finishes what was asked, takes nothing more, and gives up the state directory. Those that wait for a message
-    /// are told. What is not settled lapses.
+    /// Completes pending operations, rejects new ones and unlocks the state directory. Receivers that wait for
+    /// messages stop waiting. Deliveries that aren't settled yet will be delivered again.
     pub async fn close(&self) {
         self.0.closed.store(true, Ordering::Release);
         self.0.queues.wake_all();
@@ -189,18 +192,19 @@ impl Broker {
 }
 
 impl Inner {
-    /// Whether the broker is open.
+    /// Fails if the broker is closed.
     pub(crate) fn usable(&self) -> Result<(), StoreError> {
         if self.closed.load(Ordering::Acquire) { Err(StoreError::Closed) } else { Ok(()) }
     }
 
-    /// The next place in memory. Asked for while the queue is locked, so that places and order agree.
+    /// The next sequence number in memory. Call it while the queue is locked, so that the numbers follow the queue's
+    /// order.
     pub(crate) fn next_sequence(&self) -> Sequence {
         self.sequence.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A message id: 32 hexadecimal digits that sort by time. The time is 12 of them, this opening's mark 8, and a
-    /// number of its own the rest.
+    /// A message id of 32 hexadecimal digits that sorts by time: 12 digits for the time, 8 for this run of the
+    /// broker, and 12 for a serial number.
     pub(crate) fn message_id(&self, now: Timestamp) -> String {
         let serial = self.serial.fetch_add(1, Ordering::Relaxed) & 0xffff_ffff_ffff;
         let number =
@@ -218,7 +222,6 @@ impl Inner {
     }
 }
 
-/// Opens the durable broker. Blocks.
 fn open(directory: PathBuf, clock: Arc<dyn Clock>, limits: Limits) -> Result<Broker, BrokerError> {
     let unusable = |source| BrokerError::Directory { directory: directory.clone(), source };
     make_directory(&directory).map_err(unusable)?;
@@ -228,11 +231,11 @@ fn open(directory: PathBuf, clock: Arc<dyn Clock>, limits: Limits) -> Result<Bro
     let queues = load(&store, clock.as_ref(), &quota)
         .map_err(|source| BrokerError::Open { path: store.path().to_owned(), source })?;
     let writer = Writer::start(store, lock, Arc::clone(&clock)).map_err(unusable)?;
-    tracing::info!(directory = %directory.display(), "the broker's store is open");
+    tracing::info!(directory = %directory.display(), "embedded broker started");
     Ok(Broker::new(clock, Backing::Durable(writer), Arc::new(queues), quota))
 }
 
-/// Makes the directory for this user alone, and its name sure to be on the disk.
+/// Creates the directory with access for this user only, and syncs its parent so that it survives a crash.
 fn make_directory(directory: &Path) -> std::io::Result<()> {
     if directory.is_dir() {
         return Ok(());
@@ -248,7 +251,7 @@ fn make_directory(directory: &Path) -> std::io::Result<()> {
     }
 }
 
-/// The ledgers, as the store has them.
+/// Builds the queues from the store.
 fn load(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite::Result<Queues> {
     let mut ledgers: BTreeMap<i64, Ledger> = BTreeMap::new();
     let mut keys = HashMap::new();

@@ -1,4 +1,4 @@
-//! Headers as bytes in the store: for each its kind, its name and its value, lengths in 32 bits, little-endian.
+//! Stores headers as bytes. Each header has a kind, a name and a value. Lengths are 32-bit little-endian numbers.
 
 use bytes::Bytes;
 use pumphouse_contract::{HeaderValue, Headers};
@@ -7,7 +7,6 @@ const TEXT: u8 = 0;
 const NUMBER: u8 = 1;
 const BINARY: u8 = 2;
 
-/// The headers as bytes.
 pub(crate) fn encode(headers: &Headers) -> Vec<u8> {
     let mut out = Vec::with_capacity(headers.iter().map(|(n, v)| n.len() + v.len() + 9).sum());
     for (name, value) in headers.iter() {
@@ -24,13 +23,13 @@ pub(crate) fn encode(headers: &Headers) -> Vec<u8> {
 }
 
 fn put(out: &mut Vec<u8>, bytes: &[u8]) {
-    // A message's size is limited far below 32 bits before it comes here.
+    // The message size limit is far below 32 bits.
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     out.extend_from_slice(&length.to_le_bytes());
     out.extend_from_slice(bytes);
 }
 
-/// The headers again; none where the bytes are no headers.
+/// Returns `None` if the bytes aren't valid headers.
 pub(crate) fn decode(mut bytes: &[u8]) -> Option<Headers> {
     let mut pairs = Vec::new();
     while let Some((kind, rest)) = bytes.split_first() {

@@ -1,12 +1,12 @@
-//! What can go wrong with the broker itself. What goes wrong with a message is in the ports' own errors.
+//! Errors of the broker itself. Errors about a single message are defined with the transport traits.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Why the broker could not be opened, or a queue not be made.
+/// Why the broker couldn't be opened, or a queue couldn't be created.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerError {
-    /// Another host has the directory.
+    /// Another host uses the directory.
     #[error(
         "state directory {} is in use by another host{}: stop it, or use another directory",
         directory.display(),
@@ -15,18 +15,18 @@ pub enum BrokerError {
     InUse {
         /// The directory.
         directory: PathBuf,
-        /// The other host's process, where it is known.
+        /// The other host's process id, if known.
         pid: Option<u32>,
     },
-    /// The directory can't be made, read or written.
+    /// The directory can't be created, read or written.
     #[error("state directory {} can't be used", directory.display())]
     Directory {
         /// The directory.
         directory: PathBuf,
-        /// What the system said.
+        /// The system's error.
         source: std::io::Error,
     },
-    /// The store was written by a version of Pumphouse that came later.
+    /// A newer version of Pumphouse wrote the store.
     #[error(
         "broker store {} has schema {found}, newer than the {known} that this version knows: \
          use a newer version of pumphouse, or another directory",
@@ -35,9 +35,9 @@ pub enum BrokerError {
     Newer {
         /// The database.
         path: PathBuf,
-        /// Its schema.
+        /// The schema version found in it.
         found: i64,
-        /// The latest schema of this version.
+        /// The newest schema version that this program supports.
         known: i64,
     },
     /// The store can't be opened or read.
@@ -45,30 +45,29 @@ pub enum BrokerError {
     Open {
         /// The database.
         path: PathBuf,
-        /// What SQLite said.
+        /// SQLite's error.
         source: rusqlite::Error,
     },
-    /// The store did not take an operation.
+    /// The store rejected an operation.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A name that no queue can have.
+    /// The name isn't valid for a queue.
     #[error("queue name {0:?} is refused: {1}")]
     Name(String, &'static str),
 }
 
-/// Why the store did not take an operation. None of it was done.
+/// Why the store rejected an operation. No part of the operation was applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// There is no room on the disk. The operation can be asked again when there is.
+    /// The disk is full. Callers can try again when there is space.
     #[error(
         "the disk of broker store {0} is full: free some space, nothing that was confirmed is lost"
     )]
     Full(Arc<str>),
-    /// Writing failed in a way after which nobody knows what is on the disk. Only opening the store anew, which
-    /// reads what is really there, can tell.
+    /// A write failed, so the state of the disk is unknown. The store must be opened again to read it.
     #[error("broker store {0} failed and takes nothing more until the host is restarted: {1}")]
     Failed(Arc<str>, Arc<str>),
-    /// The broker was closed.
+    /// The broker is closed.
     #[error("the broker is closed")]
     Closed,
 }

@@ -1,8 +1,8 @@
-//! One queue's ledger: which messages there are, whose they are for how long, and who waits behind whom.
+//! The state of one queue: its messages, their leases and delays, and the order within each key.
 //!
-//! Nothing here waits, locks, or touches a disk. A change that must reach the disk before anyone sees it has two
-//! halves: `take` and `hold` put a message aside, and what follows either carries the change out or undoes it.
-//! Both brokers, in memory and durable, run these same halves.
+//! Nothing here waits, locks or uses the disk. If a change must reach the disk before anyone sees it, it has two
+//! steps. [`Ledger::take`] and [`Ledger::hold`] reserve a message, and another call then completes or undoes the
+//! change. The brokers in memory and on the disk use the same steps.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -13,26 +13,26 @@ use crate::limits::Charge;
 use crate::peek::Glimpse;
 use crate::recent::Recent;
 
-/// A message's place among all that the broker took. It orders the messages of a key.
+/// A number that increases with every message. It defines the order within a key.
 pub(crate) type Sequence = u64;
 
-/// A message that goes into the ledger.
+/// A message to add to the ledger.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    /// Messages of one key are handed over one after the other.
+    /// The ordering key. Messages with the same key are delivered one after the other.
     pub(crate) key: Option<Arc<str>>,
     pub(crate) published_at: Timestamp,
-    /// Deliveries so far.
+    /// Number of deliveries so far.
     pub(crate) count: u32,
     pub(crate) first_received_at: Option<Timestamp>,
-    /// None where the disk alone has it.
+    /// `None` if the message is only on the disk.
     pub(crate) message: Option<Arc<Message>>,
-    /// Given up when the message is removed.
+    /// Frees the message's share of the quota when it is removed.
     pub(crate) _charge: Charge,
 }
 
 impl Entry {
-    /// A new message that is held in memory.
+    /// A new message that is kept in memory.
     pub(crate) fn new(message: Arc<Message>, published_at: Timestamp, charge: Charge) -> Self {
         Self {
             key: message.ordering_key.as_deref().map(Arc::from),
@@ -47,22 +47,22 @@ impl Entry {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// In the list of those that can be taken.
+    /// In the list of available messages.
     Ready,
-    /// Another message of its key comes first.
+    /// Waits for an earlier message with the same key.
     Behind,
-    /// Taken, but its lease is not yet on the books.
+    /// Taken, but its lease isn't stored yet.
     Granting,
-    /// Someone's until then.
+    /// Leased until this time.
     Leased(Mono),
-    /// Someone's until then, who said how it ends; that is not yet on the books.
+    /// Leased until this time. Its settlement isn't stored yet.
     Settling(Mono),
-    /// Released; to be taken again from then on.
+    /// Released, and available from this time on.
     Delayed(Mono),
 }
 
 impl State {
-    /// What an operator is shown. One whose time has come is shown as it was until someone asks for it.
+    /// The state that operators see. An expired lease or delay still shows until the next receive.
     fn label(self) -> &'static str {
         match self {
             Self::Ready => "ready",
@@ -79,44 +79,41 @@ struct Kept {
     state: State,
 }
 
-/// A message that was taken.
+/// A message that was taken for delivery.
 #[derive(Debug, Clone)]
 pub(crate) struct Grant {
     pub(crate) sequence: Sequence,
-    /// Deliveries so far, this one included.
+    /// Number of deliveries, including this one.
     pub(crate) count: u32,
     pub(crate) first_received_at: Timestamp,
-    /// None until it is read from the disk.
+    /// `None` until it is read from the disk.
     pub(crate) message: Option<Arc<Message>>,
-    /// What is wrong with it as it was read.
+    /// Why the stored message can't be decoded.
     pub(crate) undecodable: Option<String>,
 }
 
-/// Why a delivery can't be settled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stale {
-    /// Its lease lapsed, or it is settled.
+    /// The lease expired, or the delivery is already settled.
     Gone,
-    /// An earlier settlement of it has not ended.
+    /// An earlier settlement of the delivery is still in progress.
     Pending,
 }
 
-/// The messages of one queue.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     kept: BTreeMap<Sequence, Kept>,
-    /// Those that can be taken: messages without a key, and of each key at most the first.
+    /// The available messages: those without a key, and at most the first of each key.
     ready: VecDeque<Sequence>,
-    /// The messages of each key in their order. Only the first is ever taken, so none overtakes another.
+    /// The messages of each key in order. Only the first can be taken, so none overtakes another.
     lanes: HashMap<Arc<str>, VecDeque<Sequence>>,
-    /// When leases lapse and delays end.
+    /// When leases expire and delays end.
     timers: BTreeSet<(Mono, Sequence)>,
-    /// The deduplication ids of late, where no disk keeps them.
+    /// Recent deduplication ids. Unused by the durable broker.
     pub(crate) recent: Recent,
 }
 
 impl Ledger {
-    /// Adds a new message.
     pub(crate) fn push(&mut self, sequence: Sequence, entry: Entry) {
         let state = if self.join_lane(sequence, &entry) { State::Ready } else { State::Behind };
         if state == State::Ready {
@@ -125,10 +122,9 @@ impl Ledger {
         self.kept.insert(sequence, Kept { entry, state });
     }
 
-    /// Adds a message that an earlier process left leased or delayed until then. Messages are restored in the
-    /// order of their sequence.
+    /// Adds a stored message with the end of its lease or delay. Call it in sequence order.
     pub(crate) fn restore(&mut self, sequence: Sequence, entry: Entry, until: Mono) {
-        // Only the first of a key was ever taken, so one that waits behind another has nothing to wait out.
+        // Only the first message of a key was ever taken, so the others have no lease or delay.
         let state =
             if self.join_lane(sequence, &entry) { State::Delayed(until) } else { State::Behind };
         if state != State::Behind {
@@ -137,7 +133,7 @@ impl Ledger {
         self.kept.insert(sequence, Kept { entry, state });
     }
 
-    /// Whether the message is the first of its key; one without a key always is.
+    /// Whether the message is the first of its key. Always true without a key.
     fn join_lane(&mut self, sequence: Sequence, entry: &Entry) -> bool {
         let Some(key) = &entry.key else { return true };
         let lane = self.lanes.entry(Arc::clone(key)).or_default();
@@ -145,29 +141,29 @@ impl Ledger {
         lane.len() == 1
     }
 
-    /// Whether something can be taken now.
+    /// Whether a message is available now.
     pub(crate) fn any_ready(&mut self, now: Mono) -> bool {
         self.promote(now);
         !self.ready.is_empty()
     }
 
-    /// Whether something could be taken when it was last looked.
+    /// Whether a message was available at the last update. Ignores leases and delays that ended since.
     pub(crate) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// When the next lease lapses or the next delay ends.
+    /// When the next lease expires or the next delay ends.
     pub(crate) fn next_due(&self) -> Option<Mono> {
         self.timers.first().map(|(due, _)| *due)
     }
 
-    /// How many messages there are, and when the oldest was published.
+    /// The number of messages, and when the oldest was published.
     pub(crate) fn depth(&self) -> (usize, Option<Timestamp>) {
         let oldest = self.kept.first_key_value().map(|(_, kept)| kept.entry.published_at);
         (self.kept.len(), oldest)
     }
 
-    /// The oldest messages as they stand; nothing is taken.
+    /// The oldest messages, without taking them.
     pub(crate) fn peek(&self, max: usize) -> Vec<Glimpse> {
         let oldest = self.kept.iter().take(max);
         let glimpse = |(sequence, kept): (&Sequence, &Kept)| Glimpse {
@@ -179,7 +175,7 @@ impl Ledger {
         oldest.map(glimpse).collect()
     }
 
-    /// Makes ready what was leased or delayed until now.
+    /// Makes messages available whose lease or delay has ended.
     fn promote(&mut self, now: Mono) {
         while let Some(&(due, sequence)) = self.timers.first() {
             if due > now {
@@ -193,8 +189,7 @@ impl Ledger {
         }
     }
 
-    /// Puts up to `max` messages aside and counts their delivery. What follows is [`Self::grant`] or
-    /// [`Self::ungrant`].
+    /// Reserves up to `max` messages and counts their delivery. Call [`Self::grant`] or [`Self::ungrant`] next.
     pub(crate) fn take(&mut self, now: Mono, wall: Timestamp, max: usize) -> Vec<Grant> {
         self.promote(now);
         let count = max.min(self.ready.len());
@@ -205,12 +200,12 @@ impl Ledger {
             .collect()
     }
 
-    /// The lease of a message that was taken is on the books.
+    /// Starts the lease of a taken message, after the lease was stored.
     pub(crate) fn grant(&mut self, sequence: Sequence, until: Mono) {
         self.lease(sequence, until);
     }
 
-    /// The lease of a message that was taken could not be booked: nobody got it, so nothing is counted.
+    /// Returns a taken message whose lease couldn't be stored. Nobody received it, so the delivery doesn't count.
     pub(crate) fn ungrant(&mut self, sequence: Sequence) {
         if let Some(kept) = self.kept.get_mut(&sequence) {
             kept.state = State::Ready;
@@ -229,8 +224,8 @@ impl Ledger {
         }
     }
 
-    /// Puts the delivery number `count` of a message aside for its settlement. What follows is [`Self::remove`],
-    /// [`Self::release`] or [`Self::unhold`].
+    /// Reserves a delivery for its settlement. `count` is the delivery's number. Call [`Self::remove`],
+    /// [`Self::release`] or [`Self::unhold`] next.
     pub(crate) fn hold(&mut self, sequence: Sequence, count: u32, now: Mono) -> Result<(), Stale> {
         let kept = self.kept.get_mut(&sequence).ok_or(Stale::Gone)?;
         match kept.state {
@@ -249,14 +244,27 @@ impl Ledger {
         }
     }
 
-    /// The settlement could not be booked: the delivery is still whose it was.
+    /// Extends the lease of a delivery. `count` is the delivery's number.
+    pub(crate) fn extend(
+        &mut self,
+        sequence: Sequence,
+        count: u32,
+        now: Mono,
+        until: Mono,
+    ) -> Result<(), Stale> {
+        self.hold(sequence, count, now)?;
+        self.lease(sequence, until);
+        Ok(())
+    }
+
+    /// Restores the lease after the settlement couldn't be stored.
     pub(crate) fn unhold(&mut self, sequence: Sequence) {
         if let Some(State::Settling(until)) = self.kept.get(&sequence).map(|kept| kept.state) {
             self.lease(sequence, until);
         }
     }
 
-    /// Removes a message; the next of its key comes first now.
+    /// Removes a message. The next message with the same key becomes available.
     pub(crate) fn remove(&mut self, sequence: Sequence) {
         let Some(kept) = self.kept.remove(&sequence) else { return };
         let Some(key) = kept.entry.key else { return };
@@ -268,7 +276,7 @@ impl Ledger {
         }
     }
 
-    /// Gives a message back, to be taken at once or from `until` on. It stays the first of its key.
+    /// Makes a message available again, immediately or from `until` on. It stays the first of its key.
     pub(crate) fn release(&mut self, sequence: Sequence, until: Option<Mono>) {
         let Some(until) = until else { return self.make_ready(sequence) };
         if let Some(kept) = self.kept.get_mut(&sequence) {
@@ -286,7 +294,7 @@ impl Ledger {
 }
 
 impl Kept {
-    /// Counts a delivery that begins.
+    /// Counts a new delivery.
     fn begin(&mut self, sequence: Sequence, wall: Timestamp) -> Grant {
         self.state = State::Granting;
         self.entry.count = self.entry.count.saturating_add(1);

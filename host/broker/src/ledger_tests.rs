@@ -1,4 +1,4 @@
-//! The ledger beside a naive model of it: a list of messages that is searched from the start each time.
+//! Compares the ledger with a simple model: a list of messages that is searched from the start each time.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ impl Modelled {
     }
 }
 
-/// What is done to both.
+/// An operation on the ledger and the model.
 #[derive(Debug, Clone)]
 enum Step {
     Publish {
@@ -40,7 +40,7 @@ enum Step {
         max: usize,
         lease_ms: u64,
     },
-    /// Takes, and the lease can't be booked.
+    /// Takes messages, but storing the lease fails.
     TakeInVain {
         max: usize,
     },
@@ -51,7 +51,7 @@ enum Step {
         which: usize,
         delay_ms: u64,
     },
-    /// Holds, and the settlement can't be booked.
+    /// Reserves a delivery, but storing the settlement fails.
     HoldInVain {
         which: usize,
     },
@@ -77,7 +77,7 @@ struct Rig {
     ledger: Ledger,
     quota: Arc<Quota>,
     model: Vec<Modelled>,
-    /// Every delivery there ever was, the lapsed and settled ones too.
+    /// All deliveries so far, including expired and settled ones.
     claims: Vec<(Sequence, u32)>,
     now: Mono,
     next: Sequence,
@@ -110,7 +110,7 @@ impl Rig {
         self.next += 1;
     }
 
-    /// The model's messages that can be taken: no earlier one of the same key is there.
+    /// The messages that the model allows to take: those without an earlier message of the same key.
     fn takeable(&self) -> Vec<Sequence> {
         let first = |one: &Modelled| {
             let earlier = self.model.iter().take_while(|other| other.sequence != one.sequence);
@@ -123,7 +123,7 @@ impl Rig {
             .collect()
     }
 
-    /// Takes, and says what was taken, once it is what the model allows.
+    /// Takes messages and checks them against the model.
     fn take(&mut self, max: usize) -> Result<Vec<Grant>, TestCaseError> {
         let takeable = self.takeable();
         let grants = self.ledger.take(self.now, Timestamp(0), max);
@@ -152,7 +152,8 @@ impl Rig {
         Ok(())
     }
 
-    /// Holds a delivery of any time; both must agree on whether it can be settled. Says which it was, where it can.
+    /// Reserves any earlier delivery. The ledger and the model must agree on whether it can be settled. Returns its
+    /// sequence number if it can.
     fn hold(&mut self, which: usize) -> Result<Option<Sequence>, TestCaseError> {
         if self.claims.is_empty() {
             return Ok(None);
@@ -210,7 +211,7 @@ impl Rig {
         prop_assert_eq!(self.ledger.lanes.len(), keys.len());
         let takeable = !self.takeable().is_empty();
         prop_assert_eq!(self.ledger.any_ready(self.now), takeable);
-        // The bell rings when the first of what can't be taken yet can be.
+        // Receivers wake when the next message becomes available.
         let due = self.model.iter().map(|one| match one.phase {
             Phase::Free { from } => from,
             Phase::Leased { until } => until,

@@ -1,9 +1,9 @@
-//! The embedded broker: a transport that needs no server, in memory or durable on SQLite.
+//! The embedded broker: message queues without a server, in memory or durable on SQLite.
 //!
-//! It counts every delivery exactly, lapses included; it keeps the order of each ordering key, redeliveries
-//! included; it delays what is released for as long as was asked; and the durable one confirms nothing that is not
-//! on the disk. What is semantics is in one place, the ledger; the durable broker adds that each change is
-//! committed before anyone sees it.
+//! It counts every delivery exactly, including those whose lease expired. Messages with the same ordering key stay in
+//! order, even when they are redelivered. The durable broker confirms a change only after it is on the disk.
+//!
+//! Both brokers share the queue logic in `ledger.rs`. The durable one commits each change before anyone sees it.
 
 mod broker;
 mod codec;

@@ -1,54 +1,51 @@
-//! What the broker takes at most, and who holds how much of it.
+//! The broker's limits, and how much of them is in use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// The longest delay of a release.
 pub(crate) const LONGEST_DELAY: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// The longest lease.
 pub(crate) const LONGEST_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// The longest wait of one receive.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(20);
 
-/// The most messages of one receive and the most entries of one settle.
+/// Maximum number of messages in one receive, and of settlements in one batch.
 pub(crate) const BATCH: usize = 128;
 
-/// How long a deduplication id is remembered.
+/// How long a queue remembers a deduplication id.
 pub(crate) const DEDUPLICATION: Duration = Duration::from_secs(5 * 60);
 
-/// The most deduplication ids that a queue in memory remembers; the oldest is forgotten first.
+/// A queue in memory forgets the oldest deduplication id when it has this many.
 pub(crate) const MOST_REMEMBERED: usize = 100_000;
 
-/// The longest name of a queue, in bytes.
+/// In bytes.
 pub(crate) const LONGEST_NAME: usize = 255;
 
-/// What the broker takes at most. One for all its queues.
+/// The limits of a broker. All its queues share them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// The largest message in bytes: body, headers, content type and key together. A rejected copy's metadata comes
-    /// on top, with as many bytes of description at most.
+    /// Maximum size of a message in bytes: body, headers, content type and ordering key together. The metadata of a
+    /// rejected copy may exceed it.
     pub message_bytes: usize,
-    /// The most messages. Each takes some 300 bytes of memory beside its body, on both brokers.
+    /// Maximum number of messages. Each takes about 300 bytes of memory in addition to its body, in both brokers.
     pub messages: usize,
-    /// The most bytes of messages in memory. A broker in memory refuses what goes beyond; the durable one keeps it
-    /// on the disk alone and reads it when it is received.
+    /// Maximum number of message bytes in memory. A broker in memory rejects messages beyond it. The durable broker
+    /// keeps them only on the disk and reads them when they are received.
     pub memory_bytes: usize,
 }
 
 impl Limits {
-    /// For a broker in memory: messages of 4 MiB, a million of them, 512 MiB in all.
+    /// Limits of a broker in memory: a million messages of at most 4 MiB each, 512 MiB in total.
     pub const MEMORY: Self =
         Self { message_bytes: 4 << 20, messages: 1_000_000, memory_bytes: 512 << 20 };
 
-    /// For a durable broker: messages of 4 MiB, five million of them, 64 MiB of them in memory too.
+    /// Limits of a durable broker: five million messages of at most 4 MiB each, 64 MiB of them cached in memory.
     pub const DURABLE: Self =
         Self { message_bytes: 4 << 20, messages: 5_000_000, memory_bytes: 64 << 20 };
 }
 
-/// What is held of the limits, by all queues together.
+/// How much of the limits all queues use together.
 #[derive(Debug)]
 pub(crate) struct Quota {
     limits: Limits,
@@ -56,7 +53,6 @@ pub(crate) struct Quota {
     bytes: AtomicUsize,
 }
 
-/// Which limit was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exceeded {
     Messages(usize),
@@ -81,7 +77,7 @@ impl Quota {
         &self.limits
     }
 
-    /// Room for one message, without its bytes.
+    /// Reserves space for one message, without its bytes.
     pub(crate) fn slot(self: &Arc<Self>) -> Result<Charge, Exceeded> {
         let most = self.limits.messages;
         let before = self.messages.fetch_add(1, Ordering::Relaxed);
@@ -89,14 +85,14 @@ impl Quota {
         if before < most { Ok(charge) } else { Err(Exceeded::Messages(most)) }
     }
 
-    /// Room for a message that is there already, whatever the limit says.
+    /// Reserves space for a message that is already stored, even beyond the limit.
     pub(crate) fn forced_slot(self: &Arc<Self>) -> Charge {
         self.messages.fetch_add(1, Ordering::Relaxed);
         Charge { quota: Arc::clone(self), bytes: 0 }
     }
 }
 
-/// What one message holds of the quota, until it is dropped.
+/// The part of the quota that one message uses. Dropping it frees that part.
 #[derive(Debug)]
 pub(crate) struct Charge {
     quota: Arc<Quota>,
@@ -104,7 +100,7 @@ pub(crate) struct Charge {
 }
 
 impl Charge {
-    /// Room for the message's bytes too.
+    /// Reserves space for the message's bytes too.
     pub(crate) fn hold_bytes(&mut self, bytes: usize) -> Result<(), Exceeded> {
         let most = self.quota.limits.memory_bytes;
         let before = self.quota.bytes.fetch_add(bytes, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! One host to a state directory.
+//! Ensures that only one host uses a state directory.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
@@ -8,23 +8,20 @@ use crate::error::BrokerError;
 
 const FILE: &str = "broker.lock";
 
-/// The directory is ours until this is dropped or the process ends, however it ends.
+/// A lock on the directory. The system releases it when the process ends, even after a crash.
 #[derive(Debug)]
 pub(crate) struct DirectoryLock {
     _file: File,
 }
 
 impl DirectoryLock {
-    /// Takes the directory, which must exist.
-    ///
-    /// # Errors
-    /// Another process has it, or the lock file can't be made.
+    /// Locks the directory, which must exist.
     pub(crate) fn take(directory: &Path) -> Result<Self, BrokerError> {
         let unusable = |source| BrokerError::Directory { directory: directory.to_owned(), source };
         let mut file = open(&directory.join(FILE)).map_err(unusable)?;
         match file.try_lock() {
             Ok(()) => {
-                // The number only helps a person who meets the lock; on a full disk there is none.
+                // The process id is only for the error message. It can be missing if the disk is full.
                 let _ = write_pid(&mut file);
                 Ok(Self { _file: file })
             }

@@ -1,7 +1,8 @@
-//! What the durable broker asks of its writer. Each operation is written, and then either done or refused.
+//! The operations that the durable broker sends to its writer thread. Each one is written, and then either completed
+//! or refused.
 //!
-//! An operation carries its change of the ledger with it and makes it on the writer's thread, after the commit and
-//! in the order of the commits. So a caller that is dropped changes nothing about what happens.
+//! The writer thread also applies the operation to the ledger, after the commit and in commit order. The outcome is
+//! therefore the same if the caller stops waiting.
 
 use std::sync::Arc;
 
@@ -16,22 +17,21 @@ use crate::queue::{Queue, Queues};
 use crate::settling::Held;
 use crate::store::{Span, Writing};
 
-/// Tells the caller, if there still is one.
+/// Receives the result. The caller may have stopped waiting.
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, StoreError>>;
 
-/// One operation.
 pub(crate) enum Op {
     Create(Create),
     Publish(Box<Publish>),
     Lease(Lease),
     Settle(Settle),
     Peek(Peek),
-    /// Take no more operations, finish those that are there, then answer.
+    /// Accept no more operations, finish the pending ones, then answer.
     Close(oneshot::Sender<()>),
 }
 
 impl Op {
-    /// Whether it needs new room on the disk that is not given back.
+    /// Whether it needs additional disk space permanently.
     pub(crate) fn adds(&self) -> bool {
         match self {
             Self::Create(_) | Self::Publish(_) => true,
@@ -39,7 +39,7 @@ impl Op {
         }
     }
 
-    /// Writes it. May be called again after the transaction was rolled back.
+    /// Writes it in the current transaction. Called again if the transaction was rolled back.
     pub(crate) fn write(&mut self, writing: &mut Writing<'_>) -> rusqlite::Result<()> {
         match self {
             Self::Create(create) => create.write(writing),
@@ -51,7 +51,7 @@ impl Op {
         }
     }
 
-    /// It is on the disk.
+    /// Completes it after the commit.
     pub(crate) fn done(self) {
         match self {
             Self::Create(create) => create.done(),
@@ -63,7 +63,7 @@ impl Op {
         }
     }
 
-    /// It is not on the disk, and will not be.
+    /// Reports that it wasn't written.
     pub(crate) fn refused(self, error: StoreError) {
         match self {
             Self::Create(create) => drop(create.reply.send(Err(error))),
@@ -76,7 +76,6 @@ impl Op {
     }
 }
 
-/// Makes a queue.
 pub(crate) struct Create {
     pub(crate) name: String,
     pub(crate) queues: Arc<Queues>,
@@ -96,15 +95,14 @@ impl Create {
     }
 }
 
-/// What writing a message came to.
+/// Where a published message ended up.
 pub(crate) enum Placed {
     NotYet,
     At(Sequence),
-    /// The message of this id was published under the same deduplication id before.
+    /// An earlier message had the same deduplication id. This is that message's id.
     Duplicate(String),
 }
 
-/// Adds a message.
 pub(crate) struct Publish {
     pub(crate) queue: Arc<Queue>,
     pub(crate) message: Arc<Message>,
@@ -113,7 +111,7 @@ pub(crate) struct Publish {
     pub(crate) size: usize,
     pub(crate) charge: Charge,
     pub(crate) placed: Placed,
-    /// Its share of what may wait for the disk.
+    /// The message's share of the bytes that may wait for the writer.
     pub(crate) room: OwnedSemaphorePermit,
     pub(crate) reply: Reply<String>,
 }
@@ -138,7 +136,7 @@ impl Publish {
             Placed::NotYet => return,
             Placed::At(sequence) => {
                 let id = self.message.id.clone();
-                // Where memory has no room for it, the disk has it.
+                // If memory is full, the message stays only on the disk.
                 let held = self.charge.hold_bytes(self.size).is_ok();
                 let mut entry = Entry::new(self.message, self.published_at, self.charge);
                 entry.message = entry.message.filter(|_| held);
@@ -151,7 +149,7 @@ impl Publish {
     }
 }
 
-/// Counts deliveries.
+/// Counts deliveries and starts their leases.
 pub(crate) struct Lease {
     pub(crate) queue: Arc<Queue>,
     pub(crate) grants: Vec<Grant>,
@@ -187,7 +185,6 @@ impl Lease {
     }
 }
 
-/// Settles deliveries.
 pub(crate) struct Settle {
     pub(crate) queue: Arc<Queue>,
     pub(crate) held: Vec<Held>,

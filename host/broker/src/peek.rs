@@ -1,9 +1,9 @@
-//! What an operator sees of a queue, and puts into it.
+//! Lets operators look at the messages of a queue and publish to it.
 
 use std::sync::Arc;
 
-use pumphouse_contract::copy::reserved_in;
-use pumphouse_contract::ports::{BoxFuture, PublishError, Queues, Waiting};
+use pumphouse_contract::copy::reserved_names;
+use pumphouse_contract::ports::{BoxFuture, PublishError, QueuedMessage, Queues};
 use pumphouse_contract::{Message, Outgoing};
 use rusqlite::OptionalExtension;
 use tokio::sync::oneshot;
@@ -14,22 +14,22 @@ use crate::ledger::Sequence;
 use crate::ops::{Op, Reply};
 use crate::store::Writing;
 
-/// The most messages of one look; their bodies are in memory until they are shown.
+/// Maximum number of messages in one answer. Their bodies stay in memory until they are sent.
 const MOST: usize = 100;
-/// The most bytes of bodies of one look; the first message is shown whatever its size.
+/// Maximum number of body bytes in one answer. The first message is included even if it is larger.
 const MOST_BYTES: usize = 8 << 20;
 
-/// A message of the ledger, as it stood at that moment.
+/// A snapshot of a message in the ledger.
 #[derive(Debug, Clone)]
 pub(crate) struct Glimpse {
     pub(crate) sequence: Sequence,
-    /// None until it is read from the disk; then none where it was removed meanwhile.
+    /// `None` until it is read from the disk, or if it was removed in the meantime.
     pub(crate) message: Option<Arc<Message>>,
     pub(crate) deliveries: u32,
     pub(crate) state: &'static str,
 }
 
-/// Reads what is only on the disk. It stands in line with the writes, so that it needs no second connection.
+/// Reads messages that are only on the disk. It goes through the writer thread, which has the only connection.
 pub(crate) struct Peek {
     pub(crate) glimpses: Vec<Glimpse>,
     pub(crate) reply: Reply<Vec<Glimpse>>,
@@ -63,10 +63,10 @@ impl Broker {
     }
 }
 
-/// The first messages, up to so many bytes of bodies.
-fn within(most: usize, waiting: impl Iterator<Item = Waiting>) -> Vec<Waiting> {
+/// The first messages whose bodies have at most `most` bytes together, but at least one.
+fn within(most: usize, waiting: impl Iterator<Item = QueuedMessage>) -> Vec<QueuedMessage> {
     let mut bytes = 0;
-    let fits = |one: &Waiting| {
+    let fits = |one: &QueuedMessage| {
         let before = bytes;
         bytes += one.message.body.len();
         before == 0 || bytes <= most
@@ -82,7 +82,7 @@ impl Queues for Broker {
     ) -> BoxFuture<'a, Result<String, PublishError>> {
         Box::pin(async move {
             let refused = |text: String| PublishError::Refused(queue.to_owned(), text);
-            let reserved = reserved_in(&message.headers).join(", ");
+            let reserved = reserved_names(&message.headers).join(", ");
             if !reserved.is_empty() {
                 return Err(refused(format!(
                     "headers of rejected copies are reserved: {reserved}"
@@ -96,11 +96,11 @@ impl Queues for Broker {
         &'a self,
         queue: &'a str,
         max: usize,
-    ) -> BoxFuture<'a, Result<Vec<Waiting>, PublishError>> {
+    ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>> {
         Box::pin(async move {
             let glimpses = self.glimpses(queue, max).await?.into_iter();
             let waiting = glimpses.filter_map(|Glimpse { message, deliveries, state, .. }| {
-                Some(Waiting { message: message?, deliveries, state })
+                Some(QueuedMessage { message: message?, deliveries, state })
             });
             Ok(within(MOST_BYTES, waiting))
         })

@@ -1,4 +1,4 @@
-//! A queue: its ledger behind a lock, and the bell that wakes those who wait for a message.
+//! A queue: its ledger behind a lock, and a signal for receivers that wait for messages.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -10,10 +10,9 @@ use crate::error::BrokerError;
 use crate::ledger::Ledger;
 use crate::limits::LONGEST_NAME;
 
-/// One queue.
 #[derive(Debug)]
 pub(crate) struct Queue {
-    /// What the store calls it; 0 in memory.
+    /// The queue's id in the store. 0 in memory.
     pub(crate) row: i64,
     ledger: Mutex<Ledger>,
     changed: Notify,
@@ -28,12 +27,11 @@ impl Queue {
         Arc::new(Self { row, ledger: Mutex::new(ledger), changed: Notify::new() })
     }
 
-    /// Looks at the ledger.
     pub(crate) fn read<R>(&self, look: impl FnOnce(&Ledger) -> R) -> R {
         look(&self.ledger.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Changes the ledger and wakes who must know of it.
+    /// Changes the ledger and wakes the receivers that the change concerns.
     pub(crate) fn change<R>(&self, change: impl FnOnce(&mut Ledger) -> R) -> R {
         let mut ledger = self.ledger.lock().unwrap_or_else(PoisonError::into_inner);
         let due_before = ledger.next_due();
@@ -42,28 +40,27 @@ impl Queue {
         let ready = ledger.has_ready();
         drop(ledger);
         if sooner {
-            // Everyone who waits sleeps until the next due time; any of them may be the one who is left to see it.
+            // All waiting receivers sleep until the next due time. Wake all of them, because any one may stop waiting
+            // early.
             self.changed.notify_waiters();
         }
         if ready {
-            // One is enough: when it leaves something behind, its own change wakes the next.
+            // One is enough. If it leaves messages behind, its own change wakes the next receiver.
             self.changed.notify_one();
         }
         result
     }
 
-    /// Completes at the next change that matters to a waiter.
+    /// Completes at the next change that concerns a waiting receiver.
     pub(crate) fn changed(&self) -> Notified<'_> {
         self.changed.notified()
     }
 
-    /// Wakes everyone who waits.
     pub(crate) fn wake_all(&self) {
         self.changed.notify_waiters();
     }
 }
 
-/// All queues by name.
 #[derive(Debug, Default)]
 pub(crate) struct Queues(RwLock<BTreeMap<String, Arc<Queue>>>);
 
@@ -72,7 +69,7 @@ impl Queues {
         self.0.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
     }
 
-    /// Adds a queue, unless there is one of that name.
+    /// Adds a queue, unless one with that name exists.
     pub(crate) fn add(&self, name: &str, queue: Arc<Queue>) {
         let mut queues = self.0.write().unwrap_or_else(PoisonError::into_inner);
         queues.entry(name.to_owned()).or_insert(queue);
@@ -88,7 +85,6 @@ impl Queues {
     }
 }
 
-/// Whether a queue can have that name.
 pub(crate) fn check_name(name: &str) -> Result<(), BrokerError> {
     let refused = |why| Err(BrokerError::Name(name.chars().take(LONGEST_NAME).collect(), why));
     if name.is_empty() {

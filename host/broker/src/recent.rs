@@ -1,4 +1,4 @@
-//! Deduplication ids of late, for a queue in memory. The durable broker keeps its own on the disk.
+//! Recent deduplication ids of a queue in memory. The durable broker stores them on the disk.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use pumphouse_contract::Mono;
 
 use crate::limits::{DEDUPLICATION, MOST_REMEMBERED};
 
-/// Which messages were published under which deduplication id, for a while.
+/// Maps deduplication ids to message ids for a limited time.
 #[derive(Debug, Default)]
 pub(crate) struct Recent {
     message_ids: HashMap<Arc<str>, String>,
@@ -15,7 +15,7 @@ pub(crate) struct Recent {
 }
 
 impl Recent {
-    /// The message that was published under this id.
+    /// The id of the message that was published with this deduplication id.
     pub(crate) fn find(&mut self, id: &str, now: Mono) -> Option<String> {
         while self.until.front().is_some_and(|(until, _)| *until <= now) {
             self.forget_oldest();
@@ -23,7 +23,7 @@ impl Recent {
         self.message_ids.get(id).cloned()
     }
 
-    /// Remembers a message under an id that was not found.
+    /// Remembers an id that [`Self::find`] didn't find.
     pub(crate) fn note(&mut self, id: &str, message_id: &str, now: Mono) {
         if self.until.len() >= MOST_REMEMBERED {
             self.forget_oldest();

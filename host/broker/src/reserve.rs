@@ -1,8 +1,8 @@
-//! Room on the disk that is kept for the worst day.
+//! Keeps some disk space in reserve for when the disk is full.
 //!
-//! Receiving and settling write too. On a disk that is really full nothing could be handled any more, and so nothing
-//! be removed to make room. Therefore some room is held by a file, which is given up when the disk is full: what is
-//! there goes on then, and only what would be added is refused until the room can be held again.
+//! Receiving and settling also write to the disk. Without any space, no message could be handled, and so none could
+//! be removed to free space. A file therefore occupies some space, and is deleted when the disk is full. The queues
+//! then deliver their messages, but accept no new ones until the file can be created again.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 const FILE: &str = "broker.reserve";
 
-/// Twice what the log grows to before it is carried over.
+/// Twice the size that the write-ahead log reaches before a checkpoint.
 const BYTES: usize = 8 << 20;
 
-/// The file that holds the room.
+/// The file that occupies the space.
 #[derive(Debug)]
 pub(crate) struct Reserve(PathBuf);
 
@@ -22,7 +22,12 @@ impl Reserve {
         Self(directory.join(FILE))
     }
 
-    /// Holds the room; whether there was so much.
+    /// Whether the file exists, at any size.
+    pub(crate) fn exists(&self) -> bool {
+        self.0.exists()
+    }
+
+    /// Creates the file if necessary. Returns false if there isn't enough space.
     pub(crate) fn hold(&self) -> bool {
         if fs::metadata(&self.0).is_ok_and(|file| file.len() == BYTES as u64) {
             return true;
@@ -43,12 +48,12 @@ impl Reserve {
         file.sync_all()
     }
 
-    /// Lets others have the room.
+    /// Deletes the file to free its space.
     pub(crate) fn give_up(&self) {
         if let Err(error) = fs::remove_file(&self.0)
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(file = %self.0.display(), %error, "the reserve could not be given up");
+            tracing::warn!(file = %self.0.display(), %error, "reserved disk space not released");
         }
     }
 }

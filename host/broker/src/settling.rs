@@ -1,9 +1,9 @@
-//! Settling deliveries: what a receipt says, and what becomes of the message.
+//! Settles deliveries.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::{Action, Failure, Settlement, Unsettled};
+use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
 use pumphouse_contract::{Mono, Receipt, Timestamp};
 
 use crate::error::StoreError;
@@ -11,10 +11,10 @@ use crate::ledger::{Ledger, Sequence, Stale};
 use crate::limits::LONGEST_DELAY;
 use crate::store::{Span, Writing};
 
-/// What a receipt names: one delivery of one message, by one opening of the broker.
+/// The content of a receipt. It identifies one delivery of one message by one run of the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Claim {
-    /// Which opening. A receipt of an earlier process is good for nothing.
+    /// The run of the broker. Receipts of an earlier process aren't valid.
     pub(crate) opening: u32,
     pub(crate) count: u32,
     pub(crate) sequence: Sequence,
@@ -40,7 +40,7 @@ impl Claim {
     }
 }
 
-/// A delivery that is put aside for its settlement.
+/// A delivery that is reserved for its settlement.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Held {
     sequence: Sequence,
@@ -54,13 +54,13 @@ enum Ending {
 }
 
 impl Held {
-    /// Puts the delivery of a settlement aside.
+    /// Reserves the delivery that a settlement refers to.
     fn hold(
         ledger: &mut Ledger,
         settlement: &Settlement,
         opening: u32,
         now: Mono,
-    ) -> Result<Self, (Failure, String)> {
+    ) -> Result<Self, (SettleFailure, String)> {
         let ending = ending(settlement.action, now)?;
         let claim = Claim::read(&settlement.receipt)
             .filter(|claim| claim.opening == opening)
@@ -69,12 +69,12 @@ impl Held {
             Ok(()) => Ok(Self { sequence: claim.sequence, ending }),
             Err(Stale::Gone) => Err(gone("the lease lapsed, or the delivery is settled")),
             Err(Stale::Pending) => {
-                Err((Failure::Retry, "an earlier settlement has not ended".to_owned()))
+                Err((SettleFailure::Retry, "an earlier settlement has not ended".to_owned()))
             }
         }
     }
 
-    /// Writes what becomes of the message.
+    /// Writes the settlement to the store.
     pub(crate) fn write(&self, writing: &Writing<'_>, now: Timestamp) -> rusqlite::Result<()> {
         match self.ending {
             Ending::Remove => writing.remove(self.sequence),
@@ -84,7 +84,7 @@ impl Held {
         }
     }
 
-    /// Makes it so.
+    /// Applies the settlement to the ledger.
     pub(crate) fn carry_out(&self, ledger: &mut Ledger) {
         match self.ending {
             Ending::Remove => ledger.remove(self.sequence),
@@ -92,21 +92,21 @@ impl Held {
         }
     }
 
-    /// Leaves everything as it was.
+    /// Cancels the settlement. The lease continues.
     pub(crate) fn undo(&self, ledger: &mut Ledger) {
         ledger.unhold(self.sequence);
     }
 }
 
-fn gone(why: &str) -> (Failure, String) {
-    (Failure::Gone, why.to_owned())
+fn gone(why: &str) -> (SettleFailure, String) {
+    (SettleFailure::Gone, why.to_owned())
 }
 
-fn ending(action: Action, now: Mono) -> Result<Ending, (Failure, String)> {
+fn ending(action: Action, now: Mono) -> Result<Ending, (SettleFailure, String)> {
     match action {
         Action::Ack => Ok(Ending::Remove),
         Action::Release(delay) if delay > LONGEST_DELAY => {
-            Err((Failure::Refused, format!("a delay of {delay:?} is longer than seven days")))
+            Err((SettleFailure::Refused, format!("a delay of {delay:?} is longer than seven days")))
         }
         Action::Release(delay) => {
             let until = (!delay.is_zero()).then(|| now.plus(delay));
@@ -115,12 +115,12 @@ fn ending(action: Action, now: Mono) -> Result<Ending, (Failure, String)> {
     }
 }
 
-/// A batch of settlements under way: each with why it can't be, where it can't.
+/// A batch of settlements in progress. Each has an error if it can't be settled.
 #[derive(Debug)]
-pub(crate) struct Batch(Vec<(Settlement, Option<(Failure, String)>)>);
+pub(crate) struct Batch(Vec<(Settlement, Option<(SettleFailure, String)>)>);
 
 impl Batch {
-    /// Puts aside what can be settled.
+    /// Reserves all deliveries that can be settled.
     pub(crate) fn hold(
         ledger: &mut Ledger,
         settlements: Vec<Settlement>,
@@ -136,34 +136,34 @@ impl Batch {
         (Self(batch.collect()), held)
     }
 
-    /// A batch of which nothing is put aside.
+    /// A batch without any reserved delivery.
     pub(crate) fn untouched(settlements: Vec<Settlement>) -> Self {
         Self(settlements.into_iter().map(|settlement| (settlement, None)).collect())
     }
 
-    /// A batch for a queue that is not there.
+    /// A batch for a queue that doesn't exist.
     pub(crate) fn foreign(settlements: Vec<Settlement>) -> Self {
         let gone = || Some(gone("no queue has that name"));
         Self(settlements.into_iter().map(|settlement| (settlement, gone())).collect())
     }
 
-    /// The answer for each, once it is known what came of those that were put aside.
-    pub(crate) fn answers(self, booked: Result<(), StoreError>) -> Vec<Result<(), Unsettled>> {
+    /// The result of each settlement. `booked` says whether the reserved ones were stored.
+    pub(crate) fn answers(self, booked: Result<(), StoreError>) -> Vec<Result<(), SettleError>> {
         let failed = booked.err().map(|error| (failure(&error), error.to_string()));
         self.0
             .into_iter()
             .map(|(settlement, failure)| match failure.or_else(|| failed.clone()) {
                 None => Ok(()),
-                Some((failure, text)) => Err(Unsettled { settlement, failure, text }),
+                Some((failure, text)) => Err(SettleError { settlement, failure, text }),
             })
             .collect()
     }
 }
 
-fn failure(error: &StoreError) -> Failure {
+fn failure(error: &StoreError) -> SettleFailure {
     match error {
-        StoreError::Full(_) => Failure::Retry,
-        StoreError::Failed(..) | StoreError::Closed => Failure::Refused,
+        StoreError::Full(_) => SettleFailure::Retry,
+        StoreError::Failed(..) | StoreError::Closed => SettleFailure::Refused,
     }
 }
 
@@ -184,8 +184,8 @@ mod tests {
     #[test]
     fn a_full_disk_is_worth_another_try_and_a_failed_store_is_not() {
         let path: std::sync::Arc<str> = "p".into();
-        assert_eq!(failure(&StoreError::Full(path.clone())), Failure::Retry);
-        assert_eq!(failure(&StoreError::Failed(path.clone(), path)), Failure::Refused);
-        assert_eq!(failure(&StoreError::Closed), Failure::Refused);
+        assert_eq!(failure(&StoreError::Full(path.clone())), SettleFailure::Retry);
+        assert_eq!(failure(&StoreError::Failed(path.clone(), path)), SettleFailure::Refused);
+        assert_eq!(failure(&StoreError::Closed), SettleFailure::Refused);
     }
 }

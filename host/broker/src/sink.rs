@@ -1,4 +1,4 @@
-//! Publishing to a queue.
+//! Publishes messages to a queue.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::ops::{Op, Placed, Publish};
 use crate::queue::Queue;
 use crate::writer::Writer;
 
-/// A queue as a publisher sees it.
+/// Publishes to one queue.
 ///
-/// A deduplication id is remembered for five minutes by its queue: a message that comes with the same id meanwhile
-/// is not added, and its publisher gets the id of the first. So a rejected copy that is sent twice is there once.
+/// The queue remembers a deduplication id for five minutes. If another message arrives with the same id, the queue
+/// doesn't add it and returns the first message's id. A rejected copy that is sent twice is therefore stored once.
 pub(crate) struct QueueSink {
     broker: Broker,
     name: String,
 }
 
-/// A message that is ready to be added.
+/// A message that is ready to be stored.
 struct Draft {
     message: Arc<Message>,
     published_at: Timestamp,
@@ -79,10 +79,14 @@ impl QueueSink {
         if sent > most {
             return Err(self.refused(format!("it has {sent} bytes, {most} are the most")));
         }
-        if let Some(mut stamp) = outgoing.stamp {
-            // On top of the limit, so that what could be published can be rejected (C-11).
-            stamp.message = shorten(&stamp.message, most);
-            stamp.pairs().into_iter().for_each(|(name, value)| message.headers.set(name, value));
+        if let Some(mut rejection) = outgoing.rejection {
+            // The metadata may exceed the limit, so that every message that could be published can be rejected
+            // (C-11).
+            rejection.message = shorten(&rejection.message, most);
+            rejection
+                .pairs()
+                .into_iter()
+                .for_each(|(name, value)| message.headers.set(name, value));
         }
         let size = size(&message);
         let deduplication_id = outgoing.deduplication_id;
@@ -136,7 +140,7 @@ impl QueueSink {
     }
 }
 
-/// The bytes of a message, as the limits count them.
+/// The message's size, as the limits count it.
 fn size(message: &Message) -> usize {
     let headers =
         |headers: &Headers| -> usize { headers.iter().map(|(n, v)| n.len() + v.len()).sum() };

@@ -1,20 +1,20 @@
-//! Receiving from a queue, and settling.
+//! Receives messages from a queue and settles them.
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Ask, BoxFuture, Capabilities, Counter, LeaseSetting, Ordering, ReceiveError, Settlement,
-    Source, Unsettled,
+    Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    SettleFailure, Settlement, Source,
 };
-use pumphouse_contract::{Attempt, Counted, Delivery, Lease};
+use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::broker::{Backing, Broker};
 use crate::error::StoreError;
-use crate::ledger::Grant;
+use crate::ledger::{Grant, Stale};
 use crate::limits::{BATCH, LONGEST_DELAY, LONGEST_LEASE, LONGEST_WAIT};
 use crate::ops::{self, Op};
 use crate::queue::Queue;
@@ -22,26 +22,24 @@ use crate::settling::{Batch, Claim};
 use crate::store::Span;
 use crate::writer::Writer;
 
-/// What a queue of the embedded broker can do.
+/// The capabilities of the embedded broker's queues.
 pub const CAPABILITIES: Capabilities = Capabilities {
     system: "pumphouse",
     receive_batch: BATCH,
     settle_batch: BATCH,
     settle_linger: Duration::ZERO,
     receive_linger: Duration::ZERO,
-    longest_wait: LONGEST_WAIT,
-    longest_delay: LONGEST_DELAY,
+    max_wait: LONGEST_WAIT,
+    max_delay: LONGEST_DELAY,
     delay_counts_from_receive: false,
-    longest_lease: LONGEST_LEASE,
-    lease_setting: LeaseSetting::OnReceive,
-    undispatched_release_counts: true,
+    max_lease: LONGEST_LEASE,
+    extends_lease: true,
     counter: Counter::Exact,
     count_advances: true,
     ordering: Ordering::Key,
-    batch_may_hold_followers: false,
+    batch_may_share_key: false,
 };
 
-/// A queue as a pump sees it.
 pub(crate) struct QueueSource {
     broker: Broker,
     name: String,
@@ -73,20 +71,21 @@ impl QueueSource {
         ReceiveError::Unavailable(self.name.clone(), error.to_string())
     }
 
-    async fn poll(&self, ask: Ask) -> Result<Vec<Delivery>, ReceiveError> {
+    async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
         let missing = || ReceiveError::Missing(self.name.clone(), "no queue has that name".into());
         let queue = self.queue().ok_or_else(missing)?;
-        if ask.lease > LONGEST_LEASE {
-            let text = format!("a lease of {:?} is longer than 12 hours", ask.lease);
+        if request.lease > LONGEST_LEASE {
+            let text = format!("a lease of {:?} is longer than 12 hours", request.lease);
             return Err(ReceiveError::Other(self.name.clone(), text));
         }
         let clock = self.broker.0.clock.as_ref();
-        let end = clock.mono().plus(ask.wait.min(LONGEST_WAIT));
+        let end = clock.mono().plus(request.wait.min(LONGEST_WAIT));
         loop {
-            // Listening begins before looking, so that nothing comes in between unheard.
+            // Listen before looking, so that no change goes unnoticed in between.
             let mut changed = pin!(queue.changed());
             changed.as_mut().enable();
-            let taken = self.look(queue, &ask).await.map_err(|error| self.unavailable(&error))?;
+            let taken =
+                self.look(queue, &request).await.map_err(|error| self.unavailable(&error))?;
             let now = clock.mono();
             if !taken.is_empty() || now >= end || self.interrupted.is_cancelled() {
                 return Ok(taken);
@@ -101,20 +100,24 @@ impl QueueSource {
         }
     }
 
-    /// What is there now.
-    async fn look(&self, queue: &Arc<Queue>, ask: &Ask) -> Result<Vec<Delivery>, StoreError> {
+    /// Takes the messages that are available now.
+    async fn look(
+        &self,
+        queue: &Arc<Queue>,
+        request: &ReceiveRequest,
+    ) -> Result<Vec<Delivery>, StoreError> {
         self.broker.0.usable()?;
         match &self.broker.0.backing {
-            Backing::Memory => Ok(self.take_in_memory(queue, ask)),
-            Backing::Durable(writer) => self.take_durably(writer, queue, ask).await,
+            Backing::Memory => Ok(self.take_in_memory(queue, request)),
+            Backing::Durable(writer) => self.take_durably(writer, queue, request).await,
         }
     }
 
-    fn take_in_memory(&self, queue: &Queue, ask: &Ask) -> Vec<Delivery> {
+    fn take_in_memory(&self, queue: &Queue, request: &ReceiveRequest) -> Vec<Delivery> {
         let (now, wall) = (self.broker.0.clock.mono(), self.broker.0.clock.wall());
-        let lease = Lease::from(now, ask.lease);
+        let lease = Lease::from(now, request.lease);
         let grants = queue.change(|ledger| {
-            let grants = ledger.take(now, wall, ask.max.clamp(1, BATCH));
+            let grants = ledger.take(now, wall, request.max.clamp(1, BATCH));
             grants.iter().for_each(|grant| ledger.grant(grant.sequence, lease.until));
             grants
         });
@@ -125,9 +128,9 @@ impl QueueSource {
         &self,
         writer: &Writer,
         queue: &Arc<Queue>,
-        ask: &Ask,
+        request: &ReceiveRequest,
     ) -> Result<Vec<Delivery>, StoreError> {
-        // Not only when there is something to take: a pump must see that its broker is down.
+        // Check this even if the queue is empty, so that the subscription notices a failed broker.
         if let Some(problem) = writer.problem() {
             return Err(problem.clone());
         }
@@ -137,8 +140,8 @@ impl QueueSource {
         }
         let permit = writer.reserve().await?;
         let (now, wall) = (clock.mono(), clock.wall());
-        let lease = Lease::from(now, ask.lease);
-        let grants = queue.change(|ledger| ledger.take(now, wall, ask.max.clamp(1, BATCH)));
+        let lease = Lease::from(now, request.lease);
+        let grants = queue.change(|ledger| ledger.take(now, wall, request.max.clamp(1, BATCH)));
         if grants.is_empty() {
             return Ok(Vec::new());
         }
@@ -147,7 +150,8 @@ impl QueueSource {
             queue: Arc::clone(queue),
             grants,
             until: lease.until,
-            span: Span { from: wall, length: ask.lease },
+            // No lease survives a restart, because only this process can have the store open.
+            span: Span { from: wall, length: Duration::ZERO },
             reply,
         }));
         Ok(self.deliveries(writer.answer(answer).await?, lease))
@@ -158,7 +162,14 @@ impl QueueSource {
         grants.into_iter().map(|grant| delivery(grant, lease, opening)).collect()
     }
 
-    async fn settle_batch(&self, batch: Vec<Settlement>) -> Vec<Result<(), Unsettled>> {
+    /// Changes only memory, because no lease survives a restart.
+    fn extend_now(&self, receipt: &Receipt, lease: Duration) -> Result<(), Stale> {
+        let (queue, claim) = self.queue().zip(Claim::read(receipt)).ok_or(Stale::Gone)?;
+        let now = self.broker.0.clock.mono();
+        queue.change(|ledger| ledger.extend(claim.sequence, claim.count, now, now.plus(lease)))
+    }
+
+    async fn settle_batch(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         if let Err(closed) = self.broker.0.usable() {
             return Batch::untouched(batch).answers(Err(closed));
         }
@@ -175,7 +186,7 @@ impl QueueSource {
         &self,
         queue: &Queue,
         batch: Vec<Settlement>,
-    ) -> Vec<Result<(), Unsettled>> {
+    ) -> Vec<Result<(), SettleError>> {
         let now = self.broker.0.clock.mono();
         let batch = queue.change(|ledger| {
             let (batch, held) = Batch::hold(ledger, batch, self.broker.0.opening, now);
@@ -190,7 +201,7 @@ impl QueueSource {
         writer: &Writer,
         queue: &Arc<Queue>,
         batch: Vec<Settlement>,
-    ) -> Vec<Result<(), Unsettled>> {
+    ) -> Vec<Result<(), SettleError>> {
         let permit = match writer.reserve().await {
             Ok(permit) => permit,
             Err(error) => return Batch::untouched(batch).answers(Err(error)),
@@ -213,8 +224,8 @@ fn delivery(grant: Grant, lease: Lease, opening: u32) -> Delivery {
     Delivery {
         message: grant.message.unwrap_or_default(),
         undecodable: grant.undecodable,
-        // Counted from 1, in the transaction that delivers.
-        counted: Attempt::from_wire(grant.count.into()).map_or(Counted::Unreported, Counted::Exact),
+        broker_count: Count::before(grant.count.into())
+            .map_or(BrokerCount::Unreported, BrokerCount::Exact),
         first_received_at: Some(grant.first_received_at),
         lease,
         receipt: claim.receipt(),
@@ -226,20 +237,32 @@ impl Source for QueueSource {
         &CAPABILITIES
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
-        Box::pin(self.poll(ask))
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(self.poll(request))
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(self.settle_batch(batch))
     }
 
-    /// Nothing is in the air: a message is taken whole, or not at all.
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        let extended = self.extend_now(&receipt, lease).map_err(|_| SettleError {
+            settlement: Settlement { receipt, action: Action::Release(lease) },
+            failure: SettleFailure::Gone,
+            text: "the lease lapsed, or the delivery is settled".to_owned(),
+        });
+        Box::pin(std::future::ready(extended))
+    }
+
+    /// Only wakes the waiting receivers. No message can be half received.
     fn interrupt(&self) {
         self.interrupted.cancel();
     }
 
-    /// There is no connection to let go of; the broker is closed by itself.
+    /// There is no connection to close. [`Broker::close`] closes the broker.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

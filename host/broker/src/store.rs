@@ -1,5 +1,7 @@
-//! What is on the disk, in SQLite. One thread uses it at a time; each call blocks.
+//! The SQLite database of the durable broker. Every call blocks.
 
+use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,30 +17,29 @@ use crate::codec;
 use crate::error::BrokerError;
 use crate::ledger::Sequence;
 use crate::limits::DEDUPLICATION;
+use crate::reserve::Reserve;
 
 pub(crate) const FILE: &str = "broker.sqlite";
 
-/// The schema that this version writes.
+/// The schema version that this program writes.
 const SCHEMA: i64 = 1;
 
 const CREATE: &str = include_str!("schema.sql");
 
-/// Beyond so many pages in the log (of 4 KiB each) they are carried over into the database.
+/// Number of pages in the write-ahead log, of 4 KiB each, that triggers a checkpoint.
 const LONGEST_LOG_PAGES: i64 = 1_000;
 
-/// How long to wait for another program that has the database open.
+/// How long to wait if another program uses the database.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The statements that are kept prepared.
+/// Size of the cache for prepared statements.
 const STATEMENTS: usize = 32;
 
-/// A lease or a delay as the store keeps it: by the wall clock, with its length, so that a clock that steps back
-/// while the host is down can't stretch it.
+/// The time of a lease or delay by the wall clock. It includes the length, so that a clock that goes back while the
+/// host is down can't prolong it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Span {
-    /// Since when.
     pub(crate) from: Timestamp,
-    /// For how long.
     pub(crate) length: Duration,
 }
 
@@ -48,7 +49,7 @@ impl Span {
     }
 }
 
-/// What the store knows of a message, but for the message itself.
+/// What the store knows about a message, without the message itself.
 #[derive(Debug)]
 pub(crate) struct Stored {
     pub(crate) sequence: Sequence,
@@ -57,41 +58,65 @@ pub(crate) struct Stored {
     pub(crate) published_at: Timestamp,
     pub(crate) count: u32,
     pub(crate) first_received_at: Option<Timestamp>,
-    /// What is left of its lease or delay.
+    /// The remaining time of its lease or delay.
     pub(crate) left: Option<Duration>,
 }
 
-/// The database.
 #[derive(Debug)]
 pub(crate) struct Store {
     connection: Connection,
     path: PathBuf,
+    file: Option<FileId>,
+    log: Option<FileId>,
     next: Sequence,
 }
 
 impl Store {
-    /// Opens or makes the database in a directory that is ours.
+    /// Opens or creates the database. The caller must have locked the directory.
     pub(crate) fn open(directory: &Path) -> Result<Self, BrokerError> {
         let path = directory.join(FILE);
+        let is_lost = is_lost(&path);
         match prepare(&path) {
-            Ok((connection, next)) => Ok(Self { connection, path, next }),
+            Ok((connection, next)) => {
+                if is_lost {
+                    let path = path.display();
+                    tracing::warn!(%path, "embedded queues are empty: the broker's store was deleted or emptied");
+                }
+                let (file, log) = (find(&path), find(&log_path(&path)));
+                Ok(Self { connection, path, file, log, next })
+            }
             Err(Unopened::Newer(found)) => Err(BrokerError::Newer { path, found, known: SCHEMA }),
             Err(Unopened::Sqlite(source)) => Err(BrokerError::Open { path, source }),
         }
     }
 
-    /// The database's file.
+    /// Whether the database file is still at its path. SQLite doesn't notice if someone deletes or empties the file,
+    /// and then loses everything it writes.
+    pub(crate) fn is_in_place(&self) -> bool {
+        !is_empty(&self.path) && find(&self.path) == self.file
+    }
+
+    /// Removes the log of a database that was deleted or replaced. The next start would apply it to the new file.
+    pub(crate) fn remove_log(&self) {
+        let log = log_path(&self.path);
+        if find(&log) == self.log
+            && let Err(error) = fs::remove_file(&log)
+        {
+            tracing::warn!(path = %log.display(), %error, "log of a lost database not removed");
+        }
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Every queue: its number and its name.
+    /// The id and name of every queue.
     pub(crate) fn queues(&self) -> rusqlite::Result<Vec<(i64, String)>> {
         let mut statement = self.connection.prepare("SELECT id, name FROM queue")?;
         statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
     }
 
-    /// Every message in the order of their sequence.
+    /// Calls `each` for every message, in sequence order.
     pub(crate) fn messages(
         &self,
         now: Timestamp,
@@ -109,7 +134,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes in one transaction, on the disk when it returns. After an error none of it is there.
+    /// Runs one transaction, which is on the disk when this returns. An error rolls it back.
     pub(crate) fn transaction(
         &mut self,
         write: impl FnOnce(&mut Writing<'_>) -> rusqlite::Result<()>,
@@ -120,9 +145,9 @@ impl Store {
         transaction.commit()
     }
 
-    /// Carries the log over into the database where it has grown long, and forgets old deduplication ids.
+    /// If the log is long, writes it into the database and deletes old deduplication ids.
     ///
-    /// SQLite would do so by itself at a commit, but swallow an error of the disk.
+    /// SQLite could do this automatically at a commit, but it would ignore disk errors.
     pub(crate) fn tidy(&mut self, now: Timestamp) -> rusqlite::Result<()> {
         if self.log_pages()? < LONGEST_LOG_PAGES {
             return Ok(());
@@ -136,7 +161,7 @@ impl Store {
         statement.query_row([], |row| Ok(row.get::<_, i64>(1)? - row.get::<_, i64>(2)?))
     }
 
-    /// Empties the log, so that its room on the disk is free.
+    /// Empties the log to free its disk space.
     pub(crate) fn empty_log(&mut self) -> rusqlite::Result<()> {
         self.checkpoint("PRAGMA wal_checkpoint(TRUNCATE)")
     }
@@ -146,14 +171,14 @@ impl Store {
     }
 }
 
-/// A transaction under way.
+/// A transaction in progress.
 pub(crate) struct Writing<'a> {
     connection: &'a Connection,
     next: &'a mut Sequence,
 }
 
 impl Writing<'_> {
-    /// Makes a queue, or finds it.
+    /// Creates a queue, or finds an existing one.
     pub(crate) fn queue(&self, name: &str) -> rusqlite::Result<i64> {
         let find = "SELECT id FROM queue WHERE name = ?1";
         let found = self.connection.query_row(find, [name], |row| row.get(0)).optional()?;
@@ -164,8 +189,8 @@ impl Writing<'_> {
         Ok(self.connection.last_insert_rowid())
     }
 
-    /// Notes that the message is published under this deduplication id. Gives the id of the one that was there
-    /// before, where there is one; nothing is noted then.
+    /// Stores a message's deduplication id. If another message already has this id, stores nothing and returns that
+    /// message's id.
     pub(crate) fn recall(
         &self,
         queue: i64,
@@ -173,7 +198,7 @@ impl Writing<'_> {
         message_id: &str,
         now: Timestamp,
     ) -> rusqlite::Result<Option<String>> {
-        // An id is also too old where a clock that stepped back makes it seem to last too long.
+        // Also replace an id that expires too far in the future, which happens if the clock went back.
         let noted = self
             .connection
             .prepare_cached(
@@ -206,7 +231,7 @@ impl Writing<'_> {
             .map(|_| ())
     }
 
-    /// Adds a message at the end.
+    /// Adds a message at the end of the queue.
     pub(crate) fn insert(&mut self, queue: i64, message: &Message) -> rusqlite::Result<Sequence> {
         let sequence = *self.next;
         self.connection
@@ -229,7 +254,7 @@ impl Writing<'_> {
         Ok(sequence)
     }
 
-    /// The message, and what is wrong with it as it is on the disk.
+    /// The message, and the reason if it can't be decoded.
     pub(crate) fn fetch(
         &self,
         sequence: Sequence,
@@ -255,7 +280,7 @@ impl Writing<'_> {
             })
     }
 
-    /// Books a delivery.
+    /// Stores a delivery and its lease.
     pub(crate) fn lease(
         &self,
         sequence: Sequence,
@@ -279,7 +304,7 @@ impl Writing<'_> {
             .map(|_| ())
     }
 
-    /// Books a release.
+    /// Stores a release.
     pub(crate) fn release(&self, sequence: Sequence, delay: Span) -> rusqlite::Result<()> {
         self.connection
             .prepare_cached("UPDATE delivery SET until = ?2, length = ?3 WHERE seq = ?1")?
@@ -287,7 +312,6 @@ impl Writing<'_> {
             .map(|_| ())
     }
 
-    /// Removes a message.
     pub(crate) fn remove(&self, sequence: Sequence) -> rusqlite::Result<()> {
         for delete in ["DELETE FROM message WHERE seq = ?1", "DELETE FROM delivery WHERE seq = ?1"]
         {
@@ -297,7 +321,6 @@ impl Writing<'_> {
     }
 }
 
-/// Why the database could not be opened.
 enum Unopened {
     Newer(i64),
     Sqlite(rusqlite::Error),
@@ -309,7 +332,30 @@ impl From<rusqlite::Error> for Unopened {
     }
 }
 
-/// A connection with everything set, and the sequence of the next message.
+type FileId = (u64, u64);
+
+fn find(path: &Path) -> Option<FileId> {
+    fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
+}
+
+/// Whether the file is missing or empty.
+fn is_empty(path: &Path) -> bool {
+    fs::metadata(path).map_or(true, |file| file.len() == 0)
+}
+
+fn log_path(path: &Path) -> PathBuf {
+    path.with_extension("sqlite-wal")
+}
+
+/// Whether there was a database that is missing or empty now. After the first start, the log or the reserve file
+/// always exists: closing the database keeps the log, and only a full disk removes the reserve.
+fn is_lost(path: &Path) -> bool {
+    let was_used = log_path(path).exists()
+        || path.parent().is_some_and(|directory| Reserve::of(directory).exists());
+    was_used && is_empty(path)
+}
+
+/// Opens a configured connection, and finds the sequence number of the next message.
 fn prepare(path: &Path) -> Result<(Connection, Sequence), Unopened> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
         | OpenFlags::SQLITE_OPEN_CREATE
@@ -317,12 +363,13 @@ fn prepare(path: &Path) -> Result<(Connection, Sequence), Unopened> {
     let connection = Connection::open_with_flags(path, flags)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
     connection.set_prepared_statement_cache_capacity(STATEMENTS);
-    // Exclusive, the log's index is in memory: no mapped file that a full disk could break under our feet.
+    // With an exclusive lock, SQLite keeps the log's index in memory. A mapped file could crash the process if the
+    // disk is full.
     connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
     connection.pragma_update(None, "journal_mode", "WAL")?;
     connection.pragma_update(None, "synchronous", "FULL")?;
     connection.pragma_update(None, "wal_autocheckpoint", 0)?;
-    // What is carried over when is ours to say, so that an error of the disk is seen.
+    // Checkpoints only run when we start them, so that we see disk errors.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     connection.pragma_update(None, "temp_store", "MEMORY")?;
     create(&connection)?;
@@ -332,7 +379,7 @@ fn prepare(path: &Path) -> Result<(Connection, Sequence), Unopened> {
     Ok((connection, next))
 }
 
-/// Makes the tables in a new database; refuses one that a later version made.
+/// Creates the tables in a new database. Fails if a newer version created it.
 fn create(connection: &Connection) -> Result<(), Unopened> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0))?;
     match found {
@@ -365,17 +412,17 @@ fn stored(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result<Stored> {
     })
 }
 
-/// SQLite's integers have a sign. None of ours comes near the last bit.
+/// SQLite's integers are signed. Our numbers never need the highest bit.
 fn integer(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// And back. None that is stored is negative.
+/// The inverse of [`integer`]. Stored numbers are never negative.
 fn number(integer: i64) -> u64 {
     u64::try_from(integer).unwrap_or_default()
 }
 
-/// Whole milliseconds, rounded up: nothing comes back too early.
+/// Whole milliseconds, rounded up so that no message returns too early.
 fn millis(length: Duration) -> i64 {
     i64::try_from(length.as_nanos().div_ceil(1_000_000)).unwrap_or(i64::MAX)
 }

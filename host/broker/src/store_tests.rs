@@ -4,7 +4,7 @@ fn message() -> Message {
     Message { id: "m".into(), published_at: Some(Timestamp(1)), ..Message::default() }
 }
 
-/// What is left, at `now`, of a lease of ten seconds that began at 1,000,000.
+/// The remaining time at `now` of a ten-second lease that began at 1,000,000.
 fn left_at(now: u64) -> Option<Duration> {
     let directory = tempfile::tempdir().expect("a directory");
     let mut store = Store::open(directory.path()).expect("a store");
@@ -81,4 +81,32 @@ fn the_log_does_not_grow_for_ever() {
     let bytes = std::fs::metadata(log).expect("a log").len();
     assert!(bytes < 10 << 20, "the log has {bytes} bytes");
     assert!(store.log_pages().expect("pages") < LONGEST_LOG_PAGES);
+}
+
+/// Whether opening the store logs a warning about lost messages.
+fn warns(directory: &Path) -> bool {
+    let path = directory.join("log");
+    let log = Arc::new(fs::File::create(&path).expect("a log"));
+    let subscriber = tracing_subscriber::fmt().with_writer(log).finish();
+    tracing::subscriber::with_default(subscriber, || {
+        drop(Store::open(directory).expect("a store"));
+    });
+    fs::read_to_string(path).expect("a log").contains("store was deleted or emptied")
+}
+
+#[test]
+fn a_store_that_was_deleted_or_emptied_is_warned_of_once() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join(FILE);
+    assert!(!warns(directory.path()), "the very first start");
+    assert!(!warns(directory.path()));
+    fs::write(&file, "").expect("emptied");
+    assert!(warns(directory.path()));
+    assert!(!warns(directory.path()));
+    fs::remove_file(&file).expect("deleted");
+    assert!(warns(directory.path()));
+    fs::remove_file(&file).expect("deleted");
+    fs::remove_file(log_path(&file)).expect("deleted");
+    assert!(Reserve::of(directory.path()).hold());
+    assert!(warns(directory.path()), "the reserve is left");
 }

@@ -1,8 +1,9 @@
-//! The one thread that writes, and commits in groups.
+//! The thread that writes to the store.
 //!
-//! It takes every operation that waits for it, writes them in one transaction, and answers after the commit. While
-//! the disk works on one commit the next group gathers, so that many callers share the cost of one.
+//! It writes all waiting operations in one transaction and answers them after the commit. More operations arrive
+//! during a commit, so many callers share the cost of the next one.
 
+use std::fmt::Display;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::thread;
@@ -19,19 +20,19 @@ use crate::ops::Op;
 use crate::reserve::Reserve;
 use crate::store::Store;
 
-/// The most operations that wait for the writer, and that one transaction holds.
+/// Maximum number of operations that wait for the writer, and maximum size of a transaction.
 const MOST_WAITING: usize = 1024;
 
-/// The most bytes of messages that wait for the writer.
+/// Maximum number of message bytes that wait for the writer.
 const MOST_WAITING_BYTES: u32 = 64 << 20;
 
-/// How long a disk that was full is taken for full before it is looked at again.
+/// How long to wait before checking a full disk again.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
-/// Why the store takes nothing more, once it does not.
+/// Why the store failed. Empty while it works.
 pub(crate) type Problem = Arc<OnceLock<StoreError>>;
 
-/// The way to the writer. The writer ends when it is told to close, or when this is dropped.
+/// Sends operations to the writer thread. The thread ends when it is closed or when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Writer {
     ops: mpsc::Sender<Op>,
@@ -40,7 +41,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    /// Starts the thread. Blocks until room is held on the disk.
+    /// Starts the thread. Blocks while it creates the reserve file.
     pub(crate) fn start(
         store: Store,
         lock: DirectoryLock,
@@ -62,18 +63,18 @@ impl Writer {
         Ok(Self { ops, room, problem })
     }
 
-    /// Room for an operation. Taken before anything is put aside for it, so that nothing can come in between.
+    /// Reserves a place for an operation. Call it before changing the ledger, so that nothing happens in between.
     pub(crate) async fn reserve(&self) -> Result<Permit<'_, Op>, StoreError> {
         self.ops.reserve().await.map_err(|_| self.ended())
     }
 
-    /// Room for the bytes of a message.
+    /// Waits until the bytes of a message may wait for the writer.
     pub(crate) async fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, StoreError> {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(MOST_WAITING_BYTES);
         Arc::clone(&self.room).acquire_many_owned(bytes).await.map_err(|_| self.ended())
     }
 
-    /// The writer's answer to an operation that was sent.
+    /// Waits for the result of an operation.
     pub(crate) async fn answer<T>(
         &self,
         reply: oneshot::Receiver<Result<T, StoreError>>,
@@ -81,7 +82,7 @@ impl Writer {
         reply.await.unwrap_or_else(|_| Err(self.ended()))
     }
 
-    /// Why the store takes nothing more; none where it does.
+    /// Why the store failed. `None` while it works.
     pub(crate) fn problem(&self) -> Option<&StoreError> {
         self.problem.get()
     }
@@ -90,24 +91,24 @@ impl Writer {
         self.problem.get().cloned().unwrap_or(StoreError::Closed)
     }
 
-    /// Finishes what waits, closes the database and gives up the directory.
+    /// Completes the pending operations, closes the database and unlocks the directory.
     pub(crate) async fn close(&self) {
         let (reply, closed) = oneshot::channel();
         if self.ops.send(Op::Close(reply)).await.is_ok() {
-            // The answer is that the other end is gone.
+            // The thread drops the sender instead of answering.
             let _ = closed.await;
         }
     }
 }
 
-/// The writer's side.
+/// The state of the writer thread.
 struct Desk {
     store: Store,
     path: Arc<str>,
     reserve: Reserve,
     clock: Arc<dyn Clock>,
     problem: Problem,
-    /// When the disk was last found full, as long as it is.
+    /// When the disk was last found full. `None` if it has space.
     full_since: Option<Mono>,
 }
 
@@ -127,17 +128,21 @@ impl Desk {
         drop(closing);
     }
 
-    /// Closes the database, its log emptied.
+    /// Closes the database after emptying its log.
     fn end(mut self) {
         if self.problem.get().is_none()
             && let Err(error) = self.store.empty_log()
         {
-            tracing::warn!(%error, "the broker's log could not be emptied at its end");
+            tracing::warn!(%error, "broker store not closed cleanly");
         }
     }
 
-    /// Writes a group, and says to each what came of it.
+    /// Writes a group of operations and answers each of them.
     fn commit(&mut self, batch: Vec<Op>) {
+        if self.problem.get().is_none() && !self.store.is_in_place() {
+            self.store.remove_log();
+            self.fail("its file was deleted, emptied or replaced");
+        }
         if let Some(problem) = self.problem.get() {
             return refuse(batch, problem);
         }
@@ -148,11 +153,11 @@ impl Desk {
         match self.write_in_two_tries(&mut batch) {
             Ok(()) => self.done(batch),
             Err(error) if is_full(&error) => self.commit_on_a_full_disk(batch),
-            Err(error) => refuse(batch, &self.fail(&error)),
+            Err(error) => refuse(batch, &self.fail(error)),
         }
     }
 
-    /// Writes; where the disk is full, once more with the log's room.
+    /// Writes the operations. If the disk is full, empties the log and tries once more.
     fn write_in_two_tries(&mut self, batch: &mut [Op]) -> rusqlite::Result<()> {
         match self.write(batch) {
             Err(error) if is_full(&error) => {
@@ -172,30 +177,30 @@ impl Desk {
         match self.store.tidy(self.clock.wall()) {
             Ok(()) => {}
             Err(error) if is_full(&error) => {}
-            Err(error) => drop(self.fail(&error)),
+            Err(error) => drop(self.fail(error)),
         }
     }
 
-    /// What only adds is refused, so that what is there can be received and settled with the room that is left.
+    /// Refuses operations that need more space. The remaining space is for receiving and settling.
     fn commit_on_a_full_disk(&mut self, batch: Vec<Op>) {
         self.found_full();
         let mut batch = self.without_additions(batch);
         match self.write_in_two_tries(&mut batch) {
             Ok(()) => self.done(batch),
             Err(error) if is_full(&error) => refuse(batch, &self.full()),
-            Err(error) => refuse(batch, &self.fail(&error)),
+            Err(error) => refuse(batch, &self.fail(error)),
         }
     }
 
     fn found_full(&mut self) {
         if self.full_since.is_none() {
-            tracing::warn!(store = %self.path, "the disk is full, nothing more is published");
+            tracing::warn!(store = %self.path, "disk full: embedded queues accept no messages");
         }
         self.full_since = Some(self.clock.mono());
         self.reserve.give_up();
     }
 
-    /// Whether something can be added. A full disk is looked at again after a while.
+    /// Whether messages can be added. Checks a full disk again after [`LOOK_AGAIN`].
     fn has_room(&mut self) -> bool {
         let Some(since) = self.full_since else { return true };
         let now = self.clock.mono();
@@ -204,7 +209,7 @@ impl Desk {
         }
         self.full_since = Some(now);
         if self.reserve.hold() {
-            tracing::info!(store = %self.path, "the disk has room again");
+            tracing::info!(store = %self.path, "embedded queues accept messages again");
             self.full_since = None;
         }
         self.full_since.is_none()
@@ -220,12 +225,12 @@ impl Desk {
         going_on
     }
 
-    /// Takes nothing more from now on.
+    /// Marks the store as failed. It accepts nothing from now on.
     ///
-    /// After an error of the disk nobody knows what is on it: a second try of a sync can succeed although the first
-    /// lost the data. What is really there is read when the store is opened anew.
-    fn fail(&self, error: &rusqlite::Error) -> StoreError {
-        tracing::error!(store = %self.path, %error, "the broker's store failed and takes nothing more");
+    /// After a disk error, the state of the disk is unknown: a second sync can succeed although the first one lost
+    /// data. Only opening the store again shows what was saved.
+    fn fail(&self, error: impl Display) -> StoreError {
+        tracing::error!(store = %self.path, %error, "embedded broker failed: restart the host");
         let text: Arc<str> = error.to_string().into();
         self.problem.get_or_init(|| StoreError::Failed(Arc::clone(&self.path), text)).clone()
     }
@@ -235,7 +240,7 @@ fn refuse(batch: Vec<Op>, error: &StoreError) {
     batch.into_iter().for_each(|op| op.refused(error.clone()));
 }
 
-/// Whether there was no room on the disk. The transaction is rolled back then and the store is sound.
+/// Whether the disk was full. SQLite rolls the transaction back, and the store remains usable.
 fn is_full(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::DiskFull)
 }

@@ -1,4 +1,4 @@
-//! What the durable broker keeps, and what it refuses.
+//! What the durable broker stores, and when it fails.
 
 #![allow(clippy::expect_used, clippy::panic, clippy::indexing_slicing, reason = "a test fails so")]
 
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use pumphouse_broker::{Broker, BrokerError, Limits};
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{Action, Ask, Failure, PublishError};
+use pumphouse_contract::ports::{Action, PublishError, ReceiveRequest, SettleFailure};
 use support::*;
 
 const FILE: &str = "broker.sqlite";
@@ -19,7 +19,7 @@ fn long_millis() -> i64 {
 }
 
 #[tokio::test]
-async fn reopening_keeps_counts_leases_delays_and_order() {
+async fn reopening_keeps_counts_delays_and_order_and_ends_leases() {
     let rig = Rig::durable().await;
     for (key, body) in
         [(None, "leased"), (None, "delayed"), (None, "acked"), (Some("k"), "k1"), (Some("k"), "k2")]
@@ -37,21 +37,20 @@ async fn reopening_keeps_counts_leases_delays_and_order() {
     let rig = rig.reopen().await;
     assert_eq!(rig.messages(), 6);
     let ready = rig.receive(10, NOW, LONG).await;
-    assert_eq!(bodies(&ready), ["new", "k1"]);
-    assert_eq!((count(&ready[0]), count(&ready[1])), (0, 1));
-    assert_eq!(ready[1].message.id, held[3].message.id);
-    assert_eq!(ready[1].first_received_at, held[3].first_received_at);
+    assert_eq!(bodies(&ready), ["new", "leased", "k1"]);
+    assert_eq!(ready.iter().map(count).collect::<Vec<_>>(), [0, 1, 1]);
+    assert_eq!(ready[2].message.id, held[3].message.id);
+    assert_eq!(ready[2].first_received_at, held[3].first_received_at);
     ready_in_order(&rig, ready).await;
 
     rig.clock.step(long_millis());
     let rig = rig.reopen().await;
     let rest = rig.receive(10, SHORT, LONG).await;
-    let mut seen: Vec<_> = rest.iter().map(|one| (body(one), count(one))).collect();
-    seen.sort_unstable();
-    assert_eq!(seen, [("delayed", 1), ("leased", 1)]);
+    assert_eq!(bodies(&rest), ["delayed"]);
+    assert_eq!(count(&rest[0]), 1);
 }
 
-/// Handles what is ready, and sees the key's messages in their order.
+/// Acknowledges the available messages and checks that the key's remaining messages follow in order.
 async fn ready_in_order(rig: &Rig, ready: Vec<pumphouse_contract::Delivery>) {
     for delivery in &ready {
         rig.ack(delivery).await;
@@ -63,12 +62,13 @@ async fn ready_in_order(rig: &Rig, ready: Vec<pumphouse_contract::Delivery>) {
     }
 }
 
-/// The lease's own length bounds it, whatever the date says.
+/// The stored length limits the delay, whatever the clock says.
 #[tokio::test]
-async fn a_clock_that_steps_back_while_closed_does_not_stretch_a_lease() {
+async fn a_clock_that_steps_back_while_closed_does_not_stretch_a_delay() {
     let rig = Rig::durable().await;
     rig.publish(None, "a").await;
-    rig.one(SHORT * 3).await;
+    let delivery = rig.one(LONG).await;
+    rig.release(&delivery, SHORT * 3).await;
     rig.clock.step(-86_400_000);
     let rig = rig.reopen().await;
     let again = rig.soon(LONG).await;
@@ -81,7 +81,7 @@ async fn a_receipt_of_an_earlier_opening_does_nothing() {
     rig.publish(None, "a").await;
     let held = rig.one(LONG).await;
     let rig = rig.reopen().await;
-    assert_eq!(rig.settle(&held, Action::Ack).await, Err(Failure::Gone));
+    assert_eq!(rig.settle(&held, Action::Ack).await, Err(SettleFailure::Gone));
     assert_eq!(rig.messages(), 1);
 }
 
@@ -95,7 +95,7 @@ async fn a_deduplication_id_is_remembered_over_a_restart() {
     assert_eq!(rig.messages(), 1);
 }
 
-/// Two of one id in one group commit.
+/// All copies are in the same transaction.
 #[tokio::test]
 async fn concurrent_copies_of_one_id_are_one() {
     let rig = Rig::durable().await;
@@ -145,7 +145,6 @@ async fn too_many_messages_are_refused() {
     assert_eq!(rig.messages(), 2);
 }
 
-/// Polls a future once and drops it.
 async fn dropped<F: Future>(future: F) {
     tokio::select! {
         biased;
@@ -154,7 +153,7 @@ async fn dropped<F: Future>(future: F) {
     }
 }
 
-/// A caller that goes away changes nothing about what is on the books.
+/// An operation completes even if its caller stops waiting.
 #[tokio::test]
 async fn a_dropped_call_loses_nothing() {
     let rig = Rig::durable().await;
@@ -163,7 +162,7 @@ async fn a_dropped_call_loses_nothing() {
     }
     rig.publish(None, "last").await;
     let published = rig.messages();
-    dropped(rig.source.receive(Ask { max: 50, wait: NOW, lease: SHORT })).await;
+    dropped(rig.source.receive(ReceiveRequest { max: 50, wait: NOW, lease: SHORT })).await;
     let mut seen = 0;
     while seen < published {
         let got = rig.receive(50, PATIENT, LONG).await;
@@ -178,7 +177,7 @@ async fn a_dropped_call_loses_nothing() {
             dropped(rig.source.settle(vec![ack])).await;
         }
     }
-    // One more operation that is waited for: those before it are done when it is.
+    // The writer works in order, so everything before this message is done when it is published.
     rig.publish(None, "end").await;
     assert_eq!(rig.messages(), 1);
     let rig = rig.reopen().await;
@@ -244,6 +243,23 @@ async fn a_file_that_is_no_store_is_refused_and_named() {
     assert_eq!(std::fs::read(&path).expect("read").len(), 10_000, "it is left alone");
 }
 
+/// Otherwise the broker would confirm messages that it writes to a deleted file.
+#[tokio::test]
+async fn a_store_whose_file_is_replaced_takes_nothing_more() {
+    let rig = Rig::durable().await;
+    rig.publish(None, "in the backup").await;
+    let rig = rig.reopen().await;
+    let directory = rig.directory.as_ref().expect("a directory").path().to_owned();
+    std::fs::copy(directory.join(FILE), directory.join("copy")).expect("copied");
+    rig.publish(None, "later").await;
+    std::fs::rename(directory.join("copy"), directory.join(FILE)).expect("replaced");
+    let refused = rig.sink.publish(outgoing(None, "lost")).await.expect_err("it is refused");
+    assert!(refused.to_string().contains("deleted, emptied or replaced"), "{refused}");
+    assert!(rig.broker.problem().is_some());
+    let rig = rig.reopen().await;
+    assert_eq!(body(&rig.one(LONG).await), "in the backup");
+}
+
 #[tokio::test]
 async fn a_directory_that_can_not_be_is_named() {
     let directory = tempfile::tempdir().expect("a directory");
@@ -258,9 +274,9 @@ async fn a_directory_that_can_not_be_is_named() {
     broker.close().await;
 }
 
-/// FR-06: it is handed over as what it is, not lost and not fatal.
+/// The message is delivered with its problem, instead of being lost or stopping the queue.
 #[tokio::test]
-async fn fr_06_damaged_headers_make_a_message_undecodable() {
+async fn damaged_headers_make_a_message_undecodable() {
     let rig = Rig::durable().await;
     rig.publish(None, "the body").await;
     rig.broker.close().await;
@@ -286,7 +302,8 @@ async fn queues_share_a_store_and_nothing_else() {
     let rig = rig.reopen().await;
     assert_eq!(rig.broker.queues(), ["dead", QUEUE]);
     let dead = rig.broker.source("dead").expect("a source");
-    let got = dead.receive(Ask { max: 9, wait: NOW, lease: LONG }).await.expect("received");
+    let got =
+        dead.receive(ReceiveRequest { max: 9, wait: NOW, lease: LONG }).await.expect("received");
     assert_eq!(bodies(&got), ["d"], "one queue's key does not hold back another's");
     assert_eq!(body(&rig.one(LONG).await), "a");
 }

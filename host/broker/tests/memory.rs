@@ -1,4 +1,4 @@
-//! What the broker in memory does over long times, on Tokio's paused clock, and at its limits.
+//! The broker in memory over long times, with Tokio's paused clock, and at its limits.
 
 #![allow(clippy::expect_used, clippy::panic, clippy::indexing_slicing, reason = "a test fails so")]
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use pumphouse_broker::{Broker, Limits};
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{Ask, PublishError};
+use pumphouse_contract::ports::{PublishError, ReceiveRequest};
 use support::*;
 use tokio::time::Instant;
 
@@ -18,7 +18,7 @@ const MOMENT: Duration = Duration::from_millis(1);
 #[tokio::test(start_paused = true)]
 async fn the_longest_lease_lapses_on_time() {
     let rig = Rig::memory().await;
-    let lease = rig.source.capabilities().longest_lease;
+    let lease = rig.source.capabilities().max_lease;
     rig.publish(None, "a").await;
     let first = rig.one(lease).await;
     assert_eq!(first.lease.until, first.lease.received.plus(lease));
@@ -43,14 +43,14 @@ async fn the_longest_delay_ends_on_time() {
 #[tokio::test(start_paused = true)]
 async fn a_wait_is_no_longer_than_the_longest() {
     let rig = Rig::memory().await;
-    let longest = rig.source.capabilities().longest_wait;
+    let longest = rig.source.capabilities().max_wait;
     let began = Instant::now();
     assert!(rig.receive(1, DAY, LONG).await.is_empty());
     let took = began.elapsed();
     assert!(took >= longest && took <= longest + 2 * MOMENT, "{took:?}");
 }
 
-/// No busy polling: a waiter looks again when something is due, not before.
+/// A waiting receiver doesn't poll. It wakes only when a message becomes available.
 #[tokio::test(start_paused = true)]
 async fn a_waiter_wakes_at_the_moment_that_something_is_due() {
     let rig = Rig::memory().await;
@@ -114,6 +114,6 @@ async fn the_most_that_a_receive_brings_is_a_batch() {
     }
     let most = rig.source.capabilities().receive_batch;
     assert_eq!(rig.receive(1_000, NOW, LONG).await.len(), most);
-    let ask = Ask { max: 0, wait: NOW, lease: LONG };
-    assert_eq!(rig.source.receive(ask).await.expect("received").len(), 1);
+    let request = ReceiveRequest { max: 0, wait: NOW, lease: LONG };
+    assert_eq!(rig.source.receive(request).await.expect("received").len(), 1);
 }

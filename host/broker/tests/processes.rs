@@ -1,5 +1,5 @@
-//! What a killed host, a full, a read-only or a failing disk leave behind. Each test starts this same program again
-//! in a role, as a process that is killed, or that has a mount namespace or limits of its own.
+//! What survives if the host is killed, or if its disk is full, read-only or failing. Each test starts this program
+//! again in a role: as a process to kill, or with a separate mount namespace or resource limits.
 
 #![allow(clippy::expect_used, clippy::panic, clippy::indexing_slicing, reason = "a test fails so")]
 
@@ -14,7 +14,9 @@ use std::time::Duration;
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use pumphouse_broker::Broker;
-use pumphouse_contract::ports::{Action, Ask, Failure, PublishError, ReceiveError};
+use pumphouse_contract::ports::{
+    Action, PublishError, ReceiveError, ReceiveRequest, SettleFailure,
+};
 use support::*;
 
 const ROLE: &str = "PUMPHOUSE_BROKER_TEST_ROLE";
@@ -66,13 +68,13 @@ async fn rig(directory: &Path) -> Rig {
     Rig::around(broker, clock, None).await
 }
 
-/// One line to the parent, at once.
+/// Sends a line to the parent process and flushes it.
 fn say(line: &str) {
     let mut out = std::io::stdout().lock();
     writeln!(out, "{line}").and_then(|()| out.flush()).expect("the parent listens");
 }
 
-/// Settles some, leaves some, and then publishes without an end.
+/// Settles some messages, keeps others, and then publishes until it is killed.
 async fn to_be_killed(directory: &Path) {
     let rig = Arc::new(rig(directory).await);
     for n in 0..40 {
@@ -114,7 +116,7 @@ async fn to_be_killed(directory: &Path) {
     }
 }
 
-/// A child in a role, and what it says.
+/// A child process in a role, and its output.
 struct Spoken {
     child: Child,
     lines: std::io::Lines<BufReader<std::process::ChildStdout>>,
@@ -132,7 +134,7 @@ impl Spoken {
         Self { child, lines }
     }
 
-    /// Word, id and number of the next line.
+    /// The word, id and number in the next line.
     fn next(&mut self) -> Option<(String, String, u32)> {
         let line = self.lines.next()?.expect("a line");
         let mut words = line.split(' ').map(str::to_owned);
@@ -152,7 +154,7 @@ fn killed() -> Result<(), Failed> {
         said.insert(id, (word, number));
     }
     host.child.kill()?;
-    // What it had said before it died counts too.
+    // Also read the lines that it wrote before it died.
     while let Some((word, id, number)) = host.next() {
         said.insert(id, (word, number));
     }
@@ -161,18 +163,18 @@ fn killed() -> Result<(), Failed> {
     Ok(())
 }
 
-/// Receives everything, in the end also what was leased or delayed, and compares with what the host had said.
+/// Receives all messages, including delayed ones, and compares them with the host's output.
 async fn compare(directory: &Path, said: BTreeMap<String, (String, u32)>) {
     let before = rig(directory).await;
     let mut found: BTreeMap<String, (String, u32)> = BTreeMap::new();
     let mut orders: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     drain(&before, &mut found, &mut orders).await;
     for (id, (word, _)) in &said {
-        let waits = word == "leased" || word == "delayed" || word == "acked" || word == "prepared";
+        let waits = word == "delayed" || word == "acked" || word == "prepared";
         assert_eq!(found.contains_key(id), !waits, "{word} {id}");
     }
     before.broker.close().await;
-    // By the clock, the leases and delays are over.
+    // Move the clock past all delays.
     let clock = TestClock::start();
     clock.step(2 * i64::try_from(LONG.as_millis()).expect("a short time"));
     let broker = Broker::open(directory, clock.clone()).await.expect("it opens");
@@ -221,13 +223,13 @@ fn second_host() -> Result<(), Failed> {
     assert!(error.contains(&format!("process {}", host.child.id())), "{error}");
     host.child.kill()?;
     host.child.wait()?;
-    // A lock that outlives its process would shut everyone out.
+    // A lock that outlives its process would lock out every later host.
     let opened = runtime().block_on(Broker::open(directory.path(), TestClock::start()));
     opened.map(drop)?;
     Ok(())
 }
 
-/// Runs a role in a mount namespace of its own.
+/// Runs a role in a separate mount namespace.
 fn in_a_namespace(role: &str) -> Result<(), Failed> {
     let allowed = Command::new("unshare").args(["--mount", "true"]).output()?;
     if !allowed.status.success() {
@@ -257,7 +259,7 @@ fn mount(arguments: &[&str], directory: &Path) {
     assert!(mounted.status.success(), "{}", String::from_utf8_lossy(&mounted.stderr));
 }
 
-/// Publishes until it is refused; gives the confirmed ids and the refusal.
+/// Publishes until the broker refuses. Returns the confirmed ids and the error.
 async fn publish_until_refused(rig: &Rig, body: &str) -> (Vec<String>, PublishError) {
     let mut confirmed = Vec::new();
     loop {
@@ -269,7 +271,7 @@ async fn publish_until_refused(rig: &Rig, body: &str) -> (Vec<String>, PublishEr
     }
 }
 
-/// Everything that is there now, put back.
+/// The ids of all available messages. Releases them again.
 async fn ids(rig: &Rig) -> Vec<String> {
     let mut ids = Vec::new();
     let mut held = Vec::new();
@@ -288,7 +290,7 @@ async fn ids(rig: &Rig) -> Vec<String> {
     ids
 }
 
-/// Fills the disk with the queue itself, then with something else to the last byte.
+/// Fills the disk with messages, and then completely with another file.
 async fn on_a_full_disk(directory: &Path) {
     mount(&["-t", "tmpfs", "-o", "size=24m", "none"], directory);
     let first = rig(directory).await;
@@ -299,7 +301,8 @@ async fn on_a_full_disk(directory: &Path) {
     assert!(first.sink.publish(outgoing(None, "x")).await.is_err(), "a small one neither");
     assert_eq!(first.broker.problem(), None, "a full disk is no failed one");
 
-    // What is there goes on, so that the queue itself can make room; also when something else takes all that it can.
+    // The queue still delivers messages, so it can free space. This works even if another file takes all the space it
+    // can get.
     let ballast = directory.join("ballast");
     for n in 0..30 {
         let delivery = first.receive(1, NOW, LONG).await.pop().expect("one is there");
@@ -315,13 +318,13 @@ async fn on_a_full_disk(directory: &Path) {
     assert_eq!(first.messages(), confirmed.len() as u64, "what was refused is not there");
     first.broker.close().await;
 
-    // A restart on a disk that is full to the last byte, the reserve used up: what can't be booked is not handed out.
+    // Restart on a completely full disk without the reserve. Messages whose lease can't be stored aren't delivered.
     let _ = std::fs::remove_file(directory.join("broker.reserve"));
     fill(&ballast);
     let second = rig(directory).await;
     assert_eq!(second.messages(), confirmed.len() as u64);
     assert!(second.sink.publish(outgoing(None, "x")).await.is_err());
-    let refused = second.source.receive(Ask { max: 128, wait: NOW, lease: LONG }).await;
+    let refused = second.source.receive(ReceiveRequest { max: 128, wait: NOW, lease: LONG }).await;
     assert!(matches!(&refused, Err(ReceiveError::Unavailable(_, text)) if text.contains("full")));
 
     std::fs::remove_file(&ballast).expect("removed");
@@ -334,7 +337,7 @@ async fn on_a_full_disk(directory: &Path) {
     assert!(found.iter().all(again), "only what was handed out is counted");
 }
 
-/// Everything that a directory's store has, with its count, once leases are over.
+/// All messages in a directory's store with their delivery counts, after all leases have expired.
 async fn everything(directory: &Path) -> BTreeMap<String, u32> {
     let clock = TestClock::start();
     clock.step(2 * i64::try_from(LONG.as_millis()).expect("a short time"));
@@ -361,7 +364,7 @@ async fn publish_when_there_is_room(rig: &Rig) -> String {
     panic!("the disk is still taken for full");
 }
 
-/// Fills what is left of a disk.
+/// Fills the rest of the disk.
 fn fill(ballast: &Path) {
     let mut file =
         std::fs::OpenOptions::new().create(true).append(true).open(ballast).expect("a file");
@@ -382,7 +385,7 @@ async fn on_a_read_only_disk(directory: &Path) {
     assert_eq!(ids(&rig(directory).await).await, [id]);
 }
 
-/// A limit on the size of files makes the disk fail, other than for want of room, when the log has grown.
+/// A file size limit causes a disk error that isn't "disk full" once the log has grown.
 fn failing_disk() -> Result<(), Failed> {
     let directory = tempfile::tempdir()?;
     let output = Command::new("sh")
@@ -413,14 +416,14 @@ async fn on_a_failing_disk(directory: &Path) {
     assert!(matches!(&error, PublishError::Unavailable(..)), "{error}");
     assert!(error.to_string().contains("until the host is restarted"), "{error}");
     assert!(rig.broker.problem().is_some());
-    // Nothing is tried again, small as it may be.
+    // The store refuses even small writes from now on.
     assert!(matches!(
         rig.sink.publish(outgoing(None, "x")).await,
         Err(PublishError::Unavailable(..))
     ));
-    let received = rig.source.receive(Ask { max: 1, wait: NOW, lease: LONG }).await;
+    let received = rig.source.receive(ReceiveRequest { max: 1, wait: NOW, lease: LONG }).await;
     assert!(matches!(received, Err(ReceiveError::Unavailable(..))));
-    assert_eq!(rig.settle(&again, Action::Ack).await, Err(Failure::Refused));
+    assert_eq!(rig.settle(&again, Action::Ack).await, Err(SettleFailure::Refused));
     assert!(rig.broker.create("other").await.is_err());
     rig.broker.close().await;
 }

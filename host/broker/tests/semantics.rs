@@ -1,4 +1,4 @@
-//! What both brokers do: each case runs in memory and on the disk.
+//! The behaviour that both brokers share. Each case runs in memory and on the disk.
 
 #![allow(clippy::expect_used, clippy::panic, clippy::indexing_slicing, reason = "a test fails so")]
 
@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Action, Ask, Counter, Failure, PublishError, ReceiveError, Settlement,
+    Action, Counter, PublishError, ReceiveError, ReceiveRequest, SettleFailure, Settlement,
 };
 use pumphouse_contract::{
-    Counted, HeaderValue, Headers, Outgoing, Reason, Receipt, Stamp, Timestamp,
+    BrokerCount, HeaderValue, Headers, Outgoing, Reason, Receipt, RejectionMetadata, Timestamp,
 };
 use support::*;
 
@@ -31,15 +31,16 @@ cases! {
     s_6_a_receive_brings_one_message_of_a_key
     s_6_keys_keep_their_order_under_concurrent_receivers
     competing_receivers_get_each_message_once
-    fr_34_each_settlement_of_a_batch_has_its_own_answer
-    fr_35_a_receipt_is_good_for_one_settlement_within_the_lease
-    fr_35_a_receipt_of_another_delivery_does_nothing
-    fr_32_a_delay_beyond_the_longest_is_refused_and_named
+    each_settlement_of_a_batch_has_its_own_answer
+    a_receipt_is_good_for_one_settlement_within_the_lease
+    a_receipt_of_another_delivery_does_nothing
+    a_delay_beyond_the_longest_is_refused_and_named
     a_lease_beyond_the_longest_is_refused_and_named
     depth_and_age_are_told
     a_deduplication_id_makes_two_messages_one
     c_11_a_message_comes_as_it_went
     c_11_a_stamp_is_plain_headers
+    c_11_the_largest_message_can_be_rejected
     a_missing_queue_is_named
     a_queue_that_is_made_later_is_found
     a_message_that_is_too_large_is_refused
@@ -77,7 +78,9 @@ async fn c_3_the_nth_delivery_says_n(rig: Rig) {
     for n in 1..=6 {
         let lapses = n % 2 == 0;
         let delivery = rig.soon(if lapses { SHORT } else { LONG }).await;
-        assert!(matches!(delivery.counted, Counted::Exact(attempt) if attempt.get() == n));
+        assert!(
+            matches!(delivery.broker_count, BrokerCount::Exact(count) if count.deliveries() == n)
+        );
         if !lapses {
             rig.release(&delivery, Duration::from_millis(1)).await;
         }
@@ -85,7 +88,6 @@ async fn c_3_the_nth_delivery_says_n(rig: Rig) {
 }
 
 async fn c_18_a_release_without_a_call_counts_too(rig: Rig) {
-    assert!(rig.source.capabilities().undispatched_release_counts);
     rig.publish(None, "a").await;
     rig.release(&rig.one(LONG).await, NOW).await;
     assert_eq!(count(&rig.one(LONG).await), 1);
@@ -142,7 +144,7 @@ async fn s_6_a_lapsed_head_comes_before_its_followers(rig: Rig) {
 }
 
 async fn s_6_a_receive_brings_one_message_of_a_key(rig: Rig) {
-    assert!(!rig.source.capabilities().batch_may_hold_followers);
+    assert!(!rig.source.capabilities().batch_may_share_key);
     for n in 0..6 {
         rig.publish(Some(["a", "b"][n % 2]), &n.to_string()).await;
     }
@@ -163,7 +165,7 @@ async fn s_6_keys_keep_their_order_under_concurrent_receivers(rig: Rig) {
             while rig.messages() > 0 {
                 for delivery in rig.receive(3, Duration::from_millis(50), LONG).await {
                     let n: usize = body(&delivery).parse().expect("a number");
-                    // Every third message is deferred once, some with a delay.
+                    // Release every third message once, some of them with a delay.
                     if n.is_multiple_of(3) && count(&delivery) == 0 {
                         let delay = Duration::from_millis((worker % 2 * 5) as u64);
                         rig.release(&delivery, delay).await;
@@ -211,7 +213,7 @@ async fn competing_receivers_get_each_message_once(rig: Rig) {
     assert_eq!(received.into_iter().collect::<BTreeSet<_>>(), published);
 }
 
-async fn fr_34_each_settlement_of_a_batch_has_its_own_answer(rig: Rig) {
+async fn each_settlement_of_a_batch_has_its_own_answer(rig: Rig) {
     for n in 0..3 {
         rig.publish(None, &n.to_string()).await;
     }
@@ -226,62 +228,62 @@ async fn fr_34_each_settlement_of_a_batch_has_its_own_answer(rig: Rig) {
     let answers = rig.source.settle(batch.clone()).await;
     let failures: Vec<_> =
         answers.iter().map(|one| one.as_ref().err().map(|u| u.failure)).collect();
-    assert_eq!(failures, [None, Some(Failure::Gone), Some(Failure::Gone), None]);
+    assert_eq!(failures, [None, Some(SettleFailure::Gone), Some(SettleFailure::Gone), None]);
     let returned = answers[1].as_ref().expect_err("it is gone");
     assert_eq!(returned.settlement, batch[1]);
     assert_eq!(body(&rig.one(LONG).await), "2");
     assert_eq!(rig.messages(), 1);
 }
 
-async fn fr_35_a_receipt_is_good_for_one_settlement_within_the_lease(rig: Rig) {
+async fn a_receipt_is_good_for_one_settlement_within_the_lease(rig: Rig) {
     rig.publish(None, "a").await;
     let lapsed = rig.one(SHORT).await;
     tokio::time::sleep(SHORT * 2).await;
-    assert_eq!(rig.settle(&lapsed, Action::Ack).await, Err(Failure::Gone), "lapsed");
+    assert_eq!(rig.settle(&lapsed, Action::Ack).await, Err(SettleFailure::Gone), "lapsed");
     let again = rig.one(LONG).await;
     for action in [Action::Ack, Action::Release(NOW)] {
-        assert_eq!(rig.settle(&lapsed, action).await, Err(Failure::Gone), "redelivered");
+        assert_eq!(rig.settle(&lapsed, action).await, Err(SettleFailure::Gone), "redelivered");
     }
     rig.nothing().await;
     rig.release(&again, NOW).await;
-    assert_eq!(rig.settle(&again, Action::Ack).await, Err(Failure::Gone), "released");
+    assert_eq!(rig.settle(&again, Action::Ack).await, Err(SettleFailure::Gone), "released");
     let last = rig.one(LONG).await;
     rig.ack(&last).await;
-    assert_eq!(rig.settle(&last, Action::Ack).await, Err(Failure::Gone), "acknowledged");
+    assert_eq!(rig.settle(&last, Action::Ack).await, Err(SettleFailure::Gone), "acknowledged");
     assert_eq!(rig.messages(), 0);
 }
 
-async fn fr_35_a_receipt_of_another_delivery_does_nothing(rig: Rig) {
+async fn a_receipt_of_another_delivery_does_nothing(rig: Rig) {
     rig.broker.create("other").await.expect("a queue");
     let other = rig.broker.source("other").expect("a source");
     rig.publish(None, "a").await;
     let delivery = rig.one(LONG).await;
-    assert_eq!(settle(other.as_ref(), &delivery, Action::Ack).await, Err(Failure::Gone));
+    assert_eq!(settle(other.as_ref(), &delivery, Action::Ack).await, Err(SettleFailure::Gone));
     let missing = rig.broker.source("missing").expect("a source");
-    assert_eq!(settle(missing.as_ref(), &delivery, Action::Ack).await, Err(Failure::Gone));
+    assert_eq!(settle(missing.as_ref(), &delivery, Action::Ack).await, Err(SettleFailure::Gone));
     let elsewhere = Rig::memory().await;
     elsewhere.publish(None, "b").await;
     let foreign = elsewhere.one(LONG).await;
-    assert_eq!(rig.settle(&foreign, Action::Ack).await, Err(Failure::Gone));
+    assert_eq!(rig.settle(&foreign, Action::Ack).await, Err(SettleFailure::Gone));
     assert_eq!(rig.messages(), 1);
     rig.ack(&delivery).await;
 }
 
-async fn fr_32_a_delay_beyond_the_longest_is_refused_and_named(rig: Rig) {
-    let longest = rig.source.capabilities().longest_delay;
+async fn a_delay_beyond_the_longest_is_refused_and_named(rig: Rig) {
+    let longest = rig.source.capabilities().max_delay;
     rig.publish(None, "a").await;
     let delivery = rig.one(LONG).await;
     let beyond = Action::Release(longest + Duration::from_millis(1));
-    assert_eq!(rig.settle(&delivery, beyond).await, Err(Failure::Refused));
+    assert_eq!(rig.settle(&delivery, beyond).await, Err(SettleFailure::Refused));
     rig.release(&delivery, longest).await;
     rig.nothing().await;
 }
 
 async fn a_lease_beyond_the_longest_is_refused_and_named(rig: Rig) {
-    let longest = rig.source.capabilities().longest_lease;
+    let longest = rig.source.capabilities().max_lease;
     rig.publish(None, "a").await;
-    let ask = Ask { max: 1, wait: NOW, lease: longest + Duration::from_secs(1) };
-    let refused = rig.source.receive(ask).await;
+    let request = ReceiveRequest { max: 1, wait: NOW, lease: longest + Duration::from_secs(1) };
+    let refused = rig.source.receive(request).await;
     assert!(matches!(refused, Err(ReceiveError::Other(_, text)) if text.contains("12 hours")));
     assert_eq!(count(&rig.one(longest).await), 0);
 }
@@ -357,8 +359,8 @@ async fn c_11_a_message_comes_as_it_went(rig: Rig) {
     assert!(message.published_at.is_some());
 }
 
-async fn c_11_a_stamp_is_plain_headers(rig: Rig) {
-    let stamp = Stamp {
+fn rejection() -> RejectionMetadata {
+    RejectionMetadata {
         original_topic: "orders".into(),
         original_message_type: "order".into(),
         reason: Reason::DeliveryError,
@@ -367,13 +369,18 @@ async fn c_11_a_stamp_is_plain_headers(rig: Rig) {
         original_message_id: "m-1".into(),
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
-    };
+        kept: 8,
+    }
+}
+
+async fn c_11_a_stamp_is_plain_headers(rig: Rig) {
+    let rejection = rejection();
     let headers: Headers = [("own", "x")].into_iter().collect();
-    let copy = Outgoing { headers, stamp: Some(stamp.clone()), ..outgoing(None, "copy") };
+    let copy = Outgoing { headers, rejection: Some(rejection.clone()), ..outgoing(None, "copy") };
     rig.sink.publish(copy).await.expect("published");
     let delivery = rig.one(LONG).await;
     assert_eq!(delivery.message.headers.text("own"), Some("x"));
-    for (name, value) in stamp.pairs() {
+    for (name, value) in rejection.pairs() {
         assert_eq!(delivery.message.headers.text(name), Some(value.as_str()), "{name}");
     }
     assert_eq!(delivery.message.headers.len(), 9);
@@ -381,7 +388,7 @@ async fn c_11_a_stamp_is_plain_headers(rig: Rig) {
 
 async fn a_missing_queue_is_named(rig: Rig) {
     let source = rig.broker.source("missing").expect("a source");
-    let error = source.receive(Ask { max: 1, wait: NOW, lease: LONG }).await;
+    let error = source.receive(ReceiveRequest { max: 1, wait: NOW, lease: LONG }).await;
     assert!(matches!(error, Err(ReceiveError::Missing(name, _)) if name == "missing"));
     let sink = rig.broker.sink("missing").expect("a sink");
     let error = sink.publish(outgoing(None, "a")).await;
@@ -396,8 +403,17 @@ async fn a_queue_that_is_made_later_is_found(rig: Rig) {
     assert!(sink.publish(outgoing(None, "a")).await.is_err());
     rig.broker.create("later").await.expect("a queue");
     sink.publish(outgoing(None, "a")).await.expect("published");
-    let received = source.receive(Ask { max: 1, wait: NOW, lease: LONG }).await;
+    let received = source.receive(ReceiveRequest { max: 1, wait: NOW, lease: LONG }).await;
     assert_eq!(received.expect("received").len(), 1);
+}
+
+async fn c_11_the_largest_message_can_be_rejected(rig: Rig) {
+    let most = pumphouse_broker::Limits::MEMORY.message_bytes;
+    let rejection = Some(RejectionMetadata { message: "d".repeat(most + 1), ..rejection() });
+    let copy = Outgoing { rejection, body: vec![0; most].into(), ..Outgoing::default() };
+    rig.sink.publish(copy).await.expect("published");
+    let copy = rig.one(LONG).await;
+    assert_eq!((copy.message.body.len(), copy.message.headers.len()), (most, 8));
 }
 
 async fn a_message_that_is_too_large_is_refused(rig: Rig) {
@@ -442,7 +458,7 @@ async fn names_that_no_queue_can_have(rig: Rig) {
 async fn a_closed_broker_says_so(rig: Rig) {
     rig.publish(None, "a").await;
     let held = rig.one(LONG).await;
-    let waiting = rig.source.receive(Ask { max: 1, wait: PATIENT, lease: LONG });
+    let waiting = rig.source.receive(ReceiveRequest { max: 1, wait: PATIENT, lease: LONG });
     let closing = async {
         tokio::time::sleep(Duration::from_millis(50)).await;
         rig.broker.close().await;
@@ -450,8 +466,8 @@ async fn a_closed_broker_says_so(rig: Rig) {
     let began = Instant::now();
     let (waited, ()) = tokio::join!(waiting, closing);
     assert!(matches!(waited, Err(ReceiveError::Unavailable(_, text)) if text.contains("closed")));
-    assert!(began.elapsed() < PATIENT / 2, "the waiter is told at once");
-    assert_eq!(rig.settle(&held, Action::Ack).await, Err(Failure::Refused));
+    assert!(began.elapsed() < PATIENT / 2, "the waiter gets the error immediately");
+    assert_eq!(rig.settle(&held, Action::Ack).await, Err(SettleFailure::Refused));
     let published = rig.sink.publish(outgoing(None, "b")).await;
     assert!(matches!(published, Err(PublishError::Unavailable(..))));
     assert!(rig.broker.source(QUEUE).is_err());

@@ -1,4 +1,4 @@
-//! Waiting for a message, and what ends it: each case runs in memory and on the disk.
+//! Waiting for messages, and what ends a wait. Each case runs in memory and on the disk.
 
 #![allow(clippy::expect_used, clippy::panic, reason = "a test fails so")]
 
@@ -8,7 +8,7 @@ mod support;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::Ask;
+use pumphouse_contract::ports::ReceiveRequest;
 use support::*;
 
 cases! {
@@ -38,14 +38,14 @@ async fn a_wait_ends_with_nothing(rig: Rig) {
     assert!(took >= SHORT && took < PATIENT / 2, "{took:?}");
 }
 
-/// Waits for a message while `meanwhile` makes one come, and says how long it took.
+/// Waits for a message that `meanwhile` makes available. Returns how long it took to wake up.
 async fn woken_by(rig: &Rig, meanwhile: impl Future<Output = ()>) -> Duration {
     let waiting = async {
         let delivery = rig.soon(LONG).await;
         (delivery, Instant::now())
     };
     let ringing = async {
-        // The waiter is given the time to fall asleep; where it has not, the case proves less, not wrong.
+        // Gives the receiver time to fall asleep. If it is still awake, the test proves less but can't fail wrongly.
         tokio::time::sleep(Duration::from_millis(100)).await;
         let rung = Instant::now();
         meanwhile.await;
@@ -78,14 +78,15 @@ async fn an_ack_wakes_a_waiter_for_the_next_of_the_key(rig: Rig) {
     assert!(took < PATIENT / 2, "{took:?}");
 }
 
-/// The waiter fell asleep when nothing was due; another waiter that leaves earlier must not take the news with it.
+/// The receiver fell asleep when no delay was running. Another receiver that stops earlier must not take its wake-up.
 async fn a_delay_that_began_while_waiting_wakes_the_waiter_when_it_ends(rig: Rig) {
     rig.publish(Some("k"), "a").await;
     rig.publish(Some("k"), "b").await;
     let held = rig.one(LONG).await;
     let took = woken_by(&rig, async {
         rig.release(&held, SHORT).await;
-        let other = rig.source.receive(Ask { max: 1, wait: SHORT / 3, lease: LONG }).await;
+        let other =
+            rig.source.receive(ReceiveRequest { max: 1, wait: SHORT / 3, lease: LONG }).await;
         assert!(other.expect("received").is_empty());
     })
     .await;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-/// A message-handler host. Handlers are WebAssembly components; pumps, counting and routing are native.
+/// Runs message handlers as sandboxed WebAssembly components
 #[derive(Debug, Parser)]
 #[command(name = "pumphouse", version, disable_help_subcommand = true)]
 pub(crate) struct Arguments {
@@ -14,29 +14,29 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run the host until it is told to stop (SIGTERM or SIGINT; a second one is quicker)
+    /// Run the handlers until SIGTERM or SIGINT
     Run(Run),
-    /// Check a configuration without touching a broker, and print what it means
+    /// Check a configuration file, without connecting to a broker
     Check(Check),
-    /// Call a component with one message, without a broker
+    /// Call a handler once with a message from a file
     Invoke(Invoke),
     /// Publish a message to the source of a subscription
     Publish(Publish),
-    /// Look into a queue of the embedded broker of a running host; nothing is delivered by it
+    /// Show messages in a queue of the embedded broker, without receiving them
     Peek(Peek),
-    /// Ask a running host how its subscriptions and handlers are
+    /// Show the state of a running host's subscriptions and handlers
     Status(Status),
-    /// Ask a running host what its tenants have used
+    /// Show what the tenants of a running host use
     Tenants(Tenants),
-    /// Make a handler project
+    /// Create a handler project
     New(New),
-    /// Make a component of the WebAssembly module that a compiler of C or Go made
+    /// Turn a WebAssembly module, as C and Go compilers write it, into a handler component
     Wrap(Wrap),
     /// Print the version
     Version(Version),
-    /// Print completions for a shell
+    /// Print shell completions
     Completions(Completions),
-    /// Compile one component; a host starts this for itself
+    /// Compile one component; the host starts this
     #[command(hide = true)]
     CompileWorker(CompileWorker),
 }
@@ -51,6 +51,9 @@ pub(crate) struct Run {
 pub(crate) struct Check {
     /// The configuration file
     pub(crate) config: PathBuf,
+    /// Print every setting of tenants, handlers and subscriptions, defaults included
+    #[arg(long, short)]
+    pub(crate) verbose: bool,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -63,20 +66,19 @@ pub(crate) struct Invoke {
     /// A file with the message as JSON: { "body": "…" or "body_base64": "…", "id", "source", "delivery_count", "headers",
     /// "content_type", "ordering_key" }; `-` reads standard input
     pub(crate) message: PathBuf,
-    /// Grant wasi:logging; the lines go to standard error
+    /// Let the handler log; the lines go to standard error
     #[arg(long)]
     pub(crate) logging: bool,
-    /// Grant wasi:config with this setting; may be repeated
+    /// Give the handler a setting; can be repeated
     #[arg(long = "config", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
-    /// Grant a secret by reference; may be repeated
+    /// Give the handler a secret from a variable or a file; can be repeated
     #[arg(long = "secret", value_name = "NAME=env:VARIABLE|file:PATH")]
     pub(crate) secrets: Vec<String>,
-    /// Grant outgoing HTTP to a host: `api.example.com`, `*.example.com`, `http://127.0.0.1:8080`; may be repeated.
-    /// Without a scheme it is https
+    /// Let the handler call a host, such as `api.example.com`, `*.example.com` or `http://127.0.0.1:8080`; can be repeated
     #[arg(long = "http", value_name = "HOST")]
     pub(crate) http: Vec<String>,
-    /// The methods that may be used with --http
+    /// The allowed methods for --http
     #[arg(
         long = "http-methods",
         value_name = "METHODS",
@@ -85,7 +87,7 @@ pub(crate) struct Invoke {
         requires = "http"
     )]
     pub(crate) methods: Vec<String>,
-    /// Let the hosts of --http be at private and local addresses
+    /// Allow private and loopback addresses for --http
     #[arg(long = "http-private", requires = "http")]
     pub(crate) private: bool,
     /// The deadline, in milliseconds
@@ -112,10 +114,10 @@ pub(crate) struct Publish {
     /// A file with the body; `-` reads standard input
     #[arg(long, conflicts_with = "lines")]
     pub(crate) file: Option<PathBuf>,
-    /// Publish each line of standard input as a message of its own
+    /// Publish each line of standard input as a separate message
     #[arg(long)]
     pub(crate) lines: bool,
-    /// A header; may be repeated
+    /// A header; can be repeated
     #[arg(long = "header", value_name = "NAME=VALUE")]
     pub(crate) headers: Vec<String>,
     /// The ordering key
@@ -124,10 +126,10 @@ pub(crate) struct Publish {
     /// The media type of the body
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<String>,
-    /// How often to publish it
+    /// Number of copies to publish
     #[arg(long, default_value_t = 1)]
     pub(crate) count: u32,
-    /// Print JSON: one object a message
+    /// Print JSON, one object per message
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -138,7 +140,7 @@ pub(crate) struct Peek {
     pub(crate) config: PathBuf,
     /// The queue
     pub(crate) queue: String,
-    /// The most messages to show
+    /// Maximum number of messages to show
     #[arg(long, default_value_t = 10)]
     pub(crate) max: usize,
     /// Print JSON
@@ -148,10 +150,10 @@ pub(crate) struct Peek {
 
 #[derive(Debug, Args)]
 pub(crate) struct Status {
-    /// The configuration file; it says where the host listens
+    /// The host's configuration file
     #[arg(required_unless_present = "admin")]
     pub(crate) config: Option<PathBuf>,
-    /// Where the host listens, in place of the configuration
+    /// The host's admin address, instead of the configuration file
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     pub(crate) admin: Option<std::net::SocketAddr>,
     /// Print JSON
@@ -161,13 +163,13 @@ pub(crate) struct Status {
 
 #[derive(Debug, Args)]
 pub(crate) struct Tenants {
-    /// The configuration file; it says where the host listens
+    /// The host's configuration file
     #[arg(required_unless_present = "admin")]
     pub(crate) config: Option<PathBuf>,
-    /// Where the host listens, in place of the configuration
+    /// The host's admin address, instead of the configuration file
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     pub(crate) admin: Option<std::net::SocketAddr>,
-    /// The handlers of this tenant, in place of the tenants
+    /// Show the handlers of this tenant
     #[arg(long, value_name = "TENANT")]
     pub(crate) handlers: Option<String>,
     /// Print JSON
@@ -177,12 +179,12 @@ pub(crate) struct Tenants {
 
 #[derive(Debug, Args)]
 pub(crate) struct New {
-    /// The name of the project and of its folder
+    /// Name of the project and its folder
     pub(crate) name: String,
-    /// Where to make the folder
+    /// Where to create the folder
     #[arg(long, default_value = ".")]
     pub(crate) directory: PathBuf,
-    /// The language of the handler
+    /// The handler's language
     #[arg(long, value_enum, default_value_t = Language::Rust)]
     pub(crate) lang: Language,
 }
@@ -203,7 +205,7 @@ pub(crate) enum Language {
 pub(crate) struct Wrap {
     /// The module; `-` reads standard input
     pub(crate) module: PathBuf,
-    /// Where the component goes
+    /// Where to write the component
     #[arg(long, short)]
     pub(crate) output: PathBuf,
 }
@@ -217,7 +219,7 @@ pub(crate) struct Version {
 
 #[derive(Debug, Args)]
 pub(crate) struct CompileWorker {
-    /// What the host says
+    /// Written by the host
     pub(crate) orders: Vec<std::ffi::OsString>,
 }
 

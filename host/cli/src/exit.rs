@@ -1,19 +1,19 @@
-//! How the process ends, and what it says on standard error before it does.
+//! Exit codes and output of the process.
 
 use std::io::Write;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The ways to end. The numbers are documented in `docs/operating.md`.
+/// The exit codes, as documented in `docs/operating.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// Done; for `run`, a clean drain.
+    /// Success. For `run`, all calls finished before the shutdown timeout.
     Done,
-    /// It could not start, or could not drain in time.
+    /// Any other error, or a drain that took too long.
     Failed,
-    /// The command line.
+    /// An invalid command line.
     Usage,
-    /// The configuration.
+    /// An invalid configuration.
     Configuration,
 }
 
@@ -28,10 +28,10 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Whether something that was to be printed is not where it should be.
+/// Whether writing to standard output failed.
 static UNSAID: AtomicBool = AtomicBool::new(false);
 
-/// Prints to standard output; a reader that is gone is no reason to fail, a full disk is.
+/// Prints to standard output. Ignores a closed pipe, but remembers other errors, such as a full disk.
 pub(crate) fn say(text: impl std::fmt::Display) {
     let mut out = std::io::stdout().lock();
     let said = writeln!(out, "{text}").and_then(|()| out.flush());
@@ -40,17 +40,16 @@ pub(crate) fn say(text: impl std::fmt::Display) {
     }
 }
 
-/// Whether everything that was said could be written.
+/// Whether all output was written.
 pub(crate) fn all_said() -> bool {
     !UNSAID.load(Ordering::Relaxed)
 }
 
-/// Prints to standard error.
 pub(crate) fn warn(text: impl std::fmt::Display) {
     let _ = writeln!(std::io::stderr().lock(), "{text}");
 }
 
-/// Prints an error with its causes.
+/// Prints an error and its causes.
 pub(crate) fn complain(error: &anyhow::Error) {
     warn(format!("error: {error:#}"));
 }

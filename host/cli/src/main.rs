@@ -1,4 +1,6 @@
-//! `pumphouse`: the binary. It wires what the other crates offer, and gives each way to end its exit code.
+//! The `pumphouse` program.
+// The types of the broker clients' futures are deeply nested.
+#![recursion_limit = "256"]
 
 mod args;
 mod commands;
@@ -20,7 +22,7 @@ fn main() -> ExitCode {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
-            // What can't be printed can't be reported either.
+            // If printing fails, there is no way to report it.
             let _ = error.print();
             return if error.use_stderr() { Exit::Usage.into() } else { ExitCode::SUCCESS };
         }

@@ -1,24 +1,24 @@
-//! When two spellings are one place.
+//! Recognizes different spellings of the same queue, topic or subscription.
+
+use std::collections::HashSet;
 
 use pumphouse_contract::Address;
 
 use crate::place::{Place, PubsubPlace, PubsubSource, QueueRef, ResourceRef};
 use crate::types::Config;
 
-/// A name with what else its spelling says of it. What is not said may be anything.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A name, with the parts of its location that the configuration gives. A missing part may have any value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Spelling<'a> {
     name: &'a str,
-    /// Region and account, or the project.
+    /// The region and the account on SQS, or the project on Pub/Sub.
     within: [Option<&'a str>; 2],
 }
 
-/// Every place of a configuration, to tell from how one is spelled elsewhere what it is.
+/// Every source and destination of a configuration. A short spelling is completed from the others.
 pub(crate) struct Places<'a> {
     all: Vec<&'a Place>,
-    /// `pubsub.project`.
     project: Option<&'a str>,
-    /// `rocketmq.namespace`.
     namespace: Option<&'a str>,
 }
 
@@ -31,9 +31,9 @@ impl<'a> Places<'a> {
         }
     }
 
-    /// The canonical name of a place: two spellings of one have the same. A subscription of Pub/Sub goes by its
-    /// topic where that is known, since that is what others publish to. A topic of RocketMQ is in the namespace,
-    /// and the same for every group that reads it.
+    /// The canonical name: all spellings of one place have the same. A Pub/Sub subscription gets the name of its topic
+    /// if that is known, because others publish to the topic. All consumer groups of a RocketMQ topic have the same
+    /// address.
     pub(crate) fn address(&self, place: &'a Place) -> Address {
         let name = match place {
             Place::Embedded { queue } => queue.clone(),
@@ -41,7 +41,7 @@ impl<'a> Places<'a> {
                 let queues = self.all.iter().filter_map(|other| queue_of(other));
                 canonical(of_queue(&sqs.queue), queues.map(of_queue))
             }
-            Place::Pubsub(PubsubPlace::Target(target)) => self.topic(&target.topic),
+            Place::Pubsub(PubsubPlace::Target(topic)) => self.topic(topic),
             Place::Pubsub(PubsubPlace::Source(source)) => self.source(source),
             Place::Rocketmq(place) => match self.namespace {
                 Some(namespace) => format!("{namespace}%{}", place.topic),
@@ -65,26 +65,25 @@ impl<'a> Places<'a> {
     fn topic(&self, topic: &'a ResourceRef) -> String {
         let all = self.pubsub().filter_map(|place| match place {
             PubsubPlace::Source(other) => other.topic.as_ref(),
-            PubsubPlace::Target(other) => Some(&other.topic),
+            PubsubPlace::Target(topic) => Some(topic),
         });
         format!("topics/{}", canonical(self.of(topic), all.map(|one| self.of(one))))
     }
 
-    /// The topic of a subscription, as another place says it.
+    /// The topic of a subscription, if another part of the configuration names it.
     fn topic_of(&self, subscription: &ResourceRef) -> Option<&'a ResourceRef> {
         let wanted = self.of(subscription);
         self.pubsub().find_map(|place| {
-            let (topic, beside) = match place {
+            let (topic, subscription_of_topic) = match place {
                 PubsubPlace::Source(other) => (other.topic.as_ref()?, self.of(&other.subscription)),
-                PubsubPlace::Target(to) => match &to.subscription {
-                    Some(beside) => (&to.topic, self.of(beside)),
-                    // Without a name of its own it has its topic's, in the project of the host.
-                    None => {
-                        (&to.topic, Spelling { name: &to.topic.id, within: [self.project, None] })
-                    }
-                },
+                // A destination's own subscription has the topic's id and is in the host's project.
+                PubsubPlace::Target(topic) => {
+                    (topic, Spelling { name: &topic.id, within: [self.project, None] })
+                }
             };
-            (beside.name == wanted.name && compatible(&beside, &wanted)).then_some(topic)
+            (subscription_of_topic.name == wanted.name
+                && compatible(&subscription_of_topic, &wanted))
+            .then_some(topic)
         })
     }
 
@@ -111,11 +110,13 @@ fn of_queue(queue: &QueueRef) -> Spelling<'_> {
     Spelling { name: &queue.name, within: [queue.region.as_deref(), queue.account.as_deref()] }
 }
 
-/// The name alone where all places of that name can be one; else with what is known of where it is. A spelling
-/// that fits several different places stays a place of its own: what can't be told apart here is stopped at run
-/// time by the rejection metadata.
+/// Returns only the name if all places with that name can be the same. Otherwise adds the known parts of the location.
+/// A spelling that fits several different places counts as a separate place. If that hides a loop, the rejection
+/// metadata stops it at run time.
 fn canonical<'a>(one: Spelling<'a>, all: impl Iterator<Item = Spelling<'a>>) -> String {
-    let same_name: Vec<Spelling<'_>> = all.filter(|other| other.name == one.name).collect();
+    // Hundreds of subscriptions may share a destination, so compare each spelling only once.
+    let same_name: HashSet<Spelling<'_>> = all.filter(|other| other.name == one.name).collect();
+    let same_name = Vec::from_iter(same_name);
     if all_compatible(&same_name) {
         return one.name.to_owned();
     }
@@ -148,9 +149,8 @@ mod tests {
         Spelling { name: "q", within: [region, account] }
     }
 
-    /// FR-10: by another spelling it is the same queue; of another account it is not.
     #[test]
-    fn fr_10_spellings_of_one_queue_have_one_address() {
+    fn spellings_of_one_queue_have_one_address() {
         let (plain, one, two) =
             (queue(None, None), queue(Some("1"), Some("eu")), queue(Some("2"), Some("eu")));
         let url = queue(Some("1"), None);

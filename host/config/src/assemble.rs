@@ -1,4 +1,4 @@
-//! From the file's tables to a [`Config`].
+//! Converts the file's tables to a [`Config`].
 
 use std::path::Path;
 
@@ -9,43 +9,32 @@ use crate::report::{At, Note};
 use crate::section::Section;
 use crate::subscription;
 use crate::tenants;
-use crate::types::{
-    Access, Compile, Config, Credentials, Embedded, Host, Log, Provisioning, Pubsub, Rocketmq, Sqs,
-    Subscription, Tls,
-};
+use crate::types::{Access, Config, Embedded, Host, Log, Pubsub, Rocketmq, Sqs, Subscription, Tls};
 use crate::values;
 use crate::words::{LogFormat, LogLevel, Provision, Store};
 
-/// The configuration, as far as it can be read. It is only used where nothing was reported as an error.
+/// The configuration, as far as it can be read. It's used only if there were no errors.
 pub(crate) fn assemble(root: &Section<'_>, directory: &Path) -> Config {
-    let embedded = embedded(&root.below("embedded"));
-    let sqs = sqs(&root.below("sqs"), directory);
     let (tenants, handlers) = tenants::read(&root.below("tenants"), directory);
-    let pubsub = pubsub(&root.below("pubsub"), directory);
-    let section = root.below("rocketmq");
-    let provisioning = Provisioning {
-        embedded: embedded.provision,
-        sqs: sqs.provision,
-        pubsub: pubsub.provision,
-        rocketmq: section.word("provision").unwrap_or(Provision::Validate),
-    };
-    let subscriptions = subscription::read(&root.below("subscriptions"), provisioning);
+    let subscriptions = subscription::read(&root.below("subscriptions"));
+    // Read the sections of unused brokers too, so that all errors are reported. RocketMQ's is an exception, because it
+    // has a required key.
     let uses =
         |transport| root.has(transport) || subscriptions.iter().any(|one| on(one, transport));
-    let (uses_sqs, uses_pubsub) = (uses("sqs"), uses("pubsub"));
-    // Only looked at where it is used, since it has a key that must be there.
-    let rocketmq = uses("rocketmq").then(|| rocketmq(&section, directory, provisioning.rocketmq));
+    let (sqs, pubsub) = (sqs(&root.below("sqs")), pubsub(&root.below("pubsub")));
     let mut config = Config {
         host: host(&root.below("host"), directory),
-        embedded,
-        sqs: uses_sqs.then_some(sqs),
-        pubsub: uses_pubsub.then_some(pubsub),
-        rocketmq,
+        embedded: Embedded {
+            store: root.below("embedded").word("store").unwrap_or(Store::Durable),
+        },
+        sqs: uses("sqs").then_some(sqs),
+        pubsub: uses("pubsub").then_some(pubsub),
+        rocketmq: uses("rocketmq").then(|| rocketmq(&root.below("rocketmq"), directory)),
         tenants,
         handlers,
         subscriptions,
     };
-    config.find_copies();
+    config.find_dead_letter_readers();
     config
 }
 
@@ -58,71 +47,46 @@ fn host(section: &Section<'_>, directory: &Path) -> Host {
     Host {
         state: directory.join(section.path_value("state").unwrap_or_default()),
         admin_listen: section.below("admin").listen("listen"),
-        grace: section.duration("grace").unwrap_or_default(),
+        shutdown_timeout: section.duration("shutdown_timeout").unwrap_or_default(),
         log: Log {
             format: log.word("format").unwrap_or(LogFormat::Auto),
             level: log.word("level").unwrap_or(LogLevel::Info),
         },
-        pool_slots: section.count("pool_slots").unwrap_or_default(),
-        heavy_slots: section.count("heavy_slots").unwrap_or_default(),
-        guest_threads: section.count("guest_threads"),
-        resident_handlers: section.count("resident_handlers").unwrap_or_default(),
-        compile: compile(&section.below("compile")),
-        clock_resolution: section.duration("clock_resolution").unwrap_or_default(),
-        http_trust: section.below("http").path_value("trust").map(|path| directory.join(path)),
-        account_interval: section.duration("account_interval").filter(|every| !every.is_zero()),
-        metrics_handlers: section.below("metrics").count("handlers").unwrap_or_default(),
+        max_instances: section.count("max_instances").unwrap_or_default(),
+        http_ca_file: section.below("http").path_value("ca_file").map(|path| directory.join(path)),
     }
 }
 
-fn compile(section: &Section<'_>) -> Compile {
-    Compile {
-        memory_bytes: section.size("memory").unwrap_or_default(),
-        time: section.duration("time").unwrap_or_default(),
-    }
-}
-
-fn embedded(section: &Section<'_>) -> Embedded {
-    Embedded {
-        store: section.word("store").unwrap_or(Store::Durable),
-        provision: section.word("provision").unwrap_or(Provision::Create),
-    }
-}
-
-fn sqs(section: &Section<'_>, directory: &Path) -> Sqs {
+fn sqs(section: &Section<'_>) -> Sqs {
     Sqs {
         region: section.text("region"),
         endpoint: section.url("endpoint"),
         provision: section.word("provision").unwrap_or(Provision::Validate),
-        credentials: credentials(section, directory),
     }
 }
 
-fn pubsub(section: &Section<'_>, directory: &Path) -> Pubsub {
+fn pubsub(section: &Section<'_>) -> Pubsub {
     Pubsub {
         project: section.read("project", place::project),
         endpoint: section.url("endpoint"),
-        credentials: section.secret("credentials").map(|secret| secret.relative_to(directory)),
         provision: section.word("provision").unwrap_or(Provision::Validate),
     }
 }
 
-fn rocketmq(section: &Section<'_>, directory: &Path, provision: Provision) -> Rocketmq {
+fn rocketmq(section: &Section<'_>, directory: &Path) -> Rocketmq {
     Rocketmq {
         name_servers: section.read("name_servers", place::name_servers).unwrap_or_default(),
         namespace: section.read("namespace", place::namespace),
-        access: access(&section.below("access"), directory),
+        access: access(section, directory),
         tls: tls(&section.below("tls"), directory),
-        provision,
+        provision: section.word("provision").unwrap_or(Provision::Validate),
     }
 }
 
 fn access(section: &Section<'_>, directory: &Path) -> Option<Access> {
-    if section.is_present() {
-        whole(section, ["key", "secret"], "an access key is given whole or not at all");
-    }
-    let key = section.read("key", values::setting);
-    let secret = section.secret("secret").map(|secret| secret.relative_to(directory));
+    together(section, ["access_key", "secret_key"]);
+    let key = section.read("access_key", values::setting);
+    let secret = section.secret("secret_key").map(|secret| secret.relative_to(directory));
     Some(Access { key: key?.relative_to(directory), secret: secret? })
 }
 
@@ -130,29 +94,17 @@ fn tls(section: &Section<'_>, directory: &Path) -> Option<Tls> {
     if !section.is_present() {
         return None;
     }
-    if section.has("certificate") || section.has("key") {
-        whole(section, ["certificate", "key"], "a certificate of our own goes with its key");
-    }
+    together(section, ["cert_file", "key_file"]);
     let path = |name| section.path_value(name).map(|path| directory.join(path));
-    Some(Tls { trust: path("trust"), certificate: path("certificate"), key: path("key") })
+    Some(Tls { ca_file: path("ca_file"), cert_file: path("cert_file"), key_file: path("key_file") })
 }
 
-/// Reports which of two keys that go together is missing.
-fn whole(section: &Section<'_>, names: [&str; 2], why: &str) {
-    for missing in names.iter().filter(|name| !section.has(name)) {
-        let note = Note::new(Code::Missing, format!("`{missing}` is missing: {why}"));
-        section.error(missing, At::Key, note);
+/// Reports one of two keys that is missing although the other is set.
+fn together(section: &Section<'_>, names: [&str; 2]) {
+    for (missing, other) in [(names[0], names[1]), (names[1], names[0])] {
+        if section.has(other) && !section.has(missing) {
+            let message = format!("`{missing}` is missing: `{other}` needs it");
+            section.error(missing, At::Key, Note::new(Code::Missing, message));
+        }
     }
-}
-
-fn credentials(section: &Section<'_>, directory: &Path) -> Option<Credentials> {
-    let keys = ["access_key_id", "secret_access_key"];
-    let written = ["access_key_id", "secret_access_key", "session_token"];
-    if written.iter().any(|name| section.has(name)) {
-        whole(section, keys, "an access key is given whole or not at all");
-    }
-    let secret = |name| section.secret(name).map(|secret| secret.relative_to(directory));
-    let (id, key, token) =
-        (secret("access_key_id"), secret("secret_access_key"), secret("session_token"));
-    Some(Credentials { access_key_id: id?, secret_access_key: key?, session_token: token })
 }

@@ -1,4 +1,4 @@
-//! What a reload changes.
+//! Compares two configurations for a reload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,48 +6,46 @@ use crate::place::Place;
 use crate::tenancy::{HandlerConfig, Limits};
 use crate::types::{Config, Pubsub, Rocketmq, Sqs, Subscription};
 
-/// A slot of the pool holds at least the default `limits.memory`, in bytes.
+/// The default of `limits.memory`. The pool's slots are never smaller.
 const LEAST_MEMORY_BYTES: u64 = 64 << 20;
-/// A slot of the pool holds at least the default `limits.table`.
-const LEAST_TABLE_ELEMENTS: u32 = 20_000;
 
-/// What came, went and changed, by name.
+/// The names of what was added, removed and changed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Delta {
     /// Only in the new configuration.
     pub started: Vec<String>,
     /// Only in the old one.
     pub stopped: Vec<String>,
-    /// In both, and not the same.
+    /// In both, but different.
     pub restarted: Vec<String>,
 }
 
 impl Delta {
-    /// Whether nothing came, went or changed.
+    /// Whether nothing was added, removed or changed.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.started.is_empty() && self.stopped.is_empty() && self.restarted.is_empty()
     }
 }
 
-/// What a reload changes.
+/// The effects of a reload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Changes {
-    /// The subscriptions. One whose handler's limits or grants, tenant's limits or transport's section changed
-    /// is restarted too; a changed component file is not a change of the configuration.
+    /// The subscriptions. One is also restarted if its handler, its tenant's limits or its broker's section changed.
+    /// A new component file isn't a change of the configuration.
     pub subscriptions: Delta,
     /// The handlers, by full name.
     pub handlers: Delta,
-    /// The tenants whose share changed, or that came or went. Nothing is restarted for that but the subscriptions
-    /// that receive at another rate: a share holds from now on.
+    /// The tenants that were added or removed, or whose share or concurrency changed. This restarts subscriptions only
+    /// if `messages_rate` changed, or if `concurrency` was added or removed.
     pub tenants: Vec<String>,
-    /// Keys that are only read when the process starts, and that changed: they are not in force yet. The limits
-    /// of memory and tables are among them where they rise above what every slot of the pool is made for.
+    /// The changed keys that take effect only when the process restarts. `limits.memory` is one of them if a handler
+    /// now needs more memory than the pool's slots have.
     pub at_restart: Vec<&'static str>,
 }
 
 impl Changes {
-    /// Whether the two configurations mean the same.
+    /// Whether the reload changes nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.subscriptions.is_empty()
@@ -58,34 +56,32 @@ impl Changes {
 }
 
 impl Config {
-    /// What each slot of the pool is made for, in bytes: the most memory that any handler may use, and no less
-    /// than the default limit.
+    /// The size of the pool's slots in bytes: the highest memory limit of any handler, but at least the default limit.
     #[must_use]
     pub fn largest_memory_bytes(&self) -> u64 {
         let each = self.handlers.values().map(|one| one.limits.memory_bytes);
         each.fold(LEAST_MEMORY_BYTES, u64::max)
     }
 
-    /// What each slot of the pool is made for: the most elements that any handler's table may have, and no less
-    /// than the default limit.
-    #[must_use]
-    pub fn largest_table_elements(&self) -> u32 {
-        let each = self.handlers.values().map(|one| one.limits.table_elements);
-        each.fold(LEAST_TABLE_ELEMENTS, u32::max)
-    }
-
-    /// What a tenant says of each call.
+    /// The tenant's limits for each call. Hides the value of `concurrency`, because a new value needs no restart.
     fn limits_of(&self, tenant: &str) -> Option<Limits> {
-        self.tenants.get(tenant).map(|one| one.limits)
+        let concurrency = self.concurrency_of(tenant).map(|_| 1);
+        Some(Limits { concurrency, ..self.tenants.get(tenant)?.limits })
     }
 
-    /// How many messages a second a tenant's subscriptions receive together, where there is a limit.
+    /// `limits.concurrency` of a tenant, if it's set.
+    #[must_use]
+    pub fn concurrency_of(&self, tenant: &str) -> Option<u32> {
+        self.tenants.get(tenant)?.limits.concurrency
+    }
+
+    /// How many messages per second all subscriptions of a tenant receive together. None if there is no limit.
     #[must_use]
     pub fn rate_of(&self, tenant: &str) -> Option<u32> {
         self.tenants.get(tenant)?.share.messages_per_second
     }
 
-    /// What becomes of a host that runs `old` when it takes `new`.
+    /// Compares the running configuration with a new one.
     #[must_use]
     pub fn changes(old: &Self, new: &Self) -> Changes {
         let handlers = delta(&parts_of_handlers(old), &parts_of_handlers(new));
@@ -105,21 +101,23 @@ fn delta<T: PartialEq>(old: &BTreeMap<&str, T>, new: &BTreeMap<&str, T>) -> Delt
     }
 }
 
-/// The tenants whose share is another one.
+/// The tenants whose share or concurrency changed.
 fn shares(old: &Config, new: &Config) -> Vec<String> {
-    let share = |config: &Config, name: &str| config.tenants.get(name).map(|one| one.share);
+    let share = |config: &Config, name: &str| {
+        config.tenants.get(name).map(|one| (one.share, one.limits.concurrency))
+    };
     let names: BTreeSet<&String> = old.tenants.keys().chain(new.tenants.keys()).collect();
     let changed = names.into_iter().filter(|name| share(old, name) != share(new, name));
     changed.cloned().collect()
 }
 
-/// A handler with what its tenant says of each call.
+/// The handlers, with their tenants' limits for each call.
 fn parts_of_handlers(config: &Config) -> BTreeMap<&str, impl PartialEq + '_> {
     let parts = config.handlers.iter();
     parts.map(|(name, one)| (name.as_str(), (one, config.limits_of(&one.tenant)))).collect()
 }
 
-/// A subscription with everything that it is made from.
+/// The subscriptions, with everything that they depend on.
 fn parts_of_subscriptions(config: &Config) -> BTreeMap<&str, Parts<'_>> {
     let parts = config.subscriptions.iter();
     parts.map(|one| (one.name.as_str(), Parts::of(one, config))).collect()
@@ -151,7 +149,7 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Where a subscription reads and publishes.
+/// The subscription's source and destinations.
 pub(crate) fn places(one: &Subscription) -> impl Iterator<Item = &Place> {
     [Some(&one.source), one.dead_letter.as_ref(), one.invalid_message.as_ref()]
         .into_iter()
@@ -162,20 +160,12 @@ fn at_restart(old: &Config, new: &Config) -> Vec<&'static str> {
     let pairs = [
         ("host.state", old.host.state != new.host.state),
         ("host.admin.listen", old.host.admin_listen != new.host.admin_listen),
-        ("host.grace", old.host.grace != new.host.grace),
+        ("host.shutdown_timeout", old.host.shutdown_timeout != new.host.shutdown_timeout),
         ("host.log", old.host.log != new.host.log),
-        ("host.pool_slots", old.host.pool_slots != new.host.pool_slots),
-        ("host.heavy_slots", old.host.heavy_slots != new.host.heavy_slots),
-        ("host.guest_threads", old.host.guest_threads != new.host.guest_threads),
-        ("host.resident_handlers", old.host.resident_handlers != new.host.resident_handlers),
-        ("host.compile", old.host.compile != new.host.compile),
-        ("host.clock_resolution", old.host.clock_resolution != new.host.clock_resolution),
-        ("host.http.trust", old.host.http_trust != new.host.http_trust),
-        ("host.account_interval", old.host.account_interval != new.host.account_interval),
-        ("host.metrics.handlers", old.host.metrics_handlers != new.host.metrics_handlers),
+        ("host.max_instances", old.host.max_instances != new.host.max_instances),
+        ("host.http.ca_file", old.host.http_ca_file != new.host.http_ca_file),
         ("embedded.store", old.embedded.store != new.embedded.store),
         ("limits.memory", new.largest_memory_bytes() > old.largest_memory_bytes()),
-        ("limits.table", new.largest_table_elements() > old.largest_table_elements()),
     ];
     pairs.into_iter().filter(|(_, changed)| *changed).map(|(key, _)| key).collect()
 }

@@ -1,4 +1,4 @@
-//! What is found, and how it is shown.
+//! Errors and warnings about a configuration, and how they are shown.
 
 use std::fmt;
 use std::ops::Range;
@@ -8,45 +8,44 @@ use std::sync::Arc;
 use miette::{GraphicalReportHandler, GraphicalTheme, LabeledSpan, NamedSource};
 use pumphouse_contract::{Rule, Severity};
 
-/// How wide a rendered diagnostic is, in columns.
 const WIDTH: usize = 100;
 
-/// What kind of thing is found.
+/// The kind of an error or warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Code {
-    /// The file can't be read, or is no text.
+    /// The file can't be read, or isn't UTF-8.
     Unreadable,
-    /// It is no TOML.
+    /// The file isn't valid TOML.
     Syntax,
-    /// A key or a table stands twice.
+    /// A key or a table is defined twice.
     DuplicateKey,
-    /// There is no such key.
+    /// The key doesn't exist.
     UnknownKey,
-    /// A key takes another type.
+    /// The value has the wrong type.
     WrongType,
-    /// A key takes another value.
+    /// The value isn't allowed.
     WrongValue,
-    /// A key must be there.
+    /// A required key is missing.
     Missing,
-    /// A name refers to nothing.
+    /// A name refers to something that isn't defined.
     UnknownName,
-    /// A file is not there.
+    /// A file doesn't exist.
     MissingFile,
-    /// This build, or this transport, does not have it.
+    /// This build or this broker doesn't support it.
     Unsupported,
-    /// Two keys exclude each other.
+    /// Two keys contradict each other.
     Contradiction,
-    /// A secret stands in the file.
+    /// The file contains a secret as plain text.
     LiteralSecret,
-    /// What is allowed but seldom meant.
+    /// Allowed, but probably a mistake.
     Exposed,
-    /// A rule of the delivery contract about semantics: the source can't give what is declared (S-1).
+    /// The source can't provide the declared semantics (S-1).
     S1,
-    /// A rule of the delivery contract about delays: the broker can't give one (S-2).
+    /// The broker can't delay a message for as long as configured (S-2).
     S2,
-    /// The lease that the deadline needs is longer than the broker gives.
+    /// The handler's deadline needs a longer lease than the broker allows.
     Lease,
-    /// A rule of the delivery contract, F-1 to F-7.
+    /// One of the rules F-1 to F-7.
     Rule(Rule),
 }
 
@@ -74,12 +73,12 @@ impl fmt::Display for Code {
     }
 }
 
-/// One thing found, with its place.
+/// One error or warning, with its position in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Whether it blocks the start.
+    /// Whether it is an error, which prevents the start, or a warning.
     pub severity: Severity,
-    /// What kind of thing it is.
+    /// The kind.
     pub code: Code,
     /// The file.
     pub file: PathBuf,
@@ -87,20 +86,20 @@ pub struct Diagnostic {
     pub line: usize,
     /// The column in characters, from 1.
     pub column: usize,
-    /// The full path of the key: `subscriptions.orders.retry.backoff`; empty for the file as a whole.
+    /// The full path of the key, such as `subscriptions.orders.retry.backoff`. Empty if it concerns the whole file.
     pub key: String,
-    /// What is wrong. No value of a secret is ever in it.
+    /// The problem. Never contains the value of a secret.
     pub message: String,
-    /// What is allowed there.
+    /// The allowed values.
     pub allowed: Option<String>,
-    /// The nearest known name.
+    /// The most similar known name.
     pub nearest: Option<String>,
-    /// The place in bytes from the beginning of the file.
+    /// The position in bytes from the beginning of the file.
     pub span: Range<usize>,
 }
 
 impl Diagnostic {
-    /// Each part by its name, for programs; what is not there is left out.
+    /// All parts by name, for programs. Omits the missing ones.
     #[must_use]
     pub fn fields(&self) -> Vec<(&'static str, String)> {
         let mut fields = vec![
@@ -141,11 +140,11 @@ impl fmt::Display for Diagnostic {
     }
 }
 
-/// Everything found in one configuration, in the order of the file.
+/// All errors and warnings about one configuration, in the order of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Diagnostics {
     all: Vec<Diagnostic>,
-    /// The text that snippets are cut from; what may be a secret is blotted out.
+    /// The file's text for the snippets. Possible secrets are redacted.
     text: Arc<str>,
 }
 
@@ -155,30 +154,30 @@ impl Diagnostics {
         Self { all, text }
     }
 
-    /// Each of them.
+    /// Iterates over all errors and warnings.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Diagnostic> {
         self.all.iter()
     }
 
-    /// Whether there is none.
+    /// Whether there are no errors or warnings.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// How many errors there are.
+    /// The number of errors.
     #[must_use]
     pub fn errors(&self) -> usize {
         self.all.iter().filter(|one| one.severity == Severity::Error).count()
     }
 
-    /// How many warnings there are.
+    /// The number of warnings.
     #[must_use]
     pub fn warnings(&self) -> usize {
         self.all.len() - self.errors()
     }
 
-    /// All of them for a reader, each with the lines of the file that it is about.
+    /// Formats everything for people, with the lines of the file that each error or warning refers to.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         let theme =
@@ -200,7 +199,7 @@ impl Diagnostics {
 }
 
 impl fmt::Display for Diagnostics {
-    /// One line for each.
+    /// One line for each error or warning.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines: Vec<String> = self.all.iter().map(ToString::to_string).collect();
         f.write_str(&lines.join("\n"))
@@ -218,7 +217,7 @@ impl<'a> IntoIterator for &'a Diagnostics {
     }
 }
 
-/// A diagnostic beside its source, as the renderer wants it.
+/// A diagnostic with its source text, for `miette`.
 struct Shown<'a> {
     one: &'a Diagnostic,
     source: NamedSource<Arc<str>>,

@@ -1,4 +1,4 @@
-//! What the rules of the delivery contract need to know of a configuration.
+//! Prepares a configuration for the rules F-1 to F-7.
 
 use pumphouse_contract::{Address, SubscriptionFacts};
 
@@ -7,22 +7,22 @@ use crate::place::Place;
 use crate::types::{Config, Subscription};
 
 impl Config {
-    /// Every subscription as the findings' rules see it. M is what `native` says; a caller that knows
-    /// more from the broker, such as the limit or the retention that is really set, or whether deliveries are counted, fills it in.
+    /// The subscriptions in the form that the rules need. The native limit comes from `native`. A caller that knows the
+    /// broker's real settings, such as its limit or retention, can fill them in.
     #[must_use]
     pub fn facts(&self) -> Vec<SubscriptionFacts> {
         let all = self.places(None);
         self.subscriptions.iter().map(|one| facts_of(one, &all)).collect()
     }
 
-    /// The canonical name of a place of this configuration: two spellings of one queue have the same.
+    /// The canonical name of a source or destination. All spellings of one queue have the same.
     #[must_use]
     pub fn address(&self, place: &Place) -> Address {
         self.places(Some(place)).address(place)
     }
 
-    /// Marks the subscriptions whose source holds rejected copies (C-7).
-    pub(crate) fn find_copies(&mut self) {
+    /// Marks the subscriptions whose source holds rejected messages (C-7).
+    pub(crate) fn find_dead_letter_readers(&mut self) {
         let facts = self.facts();
         let is_destination = |source: &Address| {
             facts.iter().any(|one| {
@@ -31,7 +31,7 @@ impl Config {
             })
         };
         for (one, fact) in self.subscriptions.iter_mut().zip(&facts) {
-            one.reads_copies = one.rejected || is_destination(&fact.source);
+            one.reads_dead_letters |= is_destination(&fact.source);
         }
     }
 
@@ -52,7 +52,7 @@ fn facts_of<'a>(one: &'a Subscription, all: &Places<'a>) -> SubscriptionFacts {
     SubscriptionFacts {
         name: one.name.clone(),
         source: all.address(&one.source),
-        rejected: one.rejected,
+        rejected: one.reads_dead_letters,
         budget: one.policy.budget,
         native_limit: one.native.as_ref().map(|native| native.limit),
         advisory_limit: None,

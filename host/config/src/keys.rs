@@ -1,6 +1,6 @@
-//! Every key there is: where it stands, what it takes, what stands for it where it is absent.
+//! The description of a configuration key: its path, type, default and meaning.
 //!
-//! Reading, the search for the nearest known name and the documentation go by this table alone.
+//! The parser, the suggestions for misspelled names and the documentation all use the table [`KEYS`].
 
 use std::fmt;
 use std::time::Duration;
@@ -8,82 +8,80 @@ use std::time::Duration;
 pub use crate::table::KEYS;
 use crate::units::{Readable, ReadableSize};
 
-/// What a key takes.
+/// The type of a key's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// `true` or `false`.
     Flag,
-    /// A whole number within bounds, both included.
+    /// An integer from `min` to `max`.
     Integer {
-        /// The least.
+        /// The lowest value.
         min: i64,
-        /// The most.
+        /// The highest value.
         max: i64,
     },
-    /// A duration within bounds in milliseconds, both included.
+    /// A duration from `min` to `max`, in milliseconds.
     Duration {
-        /// The shortest.
+        /// The shortest duration.
         min: u64,
-        /// The longest.
+        /// The longest duration.
         max: u64,
     },
-    /// A size within bounds in bytes, both included.
+    /// A size from `min` to `max`, in bytes.
     Size {
-        /// The smallest.
+        /// The smallest size.
         min: u64,
-        /// The largest.
+        /// The largest size.
         max: u64,
     },
-    /// One word of a list.
+    /// One of these words.
     Word(&'static [&'static str]),
-    /// Any text that is not empty.
+    /// Any text that isn't empty.
     Text,
-    /// A path; a relative one begins at the configuration file's directory.
+    /// A path. A relative path starts at the configuration file's directory.
     Path,
     /// An IP address and a port, or `off`.
     Listen,
-    /// An `http` or `https` address without a user or a password.
+    /// An `http` or `https` URL without a user or a password.
     Url,
-    /// A secret by reference.
+    /// A reference to a secret.
     Secret,
-    /// A text, or a secret by reference.
+    /// A text, or a reference to a secret.
     Setting,
     /// A handler's full name.
     Handler,
     /// A queue of the embedded broker.
     EmbeddedQueue,
-    /// A queue of Amazon SQS.
+    /// An SQS queue.
     SqsQueue,
-    /// A topic of Amazon SNS.
+    /// An SNS topic.
     SnsTopic,
-    /// A project of Google Cloud.
+    /// A Google Cloud project.
     Project,
-    /// A topic of Google Pub/Sub.
+    /// A Pub/Sub topic.
     PubsubTopic,
-    /// A subscription of Google Pub/Sub.
+    /// A Pub/Sub subscription.
     PubsubSubscription,
-    /// A member of an IAM policy.
-    Member,
-    /// Name servers of RocketMQ.
+    /// RocketMQ name servers.
     NameServers,
-    /// A namespace of RocketMQ.
+    /// A RocketMQ namespace.
     RocketmqNamespace,
-    /// A topic of RocketMQ.
+    /// A RocketMQ topic.
     RocketmqTopic,
-    /// A consumer group of RocketMQ.
+    /// A RocketMQ consumer group.
     ConsumerGroup,
-    /// Tags of RocketMQ's messages.
+    /// Tags of RocketMQ messages.
     Tags,
-    /// What makes two messages one.
+    /// How duplicates are recognized.
     DeduplicationKey,
-    /// A host of outgoing requests, or a pattern of hosts.
-    HttpHost,
+    /// A host for outgoing requests, or a pattern of hosts.
+    HttpEndpoint,
     /// Methods of outgoing requests.
     Methods,
 }
 
 impl fmt::Display for Kind {
-    /// What is allowed, as the documentation and the diagnostics say it.
+    /// The allowed values, for the documentation and for errors.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Flag => f.write_str("`true` or `false`"),
@@ -118,27 +116,26 @@ impl fmt::Display for Kind {
             Self::PubsubSubscription => {
                 f.write_str("subscription id or `projects/PROJECT/subscriptions/ID`")
             }
-            Self::Member => f.write_str("IAM member, such as `serviceAccount:NAME`"),
             Self::NameServers => f.write_str("list of `\"HOST:PORT\"`"),
             Self::RocketmqNamespace => f.write_str("namespace"),
             Self::RocketmqTopic => f.write_str("topic name"),
             Self::ConsumerGroup => f.write_str("consumer group"),
             Self::Tags => f.write_str("tags, two vertical bars between them"),
             Self::DeduplicationKey => f.write_str("`\"id\"` or `\"header:NAME\"`"),
-            Self::HttpHost => f.write_str("host name or address, or `\"*.DOMAIN\"`"),
+            Self::HttpEndpoint => f.write_str("`\"[SCHEME://]HOST[:PORT]\"`"),
             Self::Methods => f.write_str("list of methods, such as `[\"GET\", \"POST\"]`"),
         }
     }
 }
 
-/// What stands for a key that is absent.
+/// The effect of leaving a key out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Given {
-    /// Nothing: the key must be there.
+    /// An error: the key is required.
     Required,
-    /// A value, as it would be written.
+    /// The key has this default, in TOML syntax.
     Default(&'static str),
-    /// What the absence means.
+    /// There is no default value. The text describes the effect.
     Absent(&'static str),
 }
 
@@ -152,41 +149,40 @@ impl fmt::Display for Given {
     }
 }
 
-/// One key.
+/// One configuration key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Key {
-    /// Where it stands: names joined by dots; a name in `<>` stands for any name, one that ends in `[]` for each
-    /// table of a list.
+    /// The names from the top level to the key, joined by dots. A name in `<>` matches any name. A name that ends in
+    /// `[]` matches each table of a list.
     pub path: &'static str,
-    /// What it takes.
+    /// The type of its value.
     pub kind: Kind,
-    /// What stands for it where it is absent.
+    /// The effect of leaving it out.
     pub given: Given,
-    /// What it means, in one sentence.
+    /// Its meaning, in one sentence.
     pub meaning: &'static str,
 }
 
-/// Whether a name of a pattern stands for any name.
+/// Whether a segment of a pattern matches any name.
 pub(crate) fn is_any(segment: &str) -> bool {
     segment.starts_with('<')
 }
 
-/// Whether a name of a pattern stands for the tables of a list.
+/// Whether a segment of a pattern matches the tables of a list.
 pub(crate) fn is_list(segment: &str) -> bool {
     segment.ends_with("[]")
 }
 
-/// A name of a pattern as it is written.
+/// A segment of a pattern without the `[]` of a list.
 pub(crate) fn written(segment: &str) -> &str {
     segment.trim_end_matches("[]")
 }
 
-/// The key at exactly this pattern.
 pub(crate) fn find(pattern: &str) -> Option<&'static Key> {
     KEYS.iter().find(|key| key.path == pattern)
 }
 
-/// The names that can follow a pattern, in the order of the table. The empty pattern is the top level.
+/// The names that can follow a pattern, in the order of the table. An empty pattern means the top level.
 pub(crate) fn below(pattern: &str) -> Vec<&'static str> {
     let mut names: Vec<&'static str> = Vec::new();
     for rest in KEYS.iter().filter_map(|key| remainder(key.path, pattern)) {
@@ -198,7 +194,7 @@ pub(crate) fn below(pattern: &str) -> Vec<&'static str> {
     names
 }
 
-/// The ways from a pattern down to keys of that last name: `retry.backoff` below a subscription.
+/// The relative paths from a pattern to the keys with this last name, such as `retry.backoff` in a subscription.
 pub(crate) fn ways_down(pattern: &str, last: &str) -> Vec<&'static str> {
     KEYS.iter()
         .filter_map(|key| remainder(key.path, pattern))
@@ -213,7 +209,6 @@ fn remainder(path: &'static str, pattern: &str) -> Option<&'static str> {
     path.strip_prefix(pattern)?.strip_prefix('.')
 }
 
-/// One pattern below another.
 pub(crate) fn join(pattern: &str, name: &str) -> String {
     if pattern.is_empty() { name.to_owned() } else { format!("{pattern}.{name}") }
 }

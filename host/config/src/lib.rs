@@ -1,13 +1,15 @@
-//! Strict configuration: one TOML file to validated types, every finding at once.
+//! Reads the configuration: one TOML file into validated types. Reports all errors together.
 //!
-//! [`load`] reads a file, [`parse`] a text. Both give a [`Loaded`] configuration with its warnings, or every
-//! [`Diagnostic`] there is, each with file, line, column, full key path, what is allowed and the nearest known
-//! name. The keys stand in one table, [`KEYS`], which the documentation is held to by a test.
+//! [`load`] reads a file, [`parse`] reads a text, and [`check`] also checks the component files. They return a
+//! [`Loaded`] configuration with its warnings, or all [`Diagnostics`]. [`KEYS`] lists every key, and a test compares
+//! the documentation with it.
 
 mod address;
 mod assemble;
 mod changes;
 mod diagnostic;
+mod effective;
+mod endpoint;
 mod facts;
 mod keys;
 mod load;
@@ -16,7 +18,6 @@ mod place;
 mod report;
 mod review;
 mod section;
-mod semantics;
 mod spelling;
 mod subscription;
 mod syntax;
@@ -33,21 +34,20 @@ mod words;
 
 pub use changes::{Changes, Delta};
 pub use diagnostic::{Code, Diagnostic, Diagnostics};
+pub use effective::Effective;
+pub use endpoint::{HttpEndpoint, HttpEndpointError, HttpScheme};
 pub use keys::{Given, KEYS, Key, Kind};
-pub use load::{Build, Loaded, TransportFacts, load, parse};
+pub use load::{Build, Loaded, TransportFacts, check, load, parse};
 pub use place::{
-    Place, PubsubPlace, PubsubSource, PubsubTarget, QueueRef, Redelivery, ResourceRef,
-    RocketmqPlace, RocketmqReader, SqsPlace, TopicRef,
+    Place, PubsubPlace, PubsubSource, QueueRef, ResourceRef, RocketmqPlace, RocketmqReader,
+    SqsPlace, TopicRef,
 };
-pub use semantics::{Delivery, Effective, Popped, Pushed, effective};
-pub use tenancy::{Grants, HandlerConfig, HttpGrant, HttpLimits, Limits, Reuse, Share, Tenant};
+pub use tenancy::{Grants, HandlerConfig, HttpGrant, Limits, Share, Tenant};
 pub use types::{
-    Access, Compile, Config, Credentials, Deduplicate, DeduplicationKey, Embedded, Host, Log,
-    Native, Provisioning, Pubsub, Rocketmq, Secret, SecretError, Setting, Sqs, Subscription, Tls,
-    UNCOUNTED,
+    Access, Config, Deduplicate, DeduplicationKey, Embedded, Host, Log, Native, Pubsub, Rocketmq,
+    Secret, SecretError, Setting, Sqs, Subscription, Tls, UNCOUNTED,
 };
 pub use units::{Readable, ReadableSize};
 pub use words::{
-    Dispatch, Envelope, HttpScheme, LogFormat, LogLevel, Provision, PubsubMode, Runtime, Semantics,
-    Store, TopicKind,
+    Envelope, LogFormat, LogLevel, Provision, PubsubMode, Semantics, Store, TopicKind,
 };

@@ -1,4 +1,4 @@
-//! From a file or a text to a configuration, or to everything that is wrong with it.
+//! Reads a configuration from a file or a text, or reports everything that is wrong with it.
 
 use std::io::Read;
 use std::path::Path;
@@ -16,58 +16,54 @@ use crate::syntax;
 use crate::types::Config;
 use crate::walk::Walk;
 
-/// The longest configuration that is read, in bytes.
 const LONGEST_FILE_BYTES: u64 = 16 << 20;
 
-/// What one transport of this build can do, as far as a configuration may ask for it.
+/// What a configuration can ask of one broker in this build.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TransportFacts {
-    /// Its key in the configuration: `embedded`, `sqs`, `pubsub`, `rocketmq`.
+    /// The broker's key in the configuration: `embedded`, `sqs`, `pubsub` or `rocketmq`.
     pub key: &'static str,
     /// The longest lease.
     pub longest_lease: Duration,
-    /// The longest delay of a release.
+    /// The longest delay of a released message.
     pub longest_delay: Duration,
-    /// Whether that is counted from the receive, so that a handler's time is taken from it.
+    /// Whether the broker counts the delay from the receive, so that the handler's time shortens it.
     pub delay_counts_from_receive: bool,
-    /// How long a settlement waits for others of its batch.
-    pub settle_linger: Duration,
-    /// How good the counter is.
+    /// How exact the delivery count is.
     pub counter: Counter,
-    /// Whether the broker has a dead-letter policy of its own.
+    /// Whether the broker has its own dead-letter policy.
     pub native_policy: bool,
 }
 
 impl TransportFacts {
-    /// From what a source of the transport claims.
+    /// Takes the limits from the capabilities of the broker's source.
     #[must_use]
     pub fn new(key: &'static str, capabilities: &Capabilities, native_policy: bool) -> Self {
         Self {
             key,
-            longest_lease: capabilities.longest_lease,
-            longest_delay: capabilities.longest_delay,
+            longest_lease: capabilities.max_lease,
+            longest_delay: capabilities.max_delay,
             delay_counts_from_receive: capabilities.delay_counts_from_receive,
-            settle_linger: capabilities.settle_linger,
             counter: capabilities.counter,
             native_policy,
         }
     }
 }
 
-/// The transports of this build.
+/// The brokers that this build supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Build {
     transports: Vec<TransportFacts>,
 }
 
 impl Build {
-    /// A build with these transports.
+    /// A build that supports these brokers.
     #[must_use]
     pub fn new(transports: Vec<TransportFacts>) -> Self {
         Self { transports }
     }
 
-    /// What the transport of that key can do; none where this build does not have it.
+    /// The broker with this key. None if this build doesn't support it.
     #[must_use]
     pub fn transport(&self, key: &str) -> Option<&TransportFacts> {
         self.transports.iter().find(|one| one.key == key)
@@ -82,7 +78,7 @@ impl Build {
     }
 }
 
-/// A sound configuration and what its author hardly meant.
+/// A valid configuration with its warnings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loaded {
     /// The configuration.
@@ -91,24 +87,42 @@ pub struct Loaded {
     pub warnings: Diagnostics,
 }
 
-/// Reads a file of at most 16 MiB. Blocks on the file system: not for the async runtime.
+/// Reads a file of at most 16 MiB. Blocks, so don't call it from async code. Doesn't check the component files, because
+/// a host can start without them.
 ///
 /// # Errors
-/// Everything that is wrong with it, the component files that are not there included, and the warnings too.
+/// Returns all errors and warnings if there is at least one error.
 pub fn load(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
     let text = read_file(path).map_err(|problem| unreadable(path, problem))?;
-    read(&text, path, build, true)
+    read(&text, path, build, review::files)
 }
 
-/// Reads a text as if it stood at this path, which says where relative paths begin. Looks at no other file.
+/// Does the same as [`load`], and also checks the component files.
 ///
 /// # Errors
-/// Everything that is wrong with it, and the warnings too.
-pub fn parse(text: &str, path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
-    read(text, path, build, false)
+/// Those of [`load`], and also component files that are missing or too large.
+pub fn check(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
+    let text = read_file(path).map_err(|problem| unreadable(path, problem))?;
+    read(&text, path, build, |review| {
+        review::files(review);
+        review::components(review);
+    })
 }
 
-fn read(text: &str, path: &Path, build: &Build, files: bool) -> Result<Loaded, Diagnostics> {
+/// Reads a text as if it were the file at this path. Relative paths start at its directory. Reads no other file.
+///
+/// # Errors
+/// Returns all errors and warnings if there is at least one error.
+pub fn parse(text: &str, path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
+    read(text, path, build, |_| {})
+}
+
+fn read(
+    text: &str,
+    path: &Path,
+    build: &Build,
+    files: impl FnOnce(&Review<'_>),
+) -> Result<Loaded, Diagnostics> {
     let report = Report::new(path, text);
     let document = match toml_span::parse(text) {
         Ok(document) => document,
@@ -122,9 +136,7 @@ fn read(text: &str, path: &Path, build: &Build, files: bool) -> Result<Loaded, D
     let config = assemble(&Section::root(&report, root), directory(path));
     let review = Review { config: &config, report: &report, build };
     review.all();
-    if files {
-        review::files(&review);
-    }
+    files(&review);
     let found = report.finish();
     if found.errors() > 0 { Err(found) } else { Ok(Loaded { config, warnings: found }) }
 }
@@ -133,7 +145,7 @@ fn directory(path: &Path) -> &Path {
     path.parent().unwrap_or_else(|| Path::new(""))
 }
 
-/// Why a file could not be read, and where in it.
+/// Why the file can't be read. `at` is the position in `text`.
 struct Problem {
     message: String,
     text: String,
@@ -144,7 +156,7 @@ fn read_file(path: &Path) -> Result<String, Problem> {
     let shown = path.display();
     let failed =
         |error: std::io::Error| plain(format!("the configuration {shown} can't be read: {error}"));
-    // Looked at before it is opened: opening a pipe waits for its other end, for ever.
+    // Check before opening: opening a pipe would block until something writes to it.
     if !std::fs::metadata(path).map_err(failed)?.is_file() {
         return Err(plain("the configuration can't be read: it is not a file".to_owned()));
     }

@@ -1,13 +1,12 @@
-//! `native`: the broker's own dead-letter policy, in the words of the source's transport (C-15).
+//! Reads `native`: the broker's own dead-letter policy, with the broker's names for its settings (C-15).
 
 use crate::diagnostic::Code;
-use crate::place::{self, Place, PubsubPlace, PubsubTarget, SqsPlace};
+use crate::place::{self, Place, PubsubPlace, SqsPlace};
 use crate::report::{At, Note};
 use crate::section::Section;
 use crate::types::Native;
 use crate::words::Envelope;
 
-/// The keys of one transport.
 struct Keys {
     transport: &'static str,
     limit: &'static str,
@@ -17,10 +16,8 @@ struct Keys {
 const SQS: Keys = Keys { transport: "sqs", limit: "max_receive_count", dead_letter: "queue" };
 const PUBSUB: Keys =
     Keys { transport: "pubsub", limit: "max_delivery_attempts", dead_letter: "topic" };
-/// Keys that SQS has nothing for.
-const PUBSUB_ALONE: [&str; 2] = ["publisher_member", "subscriber_member"];
 
-/// The policy of a source; none where it is absent or wrong.
+/// The policy of a source. None if it's missing or wrong.
 pub(crate) fn read(section: &Section<'_>, source: Option<&Place>) -> Option<Native> {
     if !section.is_present() {
         return None;
@@ -35,16 +32,15 @@ pub(crate) fn read(section: &Section<'_>, source: Option<&Place>) -> Option<Nati
         Some(Place::Pubsub(_)) => {
             foreign(section, &SQS, &PUBSUB);
             let limit = limit(section, (&PUBSUB, &SQS), read.pubsub.limit)?;
-            let (publisher_member, subscriber_member) = read.members;
-            Some(Native { limit, publisher_member, subscriber_member, ..read.pubsub.native() })
+            Some(Native { limit, ..read.pubsub.native() })
         }
-        // Refused as a whole: these brokers have no such policy.
+        // These brokers have no such policy, so the review reports the whole key.
         Some(Place::Embedded { .. } | Place::Rocketmq(_)) => Some(read.sqs.native()),
         None => None,
     }
 }
 
-/// What is written in the words of one transport.
+/// The settings with one broker's names.
 struct One {
     limit: Option<u32>,
     dead_letter: Option<Place>,
@@ -52,20 +48,14 @@ struct One {
 
 impl One {
     fn native(self) -> Native {
-        Native {
-            limit: self.limit.unwrap_or_default(),
-            dead_letter: self.dead_letter,
-            publisher_member: None,
-            subscriber_member: None,
-        }
+        Native { limit: self.limit.unwrap_or_default(), dead_letter: self.dead_letter }
     }
 }
 
-/// Everything that is written, so that every finding is there, whatever the source is.
+/// Reads the names of both brokers, so that all errors are reported for any source.
 struct Both {
     sqs: One,
     pubsub: One,
-    members: (Option<String>, Option<String>),
 }
 
 impl Both {
@@ -73,7 +63,6 @@ impl Both {
         let to = section.below("dead_letter");
         let queue = to.read(SQS.dead_letter, place::sqs_queue);
         let topic = to.read(PUBSUB.dead_letter, place::topic);
-        let member = |name| section.read(name, place::member);
         Self {
             sqs: One {
                 limit: section.count(SQS.limit),
@@ -83,16 +72,13 @@ impl Both {
             },
             pubsub: One {
                 limit: section.count(PUBSUB.limit),
-                dead_letter: topic.map(|topic| {
-                    Place::Pubsub(PubsubPlace::Target(PubsubTarget { topic, subscription: None }))
-                }),
+                dead_letter: topic.map(|topic| Place::Pubsub(PubsubPlace::Target(topic))),
             },
-            members: (member("publisher_member"), member("subscriber_member")),
         }
     }
 }
 
-/// The limit must be there. Written in the words of the other transport it is a mistake of its own.
+/// The limit is required. If the file has the other broker's name for it, `foreign` reports that instead.
 fn limit(section: &Section<'_>, (ours, theirs): (&Keys, &Keys), limit: Option<u32>) -> Option<u32> {
     if !section.has(ours.limit) && !section.has(theirs.limit) {
         let message = format!(
@@ -104,7 +90,7 @@ fn limit(section: &Section<'_>, (ours, theirs): (&Keys, &Keys), limit: Option<u3
     limit
 }
 
-/// Reports what another transport calls so.
+/// Reports keys with the other broker's names.
 fn foreign(section: &Section<'_>, theirs: &Keys, ours: &Keys) {
     let to = section.below("dead_letter");
     let swapped = |section: &Section<'_>, key: &str, right: &str| {
@@ -118,12 +104,4 @@ fn foreign(section: &Section<'_>, theirs: &Keys, ours: &Keys) {
     };
     swapped(section, theirs.limit, ours.limit);
     swapped(&to, theirs.dead_letter, ours.dead_letter);
-    if theirs.transport != PUBSUB.transport {
-        return;
-    }
-    for key in PUBSUB_ALONE.into_iter().filter(|key| section.has(key)) {
-        let message =
-            format!("`{key}` is a key of `pubsub` alone; `{}` has no such key", ours.transport);
-        section.error(key, At::Key, Note::new(Code::UnknownKey, message));
-    }
 }

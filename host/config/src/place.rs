@@ -1,4 +1,4 @@
-//! Queues, topics and subscriptions: how they are spelled, and when two spellings are one place.
+//! Queues, topics and subscriptions, as they are written in the file.
 
 mod pubsub;
 mod rocketmq;
@@ -14,44 +14,43 @@ use crate::keys::Kind;
 use crate::report::{At, Note};
 use crate::section::{Reader, Section};
 use crate::values::{Bad, text};
-use crate::words::{Envelope, TopicKind};
+use crate::words::TopicKind;
 
-pub use pubsub::{PubsubPlace, PubsubSource, PubsubTarget, Redelivery, ResourceRef};
-pub(crate) use pubsub::{member, project, topic};
+pub use pubsub::{PubsubPlace, PubsubSource, ResourceRef};
+pub(crate) use pubsub::{project, topic};
 pub(crate) use rocketmq::{LONGEST_GROUP, LONGEST_TOPIC, name_servers, namespace};
 pub use rocketmq::{RocketmqPlace, RocketmqReader};
 pub(crate) use sqs::sqs_queue;
 pub use sqs::{QueueRef, SqsPlace, TopicRef};
 
-/// The longest name of an embedded queue, in bytes.
 const LONGEST_EMBEDDED: usize = 120;
 
-/// Where messages come from or go to.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The place that messages come from or go to.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Place {
     /// A queue of the embedded broker.
     Embedded {
-        /// Its name.
+        /// The queue's name.
         queue: String,
     },
-    /// A queue of Amazon SQS.
+    /// An SQS queue.
     Sqs(SqsPlace),
-    /// A subscription or a topic of Google Pub/Sub.
+    /// A Pub/Sub subscription or topic.
     Pubsub(PubsubPlace),
-    /// A topic of Apache RocketMQ.
+    /// A RocketMQ topic.
     Rocketmq(RocketmqPlace),
 }
 
-/// What a place is for. Pub/Sub reads from a subscription and publishes to a topic.
+/// The use of a place. A Pub/Sub source is a subscription, and a Pub/Sub destination is a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     Source,
-    /// With what a topic of RocketMQ promises where it is not said.
+    /// A RocketMQ topic gets this message type.
     Destination(TopicKind),
 }
 
 impl Place {
-    /// The transport's key in the configuration.
+    /// The broker's key in the configuration.
     #[must_use]
     pub fn transport(&self) -> &'static str {
         match self {
@@ -62,20 +61,19 @@ impl Place {
         }
     }
 
-    /// The queue, the subscription of a source or the topic as it stands in the file; what `originalTopic` says of
-    /// a source.
+    /// The queue, subscription or topic as written in the file. Rejected copies have the source's in `originalTopic`.
     #[must_use]
     pub fn spelled(&self) -> &str {
         match self {
             Self::Embedded { queue } => queue,
             Self::Sqs(place) => &place.queue.spelled,
             Self::Pubsub(PubsubPlace::Source(source)) => &source.subscription.spelled,
-            Self::Pubsub(PubsubPlace::Target(target)) => &target.topic.spelled,
+            Self::Pubsub(PubsubPlace::Target(topic)) => &topic.spelled,
             Self::Rocketmq(place) => &place.topic,
         }
     }
 
-    /// The order that it keeps (S-6).
+    /// The order in which the place delivers messages (S-6).
     #[must_use]
     pub fn ordering(&self) -> Ordering {
         let ordered = match self {
@@ -88,7 +86,7 @@ impl Place {
         if ordered { Ordering::Key } else { Ordering::None }
     }
 
-    /// What it is, where it is a subscription of Pub/Sub that is read.
+    /// The Pub/Sub subscription, if this is a source on Pub/Sub.
     #[must_use]
     pub fn pubsub_source(&self) -> Option<&PubsubSource> {
         match self {
@@ -100,7 +98,7 @@ impl Place {
         }
     }
 
-    /// What it is, where it is a topic of RocketMQ.
+    /// The topic, if this is on RocketMQ.
     #[must_use]
     pub fn rocketmq(&self) -> Option<&RocketmqPlace> {
         match self {
@@ -111,26 +109,23 @@ impl Place {
 }
 
 impl fmt::Display for Place {
+    /// `SQS orders`, `Pub/Sub orders-sub`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.transport(), self.spelled())?;
-        match self {
-            Self::Sqs(SqsPlace { topic: Some(topic), envelope, .. }) => {
-                write!(f, " on topic {} ({envelope})", topic.spelled)
-            }
-            Self::Sqs(SqsPlace { envelope: Envelope::Enveloped, .. }) => {
-                f.write_str(" (enveloped)")
-            }
-            Self::Pubsub(PubsubPlace::Source(source)) => source.fmt_rest(f),
-            Self::Pubsub(PubsubPlace::Target(PubsubTarget { subscription: Some(one), .. })) => {
-                write!(f, " with subscription {}", one.spelled)
-            }
-            Self::Rocketmq(place) => place.fmt_rest(f),
-            Self::Sqs(_) | Self::Embedded { .. } | Self::Pubsub(PubsubPlace::Target(_)) => Ok(()),
-        }
+        let broker = match self {
+            Self::Embedded { .. } => "embedded",
+            Self::Sqs(_) => "SQS",
+            Self::Pubsub(_) => "Pub/Sub",
+            Self::Rocketmq(_) => "RocketMQ",
+        };
+        let name = match self {
+            Self::Sqs(place) => &place.queue.name,
+            Self::Embedded { .. } | Self::Pubsub(_) | Self::Rocketmq(_) => self.spelled(),
+        };
+        write!(f, "{broker} {name}")
     }
 }
 
-/// The place that a `source`, `dead_letter` or `invalid_message` names; none where it is absent or wrong.
+/// Reads a `source`, `dead_letter` or `invalid_message`. None if it's missing or wrong.
 pub(crate) fn read(section: &Section<'_>, role: Role) -> Option<Place> {
     let on = |key: &'static str, read: &dyn Fn(&Section<'_>) -> Option<Place>| {
         let section = section.below(key);
@@ -146,21 +141,21 @@ pub(crate) fn read(section: &Section<'_>, role: Role) -> Option<Place> {
     let first = named.next();
     let others: Vec<&str> = named.map(|(key, _)| key).collect();
     for other in &others {
-        let message = "two transports for one place: keep one of them";
+        let message = "a queue is on one broker: remove the others";
         section.error(other, At::Key, Note::new(Code::Contradiction, message));
     }
     match first {
         Some((_, place)) => place.filter(|_| others.is_empty()),
         None => {
             if section.is_present() && section.names().is_empty() {
-                section.error("", At::Key, missing("no transport is named", role));
+                section.error("", At::Key, missing("no broker is named", role));
             }
             None
         }
     }
 }
 
-/// The note about a place that is not said.
+/// The error for a missing source or destination.
 pub(crate) fn missing(message: &str, role: Role) -> Note {
     let (pubsub, group) = match role {
         Role::Source => ("subscription", ", rocketmq.group = \"NAME\""),
@@ -176,23 +171,22 @@ fn read_embedded(section: &Section<'_>) -> Option<Place> {
     Some(Place::Embedded { queue })
 }
 
-/// The key that gives a place its name.
+/// Reads the name of a place and reports it if it's missing.
 fn required<T>(section: &Section<'_>, key: &str, read: Reader<T>) -> Option<T> {
     if section.has(key) {
         return section.read(key, read);
     }
-    let message = format!("`{key}` is missing: the place has no name");
+    let message = format!("`{key}` is missing");
     section.error(key, At::Key, Note::new(Code::Missing, message));
     None
 }
 
-/// A queue of the embedded broker.
 pub(crate) fn embedded_queue(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
     let name = text(value, kind)?;
     let odd = |c: char| !(c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
     if name.len() > LONGEST_EMBEDDED || name.contains(odd) {
         return Err(Bad::value(format!(
-            "{name:?} is no queue name: letters, digits, `-`, `_` and `.`, at most {LONGEST_EMBEDDED}"
+            "invalid queue name {name:?}; use letters, digits, `-`, `_` and `.`, at most {LONGEST_EMBEDDED}"
         )));
     }
     Ok(name)

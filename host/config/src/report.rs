@@ -1,4 +1,4 @@
-//! Where findings are gathered while a configuration is read.
+//! Collects errors and warnings while a configuration is read.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,21 +10,21 @@ use pumphouse_contract::Severity;
 
 use crate::diagnostic::{Code, Diagnostic, Diagnostics};
 
-/// Where a key and its value stand, in bytes.
+/// The positions of a key and its value, in bytes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Spot {
     pub(crate) key: Range<usize>,
     pub(crate) value: Range<usize>,
 }
 
-/// Which of the two a finding is about.
+/// Whether an error concerns a key or its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum At {
     Key,
     Value,
 }
 
-/// A finding before it has its place.
+/// An error or warning without its position.
 #[derive(Debug, Clone)]
 pub(crate) struct Note {
     pub(crate) code: Code,
@@ -47,7 +47,7 @@ impl Note {
     }
 }
 
-/// The findings so far. Adding one needs no exclusive access, so that every reader can.
+/// The errors and warnings so far. Adding one needs only a shared reference, so all readers can use the same report.
 #[derive(Debug)]
 pub(crate) struct Report<'a> {
     file: &'a Path,
@@ -68,7 +68,7 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Remembers where a key stands.
+    /// Remembers the position of a key.
     pub(crate) fn place(&self, key: String, spot: Spot) {
         self.spots.borrow_mut().insert(key, spot);
     }
@@ -102,12 +102,11 @@ impl<'a> Report<'a> {
         });
     }
 
-    /// Blots out a value in every snippet: it may be a secret.
+    /// Hides a value in all snippets, because it may be a secret.
     pub(crate) fn blot(&self, key: &str) {
         self.blots.borrow_mut().push(self.span(key, At::Value));
     }
 
-    /// Whether the file has this key.
     pub(crate) fn has(&self, key: &str) -> bool {
         self.spots.borrow().contains_key(key)
     }
@@ -129,7 +128,7 @@ impl<'a> Report<'a> {
         Diagnostics::new(self.found.into_inner(), Arc::from(text))
     }
 
-    /// The place of a key that is absent is that of the nearest table around it.
+    /// The position of a key. If the file doesn't have it, that of the nearest table around it.
     fn span(&self, key: &str, at: At) -> Range<usize> {
         let spots = self.spots.borrow();
         let mut around = key;
@@ -160,7 +159,7 @@ fn sibling(key: &str, name: &str) -> String {
     }
 }
 
-/// Every character of the range but line breaks becomes `*`, byte for byte so that no place moves.
+/// Replaces each byte by `*`, except line breaks, so that all positions stay the same.
 fn blotted(text: &str, range: Range<usize>) -> String {
     let blot = |(at, c): (usize, char)| {
         let hidden = range.contains(&at) && c != '\n' && c != '\r';
@@ -169,7 +168,7 @@ fn blotted(text: &str, range: Range<usize>) -> String {
     text.char_indices().map(blot).collect()
 }
 
-/// Line and column of a byte, both from 1.
+/// The line and column of a byte, both starting at 1.
 pub(crate) fn position(text: &str, at: usize) -> (usize, usize) {
     let before = text.get(..text.floor_char_boundary(at)).unwrap_or_default();
     let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
@@ -177,7 +176,7 @@ pub(crate) fn position(text: &str, at: usize) -> (usize, usize) {
     (line, last.chars().count() + 1)
 }
 
-/// A key's path with one more name, quoted where TOML wants it quoted.
+/// Appends a name to a key's path, in quotes if TOML needs them.
 pub(crate) fn join(path: &str, name: &str) -> String {
     let bare =
         !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');

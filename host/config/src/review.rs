@@ -1,5 +1,4 @@
-//! The rules over a whole configuration: references, contradictions, what the transports can't give, and the
-//! findings of the delivery contract, each with its place in the file.
+//! Checks a whole configuration: references, contradictions, the limits of each broker, and the rules F-1 to F-7.
 
 mod rocketmq;
 mod tenants;
@@ -10,27 +9,25 @@ use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::{Finding, Rule, Severity, review as contract_review};
 
 use crate::diagnostic::Code;
+use crate::effective::Effective;
 use crate::load::{Build, TransportFacts};
 use crate::place::Place;
 use crate::report::{At, Note, Report, join};
-use crate::semantics::effective;
 use crate::spelling::nearest;
 use crate::tenancy::HandlerConfig;
 use crate::types::{Config, Subscription};
 use crate::units::Readable;
 use crate::words::{Provision, Semantics};
 
-/// Why a source on RocketMQ has no native policy.
 const NO_POLICY: &str = "`rocketmq` has no dead-letter policy of its own: the broker does not act on a group's retry maximum where messages are received by POP; `max_deliveries` and `dead_letter` bound the deliveries";
 
-/// A configuration under review.
 pub(crate) struct Review<'a> {
     pub(crate) config: &'a Config,
     pub(crate) report: &'a Report<'a>,
     pub(crate) build: &'a Build,
 }
 
-/// A finding of one subscription that may be there: the key below it, and what to say.
+/// An error in one subscription, if there is one: the key below the subscription, and the message.
 type Found = Option<(&'static str, Note)>;
 
 impl Review<'_> {
@@ -39,6 +36,7 @@ impl Review<'_> {
         rocketmq::review(self);
         tenants::review(self);
         for one in &self.config.subscriptions {
+            let provision = self.config.provision_of(&one.source);
             let found = [
                 self.unknown_handler(one),
                 undeclared(one),
@@ -46,8 +44,8 @@ impl Review<'_> {
                 short_cap(one),
                 mixed("dead_letter", one.dead_letter.as_ref(), one),
                 mixed("invalid_message", one.invalid_message.as_ref(), one),
-                self.native(one).or_else(|| native_target(one)),
-                no_topic(one),
+                self.native(one).or_else(|| native_target(one, provision)),
+                no_topic(one, provision),
                 self.native_circle(one),
                 self.long_delay(one),
             ];
@@ -70,7 +68,7 @@ impl Review<'_> {
             return;
         }
         let message = format!(
-            "{listen} is not on loopback, and the admin listener asks nobody who they are: keep others out by other means"
+            "{listen} isn't on loopback, and the admin listener has no authentication: put an authenticating proxy before it"
         );
         self.report.warn("host.admin.listen", At::Value, Note::new(Code::Exposed, message));
     }
@@ -100,7 +98,7 @@ impl Review<'_> {
         self.config.handlers.get(&one.handler)
     }
 
-    /// C-15: what the transport must be able to do for `native`.
+    /// C-15: `native` needs a broker with its own dead-letter policy.
     fn native(&self, one: &Subscription) -> Found {
         one.native.as_ref()?;
         let transport = self.transport(one).filter(|transport| !transport.native_policy)?;
@@ -126,7 +124,7 @@ impl Review<'_> {
         same.then(|| (key, Note::new(Code::Rule(Rule::F5), message)))
     }
 
-    /// S-2: a configured delay that the broker can't give.
+    /// S-2: the broker must support the longest retry delay.
     fn long_delay(&self, one: &Subscription) -> Found {
         let (transport, handler) = (self.transport(one)?, self.handler(one)?);
         let taken = if transport.delay_counts_from_receive {
@@ -159,15 +157,17 @@ impl Review<'_> {
     }
 
     fn long_lease(&self, one: &Subscription) {
-        let (Some(transport), Some(handler)) = (self.transport(one), self.handler(one)) else {
+        let (Some(transport), Some(handler), Some(effective)) =
+            (self.transport(one), self.handler(one), Effective::new(one, self.config, self.build))
+        else {
             return;
         };
-        let lease = effective(one, handler, transport).lease;
+        let lease = effective.lease();
         if lease.length() <= transport.longest_lease {
             return;
         }
-        let beside = lease.length().saturating_sub(lease.deadline);
-        let longest = transport.longest_lease.saturating_sub(beside);
+        let margin = lease.length().saturating_sub(lease.deadline);
+        let longest = transport.longest_lease.saturating_sub(margin);
         let message = format!(
             "a deadline of {} needs a lease of {} for subscription `{}`, and {} gives at most {}: the deadline can be at most {}",
             Readable(lease.deadline),
@@ -180,7 +180,7 @@ impl Review<'_> {
         self.report.error(&self.deadline_key(handler), At::Value, Note::new(Code::Lease, message));
     }
 
-    /// Where a handler's deadline is written: at the handler, else at the tenant.
+    /// The key that sets a handler's deadline: the handler's own, or else its tenant's.
     fn deadline_key(&self, handler: &HandlerConfig) -> String {
         let short = handler.name.split('/').next_back().unwrap_or_default();
         let tenant = join("tenants", &handler.tenant);
@@ -188,7 +188,7 @@ impl Review<'_> {
         if self.report.has(&own) { own } else { format!("{tenant}.limits.deadline") }
     }
 
-    /// F-1 to F-7. One that only follows from a key with an error is not said beside it.
+    /// F-1 to F-7. Omits a finding if one of its keys already has an error, which may be the cause.
     fn findings(&self) {
         for finding in contract_review(&self.config.facts()) {
             let subscription = join("subscriptions", &finding.subscription);
@@ -206,7 +206,7 @@ impl Review<'_> {
         }
     }
 
-    /// The key that a finding is shown at: the first that is there of those that it is about.
+    /// The key at which a finding is shown. Usually the first of its keys that the file has.
     fn place_of(&self, finding: &Finding, keys: &[String], subscription: &str) -> String {
         if finding.severity == Severity::Error {
             return self.circling_key(&finding.subscription, subscription);
@@ -220,7 +220,7 @@ impl Review<'_> {
         }
     }
 
-    /// The destination of a loop's first member that some subscription reads.
+    /// The destination that closes a loop: `dead_letter` if a subscription reads it, otherwise `invalid_message`.
     fn circling_key(&self, name: &str, key: &str) -> String {
         let facts = self.config.facts();
         let member = facts.iter().find(|one| one.name == name);
@@ -231,12 +231,12 @@ impl Review<'_> {
     }
 }
 
-/// The keys of a subscription that a finding follows from, the one that it is shown at first.
+/// The keys of a subscription that can cause a finding. The finding is shown at the first one in the file.
 fn concerns(finding: &Finding) -> &'static [&'static str] {
     match finding.rule {
         Rule::F1 => &["max_deliveries"],
         Rule::F2 => &["max_deliveries", "native"],
-        Rule::F3 => &["max_deliveries", "rejected", "native"],
+        Rule::F3 => &["max_deliveries", "reads_dead_letters", "native"],
         Rule::F4 => &["max_deliveries", "retry", "native"],
         Rule::F5 => &["dead_letter", "invalid_message"],
         Rule::F6 => &["retry.backoff", "max_deliveries", "retry"],
@@ -244,7 +244,7 @@ fn concerns(finding: &Finding) -> &'static [&'static str] {
     }
 }
 
-/// S-1.
+/// S-1: `semantics` must match the other keys.
 fn undeclared(one: &Subscription) -> Found {
     let wanted = one.semantics == Some(Semantics::Deduplicated) && one.deduplicate.is_none();
     let message =
@@ -252,7 +252,7 @@ fn undeclared(one: &Subscription) -> Found {
     wanted.then(|| ("semantics", Note::new(Code::S1, message)))
 }
 
-/// S-1.
+/// S-1: the source must support the declared `ordering`.
 fn unordered(one: &Subscription) -> Found {
     let wanted = one.ordering == Some(Ordering::Key) && one.source.ordering() == Ordering::None;
     let instead = match one.source {
@@ -276,7 +276,7 @@ fn short_cap(one: &Subscription) -> Found {
     (backoff.base > backoff.max).then(|| ("retry.backoff", note()))
 }
 
-/// FR-09: a FIFO source has FIFO destinations, another has others.
+/// A FIFO queue needs FIFO destinations, and a standard queue needs standard ones.
 fn mixed(key: &'static str, to: Option<&Place>, one: &Subscription) -> Found {
     let (Place::Sqs(from), Place::Sqs(to)) = (&one.source, to?) else { return None };
     if from.queue.is_fifo() == to.queue.is_fifo() {
@@ -289,8 +289,8 @@ fn mixed(key: &'static str, to: Option<&Place>, one: &Subscription) -> Found {
     Some((key, Note::new(Code::Contradiction, message)))
 }
 
-/// A native policy that is to be made needs somewhere to move messages to, of the source's own kind.
-fn native_target(one: &Subscription) -> Found {
+/// A native policy needs a destination if the host creates it, and always on Pub/Sub.
+fn native_target(one: &Subscription, provision: Provision) -> Found {
     let native = one.native.as_ref()?;
     if let Some(target) = &native.dead_letter {
         return mixed("native.dead_letter", Some(target), one);
@@ -300,7 +300,7 @@ fn native_target(one: &Subscription) -> Found {
             "`native.dead_letter.topic` is missing: a policy of Pub/Sub always has a topic"
         }
         Place::Rocketmq(_) => return None,
-        Place::Sqs(_) | Place::Embedded { .. } if one.provision != Provision::Create => {
+        Place::Sqs(_) | Place::Embedded { .. } if provision != Provision::Create => {
             return None;
         }
         Place::Sqs(_) | Place::Embedded { .. } => {
@@ -310,16 +310,22 @@ fn native_target(one: &Subscription) -> Found {
     Some(("native", Note::new(Code::Missing, message)))
 }
 
-/// A subscription of Pub/Sub that is to be made needs its topic.
-fn no_topic(one: &Subscription) -> Found {
+/// The host can create a Pub/Sub subscription only if it knows the topic.
+fn no_topic(one: &Subscription, provision: Provision) -> Found {
     let source = one.source.pubsub_source()?;
-    let missing = source.topic.is_none() && one.provision == Provision::Create;
+    let missing = source.topic.is_none() && provision == Provision::Create;
     let message = "`topic` is missing: `provision = \"create\"` makes the subscription, and it must know of which topic";
     missing.then(|| ("source.pubsub.topic", Note::new(Code::Missing, message)))
 }
 
-/// The files that must be there before anything starts.
+/// Checks the files without which a host can't start.
 pub(crate) fn files(review: &Review<'_>) {
+    rocketmq::files(review);
+    tenants::files(review);
+}
+
+/// Checks the component files. Only `check` does this, because a host can start without them.
+pub(crate) fn components(review: &Review<'_>) {
     for handler in review.config.handlers.values() {
         let short = handler.name.split('/').next_back().unwrap_or_default();
         let handlers = format!("{}.handlers", join("tenants", &handler.tenant));
@@ -333,6 +339,4 @@ pub(crate) fn files(review: &Review<'_>) {
         );
         review.report.error(&key, At::Value, Note::new(Code::MissingFile, message));
     }
-    rocketmq::files(review);
-    tenants::files(review);
 }

@@ -1,4 +1,4 @@
-//! One table of the file, read key by key.
+//! Reads the values of one table in the file.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -12,10 +12,9 @@ use crate::types::{DeduplicationKey, Secret};
 use crate::values::{self, Bad};
 use crate::words::Word;
 
-/// Reads a value of a kind.
 pub(crate) type Reader<T> = fn(&Value<'_>, &Kind) -> Result<T, Bad>;
 
-/// A table, present or not. What is absent has its default; what is wrong is reported and has it too, since a
+/// A table, which may be missing. A missing key gets its default. So does a wrong one, after it is reported: a
 /// configuration with an error is never used.
 #[derive(Clone)]
 pub(crate) struct Section<'a> {
@@ -30,12 +29,11 @@ impl<'a> Section<'a> {
         Self { report, table: Some(table), pattern: String::new(), path: String::new() }
     }
 
-    /// The table of that name in this one.
     pub(crate) fn below(&self, name: &str) -> Self {
         self.child(name, name)
     }
 
-    /// The tables in this one, where it has names of the user's.
+    /// The tables in this one whose names are chosen by the user.
     pub(crate) fn each(&self) -> Vec<(String, Self)> {
         let Some(any) = keys::below(&self.pattern).into_iter().find(|name| keys::is_any(name))
         else {
@@ -48,7 +46,7 @@ impl<'a> Section<'a> {
             .collect()
     }
 
-    /// The tables of a list in this one, in their order.
+    /// The tables of a list, in the order of the file.
     pub(crate) fn items(&self, name: &str) -> Vec<Self> {
         let list = self.value(name).and_then(Value::as_array).into_iter().flatten();
         let item = |(index, value): (usize, &'a Value<'a>)| {
@@ -60,7 +58,6 @@ impl<'a> Section<'a> {
         list.enumerate().filter_map(item).collect()
     }
 
-    /// Every name that stands in this table.
     pub(crate) fn names(&self) -> Vec<&'a str> {
         self.table.into_iter().flatten().map(|(key, _)| &*key.name).collect()
     }
@@ -73,7 +70,7 @@ impl<'a> Section<'a> {
         self.value(name).is_some()
     }
 
-    /// The full path of a key in this table; of the table itself for the empty name.
+    /// The full path of a key in this table. An empty name means the table itself.
     pub(crate) fn path(&self, name: &str) -> String {
         if name.is_empty() { self.path.clone() } else { join(&self.path, name) }
     }
@@ -90,7 +87,7 @@ impl<'a> Section<'a> {
         self.read(name, values::integer).unwrap_or_default()
     }
 
-    /// A number whose bounds in the table of keys fit into 32 bits.
+    /// Reads a number whose limits in `KEYS` fit into 32 bits.
     pub(crate) fn count(&self, name: &str) -> Option<u32> {
         self.read(name, values::integer).and_then(|number| u32::try_from(number).ok())
     }
@@ -107,7 +104,7 @@ impl<'a> Section<'a> {
         self.text_word(name).and_then(|word| T::from_word(word))
     }
 
-    /// The word as it stands in the table of keys.
+    /// Reads a word of a key that has no type for its words.
     pub(crate) fn text_word(&self, name: &str) -> Option<&'static str> {
         self.read(name, values::word)
     }
@@ -136,7 +133,7 @@ impl<'a> Section<'a> {
         self.read(name, values::deduplication_key)
     }
 
-    /// What stands in this table by the user's names.
+    /// The values in this table whose names are chosen by the user.
     pub(crate) fn named<T>(&self, read: Reader<T>) -> Vec<(String, T)> {
         let Some(any) = keys::below(&self.pattern).into_iter().find(|name| keys::is_any(name))
         else {
@@ -193,7 +190,7 @@ impl<'a> Section<'a> {
     }
 }
 
-/// The default is read like what stands in the file, so that what is documented is what is in force.
+/// Parses the documented default like a value in the file, so that the documentation can't be wrong.
 fn default<T>(key: &Key, read: Reader<T>) -> Option<T> {
     let Given::Default(text) = key.given else { return None };
     let line = format!("value = {text}");
@@ -201,7 +198,7 @@ fn default<T>(key: &Key, read: Reader<T>) -> Option<T> {
     read(document.pointer("/value")?, &key.kind).ok()
 }
 
-/// The first sentence of a meaning as the end of a message.
+/// The first sentence of a key's meaning, for the end of an error.
 fn lower(meaning: &str) -> String {
     let sentence = meaning.split_inclusive(". ").next().unwrap_or(meaning);
     let mut characters = sentence.chars();

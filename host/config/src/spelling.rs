@@ -1,6 +1,6 @@
-//! The nearest known name.
+//! Suggests a known name for a misspelled one.
 
-/// The name in `known` that was most likely meant by `written`; none where nothing is near.
+/// The known name that is most similar to `written`. None if no name is similar enough.
 pub(crate) fn nearest<'a>(
     written: &str,
     known: impl IntoIterator<Item = &'a str>,
@@ -14,7 +14,7 @@ pub(crate) fn nearest<'a>(
         .map(|(_, name)| name)
 }
 
-/// Spellings that differ only in case or in the kind of dash are the same mistake.
+/// Ignores case, and treats `-` and `_` as equal.
 fn plain(name: &str) -> String {
     name.to_lowercase().replace('-', "_")
 }

@@ -1,4 +1,4 @@
-//! What is no TOML.
+//! Reports invalid TOML.
 
 use std::ops::Range;
 
@@ -9,10 +9,10 @@ use toml_span::{Error, ErrorKind};
 use crate::diagnostic::Code;
 use crate::report::{Note, Report, join, position};
 
-/// A key that no one writes, to stand in for one that stands twice.
+/// Replaces a duplicate key, so that the rest of the file can be parsed.
 const STAND_IN: &str = "key-that-stands-twice";
 
-/// Reports why a text is no TOML. The parser stops at the first error, so it is the only one.
+/// Reports one error, because the parser stops at the first.
 pub(crate) fn report(error: &Error, text: &str, report: &Report<'_>) {
     let span: Range<usize> = error.span.into();
     let (key, note) = match &error.kind {
@@ -24,17 +24,17 @@ pub(crate) fn report(error: &Error, text: &str, report: &Report<'_>) {
             let path = header(text, &span).unwrap_or_else(|| join("", name));
             (path, twice("table", first.start, text))
         }
-        _ => (String::new(), Note::new(Code::Syntax, format!("this is no TOML: {error}"))),
+        _ => (String::new(), Note::new(Code::Syntax, format!("invalid TOML: {error}"))),
     };
     report.add(Severity::Error, &key, span, note);
 }
 
 fn twice(what: &str, first: usize, text: &str) -> Note {
     let (line, _) = position(text, first);
-    Note::new(Code::DuplicateKey, format!("this {what} stands twice, first in line {line}"))
+    Note::new(Code::DuplicateKey, format!("duplicate {what}; it is first set in line {line}"))
 }
 
-/// The full path of the key at this place, had by giving it another name and reading again.
+/// The full path of the duplicate key at this position. Renames the key and parses the text again to find it.
 fn path_of(text: &str, span: &Range<usize>) -> Option<String> {
     let changed = format!("{}{STAND_IN}{}", text.get(..span.start)?, text.get(span.end..)?);
     let document = toml_span::parse(&changed).ok()?;
@@ -42,7 +42,7 @@ fn path_of(text: &str, span: &Range<usize>) -> Option<String> {
     Some(join(&around, text.get(span.clone())?.trim_matches(['"', '\''])))
 }
 
-/// The path of the table that has a key at this place.
+/// The path of the table whose key starts at this position.
 fn find(table: &Table<'_>, start: usize, path: &str) -> Option<String> {
     table.iter().find_map(|(key, value)| {
         if key.span.start == start {
@@ -59,7 +59,6 @@ fn find_in(value: &Value<'_>, start: usize, path: &str) -> Option<String> {
     }
 }
 
-/// The name in the header of a table.
 fn header(text: &str, span: &Range<usize>) -> Option<String> {
     let line = text.get(span.start..)?.lines().next()?;
     let name = line.trim_start_matches('[').split(']').next()?;

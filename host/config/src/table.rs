@@ -1,16 +1,12 @@
-//! The table of keys itself.
+//! The list of all configuration keys.
 
 mod host;
 mod subscription;
 mod tenants;
 
 use crate::keys::{Given, Key, Kind};
-use crate::words::Provision;
-
-pub(crate) use tenants::LARGEST_COMPONENT;
 
 const KIB: u64 = 1 << 10;
-const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
 const SECOND: u64 = 1_000;
@@ -18,13 +14,13 @@ const HOUR: u64 = 3_600 * SECOND;
 const DAY: u64 = 24 * HOUR;
 
 const SHARE: Kind = Kind::Integer { min: 1, max: 10_000 };
-const PROVISION: Kind = Kind::Word(Provision::WORDS);
+const PROVISION: Kind = Kind::Word(&["create", "validate", "assume"]);
 
 const fn key(path: &'static str, kind: Kind, given: Given, meaning: &'static str) -> Key {
     Key { path, kind, given, meaning }
 }
 
-/// Every key there is.
+/// All configuration keys.
 pub const KEYS: &[Key] = &joined();
 
 const fn joined() -> [Key; host::KEYS.len() + tenants::KEYS.len() + subscription::KEYS.len()] {

@@ -1,16 +1,15 @@
-//! `[tenants]`: tenants, their handlers, limits and grants.
+//! Reads `[tenants]`: tenants, their handlers, limits and grants.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::section::Section;
-use crate::tenancy::{Grants, HandlerConfig, HttpGrant, HttpLimits, Limits, Reuse, Share, Tenant};
+use crate::tenancy::{Grants, HandlerConfig, HttpGrant, Limits, Share, Tenant};
 use crate::types::{Secret, Setting};
 use crate::values;
-use crate::words::{HttpScheme, Runtime};
 
-/// Tenants by name and handlers by full name. A handler with an error is there all the same, so that what
-/// refers to it is not reported too.
+/// Tenants by name and handlers by full name. A handler with an error is included, so that references to it aren't
+/// reported as errors too.
 pub(crate) fn read(
     section: &Section<'_>,
     directory: &Path,
@@ -19,7 +18,7 @@ pub(crate) fn read(
     let mut handlers = BTreeMap::new();
     for (name, tenant) in section.each() {
         let section = tenant.below("limits");
-        let limits = own_limits(&section);
+        let limits = limits(&section, None);
         for (short, handler) in tenant.below("handlers").each() {
             let config = read_handler(&handler, (&name, &short), limits, directory);
             handlers.insert(config.name.clone(), config);
@@ -32,79 +31,37 @@ pub(crate) fn read(
 fn share(section: &Section<'_>) -> Share {
     Share {
         weight: section.count("weight").unwrap_or_default(),
-        runnable: section.count("runnable").unwrap_or_default(),
-        instances: section.count("instances"),
-        log_bytes_per_second: section.size("log_rate"),
-        log_lines_per_second: section.count("log_lines_rate"),
+        max_running: section.count("max_running").unwrap_or_default(),
+        log_bytes_per_second: section.size("log_rate").unwrap_or_default(),
         messages_per_second: section.count("messages_rate"),
-        component_bytes: section.size("component"),
-        handlers: section.count("handlers"),
     }
 }
 
-fn own_limits(section: &Section<'_>) -> Limits {
-    let http = section.below("http");
+/// Reads limits. Missing ones are inherited from the tenant.
+fn limits(section: &Section<'_>, tenant: Option<Limits>) -> Limits {
+    let memory = section.size("memory").or(tenant.map(|limits| limits.memory_bytes));
+    let deadline = section.duration("deadline").or(tenant.map(|limits| limits.deadline));
     Limits {
-        memory_bytes: section.size("memory").unwrap_or_default(),
-        cpu: section.duration("cpu"),
-        deadline: section.duration("deadline").unwrap_or_default(),
+        memory_bytes: memory.unwrap_or_default(),
+        cpu: section.duration("cpu").or(tenant.and_then(|limits| limits.cpu)),
+        deadline: deadline.unwrap_or_default(),
         concurrency: section.count("concurrency"),
-        log_bytes: section.size("log").unwrap_or_default(),
-        log_lines: section.count("log_lines").unwrap_or_default(),
-        result_bytes: section.size("result").unwrap_or_default(),
-        table_elements: section.count("table").unwrap_or_default(),
-        http: HttpLimits {
-            time: http.duration("time").unwrap_or_default(),
-            request_bytes: http.size("request").unwrap_or_default(),
-            response_bytes: http.size("response").unwrap_or_default(),
-            calls: http.count("calls").unwrap_or_default(),
-        },
-    }
-}
-
-fn limits_over(section: &Section<'_>, tenant: Limits) -> Limits {
-    let http = section.below("http");
-    Limits {
-        memory_bytes: section.size("memory").unwrap_or(tenant.memory_bytes),
-        cpu: section.duration("cpu").or(tenant.cpu),
-        deadline: section.duration("deadline").unwrap_or(tenant.deadline),
-        concurrency: section.count("concurrency"),
-        log_bytes: section.size("log").unwrap_or(tenant.log_bytes),
-        log_lines: section.count("log_lines").unwrap_or(tenant.log_lines),
-        result_bytes: section.size("result").unwrap_or(tenant.result_bytes),
-        table_elements: section.count("table").unwrap_or(tenant.table_elements),
-        http: HttpLimits {
-            time: http.duration("time").unwrap_or(tenant.http.time),
-            request_bytes: http.size("request").unwrap_or(tenant.http.request_bytes),
-            response_bytes: http.size("response").unwrap_or(tenant.http.response_bytes),
-            calls: http.count("calls").unwrap_or(tenant.http.calls),
-        },
     }
 }
 
 fn read_handler(
     section: &Section<'_>,
     (tenant, short): (&str, &str),
-    limits: Limits,
+    tenant_limits: Limits,
     directory: &Path,
 ) -> HandlerConfig {
     HandlerConfig {
         name: format!("{tenant}/{short}"),
         tenant: tenant.to_owned(),
         component: directory.join(section.path_value("component").unwrap_or_default()),
-        limits: limits_over(&section.below("limits"), limits),
+        limits: limits(&section.below("limits"), Some(tenant_limits)),
         grants: read_grants(&section.below("grants"), directory),
-        runtime: section.word("runtime").unwrap_or(Runtime::Auto),
-        instances: reuse(&section.below("instances")),
-    }
-}
-
-fn reuse(section: &Section<'_>) -> Reuse {
-    Reuse {
-        reuse: section.read("reuse", values::flag),
-        messages: section.count("messages"),
-        age: section.duration("age"),
-        idle: section.count("idle"),
+        reuse_instances: section.read("reuse_instances", values::flag),
     }
 }
 
@@ -115,19 +72,16 @@ fn read_grants(section: &Section<'_>, directory: &Path) -> Grants {
         logging: section.flag("logging"),
         config: settings.map(|(name, one)| (name, one.relative_to(directory))).collect(),
         secrets: secrets.map(|(name, one)| (name, one.relative_to(directory))).collect(),
-        http: section.items("http").iter().map(http).collect(),
+        http: section.items("http").iter().filter_map(http).collect(),
     }
 }
 
-/// One entry of `grants.http`. One with an error is there all the same, so that those behind it keep their places.
-fn http(section: &Section<'_>) -> HttpGrant {
-    HttpGrant {
-        host: section.read("host", values::http_host).unwrap_or_default(),
-        port: section.count("port").and_then(|port| u16::try_from(port).ok()),
-        scheme: section.word("scheme").unwrap_or(HttpScheme::Https),
-        methods: section.read("methods", values::methods).unwrap_or_default(),
-        private: section.flag("private"),
-    }
+/// One entry of `grants.http`. None if its host is wrong.
+fn http(section: &Section<'_>) -> Option<HttpGrant> {
+    let endpoint = section.read("host", values::http_endpoint);
+    let methods = section.read("methods", values::methods).unwrap_or_default();
+    let private = section.flag("private");
+    Some(HttpGrant { endpoint: endpoint?, methods, private })
 }
 
 impl Setting {

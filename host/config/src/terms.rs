@@ -1,57 +1,49 @@
-//! What is in force for tenants and handlers, as `check` prints it and the admin side shows it.
+//! The effective limits of tenants and handlers, for `check` and the admin API.
 
-use pumphouse_contract::terms::{HandlerTerms, Limit, TenantTerms};
+use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
 
-use crate::table::LARGEST_COMPONENT;
-use crate::tenancy::{HandlerConfig, Share, Tenant};
+use crate::tenancy::{HandlerConfig, Tenant};
 use crate::types::Config;
 use crate::units::{Readable, ReadableSize};
-use crate::words::Runtime;
 
 impl Config {
-    /// What is in force for a tenant; none where it is not in the file.
+    /// The effective limits of a tenant. None if it isn't in the configuration.
     #[must_use]
-    pub fn tenant_terms(&self, name: &str) -> Option<TenantTerms> {
+    pub fn tenant_terms(&self, name: &str) -> Option<EffectiveTenant> {
         let Tenant { name, limits, share } = self.tenants.get(name)?;
         let prefix = format!("{name}/");
         let own = self.handlers.range(prefix.clone()..);
-        let mut rows = shares(share, self.host.pool_slots);
-        rows.push(("concurrency", or_none(limits.concurrency)));
-        Some(TenantTerms {
+        let rate = |limit: Option<u32>| limit.map_or_else(none, |limit| format!("{limit}/s"));
+        let quarter = (self.host.max_instances / 4).max(1);
+        Some(EffectiveTenant {
             name: name.clone(),
             handlers: own.take_while(|(name, _)| name.starts_with(&prefix)).count(),
-            limits: rows,
+            limits: vec![
+                ("concurrency", limits.concurrency.unwrap_or(quarter).to_string()),
+                ("weight", share.weight.to_string()),
+                ("max_running", share.max_running.to_string()),
+                ("messages_rate", rate(share.messages_per_second)),
+                ("log_rate", format!("{}/s", ReadableSize(share.log_bytes_per_second))),
+            ],
         })
     }
 
-    /// What is in force for a handler, by its full name; none where it is not in the file.
+    /// The effective limits and grants of a handler, by its full name. None if it isn't in the configuration.
     #[must_use]
-    pub fn handler_terms(&self, name: &str) -> Option<HandlerTerms> {
+    pub fn handler_terms(&self, name: &str) -> Option<EffectiveHandler> {
         let handler = self.handlers.get(name)?;
-        Some(HandlerTerms {
+        Some(EffectiveHandler {
             name: handler.name.clone(),
             component: handler.component.display().to_string(),
-            runtime: runtime(handler),
+            instances: match handler.reuse_instances {
+                Some(true) => "reused",
+                Some(false) => "a fresh one for each message",
+                None => "reused if the component includes an interpreter",
+            },
             limits: limits(handler),
             grants: grants(handler),
         })
     }
-}
-
-fn shares(share: &Share, slots: u32) -> Vec<Limit> {
-    let quarter = || format!("{} (a quarter of host.pool_slots)", (slots / 4).max(1));
-    let rate = |bytes: u64| format!("{} a second", ReadableSize(bytes));
-    let size = |bytes: u64| ReadableSize(bytes).to_string();
-    vec![
-        ("weight", share.weight.to_string()),
-        ("runnable", share.runnable.to_string()),
-        ("instances", share.instances.map_or_else(quarter, |most| most.to_string())),
-        ("messages_rate", a_second(share.messages_per_second)),
-        ("log_rate", share.log_bytes_per_second.map_or_else(none, rate)),
-        ("log_lines_rate", a_second(share.log_lines_per_second)),
-        ("component", size(share.component_bytes.unwrap_or(LARGEST_COMPONENT))),
-        ("handlers", or_none(share.handlers)),
-    ]
 }
 
 fn none() -> String {
@@ -62,61 +54,17 @@ fn or_none(limit: Option<u32>) -> String {
     limit.map_or_else(none, |limit| limit.to_string())
 }
 
-fn a_second(limit: Option<u32>) -> String {
-    limit.map_or_else(none, |limit| format!("{limit} a second"))
-}
-
-/// `heavy, instances used again (after 50 messages, after 30s)`.
-fn runtime(handler: &HandlerConfig) -> String {
-    let again = "instances used again";
-    let fresh = "a fresh instance for each message";
-    let instances = handler.instances;
-    let bounds: Vec<String> = [
-        instances.messages.map(|most| format!("at most {most} messages")),
-        instances.age.map(|age| format!("at most {}", Readable(age))),
-        instances.idle.map(|most| format!("at most {most} waiting")),
-    ]
-    .into_iter()
-    .flatten()
-    .collect();
-    let used = match (instances.reuse, handler.runtime) {
-        (Some(false), _) => fresh,
-        (Some(true), _) => again,
-        (None, _) if !bounds.is_empty() => again,
-        (None, Runtime::Lean) => fresh,
-        (None, Runtime::Heavy) => again,
-        (None, Runtime::Auto) => "which the component decides",
-    };
-    let bounds =
-        if bounds.is_empty() { String::new() } else { format!(" ({})", bounds.join(", ")) };
-    format!("{}, {used}{bounds}", handler.runtime)
-}
-
 fn limits(handler: &HandlerConfig) -> Vec<Limit> {
     let limits = &handler.limits;
-    let http = limits.http;
-    let mut rows = vec![
+    vec![
         ("memory", ReadableSize(limits.memory_bytes).to_string()),
         ("cpu", limits.cpu.map_or_else(none, |cpu| Readable(cpu).to_string())),
         ("deadline", Readable(limits.deadline).to_string()),
         ("concurrency", or_none(limits.concurrency)),
-        ("log", ReadableSize(limits.log_bytes).to_string()),
-        ("log_lines", limits.log_lines.to_string()),
-        ("result", ReadableSize(limits.result_bytes).to_string()),
-        ("table", limits.table_elements.to_string()),
-    ];
-    if !handler.grants.http.is_empty() {
-        rows.extend([
-            ("http.time", Readable(http.time).to_string()),
-            ("http.request", ReadableSize(http.request_bytes).to_string()),
-            ("http.response", ReadableSize(http.response_bytes).to_string()),
-            ("http.calls", http.calls.to_string()),
-        ]);
-    }
-    rows
+    ]
 }
 
-/// Names alone: also a setting in plain text may be a secret to its owner.
+/// Shows only names, because even a plain-text setting may be secret.
 fn grants(handler: &HandlerConfig) -> Vec<String> {
     let grants = &handler.grants;
     let mut all: Vec<String> = grants.logging.then(|| "logging".to_owned()).into_iter().collect();

@@ -1,4 +1,4 @@
-//! What a configuration says, once it is sound.
+//! The types of a valid configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,26 +12,25 @@ use pumphouse_contract::ports::Ordering;
 
 use crate::place::Place;
 use crate::tenancy::{HandlerConfig, Tenant};
-use crate::words::{Dispatch, LogFormat, LogLevel, Provision, Semantics, Store};
+use crate::words::{LogFormat, LogLevel, Provision, Semantics, Store};
 
-/// The longest secret that is read from a file, in bytes.
 const LONGEST_SECRET_BYTES: u64 = 64 * 1024;
 
-/// Why the count of a Pub/Sub subscription can't advance; the end of F-3's text.
+/// Why a Pub/Sub subscription has no delivery count. The message of F-3 ends with this text.
 pub const UNCOUNTED: &str = "a Pub/Sub subscription without a dead-letter policy reports no delivery count; set `native`, or use `retry.window`";
 
-/// A whole configuration. Two are equal when they mean the same, so that a reload can tell what changed.
+/// A whole configuration. Two are equal if they mean the same, so a reload can find the differences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// `[host]`.
     pub host: Host,
     /// `[embedded]`.
     pub embedded: Embedded,
-    /// `[sqs]`; none where the section is absent and nothing is on SQS.
+    /// `[sqs]`. None if the section is missing and nothing uses SQS.
     pub sqs: Option<Sqs>,
-    /// `[pubsub]`; none where the section is absent and nothing is on Pub/Sub.
+    /// `[pubsub]`. None if the section is missing and nothing uses Pub/Sub.
     pub pubsub: Option<Pubsub>,
-    /// `[rocketmq]`; none where the section is absent and nothing is on RocketMQ.
+    /// `[rocketmq]`. None if the section is missing and nothing uses RocketMQ.
     pub rocketmq: Option<Rocketmq>,
     /// The tenants by name.
     pub tenants: BTreeMap<String, Tenant>,
@@ -41,44 +40,35 @@ pub struct Config {
     pub subscriptions: Vec<Subscription>,
 }
 
+impl Config {
+    /// Whether the host creates or checks this source or destination when it starts.
+    #[must_use]
+    pub fn provision_of(&self, place: &Place) -> Provision {
+        let configured = match place {
+            Place::Embedded { .. } => Some(Provision::Create),
+            Place::Sqs(_) => self.sqs.as_ref().map(|section| section.provision),
+            Place::Pubsub(_) => self.pubsub.as_ref().map(|section| section.provision),
+            Place::Rocketmq(_) => self.rocketmq.as_ref().map(|section| section.provision),
+        };
+        configured.unwrap_or(Provision::Validate)
+    }
+}
+
 /// `[host]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
-    /// `state`, with the configuration's directory before it where it was relative.
+    /// `state`. A relative path starts at the configuration's directory.
     pub state: PathBuf,
-    /// `admin.listen`; none for `off`.
+    /// `admin.listen`. None if it's `off`.
     pub admin_listen: Option<SocketAddr>,
-    /// `grace`.
-    pub grace: Duration,
+    /// `shutdown_timeout`.
+    pub shutdown_timeout: Duration,
     /// `log`.
     pub log: Log,
-    /// `pool_slots`.
-    pub pool_slots: u32,
-    /// `heavy_slots`.
-    pub heavy_slots: u32,
-    /// `guest_threads`; none for one for each core, and four.
-    pub guest_threads: Option<u32>,
-    /// `resident_handlers`.
-    pub resident_handlers: u32,
-    /// `compile`.
-    pub compile: Compile,
-    /// `clock_resolution`.
-    pub clock_resolution: Duration,
-    /// `http.trust`, with the configuration's directory before it where it was relative.
-    pub http_trust: Option<PathBuf>,
-    /// `account_interval`; none for `"0s"`.
-    pub account_interval: Option<Duration>,
-    /// `metrics.handlers`.
-    pub metrics_handlers: u32,
-}
-
-/// `host.compile`: what compiling one component may take.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Compile {
-    /// `memory`, in bytes.
-    pub memory_bytes: u64,
-    /// `time`.
-    pub time: Duration,
+    /// `max_instances`.
+    pub max_instances: u32,
+    /// `http.ca_file`. A relative path starts at the configuration's directory.
+    pub http_ca_file: Option<PathBuf>,
 }
 
 /// `host.log`.
@@ -95,32 +85,26 @@ pub struct Log {
 pub struct Embedded {
     /// `store`.
     pub store: Store,
-    /// `provision`.
-    pub provision: Provision,
 }
 
-/// `[sqs]`. What is absent is left to the SDK: environment, profile, instance.
+/// `[sqs]`. The AWS SDK finds missing settings in the environment, the profile or the instance's metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sqs {
     /// `region`.
     pub region: Option<String>,
-    /// `endpoint`, without a slash at its end.
+    /// `endpoint`, without a trailing slash.
     pub endpoint: Option<String>,
     /// `provision`.
     pub provision: Provision,
-    /// `access_key_id`, `secret_access_key` and `session_token`; none for the default credential chain.
-    pub credentials: Option<Credentials>,
 }
 
-/// `[pubsub]`. What is absent is found as Google's tools find it: environment, credentials, metadata server.
+/// `[pubsub]`. Missing settings come from the environment, the credentials or the metadata server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pubsub {
     /// `project`.
     pub project: Option<String>,
-    /// `endpoint`, without a slash at its end.
+    /// `endpoint`, without a trailing slash.
     pub endpoint: Option<String>,
-    /// `credentials`; none for Application Default Credentials.
-    pub credentials: Option<Secret>,
     /// `provision`.
     pub provision: Provision,
 }
@@ -132,78 +116,67 @@ pub struct Rocketmq {
     pub name_servers: Vec<String>,
     /// `namespace`.
     pub namespace: Option<String>,
-    /// `access`; none where requests are not signed.
+    /// `access_key` and `secret_key`. None: requests aren't signed.
     pub access: Option<Access>,
-    /// `tls`; none for plain TCP.
+    /// `tls`. None: plain TCP.
     pub tls: Option<Tls>,
     /// `provision`.
     pub provision: Provision,
 }
 
-/// `rocketmq.access`: what requests are signed with.
+/// The keys that sign requests to RocketMQ.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
-    /// `key`.
+    /// `access_key`.
     pub key: Setting,
-    /// `secret`.
+    /// `secret_key`.
     pub secret: Secret,
 }
 
-/// `rocketmq.tls`, with the configuration's directory before each path where it was relative.
+/// `rocketmq.tls`. Relative paths start at the configuration's directory.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Tls {
-    /// `trust`; none for the system's certificates.
-    pub trust: Option<PathBuf>,
-    /// `certificate`; there where `key` is.
-    pub certificate: Option<PathBuf>,
-    /// `key`.
-    pub key: Option<PathBuf>,
+    /// `ca_file`. None: the system's certificate authorities.
+    pub ca_file: Option<PathBuf>,
+    /// `cert_file`. Set together with `key_file`.
+    pub cert_file: Option<PathBuf>,
+    /// `key_file`.
+    pub key_file: Option<PathBuf>,
 }
 
-/// An access key by reference.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Credentials {
-    /// `access_key_id`.
-    pub access_key_id: Secret,
-    /// `secret_access_key`.
-    pub secret_access_key: Secret,
-    /// `session_token`.
-    pub session_token: Option<Secret>,
-}
-
-/// Where a secret is to be had.
+/// Where a secret is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Secret {
     /// In this environment variable.
     Env(String),
-    /// In this file, whose last line break is no part of it.
+    /// In this file. Line breaks at its end are ignored.
     File(PathBuf),
 }
 
-/// A secret is not where the configuration says.
+/// A secret can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// The environment variable is not set, or is no text.
-    #[error("environment variable {0} holds no secret: set it")]
+    /// The environment variable isn't set, is empty or isn't UTF-8.
+    #[error("environment variable {0} is not set")]
     Env(String),
     /// The file can't be read.
     #[error("secret file {path} can't be read")]
     File {
-        /// Which file.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// The file is too long for a secret, empty, or no text.
-    #[error("secret file {0} must hold a text of 1 byte to 64 KiB")]
+    /// The file is empty, too long or not UTF-8.
+    #[error("secret file {0} must contain a text of 1 byte to 64 KiB")]
     Content(PathBuf),
 }
 
 impl Secret {
-    /// The secret itself. Reads a file: not for the async runtime. Never logged by this crate.
+    /// Reads the secret. May read a file, so don't call it from async code.
     ///
     /// # Errors
-    /// The variable or the file is not there, or holds no text.
+    /// The variable or the file doesn't exist, or doesn't contain a valid secret.
     pub fn resolve(&self) -> Result<String, SecretError> {
         match self {
             Self::Env(name) => std::env::var(name)
@@ -226,20 +199,20 @@ fn read_secret(path: &Path) -> Result<String, SecretError> {
     text.filter(|text| !text.is_empty()).ok_or_else(|| SecretError::Content(path.to_owned()))
 }
 
-/// One setting of a handler's.
+/// A setting that may be a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Setting {
-    /// As it stands in the file.
+    /// The value itself.
     Text(String),
-    /// By reference.
+    /// A reference to the value.
     Secret(Secret),
 }
 
 impl Setting {
-    /// The text that the handler reads. May read a file: not for the async runtime.
+    /// Reads the value. May read a file, so don't call it from async code.
     ///
     /// # Errors
-    /// It is a reference to what is not there.
+    /// The setting refers to a secret that can't be read.
     pub fn resolve(&self) -> Result<String, SecretError> {
         match self {
             Self::Text(text) => Ok(text.clone()),
@@ -259,9 +232,7 @@ pub struct Subscription {
     pub source: Place,
     /// `handler`: `tenant/handler`.
     pub handler: String,
-    /// `dispatch`.
-    pub dispatch: Dispatch,
-    /// `concurrency`; 1 where `dispatch` is sequential.
+    /// `concurrency`.
     pub concurrency: u32,
     /// `max_deliveries`, `retry` and `on_fault`.
     pub policy: Policy,
@@ -271,65 +242,22 @@ pub struct Subscription {
     pub invalid_message: Option<Place>,
     /// `deduplicate`.
     pub deduplicate: Option<Deduplicate>,
-    /// `rejected`.
-    pub rejected: bool,
-    /// Whether rejected copies in the source are honoured (C-7): `rejected`, or the source is a rejection
-    /// destination of this configuration.
-    pub reads_copies: bool,
-    /// What is done about the source: [`Subscription::provision_at`] of it.
-    pub provision: Provision,
-    /// `provision`, each transport's own where it is absent.
-    pub provisioning: Provisioning,
+    /// Whether the source contains rejected messages, which keep their delivery counts (C-7). True if
+    /// `reads_dead_letters` is set, or if the source is a destination of a subscription.
+    pub reads_dead_letters: bool,
     /// `native`.
     pub native: Option<Native>,
-    /// `semantics`, where it is declared.
+    /// `semantics`, if declared.
     pub semantics: Option<Semantics>,
-    /// `ordering`, where it is declared.
+    /// `ordering`, if declared.
     pub ordering: Option<Ordering>,
 }
 
 impl Subscription {
-    /// What is done at start-up about a source or destination of this subscription.
-    #[must_use]
-    pub fn provision_at(&self, place: &Place) -> Provision {
-        self.provisioning.at(place)
-    }
-
-    /// Why its source counts no deliveries, as far as the configuration tells (C-8); none where it does.
+    /// Why the source reports no delivery count, as far as the configuration shows (C-8). None if it reports one.
     #[must_use]
     pub fn count_stands_still(&self) -> Option<&'static str> {
         (self.source.pubsub_source().is_some() && self.native.is_none()).then_some(UNCOUNTED)
-    }
-}
-
-/// What is done at start-up, by transport.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Provisioning {
-    /// About embedded queues.
-    pub embedded: Provision,
-    /// About queues, topics and policies of SQS and SNS.
-    pub sqs: Provision,
-    /// About topics, subscriptions and policies of Pub/Sub.
-    pub pubsub: Provision,
-    /// About topics and consumer groups of RocketMQ.
-    pub rocketmq: Provision,
-}
-
-impl Provisioning {
-    /// The same everywhere.
-    pub(crate) fn all(how: Provision) -> Self {
-        Self { embedded: how, sqs: how, pubsub: how, rocketmq: how }
-    }
-
-    /// What is done about this place.
-    #[must_use]
-    pub fn at(&self, place: &Place) -> Provision {
-        match place {
-            Place::Embedded { .. } => self.embedded,
-            Place::Sqs(_) => self.sqs,
-            Place::Pubsub(_) => self.pubsub,
-            Place::Rocketmq(_) => self.rocketmq,
-        }
     }
 }
 
@@ -342,12 +270,12 @@ pub struct Deduplicate {
     pub ttl: Duration,
 }
 
-/// What makes two messages one.
+/// How duplicates are recognized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeduplicationKey {
-    /// The broker's message id.
+    /// By the broker's message id.
     Id,
-    /// This header; a message without it goes by its id.
+    /// By this header. The id is used for a message without the header.
     Header(String),
 }
 
@@ -363,12 +291,9 @@ impl fmt::Display for DeduplicationKey {
 /// `native`: the broker's own dead-letter policy (C-15).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Native {
-    /// M, the most deliveries, the first included: `max_receive_count` on SQS, `max_delivery_attempts` on Pub/Sub.
+    /// Maximum number of deliveries, including the first. `max_receive_count` on SQS, `max_delivery_attempts` on
+    /// Pub/Sub.
     pub limit: u32,
-    /// `dead_letter`, always there on Pub/Sub.
+    /// `dead_letter`. Always set on Pub/Sub.
     pub dead_letter: Option<Place>,
-    /// `publisher_member` of Pub/Sub.
-    pub publisher_member: Option<String>,
-    /// `subscriber_member` of Pub/Sub.
-    pub subscriber_member: Option<String>,
 }

@@ -1,18 +1,17 @@
-//! Durations and sizes: a number never stands without its unit.
+//! Durations and sizes. Each needs a unit.
 
 use std::fmt;
 use std::time::Duration;
 
 use bytesize::ByteSize;
 
-/// The units of a duration in milliseconds, longest first.
+/// From the longest to the shortest, in milliseconds.
 const UNITS: [(&str, u64); 5] =
     [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
-/// The units of a size.
 const SIZE_UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "KB", "MB", "GB"];
 
-/// A duration such as `500ms`, `30s`, `15m`, `12h`, `7d` or `1h30m`; none where the text is not one.
+/// Parses a duration such as `500ms`, `30s`, `15m`, `12h`, `7d` or `1h30m`. None if it's invalid.
 pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
     let mut rest = text;
     let mut total: u64 = 0;
@@ -42,7 +41,7 @@ fn split_letters(text: &str) -> (&str, &str) {
     text.split_at(end)
 }
 
-/// A size in bytes such as `512B`, `64KiB`, `1MiB` or `2GB`; none where the text is not one.
+/// Parses a size such as `512B`, `64KiB`, `1MiB` or `2GB` into bytes. None if it's invalid.
 pub(crate) fn parse_size(text: &str) -> Option<u64> {
     let (_, unit) = split_digits(text)?;
     if !SIZE_UNITS.contains(&unit) {
@@ -51,7 +50,7 @@ pub(crate) fn parse_size(text: &str) -> Option<u64> {
     text.parse::<ByteSize>().ok().map(|size| size.as_u64())
 }
 
-/// A duration as the configuration would spell it: `1h30m`, `58s5ms`.
+/// Formats a duration as in the configuration: `1h30m`, `58s5ms`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Readable(pub Duration);
 
@@ -72,7 +71,7 @@ impl fmt::Display for Readable {
     }
 }
 
-/// A size as the configuration would spell it: the largest unit that divides it.
+/// Formats a size in bytes as in the configuration, with the largest unit that gives a whole number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadableSize(pub u64);
 

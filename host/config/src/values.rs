@@ -1,25 +1,26 @@
-//! One value of the file, as its kind says.
+//! Reads single values and checks them.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use toml_span::value::{Table, Value};
 
 use crate::diagnostic::Code;
+use crate::endpoint::{HttpEndpoint, HttpEndpointError};
 use crate::keys::Kind;
 use crate::spelling::nearest;
 use crate::types::{DeduplicationKey, Secret, Setting};
 use crate::units::{parse_duration, parse_size};
 use crate::walk::article;
 
-/// Why a value is not taken. What is allowed is said by its key.
+/// An invalid value. The error also shows what the key allows.
 #[derive(Debug)]
 pub(crate) struct Bad {
     pub(crate) code: Code,
     pub(crate) message: String,
     pub(crate) nearest: Option<String>,
-    /// Whether the value may be a secret and must not be shown.
+    /// Whether the value may be a secret, which must not be shown.
     pub(crate) secret: bool,
 }
 
@@ -47,7 +48,7 @@ pub(crate) fn integer(value: &Value<'_>, kind: &Kind) -> Result<i64, Bad> {
     let number = value.as_integer().ok_or_else(|| Bad::kind("an integer", value))?;
     match kind {
         Kind::Integer { min, max } if !(*min..=*max).contains(&number) => {
-            Err(Bad::value(format!("{number} is out of bounds")))
+            Err(Bad::value(format!("{number} is out of range")))
         }
         _ => Ok(number),
     }
@@ -57,14 +58,14 @@ pub(crate) fn duration(value: &Value<'_>, kind: &Kind) -> Result<Duration, Bad> 
     let text = with_unit(value, "a duration with its unit, such as `\"30s\"`")?;
     let duration = parse_duration(text).ok_or_else(|| {
         Bad::value(format!(
-            "{text:?} is no duration: write whole numbers with `ms`, `s`, `m`, `h` or `d`, such as `\"1h30m\"`"
+            "invalid duration {text:?}; use whole numbers with `ms`, `s`, `m`, `h` or `d`, such as `\"1h30m\"`"
         ))
     })?;
     match kind {
         Kind::Duration { min, max }
             if !(u128::from(*min)..=u128::from(*max)).contains(&duration.as_millis()) =>
         {
-            Err(Bad::value(format!("{text} is out of bounds")))
+            Err(Bad::value(format!("{text} is out of range")))
         }
         _ => Ok(duration),
     }
@@ -74,12 +75,12 @@ pub(crate) fn size(value: &Value<'_>, kind: &Kind) -> Result<u64, Bad> {
     let text = with_unit(value, "a size with its unit, such as `\"64MiB\"`")?;
     let size = parse_size(text).ok_or_else(|| {
         Bad::value(format!(
-            "{text:?} is no size: write a whole number with `B`, `KiB`, `MiB`, `GiB`, `KB`, `MB` or `GB`"
+            "invalid size {text:?}; use a whole number with `B`, `KiB`, `MiB`, `GiB`, `KB`, `MB` or `GB`"
         ))
     })?;
     match kind {
         Kind::Size { min, max } if !(*min..=*max).contains(&size) => {
-            Err(Bad::value(format!("{text} is out of bounds")))
+            Err(Bad::value(format!("{text} is out of range")))
         }
         _ => Ok(size),
     }
@@ -91,11 +92,11 @@ fn with_unit<'a>(value: &'a Value<'_>, expected: &str) -> Result<&'a str, Bad> {
 
 pub(crate) fn word(value: &Value<'_>, kind: &Kind) -> Result<&'static str, Bad> {
     let text = value.as_str().ok_or_else(|| Bad::kind("a text", value))?;
-    let Kind::Word(words) = kind else { return Err(Bad::value(format!("{text:?} is unknown"))) };
+    let Kind::Word(words) = kind else { return Err(Bad::value(format!("unknown value {text:?}"))) };
     let exact = words.iter().copied().find(|word| *word == text);
     exact.ok_or_else(|| Bad {
         nearest: nearest(text, words.iter().copied()).map(str::to_owned),
-        ..Bad::value(format!("{text:?} is none of the words that stand here"))
+        ..Bad::value(format!("unknown value {text:?}"))
     })
 }
 
@@ -117,7 +118,9 @@ pub(crate) fn listen(value: &Value<'_>, kind: &Kind) -> Result<Option<SocketAddr
         return Ok(None);
     }
     text.parse().map(Some).map_err(|_| {
-        Bad::value(format!("{text:?} is no IP address with a port, such as `\"127.0.0.1:9180\"`"))
+        Bad::value(format!(
+            "invalid address {text:?}; use an IP address with a port, such as `\"127.0.0.1:9180\"`"
+        ))
     })
 }
 
@@ -125,17 +128,19 @@ pub(crate) fn url(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
     let text = text(value, kind)?;
     let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
     let Some(rest) = rest else {
-        return Err(Bad::value(format!("{text:?} does not begin with `http://` or `https://`")));
+        return Err(Bad::value(format!(
+            "invalid URL {text:?}; it must start with `http://` or `https://`"
+        )));
     };
     if rest.contains('@') {
         let bad = Bad::value(
-            "an address holds no user and no password: the file is no place for secrets",
+            "remove the user and the password from the URL: this file must not contain secrets",
         );
         return Err(bad.hidden(Code::LiteralSecret));
     }
     let odd = |c: char| c.is_whitespace() || c.is_control() || matches!(c, '?' | '#');
     if rest.starts_with(['/', ':']) || rest.is_empty() || rest.contains(odd) {
-        return Err(Bad::value(format!("{text:?} is no address of a service")));
+        return Err(Bad::value(format!("invalid URL {text:?}")));
     }
     Ok(text.trim_end_matches('/').to_owned())
 }
@@ -144,7 +149,7 @@ pub(crate) fn secret(value: &Value<'_>, _: &Kind) -> Result<Secret, Bad> {
     match value.as_table() {
         Some(table) => reference(table),
         None if value.as_str().is_some() => Err(Bad::value(
-            "a secret never stands in the file: name the environment variable or the file that holds it",
+            "this file must not contain secrets; name an environment variable or a file instead",
         )
         .hidden(Code::LiteralSecret)),
         None => Err(Bad::kind("a reference to a secret", value).hidden(Code::WrongType)),
@@ -158,7 +163,7 @@ fn reference(table: &Table<'_>) -> Result<Secret, Bad> {
             Ok(Secret::Env(name.to_owned()))
         }
         (_, Some(path)) if !path.is_empty() => Ok(Secret::File(PathBuf::from(path))),
-        _ => Err(Bad::value("this is no reference to a secret").hidden(Code::WrongValue)),
+        _ => Err(Bad::value("invalid reference to a secret").hidden(Code::WrongValue)),
     }
 }
 
@@ -178,7 +183,7 @@ pub(crate) fn handler(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
         Some((tenant, name)) if !tenant.is_empty() && !name.is_empty() && !name.contains('/') => {
             Ok(text)
         }
-        _ => Err(Bad::value(format!("{text:?} is no tenant and handler"))),
+        _ => Err(Bad::value(format!("invalid handler {text:?}"))),
     }
 }
 
@@ -189,60 +194,32 @@ pub(crate) fn deduplication_key(value: &Value<'_>, kind: &Kind) -> Result<Dedupl
         Some(("header", name)) if !name.trim().is_empty() => {
             Ok(DeduplicationKey::Header(name.trim().to_owned()))
         }
-        _ => Err(Bad::value(format!("{text:?} names no key"))),
+        _ => Err(Bad::value(format!("unknown value {text:?}"))),
     }
 }
 
-/// A host as the sandbox reads it: a name, an address, or all names below one of at least two labels.
-pub(crate) fn http_host(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
-    let text = text(value, kind)?;
-    let host = text.to_ascii_lowercase();
-    let bare = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(&host);
-    if bare.parse::<Ipv6Addr>().is_ok() || host.parse::<Ipv4Addr>().is_ok() {
-        return Ok(bare.to_owned());
-    }
-    let wrong = |why: &str| Err(Bad::value(format!("{text:?} {why}")));
-    if host.contains(['/', ':', '@', '?', '#']) {
-        return wrong(
-            "is more than a host: `scheme` and `port` have keys of their own, and a path is not asked for",
-        );
-    }
-    match host.strip_prefix("*.") {
-        None if host == "*" => wrong("would be every host: name them"),
-        None if !is_domain(&host) => wrong("is no name of a host"),
-        Some(parent) if !is_domain(parent) => wrong("is no pattern of hosts"),
-        Some(parent) if !parent.contains('.') => wrong("stands for the names of many owners"),
-        None | Some(_) => Ok(host),
-    }
+pub(crate) fn http_endpoint(value: &Value<'_>, kind: &Kind) -> Result<HttpEndpoint, Bad> {
+    text(value, kind)?.parse().map_err(|error: HttpEndpointError| Bad::value(error.to_string()))
 }
 
-/// Letters, digits, hyphens and underscores; the last label is no number, which would be an address to some.
-fn is_domain(text: &str) -> bool {
-    let plain = |c: u8| c.is_ascii_alphanumeric() || c == b'-' || c == b'_';
-    let label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(plain);
-    let last = text.rsplit('.').next().unwrap_or_default();
-    let numeric = last.bytes().all(|c| c.is_ascii_digit()) || last.starts_with("0x");
-    text.len() <= 253 && text.split('.').all(label) && !numeric
-}
-
-/// The methods of requests, in capitals.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 pub(crate) fn methods(value: &Value<'_>, _: &Kind) -> Result<Vec<String>, Bad> {
     let items = value.as_array().ok_or_else(|| Bad::kind("a list of methods", value))?;
     if items.is_empty() {
-        return Err(Bad::value("a host without a method can't be asked anything"));
+        return Err(Bad::value("the list is empty: name at least one method"));
     }
     let mut methods: Vec<String> = Vec::new();
     for item in items {
         let method = item.as_str().ok_or_else(|| Bad::kind("a method", item))?;
         if !METHODS.contains(&method) {
             let near = nearest(method, METHODS).map(str::to_owned);
-            let message = format!("{method:?} is none of {}", METHODS.join(", "));
+            let message =
+                format!("unknown method {method:?}; expected one of {}", METHODS.join(", "));
             return Err(Bad { nearest: near, ..Bad::value(message) });
         }
         if methods.iter().any(|one| one == method) {
-            return Err(Bad::value(format!("{method} stands twice")));
+            return Err(Bad::value(format!("{method} is listed twice")));
         }
         methods.push(method.to_owned());
     }

@@ -1,4 +1,4 @@
-//! Every key of the file against the table of keys.
+//! Compares every key in the file with the known keys.
 
 use toml_span::value::{Key, Table, Value};
 
@@ -8,23 +8,22 @@ use crate::load::Build;
 use crate::report::{At, Note, Report, Spot, join};
 use crate::spelling::nearest;
 
-/// Every transport that has a key of its own.
 const TRANSPORTS: [&str; 4] = ["embedded", "sqs", "pubsub", "rocketmq"];
-/// Names that a handler's author chooses, and that nothing is named after.
+/// Names that can contain any character, because they don't become part of another name.
 const FREE: [&str; 2] = ["<setting>", "<secret>"];
-/// What a handler can't be granted yet.
+/// Planned grants that don't exist yet.
 const TO_COME: [&str; 2] = ["publish", "key_value"];
-/// The longest name of a tenant, handler or subscription, in bytes.
+/// The maximum length of a tenant's, handler's or subscription's name, in bytes.
 const LONGEST_NAME: usize = 64;
 
-/// Walks the whole file: remembers where each key stands and reports the ones that don't exist, stand in the
-/// wrong place, or should be tables and aren't.
+/// Walks through the whole file. Remembers the position of each key, and reports unknown keys and values that should
+/// be tables.
 pub(crate) struct Walk<'a> {
     pub(crate) report: &'a Report<'a>,
     pub(crate) build: &'a Build,
 }
 
-/// Where the walk is: by the names in the file, and by the names in the table of keys.
+/// The current position: `path` has the names in the file, `pattern` those in `KEYS`.
 #[derive(Clone, Default)]
 struct Here {
     path: String,
@@ -60,7 +59,7 @@ impl Walk<'_> {
         }
     }
 
-    /// A list of tables, each of which is known by its place.
+    /// Walks through a list of tables. Their paths contain their indexes.
     fn list(&self, value: &Value<'_>, path: &str, pattern: &str) {
         let Some(items) = value.as_array() else {
             return self.not_a_list(value, path, pattern);
@@ -83,7 +82,7 @@ impl Walk<'_> {
         self.report.error(path, At::Key, note);
     }
 
-    /// The name in the table of keys that this name of the file is.
+    /// The segment in `KEYS` that matches this name in the file.
     fn step(&self, name: &str, here: &Here, path: &str) -> Option<&'static str> {
         let known = keys::below(&here.pattern);
         if let Some(any) = known.iter().find(|known| keys::is_any(known)) {
@@ -106,7 +105,8 @@ impl Walk<'_> {
             && name.len() <= LONGEST_NAME
             && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');
         if !free && !plain {
-            let note = Note::new(Code::WrongValue, format!("`{}` is no name", name.escape_debug()));
+            let note =
+                Note::new(Code::WrongValue, format!("invalid name `{}`", name.escape_debug()));
             let allowed = format!("letters, digits, `-` and `_`, at most {LONGEST_NAME}");
             self.report.error(path, At::Key, note.allowed(allowed));
         }
@@ -161,7 +161,7 @@ impl Walk<'_> {
     }
 }
 
-/// The transport that stands there, and those that have this key in its place.
+/// The broker in the pattern, and the other brokers that have this key.
 fn other_transport(name: &str, pattern: &str) -> Option<(&'static str, String)> {
     let ours = TRANSPORTS.into_iter().find(|one| pattern.split('.').any(|part| part == *one))?;
     let has = |theirs: &&'static str| {
@@ -178,9 +178,7 @@ fn other_transport(name: &str, pattern: &str) -> Option<(&'static str, String)> 
 }
 
 fn to_come(name: &str) -> Note {
-    let message = format!(
-        "`grants.{name}` is to come: this version has no such grant, and refuses a handler that imports its interface"
-    );
+    let message = format!("`grants.{name}` doesn't exist yet");
     Note::new(Code::Unsupported, message)
 }
 
@@ -188,7 +186,7 @@ fn listed(names: &[&str]) -> String {
     names.iter().map(|name| format!("`{}`", keys::written(name))).collect::<Vec<_>>().join(", ")
 }
 
-/// A type of TOML with its article.
+/// Adds `a` or `an` to a TOML type.
 pub(crate) fn article(kind: &str) -> String {
     let vowel = kind.starts_with(['a', 'i']);
     format!("{} {kind}", if vowel { "an" } else { "a" })

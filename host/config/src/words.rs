@@ -1,8 +1,10 @@
-//! Values that are one word out of a list.
+//! Types for keys that accept one word of a list.
 
 use std::fmt;
 
-/// An enumeration whose variants are words of the configuration.
+pub use pumphouse_transport::Provision;
+
+/// Defines an enum whose variants are words in the configuration.
 macro_rules! words {
     ($(#[$meta:meta])* $name:ident { $($(#[$each:meta])* $variant:ident = $word:literal),+ $(,)? }) => {
         $(#[$meta])*
@@ -12,7 +14,7 @@ macro_rules! words {
         impl $name {
             pub(crate) const WORDS: &'static [&'static str] = &[$($word),+];
 
-            /// The word that stands for it in the configuration.
+            /// The word in the configuration.
             #[must_use]
             pub fn word(self) -> &'static str {
                 match self { $(Self::$variant => $word),+ }
@@ -33,9 +35,8 @@ macro_rules! words {
     };
 }
 
-/// A type that a word stands for.
 pub(crate) trait Word: Sized {
-    /// What the word stands for; none for a word of another list.
+    /// None if the word isn't in the list.
     fn from_word(word: &str) -> Option<Self>;
 }
 
@@ -46,21 +47,21 @@ words! {
         Auto = "auto",
         /// Text.
         Text = "text",
-        /// One JSON object a line.
+        /// One JSON object per line.
         Json = "json",
     }
 }
 
 words! {
-    /// `host.log.level`: the least severe events that are logged.
+    /// `host.log.level`: the lowest severity that is logged.
     LogLevel {
         /// A message may be lost or duplicated.
         Error = "error",
-        /// Faults of a broker, findings.
+        /// Failures of brokers and handlers, and other problems that need attention.
         Warn = "warn",
-        /// Lifecycle and routed messages.
+        /// Starts, stops, changes and rejected messages.
         Info = "info",
-        /// What the host does.
+        /// Details of what the host does.
         Debug = "debug",
         /// Everything.
         Trace = "trace",
@@ -72,30 +73,14 @@ words! {
     Store {
         /// On disk, in the state directory.
         Durable = "durable",
-        /// In memory: gone with the process.
+        /// In memory. Lost when the process ends.
         Memory = "memory",
     }
 }
 
-words! {
-    /// What is done about queues, topics and policies at start-up.
-    Provision {
-        /// What is missing is made.
-        Create = "create",
-        /// It must exist and fit; each difference is named.
-        Validate = "validate",
-        /// Nothing is asked.
-        Assume = "assume",
-    }
-}
-
-words! {
-    /// `dispatch`: how many messages of a subscription are handled at once.
-    Dispatch {
-        /// Up to `concurrency`; those of one ordering key one after another.
-        Concurrent = "concurrent",
-        /// One after another.
-        Sequential = "sequential",
+impl Word for Provision {
+    fn from_word(word: &str) -> Option<Self> {
+        [Self::Create, Self::Validate, Self::Assume].into_iter().find(|one| one.to_string() == word)
     }
 }
 
@@ -104,59 +89,37 @@ words! {
     Semantics {
         /// A message may be handled more than once.
         AtLeastOnce = "at-least-once",
-        /// The same, with duplicates acknowledged without a call while they are remembered.
+        /// Duplicates are acknowledged without a call, for as long as the host remembers the first message.
         Deduplicated = "deduplicated",
     }
 }
 
 words! {
-    /// `envelope`: what the body of a message that came over a topic is.
+    /// `envelope`: the format of messages that arrive through a topic.
     Envelope {
-        /// The publisher's body as it is.
+        /// The publisher's body, unchanged.
         Raw = "raw",
-        /// A JSON envelope that holds the publisher's body and attributes.
+        /// A JSON envelope with the publisher's body and attributes.
         Enveloped = "enveloped",
     }
 }
 
 words! {
-    /// `source.pubsub.mode`: how messages come from a subscription of Pub/Sub.
+    /// `source.pubsub.mode`: how the host receives from a Pub/Sub subscription.
     PubsubMode {
-        /// Pushed over a stream as soon as they are there.
+        /// Pub/Sub sends messages over an open stream.
         Stream = "stream",
-        /// Asked for.
+        /// The host requests messages.
         Pull = "pull",
     }
 }
 
 words! {
-    /// `rocketmq.kind`: what a topic of RocketMQ promises.
+    /// `rocketmq.kind`: the type of a RocketMQ topic.
     TopicKind {
-        /// No order.
+        /// Messages have no order.
         Normal = "normal",
-        /// Messages of one group come in order.
+        /// Messages of the same group are delivered in order.
         Fifo = "fifo",
-    }
-}
-
-words! {
-    /// `runtime` of a handler: which engine profile it runs in.
-    Runtime {
-        /// As the component looks: a large one is heavy.
-        Auto = "auto",
-        /// Compiled languages: small slots, a fresh instance for each message.
-        Lean = "lean",
-        /// Languages that bring an interpreter: larger slots, and instances that may be used again.
-        Heavy = "heavy",
-    }
-}
-
-words! {
-    /// `scheme` of a host that a handler may call.
-    HttpScheme {
-        /// With TLS.
-        Https = "https",
-        /// Without: what is sent can be read and changed on its way.
-        Http = "http",
     }
 }

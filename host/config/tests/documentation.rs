@@ -1,4 +1,4 @@
-//! The documentation is held to the table of keys.
+//! The configuration reference lists every key.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -10,25 +10,29 @@ use std::path::Path;
 
 use pumphouse_config::KEYS;
 
+/// The rows of all tables, with the section of their heading in front of each key.
 fn documented() -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md");
     let text = std::fs::read_to_string(path).expect("docs/configuration.md");
-    text.lines().filter(|line| line.starts_with("| `")).map(str::to_owned).collect()
+    let mut section = String::new();
+    let mut rows = Vec::new();
+    for line in text.lines() {
+        if let Some(heading) = line.strip_prefix("## ") {
+            let table = heading.strip_prefix("`[").and_then(|rest| rest.strip_suffix("]`"));
+            section = table.unwrap_or_default().to_owned();
+        } else if let Some(row) = line.strip_prefix("| `") {
+            rows.push(format!("| `{section}.{row}"));
+        }
+    }
+    rows
 }
 
-/// Every key stands in the documentation once, with what it takes, its default and its meaning, and no other.
 #[test]
-fn every_key_is_documented_as_it_is() {
+fn the_reference_has_a_row_for_each_key() {
     let documented = documented();
-    let mut expected: Vec<String> = KEYS
-        .iter()
-        .map(|key| format!("| `{}` | {} | {} | {} |", key.path, key.kind, key.given, key.meaning))
-        .collect();
-    for line in &expected {
-        assert!(documented.contains(line), "missing, or not so:\n{line}");
+    for key in KEYS {
+        let row = format!("| `{}` | {} | {} | {} |", key.path, key.kind, key.given, key.meaning);
+        assert!(documented.contains(&row), "docs/configuration.md needs this row:\n{row}");
     }
-    let mut documented = documented;
-    documented.sort();
-    expected.sort();
-    assert_eq!(documented, expected, "there are keys that don't exist, or twice");
+    assert_eq!(documented.len(), KEYS.len(), "there are rows of keys that don't exist");
 }

@@ -1,4 +1,4 @@
-//! What is in force, and what a reload changes.
+//! Effective settings, and the effects of a reload.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -8,42 +8,51 @@
 
 mod common;
 
-use common::{every, sound, with_handler, with_sqs, with_subscription};
+use common::{every, sound, with_pubsub, with_rocketmq, with_sqs, with_subscription};
 use pumphouse_config::{Changes, Config, Delta};
 use pumphouse_contract::review;
 
-/// S-1: what `check` prints.
+/// S-1: the output of `check`, and that of `check --verbose` for the first two.
 #[test]
-fn s_1_what_is_in_force_is_said() {
-    let embedded = sound(&with_subscription("dispatch = \"sequential\"\n"));
-    let sqs = sound(&with_sqs(
-        r#"queue = "arn:aws:sqs:eu-west-1:123456789012:orders.fifo", topic = "events.fifo""#,
-        r#"
-        retry = { backoff = "2s", max_backoff = "5m", jitter = "none", window = "30m" }
-        deduplicate = { key = "header:idempotency-key", ttl = "48h" }
-        native = { max_receive_count = 2 }
-        rejected = true
-        "#,
-    ));
-    let discarding = sound(&with_handler(
-        "[subscriptions.s]\nsource = { sqs = { queue = \"q\", envelope = \"enveloped\" } }\nhandler = \"acme/orders\"\nmax_deliveries = 0\nretry.backoff = \"0s\"\n",
-    ));
-    let said: Vec<String> = [embedded, sqs, discarding]
-        .iter()
-        .flat_map(|config| config.effective(&every()))
-        .map(|one| one.to_string())
-        .collect();
-    insta::assert_snapshot!(said.join("\n"));
+fn s_1_each_subscription_is_one_sentence() {
+    let dead = "dead_letter = { pubsub.topic = \"orders-dead\" }\n";
+    let texts = [
+        with_subscription("concurrency = 1\n"),
+        with_sqs(
+            "queue = \"arn:aws:sqs:eu-west-1:123456789012:orders.fifo\"",
+            "retry = { backoff = \"2s\", max_backoff = \"5m\", jitter = \"none\" }\n\
+             deduplicate = { key = \"header:order\", ttl = \"48h\" }\n\
+             native = { max_receive_count = 2 }\n",
+        ),
+        with_sqs("queue = \"orders\"", "dead_letter = { sqs.queue = \"orders-dead\" }\n")
+            .replace("max_deliveries = 3", "max_deliveries = 20"),
+        with_sqs("queue = \"orders\"", "").replace("max_deliveries = 3", "max_deliveries = 1"),
+        with_pubsub("subscription = \"orders-work\"", &format!("{dead}retry.window = \"30m\"\n")),
+        with_pubsub("subscription = \"orders-work\"", dead),
+        with_rocketmq("topic = \"orders\", group = \"work\"", "retry.window = \"1h\"\n"),
+    ];
+    let mut shown = String::new();
+    for (index, text) in texts.iter().enumerate() {
+        let config = sound(text);
+        let build = every();
+        for one in config.effective(&build) {
+            shown += &format!("{one}\n");
+            let rows = one.rows().into_iter().filter(|_| index < 2);
+            rows.for_each(|(name, value)| shown += &format!("  {name}: {value}\n"));
+        }
+    }
+    insta::assert_snapshot!(shown);
 }
 
-/// C-15: min(R, M).
+/// C-15: the lower of `max_deliveries` and the native limit applies.
 #[test]
 fn c_15_the_lower_limit_is_in_force() {
     let limit = |budget: &str, native: &str| {
         let rest = format!("dead_letter = {{ sqs.queue = \"d\" }}\n{native}");
         let text = with_sqs("queue = \"q\"", &rest)
             .replace("max_deliveries = 3", &format!("max_deliveries = {budget}"));
-        sound(&text).effective(&every())[0].delivery_limit()
+        let (config, build) = (sound(&text), every());
+        config.effective(&build)[0].delivery_limit()
     };
     let native = "native = { max_receive_count = 5 }\n";
     assert_eq!(limit("-1", ""), None);
@@ -54,7 +63,7 @@ fn c_15_the_lower_limit_is_in_force() {
     assert_eq!(limit("0", ""), Some(1));
 }
 
-/// A caller adds what the broker says to the facts and gets the same rules (F-2).
+/// F-2: a caller can add the broker's real limit to the facts.
 #[test]
 fn f_2_the_brokers_own_limit_can_be_added() {
     let config = sound(&with_sqs("queue = \"q\"", "dead_letter = { sqs.queue = \"d\" }\n"));
@@ -83,9 +92,8 @@ fn restarted(subscriptions: &[&str], handlers: &[&str]) -> Changes {
 const SECOND: &str =
     "[subscriptions.second]\nsource = { sqs.queue = \"q\" }\nhandler = \"acme/orders\"\n";
 
-/// FR-31: only what differs is touched.
 #[test]
-fn fr_31_a_reload_touches_what_changed() {
+fn a_reload_touches_what_changed() {
     let one = with_subscription("");
     let two = format!("{one}{SECOND}");
     assert!(changes(&one, &one).is_empty());
@@ -101,12 +109,13 @@ fn fr_31_a_reload_touches_what_changed() {
 }
 
 #[test]
-fn fr_31_a_handlers_limits_restart_what_it_handles() {
+fn a_handlers_limits_restart_what_it_handles() {
     let one = with_subscription("");
     let own = format!("{one}[tenants.acme.handlers.orders.grants]\nlogging = true\n");
     assert_eq!(changes(&one, &own), restarted(&["orders"], &["acme/orders"]));
     let tenants = format!("{one}[tenants.acme.limits]\nconcurrency = 3\n");
-    assert_eq!(changes(&one, &tenants), restarted(&["orders"], &["acme/orders"]));
+    let both = restarted(&["orders"], &["acme/orders"]);
+    assert_eq!(changes(&one, &tenants), Changes { tenants: names(&["acme"]), ..both });
     let other = format!("{one}[tenants.acme.handlers.other]\ncomponent = \"other.wasm\"\n");
     let change = changes(&one, &other);
     assert_eq!(
@@ -115,27 +124,30 @@ fn fr_31_a_handlers_limits_restart_what_it_handles() {
     );
 }
 
-/// What all handlers of a tenant share holds at once: only a rate restarts what receives by it.
+/// The exceptions are a new rate, and the first limit of concurrent calls.
 #[test]
-fn fr_31_a_tenants_share_changes_without_a_restart() {
+fn a_tenants_share_changes_without_a_restart() {
     let one = with_subscription("");
     let share = |line: &str| changes(&one, &format!("{one}[tenants.acme.limits]\n{line}\n"));
-    for line in
-        ["weight = 7", "runnable = 2", "instances = 9", "log_rate = \"1KiB\"", "handlers = 3"]
-    {
+    for line in ["weight = 7", "max_running = 2", "log_rate = \"1KiB\""] {
         let change = share(line);
         assert_eq!(change, Changes { tenants: names(&["acme"]), ..Changes::default() }, "{line}");
         assert!(!change.is_empty());
     }
+    // Adding the first limit restarts the subscription. Changing the limit doesn't.
+    let first = share("concurrency = 9");
+    assert_eq!(first.subscriptions, restarted(&["orders"], &[]).subscriptions);
+    let limited = |number: u32| format!("{one}[tenants.acme.limits]\nconcurrency = {number}\n");
+    let other = Changes { tenants: names(&["acme"]), ..Changes::default() };
+    assert_eq!(changes(&limited(9), &limited(8)), other);
     let rate = share("messages_rate = 10");
     assert_eq!(rate, Changes { tenants: names(&["acme"]), ..restarted(&["orders"], &[]) });
-    // What each call may use is another matter.
+    // `cpu` applies to each call, not to all handlers together.
     assert_eq!(share("cpu = \"1s\""), restarted(&["orders"], &["acme/orders"]));
 }
 
-/// A narrowed grant is a change of the handler, which is then loaded anew.
 #[test]
-fn fr_31_a_grant_that_changed_restarts_the_handler() {
+fn a_grant_that_changed_restarts_the_handler() {
     let with = |grants: &str| {
         with_subscription(&format!("[tenants.acme.handlers.orders.grants]\n{grants}\n"))
     };
@@ -156,9 +168,8 @@ fn fr_31_a_grant_that_changed_restarts_the_handler() {
     }
 }
 
-/// What only a new process can take is named, not silently passed over.
 #[test]
-fn fr_31_what_needs_a_new_process_is_named() {
+fn what_needs_a_new_process_is_named() {
     let at_restart =
         |lines: &str| changes(&with_subscription(""), &with_subscription(lines)).at_restart;
     assert_eq!(
@@ -166,49 +177,24 @@ fn fr_31_what_needs_a_new_process_is_named() {
         ["host.state", "host.admin.listen"]
     );
     assert_eq!(
-        at_restart("[host]\ngrace = \"5s\"\nlog.level = \"debug\"\n"),
-        ["host.grace", "host.log"]
+        at_restart("[host]\nshutdown_timeout = \"5s\"\nlog.level = \"debug\"\n"),
+        ["host.shutdown_timeout", "host.log"]
     );
     assert_eq!(
-        at_restart("[host]\npool_slots = 1\nguest_threads = 1\n"),
-        ["host.pool_slots", "host.guest_threads"]
-    );
-    assert_eq!(
-        at_restart(
-            "[host]\nheavy_slots = 1\nresident_handlers = 1\ncompile.memory = \"1GiB\"\naccount_interval = \"0s\"\nmetrics.handlers = 9\nhttp.trust = \"ca.pem\"\nclock_resolution = \"2ms\"\n"
-        ),
-        [
-            "host.heavy_slots",
-            "host.resident_handlers",
-            "host.compile",
-            "host.clock_resolution",
-            "host.http.trust",
-            "host.account_interval",
-            "host.metrics.handlers"
-        ]
+        at_restart("[host]\nmax_instances = 1\nhttp.ca_file = \"ca.pem\"\n"),
+        ["host.max_instances", "host.http.ca_file"]
     );
     assert_eq!(at_restart("[embedded]\nstore = \"memory\"\n"), ["embedded.store"]);
-    assert_eq!(
-        at_restart("[tenants.acme]\nlimits = { memory = \"65MiB\", table = 20001 }\n"),
-        ["limits.memory", "limits.table"]
-    );
+    assert_eq!(at_restart("[tenants.acme]\nlimits = { memory = \"65MiB\" }\n"), ["limits.memory"]);
     assert!(at_restart("[tenants.acme]\nlimits = { memory = \"1MiB\" }\n").is_empty());
 }
 
-/// The slots are made for the default limits at least, so raising one up to them needs no new process.
+/// The pool's slots always have room for the default limit.
 #[test]
-fn a_limit_within_the_slots_is_taken_at_once() {
+fn a_memory_limit_up_to_the_default_needs_no_restart() {
     let with = |memory: &str| {
-        with_subscription(&format!(
-            "[tenants.acme]\nlimits = {{ memory = \"{memory}\", table = 5 }}\n"
-        ))
+        with_subscription(&format!("[tenants.acme]\nlimits = {{ memory = \"{memory}\" }}\n"))
     };
     assert!(changes(&with("1MiB"), &with("64MiB")).at_restart.is_empty());
     assert_eq!(changes(&with("1MiB"), &with("65MiB")).at_restart, ["limits.memory"]);
-    let defaults = sound("");
-    assert_eq!(defaults.largest_memory_bytes(), 64 << 20);
-    assert_eq!(defaults.largest_table_elements(), 20_000);
-    let text = with_subscription("");
-    let limits = sound(&text).handlers["acme/orders"].limits;
-    assert_eq!((limits.memory_bytes, limits.table_elements), (64 << 20, 20_000));
 }

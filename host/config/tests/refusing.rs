@@ -1,4 +1,4 @@
-//! What is refused, where, and with which words (FR-30).
+//! Errors: their positions and messages.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -13,11 +13,11 @@ use std::path::{Path, PathBuf};
 use common::{
     embedded, errors, every, found, line_of, refused, with_handler, with_sqs, with_subscription,
 };
-use pumphouse_config::{Build, Code, Diagnostic, KEYS, Kind, load, parse};
+use pumphouse_config::{Build, Code, Diagnostic, KEYS, Kind, check, load, parse};
 use pumphouse_contract::Severity;
 
-/// Six files, each with the wrong line marked.
-const FR_30: [(&str, &str, Code); 6] = [
+/// Each file with its error's key and code. `# here` marks the wrong line in the file.
+const WRONG_FILES: [(&str, &str, Code); 6] = [
     ("top_level", "tennants", Code::UnknownKey),
     ("pump", "subscriptions.orders.max_delivery", Code::UnknownKey),
     ("nested_table", "tenants.acme.handlers.orders.grants.loging", Code::UnknownKey),
@@ -26,8 +26,8 @@ const FR_30: [(&str, &str, Code); 6] = [
     ("duplicate", "subscriptions.orders.max_deliveries", Code::DuplicateKey),
 ];
 
-fn fr_30(name: &str) -> PathBuf {
-    Path::new("tests/fr_30").join(format!("{name}.toml"))
+fn wrong_file(name: &str) -> PathBuf {
+    Path::new("tests/wrong").join(format!("{name}.toml"))
 }
 
 fn marked_line(path: &Path) -> usize {
@@ -36,9 +36,9 @@ fn marked_line(path: &Path) -> usize {
 }
 
 #[test]
-fn fr_30_six_files_are_refused_at_the_right_line() {
-    for (name, key, code) in FR_30 {
-        let path = fr_30(name);
+fn six_files_are_refused_at_the_right_line() {
+    for (name, key, code) in WRONG_FILES {
+        let path = wrong_file(name);
         let all = load(&path, &every()).expect_err(name);
         let one: Vec<&Diagnostic> = all.iter().collect();
         assert_eq!(one.len(), 1, "{all}");
@@ -47,18 +47,18 @@ fn fr_30_six_files_are_refused_at_the_right_line() {
     }
 }
 
-/// What a reader sees, without colours.
+/// The complete output, without colours.
 #[test]
-fn fr_30_a_finding_shows_its_line_and_the_nearest_name() {
-    for (name, ..) in FR_30 {
-        let all = load(&fr_30(name), &every()).expect_err(name);
-        insta::assert_snapshot!(format!("fr_30_{name}"), all.render(false));
+fn a_finding_shows_its_line_and_the_nearest_name() {
+    for (name, ..) in WRONG_FILES {
+        let all = load(&wrong_file(name), &every()).expect_err(name);
+        insta::assert_snapshot!(format!("wrong_{name}"), all.render(false));
     }
 }
 
 const WRONG_IN_MANY_WAYS: &str = r#"
 [host]
-grace = 30
+shutdown_timeout = 30
 admin.listen = "localhost:9180"
 
 [tenants.acme.handlers.orders]
@@ -88,7 +88,7 @@ fn every_finding_is_said_at_once_and_in_the_order_of_the_file() {
     assert_eq!(
         keys,
         [
-            "host.grace",
+            "host.shutdown_timeout",
             "host.admin.listen",
             "tenants.acme.handlers.orders.limits.memory",
             "tenants.acme.handlers.orders.limits.deadline",
@@ -106,17 +106,16 @@ fn every_finding_is_said_at_once_and_in_the_order_of_the_file() {
 
 #[test]
 fn one_line_for_each_finding_where_there_is_no_terminal() {
-    let all = refused("[host]\ngrase = \"1s\"\n");
+    let all = refused("[host]\nmax_instance = 1\n");
     assert_eq!(
         all.to_string(),
-        "conf/pumphouse.toml:2:1: error: host.grase: unknown key `grase` in `host`; did you mean `grace`? allowed: `state`, `admin`, `grace`, `log`, `pool_slots`, `heavy_slots`, `guest_threads`, `resident_handlers`, `compile`, `clock_resolution`, `http`, `metrics`, `account_interval`"
+        "conf/pumphouse.toml:2:1: error: host.max_instance: unknown key `max_instance` in `host`; did you mean `max_instances`? allowed: `state`, `admin`, `shutdown_timeout`, `log`, `max_instances`, `http`"
     );
 }
 
-/// For programs: each part by its name.
 #[test]
 fn a_finding_has_its_parts() {
-    let all = refused("[host]\ngrase = \"1s\"\n");
+    let all = refused("[host]\nmax_instance = 1\n");
     let fields = all.iter().next().expect("one").fields();
     let names: Vec<&str> = fields.iter().map(|(name, _)| *name).collect();
     assert_eq!(
@@ -127,7 +126,7 @@ fn a_finding_has_its_parts() {
     assert!(fields.contains(&("line", "2".to_owned())), "{fields:?}");
 }
 
-/// No key of the table is silently passed over: each complains about a value of no type of its own.
+/// Sets each key to a value that has the wrong type for all keys, and expects an error.
 #[test]
 fn every_key_of_the_table_is_read() {
     for key in KEYS {
@@ -138,7 +137,7 @@ fn every_key_of_the_table_is_read() {
             .replace("<setting>", "currency")
             .replace("<subscription>", "s")
             .replace(['<', '>'], "");
-        // A value of no type of its own, which for a list is a list of such.
+        // `[1]` has the wrong type for every key, also for lists.
         let (line, path) = line_of(&path, "[1]");
         let said = errors(&line);
         let complaint = said.iter().find(|(said, _)| *said == path);
@@ -174,21 +173,26 @@ fn one(text: &str) -> Diagnostic {
 #[test]
 fn a_value_says_what_is_wrong_with_it() {
     let table: &[(&str, &str, Code, &str)] = &[
-        ("grace = 30", "host.grace", Code::WrongType, "with its unit, such as `\"30s\"`"),
-        ("grace = \"30\"", "host.grace", Code::WrongValue, "\"30\" is no duration"),
-        ("grace = \"0s\"", "host.grace", Code::WrongValue, "out of bounds"),
-        ("grace = \"25h\"", "host.grace", Code::WrongValue, "out of bounds"),
-        ("state = \"\"", "host.state", Code::WrongValue, "empty"),
-        ("log.level = \"inf\"", "host.log.level", Code::WrongValue, "none of the words"),
-        ("log = \"json\"", "host.log", Code::WrongType, "expected a table, found a string"),
-        ("pool_slots = 0", "host.pool_slots", Code::WrongValue, "0 is out of bounds"),
-        ("pool_slots = 1.5", "host.pool_slots", Code::WrongType, "found a float"),
         (
-            "admin.listen = \"x\"",
-            "host.admin.listen",
-            Code::WrongValue,
-            "no IP address with a port",
+            "shutdown_timeout = 30",
+            "host.shutdown_timeout",
+            Code::WrongType,
+            "with its unit, such as `\"30s\"`",
         ),
+        (
+            "shutdown_timeout = \"30\"",
+            "host.shutdown_timeout",
+            Code::WrongValue,
+            "invalid duration",
+        ),
+        ("shutdown_timeout = \"0s\"", "host.shutdown_timeout", Code::WrongValue, "out of range"),
+        ("shutdown_timeout = \"25h\"", "host.shutdown_timeout", Code::WrongValue, "out of range"),
+        ("state = \"\"", "host.state", Code::WrongValue, "empty"),
+        ("log.level = \"inf\"", "host.log.level", Code::WrongValue, "unknown value"),
+        ("log = \"json\"", "host.log", Code::WrongType, "expected a table, found a string"),
+        ("max_instances = 0", "host.max_instances", Code::WrongValue, "0 is out of range"),
+        ("max_instances = 1.5", "host.max_instances", Code::WrongType, "found a float"),
+        ("admin.listen = \"x\"", "host.admin.listen", Code::WrongValue, "invalid address"),
     ];
     for (line, key, code, says) in table {
         let found = one(&format!("[host]\n{line}\n"));
@@ -261,7 +265,6 @@ fn a_destination_takes_no_keys_of_a_source() {
     );
 }
 
-/// The build without a transport says which ones it has.
 #[test]
 fn a_build_without_sqs_names_what_it_has() {
     let build = Build::new(vec![embedded()]);
@@ -303,7 +306,6 @@ fn an_unknown_handler_names_the_nearest() {
 #[test]
 fn what_excludes_each_other_is_refused() {
     let table = [
-        ("dispatch = \"sequential\"\nconcurrency = 2\n", "concurrency", Code::Contradiction),
         ("retry.backoff = \"5m\"\n", "retry.backoff", Code::Contradiction),
         ("concurrency = 0\n", "concurrency", Code::WrongValue),
         ("retry.window = \"0s\"\n", "retry.window", Code::WrongValue),
@@ -320,7 +322,6 @@ fn what_excludes_each_other_is_refused() {
     }
 }
 
-/// A secret never stands in the file, and what stands there by mistake is never shown.
 #[test]
 fn a_literal_secret_is_refused_and_not_repeated() {
     for value in [
@@ -330,22 +331,16 @@ fn a_literal_secret_is_refused_and_not_repeated() {
         "[\"hunter2\"]",
     ] {
         let text = format!(
-            "[sqs]\naccess_key_id = {{ env = \"ID\" }}\nsecret_access_key = {value}\nregon = 1\n"
+            "[rocketmq]\nname_servers = [\"mq:1\"]\naccess_key = \"me\"\nsecret_key = {value}\nregon = 1\n"
         );
         let all = refused(&text);
-        assert!(all.iter().any(|one| one.key == "sqs.secret_access_key"), "{all}");
+        assert!(all.iter().any(|one| one.key == "rocketmq.secret_key"), "{all}");
         let shown = format!("{}{}{all:?}", all.render(true), all);
         assert!(!shown.contains("hunter2"), "{shown}");
         assert!(all.render(false).contains("regon = 1"), "{all}");
     }
     let all = refused("[sqs]\nendpoint = \"https://me:hunter2@example.org\"\n");
     assert!(!format!("{}{all:?}", all.render(false)).contains("hunter2"));
-}
-
-#[test]
-fn an_access_key_is_whole() {
-    let found = one("[sqs]\naccess_key_id = { env = \"ID\" }\n");
-    assert_eq!((found.key.as_str(), found.code), ("sqs.secret_access_key", Code::Missing));
 }
 
 #[test]
@@ -358,7 +353,7 @@ fn a_name_is_plain() {
 
 #[test]
 fn what_is_no_toml_is_said_with_its_place() {
-    let found = one("[host]\ngrace = \n");
+    let found = one("[host]\nshutdown_timeout = \n");
     assert_eq!((found.code, found.line), (Code::Syntax, 2));
     let table = one("[host]\n[sqs]\n[host]\n");
     assert_eq!((table.key.as_str(), table.code, table.line), ("host", Code::DuplicateKey, 3));
@@ -367,7 +362,7 @@ fn what_is_no_toml_is_said_with_its_place() {
         (inner.key.as_str(), inner.code),
         ("subscriptions.s.retry.backoff", Code::DuplicateKey)
     );
-    assert!(inner.message.contains("first in line 2"), "{}", inner.message);
+    assert!(inner.message.contains("first set in line 2"), "{}", inner.message);
 }
 
 #[test]
@@ -387,16 +382,17 @@ fn a_file_that_can_t_be_read_is_said() {
 }
 
 #[test]
-fn a_component_that_is_not_there_is_said_when_the_file_is_loaded() {
+fn a_missing_component_fails_a_check_and_not_a_start() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("p.toml");
     std::fs::write(&path, with_handler("")).expect("a file");
-    let all = load(&path, &every()).expect_err("no component");
+    assert!(load(&path, &every()).is_ok());
+    let all = check(&path, &every()).expect_err("no component");
     let one = all.iter().next().expect("one");
     assert_eq!(
         (one.key.as_str(), one.code, one.line),
         ("tenants.acme.handlers.orders.component", Code::MissingFile, 2)
     );
     std::fs::write(folder.path().join("orders.wasm"), b"").expect("a file");
-    assert!(load(&path, &every()).is_ok());
+    assert!(check(&path, &every()).is_ok());
 }

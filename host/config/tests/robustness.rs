@@ -1,4 +1,4 @@
-//! No text makes the reader panic, and whatever it finds can be shown.
+//! No text makes the parser panic, and every error can be shown.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -12,7 +12,7 @@ use common::{found, line_of, read, with_pubsub, with_rocketmq, with_sqs};
 use proptest::prelude::*;
 use pumphouse_config::KEYS;
 
-/// Reads, and shows what is found: neither may panic.
+/// Parses the text and shows all errors. Neither may panic.
 fn survives(text: &str) {
     match read(text) {
         Ok(loaded) => drop((loaded.warnings.render(false), loaded.config.facts())),
@@ -20,7 +20,7 @@ fn survives(text: &str) {
     }
 }
 
-/// Words, signs and values of configurations, so that many of their sequences are TOML.
+/// Parts of configurations. Many of their combinations are valid TOML.
 fn piece() -> impl Strategy<Value = String> {
     let names: Vec<String> = KEYS
         .iter()
@@ -48,7 +48,7 @@ fn last(path: &str) -> String {
     path.rsplit('.').next().unwrap_or(path).replace(['<', '>'], "")
 }
 
-/// One line that is TOML, of a real key and some value.
+/// A line of valid TOML with a real key and a random value.
 fn line() -> impl Strategy<Value = String> {
     let paths: Vec<String> = KEYS.iter().map(|key| key.path.replace(['<', '>'], "")).collect();
     let value = prop_oneof![
@@ -105,7 +105,6 @@ proptest! {
         survives(&format!("{before}{piece}{}", if cut { "" } else { after }));
     }
 
-    /// Every finding lies within the file.
     #[test]
     fn every_finding_has_a_place_in_the_file(lines in prop::collection::btree_set(line(), 1..10)) {
         let text: String = lines.into_iter().collect();

@@ -1,4 +1,4 @@
-//! Apache RocketMQ in the configuration: what is read, what is refused, what is found.
+//! RocketMQ in the configuration: valid settings, errors and warnings.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -30,12 +30,11 @@ fn source(config: &Config) -> &RocketmqPlace {
     config.subscriptions[0].source.rocketmq().expect("on RocketMQ")
 }
 
-/// A subscription with a destination, and more keys of the source.
+/// A valid subscription with a destination.
 fn sound_source(more: &str) -> String {
     with_rocketmq(&format!("topic = \"orders\", group = \"orders-work\"{more}"), DEAD)
 }
 
-/// The section alone.
 fn section(keys: &str) -> String {
     format!("[rocketmq]\nname_servers = [\"mq:9876\"]\n{keys}\n")
 }
@@ -47,8 +46,9 @@ fn every_key_of_the_section_is_read() {
         [rocketmq]
         name_servers = ["127.0.0.1:9876", "mq-2.example.com:9876", "[::1]:9876"]
         namespace = "acme"
-        access = { key = "pumphouse", secret = { file = "secret.txt" } }
-        tls = { trust = "ca.pem", certificate = "me.pem", key = "/keys/me.pem" }
+        access_key = "pumphouse"
+        secret_key = { file = "secret.txt" }
+        tls = { ca_file = "ca.pem", cert_file = "me.pem", key_file = "/keys/me.pem" }
         provision = "assume"
         "#,
     );
@@ -62,9 +62,9 @@ fn every_key_of_the_section_is_read() {
     };
     assert_eq!(rocketmq.access, Some(access));
     let tls = Tls {
-        trust: Some("conf/ca.pem".into()),
-        certificate: Some("conf/me.pem".into()),
-        key: Some("/keys/me.pem".into()),
+        ca_file: Some("conf/ca.pem".into()),
+        cert_file: Some("conf/me.pem".into()),
+        key_file: Some("/keys/me.pem".into()),
     };
     assert_eq!(rocketmq.tls, Some(tls));
     assert_eq!(rocketmq.provision, Provision::Assume);
@@ -93,15 +93,11 @@ fn what_the_section_can_t_be_is_refused() {
         ("[rocketmq]\nname_servers = [7]\n".to_owned(), "name_servers", Code::WrongType),
         (section("namespace = \"a%b\""), "namespace", Code::WrongValue),
         (section("namespace = \"a b\""), "namespace", Code::WrongValue),
-        (section("access = { key = \"a\" }"), "access.secret", Code::Missing),
-        (section("access = { secret = { env = \"S\" } }"), "access.key", Code::Missing),
-        (
-            section("access.key = \"a\"\naccess.secret = \"b\""),
-            "access.secret",
-            Code::LiteralSecret,
-        ),
-        (section("tls = { certificate = \"a.pem\" }"), "tls.key", Code::Missing),
-        (section("tls = { key = \"a.pem\" }"), "tls.certificate", Code::Missing),
+        (section("access_key = \"a\""), "secret_key", Code::Missing),
+        (section("secret_key = { env = \"S\" }"), "access_key", Code::Missing),
+        (section("access_key = \"a\"\nsecret_key = \"b\""), "secret_key", Code::LiteralSecret),
+        (section("tls = { cert_file = \"a.pem\" }"), "tls.key_file", Code::Missing),
+        (section("tls = { key_file = \"a.pem\" }"), "tls.cert_file", Code::Missing),
         (section("tls = true"), "tls", Code::WrongType),
         (section("name_server = \"mq:9876\""), "name_server", Code::UnknownKey),
         (section("endpoint = \"http://mq\""), "endpoint", Code::UnknownKey),
@@ -111,39 +107,38 @@ fn what_the_section_can_t_be_is_refused() {
     }
     let without = sound_source("").replace("[rocketmq]\nname_servers = [\"127.0.0.1:9876\"]\n", "");
     assert_eq!(errors(&without), [("rocketmq.name_servers".to_owned(), Code::Missing)]);
-    let shown = refused(&section("access.key = \"a\"\naccess.secret = \"hush\"")).render(false);
+    let shown = refused(&section("access_key = \"a\"\nsecret_key = \"hush\"")).render(false);
     assert!(!shown.contains("hush"), "{shown}");
 }
 
 #[test]
 fn every_key_of_a_source_and_its_destinations_is_read() {
     let config = sound(&with_rocketmq(
-        "topic = \"orders\", group = \"work\", kind = \"fifo\", tags = \"paid||shipped\", queues = 3",
+        "topic = \"orders\", group = \"work\", kind = \"fifo\", tags = \"paid||shipped\"",
         r#"
-        dead_letter = { rocketmq = { topic = "dead", kind = "normal", queues = 1 } }
+        dead_letter = { rocketmq.topic = "dead" }
         invalid_message = { rocketmq.topic = "invalid" }
-        provision = "create"
         "#,
     ));
     let read = source(&config);
     let reader = read.reader.as_ref().expect("a source");
     assert_eq!((read.topic.as_str(), reader.group.as_str()), ("orders", "work"));
     assert_eq!(reader.tags.as_deref(), Some("paid || shipped"));
-    assert_eq!((read.kind, read.queues), (TopicKind::Fifo, 3));
+    assert_eq!(read.kind, TopicKind::Fifo);
     let one = &config.subscriptions[0];
     let dead = one.dead_letter.as_ref().and_then(Place::rocketmq).expect("a destination");
-    assert_eq!((dead.kind, dead.queues, &dead.reader), (TopicKind::Normal, 1, &None));
+    assert_eq!((dead.kind, &dead.reader), (TopicKind::Fifo, &None));
     let invalid = one.invalid_message.as_ref().expect("a destination");
     assert_eq!(invalid.rocketmq().expect("on RocketMQ").kind, TopicKind::Fifo);
     assert_eq!(invalid.spelled(), "invalid");
-    assert_eq!((one.provision, one.source.ordering()), (Provision::Create, Ordering::Key));
+    assert_eq!(one.source.ordering(), Ordering::Key);
 }
 
 #[test]
 fn the_defaults_of_a_source_and_the_kind_of_its_destinations() {
     let config = sound(&sound_source(""));
     let read = source(&config);
-    assert_eq!((read.kind, read.queues), (TopicKind::Normal, 8));
+    assert_eq!(read.kind, TopicKind::Normal);
     assert_eq!(read.reader.as_ref().map(|reader| &reader.tags), Some(&None));
     assert_eq!(config.subscriptions[0].source.ordering(), Ordering::None);
     for (kind, expected) in [("", TopicKind::Normal), (", kind = \"fifo\"", TopicKind::Fifo)] {
@@ -181,7 +176,6 @@ fn names_are_spelled_by_rocketmqs_rules() {
     assert!(percent.to_string().contains("`rocketmq.namespace`"), "{percent}");
 }
 
-/// The namespace counts.
 #[test]
 fn a_name_and_its_namespace_are_not_too_long_together() {
     let with = |topic: usize, group: usize| {
@@ -202,8 +196,7 @@ fn what_a_source_or_a_destination_can_t_be_is_refused() {
         (", tags = \"a ||\"", "source.rocketmq.tags", Code::WrongValue),
         (", tags = \"a b\"", "source.rocketmq.tags", Code::WrongValue),
         (", tags = \"a | b\"", "source.rocketmq.tags", Code::WrongValue),
-        (", queues = 0", "source.rocketmq.queues", Code::WrongValue),
-        (", qeues = 4", "source.rocketmq.qeues", Code::UnknownKey),
+        (", tag = \"a\"", "source.rocketmq.tag", Code::UnknownKey),
         (", envelope = \"raw\"", "source.rocketmq.envelope", Code::UnknownKey),
         (", sqs.queue = \"q\"", "source.rocketmq.sqs", Code::UnknownKey),
     ];
@@ -225,7 +218,6 @@ fn what_a_source_or_a_destination_can_t_be_is_refused() {
     assert_eq!(errors(&group), orders("dead_letter.rocketmq.group", Code::UnknownKey));
 }
 
-/// S-1.
 #[test]
 fn s_1_only_a_fifo_topic_keeps_an_order() {
     let order = sound_source("") + "ordering = \"key\"\n";
@@ -234,7 +226,7 @@ fn s_1_only_a_fifo_topic_keeps_an_order() {
     assert_eq!(errors(&(sound_source(", kind = \"fifo\"") + "ordering = \"key\"\n")), []);
 }
 
-/// C-15: the reason is said, and not only that it is so.
+/// C-15: the error says why.
 #[test]
 fn c_15_there_is_no_native_policy_on_rocketmq() {
     for native in ["{ max_receive_count = 5 }", "{ max_delivery_attempts = 5 }"] {
@@ -250,7 +242,7 @@ fn a_topic_has_one_kind_wherever_it_is_named() {
     let reader = |more: &str| {
         sound_source(", kind = \"fifo\"")
             + &format!(
-                "[subscriptions.second]\nsource.rocketmq = {{ topic = \"orders-dead\", group = \"g\"{more} }}\nhandler = \"acme/orders\"\nmax_deliveries = 1\ndead_letter.rocketmq = {{ topic = \"deader\", kind = \"normal\" }}\n"
+                "[subscriptions.second]\nsource.rocketmq = {{ topic = \"orders-dead\", group = \"g\"{more} }}\nhandler = \"acme/orders\"\nmax_deliveries = 1\ndead_letter.rocketmq.topic = \"deader\"\n"
             )
     };
     assert_eq!(errors(&reader(", kind = \"fifo\"")), []);
@@ -260,7 +252,7 @@ fn a_topic_has_one_kind_wherever_it_is_named() {
     assert!(said.contains("`subscriptions.orders.dead_letter.rocketmq`"), "{said}");
 }
 
-/// S-2, and the lease: RocketMQ gives three days of each.
+/// S-2: on RocketMQ, delays and leases last at most three days.
 #[test]
 fn s_2_what_rocketmq_can_t_hold_for_so_long_is_refused() {
     let with = |rest: &str| sound_source("") + rest;
@@ -278,9 +270,9 @@ fn rejecting(name: &str, source: &str, dead: &str) -> String {
     )
 }
 
-/// FR-10: a topic is one place for all of its groups, in whatever namespace all of them are.
+/// All consumer groups of a topic have the same address, with or without a namespace.
 #[test]
-fn fr_10_rejected_messages_cannot_circle_on_rocketmq() {
+fn rejected_messages_cannot_circle_on_rocketmq() {
     for keys in ["", "namespace = \"acme\""] {
         let own = rejecting("a", "{ topic = \"one\", group = \"g\" }", "one");
         let said = errors(&(section(keys) + &with_handler(&own)));
@@ -296,27 +288,27 @@ fn fr_10_rejected_messages_cannot_circle_on_rocketmq() {
     assert_eq!(errors(&(section("") + &with_handler(&other))), [], "names have their case");
 }
 
-/// The identity of a topic holds its namespace.
 #[test]
-fn fr_10_a_topic_is_known_by_its_namespace() {
+fn a_topic_is_known_by_its_namespace() {
     let text = sound_source("").replace("[rocketmq]", "[rocketmq]\nnamespace = \"acme\"");
     let facts = sound(&text).facts();
     assert_eq!(facts[0].source.to_string(), "rocketmq acme%orders");
     assert_eq!(sound(&sound_source("")).facts()[0].source.to_string(), "rocketmq orders");
 }
 
-/// C-7, F-3: whoever reads a destination, in whatever group.
+/// C-7, F-3: the consumer group doesn't matter.
 #[test]
 fn f_3_and_c_7_a_reader_of_a_rejection_destination() {
     let text = sound_source("")
         + "[subscriptions.second]\nsource.rocketmq = { topic = \"orders-dead\", group = \"any\" }\nhandler = \"acme/orders\"\nmax_deliveries = 3\ndead_letter.rocketmq.topic = \"deader\"\n";
-    let copies: Vec<bool> = sound(&text).subscriptions.iter().map(|one| one.reads_copies).collect();
+    let copies: Vec<bool> =
+        sound(&text).subscriptions.iter().map(|one| one.reads_dead_letters).collect();
     assert_eq!(copies, [false, true]);
     let f3 = ("subscriptions.second.max_deliveries".to_owned(), Code::Rule(Rule::F3));
     assert_eq!(warnings(&text), [f3]);
 }
 
-/// F-2: what only the broker knows.
+/// F-2: only the broker knows this maximum.
 #[test]
 fn f_2_the_groups_retry_maximum_is_no_limit_here_and_is_told() {
     let mut facts = sound(&sound_source("")).facts();
@@ -327,41 +319,28 @@ fn f_2_the_groups_retry_maximum_is_no_limit_here_and_is_told() {
     assert_eq!(review(&facts)[0].rule, Rule::F2);
 }
 
-/// FR-31.
 #[test]
-fn fr_31_a_changed_section_restarts_what_is_on_rocketmq() {
-    let (one, two) = (sound(&sound_source("")), sound(&sound_source(", queues = 4")));
+fn a_changed_section_restarts_what_is_on_rocketmq() {
+    let (one, two) = (sound(&sound_source("")), sound(&sound_source(", tags = \"a\"")));
     assert_eq!(Config::changes(&one, &two).subscriptions.restarted, ["orders"]);
     let text = sound_source("").replace("[rocketmq]", "[rocketmq]\nnamespace = \"acme\"");
     assert_eq!(Config::changes(&one, &sound(&text)).subscriptions.restarted, ["orders"]);
     assert!(Config::changes(&one, &one).is_empty());
 }
 
-/// S-1: what `check` prints.
-#[test]
-fn s_1_what_is_in_force_on_rocketmq_is_said() {
-    let said: Vec<String> = [sound_source(""), sound_source(", kind = \"fifo\", tags = \"a||b\"")]
-        .iter()
-        .flat_map(|text| sound(text).effective(&every()))
-        .map(|one| one.to_string())
-        .collect();
-    insta::assert_snapshot!(said.join("\n"));
-}
-
-/// The files of TLS are looked for when a file is loaded, like components.
 #[test]
 fn files_that_are_not_there_are_named() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("p.toml");
     std::fs::write(folder.path().join("me.pem"), "x").expect("written");
-    let text = section("tls = { trust = \"ca.pem\", certificate = \"me.pem\", key = \"me.pem\" }");
+    let text =
+        section("tls = { ca_file = \"ca.pem\", cert_file = \"me.pem\", key_file = \"me.pem\" }");
     std::fs::write(&path, text).expect("written");
     let all = load(&path, &every()).expect_err("no such file");
     let said: Vec<_> = all.iter().map(|one| (one.key.as_str(), one.code)).collect();
-    assert_eq!(said, [("rocketmq.tls.trust", Code::MissingFile)]);
+    assert_eq!(said, [("rocketmq.tls.ca_file", Code::MissingFile)]);
 }
 
-/// A build without the transport says which ones it has, also at its section.
 #[test]
 fn a_build_without_rocketmq_names_what_it_has() {
     let build = Build::new(vec![common::embedded(), common::sqs()]);
@@ -374,7 +353,7 @@ fn a_build_without_rocketmq_names_what_it_has() {
     assert_eq!(said[0].allowed.as_deref(), Some("`embedded`, `sqs`"));
 }
 
-/// What a reader sees of each mistake, without colours.
+/// The complete output, without colours.
 #[test]
 fn mistakes_on_rocketmq_are_shown() {
     let many = with_rocketmq(

@@ -1,4 +1,4 @@
-//! The rules over a whole configuration: S-1, S-2, FR-09, FR-10, F-1 to F-7, leases.
+//! Rules for a whole configuration: S-1, S-2, F-1 to F-7, and leases.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -17,7 +17,6 @@ fn orders(key: &str, code: Code) -> Vec<(String, Code)> {
     vec![(format!("subscriptions.orders{key}"), code)]
 }
 
-/// S-1: what is declared and can't be given is refused; what can be is taken.
 #[test]
 fn s_1_semantics_that_can_t_be_given_are_refused() {
     let s1 = Code::S1;
@@ -40,7 +39,7 @@ fn s_1_semantics_that_can_t_be_given_are_refused() {
     }
 }
 
-/// S-2: on SQS a delay counts from the receive, so the handler's time is taken from it.
+/// S-2: SQS counts a delay from the receive, so the handler's deadline shortens the maximum.
 #[test]
 fn s_2_a_delay_that_the_broker_can_t_give_is_refused() {
     let retry = |max: &str| {
@@ -54,7 +53,7 @@ fn s_2_a_delay_that_the_broker_can_t_give_is_refused() {
     assert_eq!(errors(&with_subscription("retry.max_backoff = \"25h\"\n")), s2);
 }
 
-/// A deadline whose lease the broker can't give is refused where the deadline is written.
+/// The error is shown at the deadline.
 #[test]
 fn a_lease_longer_than_the_brokers_is_refused() {
     let with = |deadline: &str| {
@@ -64,16 +63,15 @@ fn a_lease_longer_than_the_brokers_is_refused() {
     };
     let own = "tenants.acme.handlers.orders.limits.deadline".to_owned();
     assert_eq!(errors(&with("12h")), [(own, Code::Lease)]);
-    assert_eq!(errors(&with("11h59m32s")), []);
+    assert_eq!(errors(&with("11h59m50s")), []);
     let tenants = with_subscription("[tenants.acme.limits]\ndeadline = \"12h\"\n");
     assert_eq!(errors(&tenants), [("tenants.acme.limits.deadline".to_owned(), Code::Lease)]);
     let text = refused(&tenants).to_string();
-    assert!(text.contains("at most 12h: the deadline can be at most 11h59m32s"), "{text}");
+    assert!(text.contains("at most 12h: the deadline can be at most 11h59m50s"), "{text}");
 }
 
-/// FR-09.
 #[test]
-fn fr_09_fifo_and_standard_queues_don_t_mix() {
+fn fifo_and_standard_queues_don_t_mix() {
     for (source, to) in [("q.fifo", "d"), ("q", "d.fifo")] {
         for key in ["dead_letter", "invalid_message"] {
             let rest = format!("{key} = {{ sqs.queue = \"{to}\" }}\n");
@@ -91,9 +89,9 @@ fn subscription(name: &str, source: &str, dead_letter: &str) -> String {
     )
 }
 
-/// FR-10: four configurations, all refused, each naming its pumps.
+/// Each error names the subscriptions of its loop.
 #[test]
-fn fr_10_rejected_messages_cannot_circle() {
+fn rejected_messages_cannot_circle() {
     let queue = |name: &str| format!("{{ sqs.queue = \"{name}\" }}");
     let f5 = Code::Rule(Rule::F5);
     let own = subscription("a", &queue("q"), &queue("q"));
@@ -125,21 +123,19 @@ fn fr_10_rejected_messages_cannot_circle() {
     assert_eq!(errors(&with_handler(&other_account)), []);
 }
 
-/// FR-10, by the other destination.
 #[test]
-fn fr_10_the_invalid_message_destination_circles_too() {
+fn the_invalid_message_destination_circles_too() {
     let said = errors(&with_subscription("invalid_message = { embedded.queue = \"orders\" }\n"));
     assert_eq!(said, orders("invalid_message", Code::Rule(Rule::F5)));
 }
 
-/// C-15.
 #[test]
 fn c_15_a_native_policy_is_the_sources_brokers() {
     let native = |rest: &str| {
         with_sqs("queue = \"q\"", &format!("dead_letter = {{ sqs.queue = \"d\" }}\n{rest}"))
     };
     assert_eq!(errors(&native("native = { max_receive_count = 9 }\n")), []);
-    let create = "provision = \"create\"\nnative = { max_receive_count = 9 }\n";
+    let create = "native = { max_receive_count = 9 }\n[sqs]\nprovision = \"create\"\n";
     assert_eq!(errors(&native(create)), orders("native", Code::Missing));
     let own = "native = { max_receive_count = 9, dead_letter.queue = \"q\" }\n";
     assert_eq!(errors(&native(own)), orders("native.dead_letter.queue", Code::Rule(Rule::F5)));
@@ -150,7 +146,7 @@ fn c_15_a_native_policy_is_the_sources_brokers() {
     assert_eq!(errors(&embedded), orders("native", Code::Unsupported));
 }
 
-/// The warnings of the contract, each at the key that it is about.
+/// F-1 to F-7: each warning is shown at the key that causes it.
 #[test]
 fn a_finding_is_shown_at_its_key() {
     let rule = Code::Rule;
@@ -164,7 +160,10 @@ fn a_finding_is_shown_at_its_key() {
             ),
             orders("max_deliveries", rule(Rule::F2)),
         ),
-        (with_subscription("rejected = true\n"), orders("max_deliveries", rule(Rule::F3))),
+        (
+            with_subscription("reads_dead_letters = true\n"),
+            orders("max_deliveries", rule(Rule::F3)),
+        ),
         (with_subscription("").replace("max_deliveries = 3\n", ""), orders("", rule(Rule::F4))),
         (
             with_subscription("").replace("dead_letter = { embedded.queue = \"dead\" }\n", ""),
@@ -182,7 +181,7 @@ fn a_finding_is_shown_at_its_key() {
     assert!(found(&with_subscription("")).is_empty());
 }
 
-/// A finding that only follows from a mistake is not said beside it.
+/// A finding is omitted if it only follows from another error.
 #[test]
 fn a_mistake_is_said_once() {
     let misspelt = with_subscription("").replace("dead_letter", "dead_leter");

@@ -1,4 +1,4 @@
-//! Tenants: what they may use, what their handlers are granted, and what of it is refused.
+//! Tenants: their limits, the grants of their handlers, and the errors.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -10,78 +10,38 @@ mod common;
 
 use std::time::Duration;
 
-use common::{errors, every, found, read, refused, sound, with_handler};
-use pumphouse_config::{
-    Code, Config, Diagnostic, HttpGrant, HttpLimits, HttpScheme, Reuse, Runtime, Secret, Setting,
-    Share, load,
-};
+use common::{errors, found, read, refused, sound, with_handler};
+use pumphouse_config::{Code, Config, Diagnostic, Secret, Setting, Share};
 use pumphouse_contract::Severity;
 
 const S: fn(u64) -> Duration = Duration::from_secs;
 
 #[test]
-fn a_tenant_that_says_nothing_has_the_defaults() {
+fn a_tenant_without_limits_has_the_defaults() {
     let config = sound(&with_handler(""));
-    let tenant = &config.tenants["acme"];
-    let expected = Share {
+    let share = Share {
         weight: 100,
-        runnable: 4,
-        instances: None,
-        log_bytes_per_second: None,
-        log_lines_per_second: None,
+        max_running: 4,
+        log_bytes_per_second: 256 << 10,
         messages_per_second: None,
-        component_bytes: None,
-        handlers: None,
     };
-    assert_eq!(tenant.share, expected);
+    assert_eq!(config.tenants["acme"].share, share);
     let handler = &config.handlers["acme/orders"];
-    assert_eq!((handler.limits.cpu, handler.runtime), (None, Runtime::Auto));
-    assert_eq!(handler.instances, Reuse::default());
-    assert_eq!(
-        handler.grants,
-        pumphouse_config::Grants::default(),
-        "nothing is granted by default"
-    );
-    let http =
-        HttpLimits { time: S(10), request_bytes: 1 << 20, response_bytes: 4 << 20, calls: 4 };
-    assert_eq!(handler.limits.http, http);
-    let host = &config.host;
-    assert_eq!(
-        (host.heavy_slots, host.resident_handlers, host.metrics_handlers),
-        (64, 2_048, 1_000)
-    );
-    assert_eq!((host.compile.memory_bytes, host.compile.time), (2 << 30, S(120)));
-    assert_eq!((host.account_interval, &host.http_trust), (Some(S(60)), &None));
-    assert_eq!(host.clock_resolution, Duration::from_millis(1));
+    assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
+    assert_eq!(handler.grants, pumphouse_config::Grants::default(), "nothing is granted");
 }
 
 const EVERYTHING: &str = r#"
-[host]
-heavy_slots = 8
-resident_handlers = 10
-compile = { memory = "512MiB", time = "10s" }
-account_interval = "0s"
-metrics.handlers = 5
-http.trust = "ca.pem"
-clock_resolution = "50ms"
-
 [tenants.acme.limits]
 weight = 300
-runnable = 2
-instances = 40
+max_running = 2
 log_rate = "64KiB"
-log_lines_rate = 100
 messages_rate = 50
-component = "1MiB"
-handlers = 3
 cpu = "1s"
-http = { time = "2s", calls = 1 }
 
 [tenants.acme.handlers.orders]
 component = "orders.wasm"
-runtime = "heavy"
-instances = { reuse = true, messages = 50, age = "30s", idle = 2 }
-limits = { http.response = "64KiB" }
+reuse_instances = true
 
 [tenants.acme.handlers.orders.grants]
 logging = true
@@ -89,64 +49,35 @@ config = { currency = "EUR", "api.key" = { env = "API_KEY" } }
 secrets = { token = { env = "TOKEN" }, "signing key" = { file = "keys/sign" } }
 http = [
   { host = "API.example.com", methods = ["GET", "POST"] },
-  { host = "*.internal.example", scheme = "http", port = 8080, private = true },
-  { host = "[2001:db8::1]" },
+  { host = "http://*.internal.example:8080", private = true },
 ]
 "#;
 
 #[test]
 fn every_key_of_tenants_is_read() {
     let config = sound(EVERYTHING);
-    let expected = Share {
+    let share = Share {
         weight: 300,
-        runnable: 2,
-        instances: Some(40),
-        log_bytes_per_second: Some(65_536),
-        log_lines_per_second: Some(100),
+        max_running: 2,
+        log_bytes_per_second: 65_536,
         messages_per_second: Some(50),
-        component_bytes: Some(1 << 20),
-        handlers: Some(3),
     };
-    assert_eq!(config.tenants["acme"].share, expected);
-    let host = &config.host;
-    assert_eq!((host.heavy_slots, host.resident_handlers, host.metrics_handlers), (8, 10, 5));
-    assert_eq!((host.compile.memory_bytes, host.compile.time), (512 << 20, S(10)));
-    assert_eq!(host.account_interval, None);
-    assert_eq!(host.clock_resolution, Duration::from_millis(50));
-    assert_eq!(host.http_trust.as_deref(), Some(std::path::Path::new("conf/ca.pem")));
+    assert_eq!(config.tenants["acme"].share, share);
     let handler = &config.handlers["acme/orders"];
-    assert_eq!((handler.runtime, handler.limits.cpu), (Runtime::Heavy, Some(S(1))));
-    let reuse = Reuse { reuse: Some(true), messages: Some(50), age: Some(S(30)), idle: Some(2) };
-    assert_eq!(handler.instances, reuse);
-    let http =
-        HttpLimits { time: S(2), request_bytes: 1 << 20, response_bytes: 64 << 10, calls: 1 };
-    assert_eq!(handler.limits.http, http);
+    assert_eq!((handler.limits.cpu, handler.reuse_instances), (Some(S(1)), Some(true)));
     let secrets = &handler.grants.secrets;
     assert_eq!(secrets["token"], Secret::Env("TOKEN".into()));
     assert_eq!(secrets["signing key"], Secret::File("conf/keys/sign".into()));
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
-    let grant = |host: &str, methods: &[&str]| HttpGrant {
-        host: host.into(),
-        port: None,
-        scheme: HttpScheme::Https,
-        methods: methods.iter().map(|method| (*method).to_owned()).collect(),
-        private: false,
-    };
-    let second = HttpGrant {
-        port: Some(8080),
-        scheme: HttpScheme::Http,
-        private: true,
-        ..grant("*.internal.example", &["GET", "HEAD"])
-    };
+    let http: Vec<String> = handler.grants.http.iter().map(ToString::to_string).collect();
     let expected = [
-        grant("api.example.com", &["GET", "POST"]),
-        second,
-        grant("2001:db8::1", &["GET", "HEAD"]),
+        "GET, POST https://api.example.com",
+        "GET, HEAD http://*.internal.example:8080 (private addresses too)",
     ];
-    assert_eq!(handler.grants.http, expected);
+    assert_eq!(http, expected);
 }
 
-/// What `check` prints and the admin side shows: limits, and the names of grants, never a value.
+/// `check` and the admin API show limits and the names of grants, but no values.
 #[test]
 fn what_is_in_force_is_said_and_no_value_of_it() {
     let config = sound(EVERYTHING);
@@ -165,27 +96,18 @@ fn what_is_in_force_is_said_and_no_value_of_it() {
     assert!(bare.handler_terms("acme/orders").expect("a handler").to_string().contains("none"));
 }
 
-/// Everything that is wrong is said at once, each with its key and what is allowed.
 #[test]
-fn every_finding_about_tenants_is_said_at_once() {
+fn every_error_about_tenants_is_reported() {
     let text = r#"
-[host]
-pool_slots = 10
-
 [tenants.acme.limits]
 weight = 0
-runnable = 0
-instances = 11
+max_running = 0
 messages_rate = "10"
-component = "1GiB"
-handlers = 1
 log_rate = "0B"
 
 [tenants.acme.handlers.a]
 component = "a.wasm"
-runtime = "haevy"
 limits = { cpu = "3s", deadline = "2s" }
-instances = { reuse = false, messages = 5 }
 
 [tenants.acme.handlers.b]
 component = "b.wasm"
@@ -198,8 +120,7 @@ secrets = { token = "hunter2", other = { env = "A", file = "B" } }
 http = [
   { hots = "a.example.com" },
   { host = "https://a.example.com/x", methods = ["get"] },
-  { host = "*" },
-  { host = "a.example.com", methods = ["GET", "GET"], port = 0 },
+  { host = "a.example.com", methods = ["GET", "GET"] },
   { host = "a.example.com", methods = [] },
   7,
 ]
@@ -207,20 +128,12 @@ http = [
     let all = found(text);
     insta::assert_snapshot!(all.render(false));
     let said = errors(text);
-    let expected = |key: &str, code: Code| {
-        assert!(said.contains(&(key.to_owned(), code)), "{key} {code} in {all}");
-    };
     for (key, code) in [
         ("limits.weight", Code::WrongValue),
-        ("limits.runnable", Code::WrongValue),
-        ("limits.instances", Code::Contradiction),
+        ("limits.max_running", Code::WrongValue),
         ("limits.messages_rate", Code::WrongType),
-        ("limits.component", Code::WrongValue),
-        ("limits.handlers", Code::Contradiction),
         ("limits.log_rate", Code::WrongValue),
-        ("handlers.a.runtime", Code::WrongValue),
         ("handlers.a.limits.cpu", Code::Contradiction),
-        ("handlers.a.instances.messages", Code::Contradiction),
         ("handlers.b.grants.publish", Code::Unsupported),
         ("handlers.b.grants.key-value", Code::Unsupported),
         ("handlers.b.grants.loging", Code::UnknownKey),
@@ -230,18 +143,14 @@ http = [
         ("handlers.b.grants.http[0].host", Code::Missing),
         ("handlers.b.grants.http[1].host", Code::WrongValue),
         ("handlers.b.grants.http[1].methods", Code::WrongValue),
-        ("handlers.b.grants.http[2].host", Code::WrongValue),
+        ("handlers.b.grants.http[2].methods", Code::WrongValue),
         ("handlers.b.grants.http[3].methods", Code::WrongValue),
-        ("handlers.b.grants.http[3].port", Code::WrongValue),
-        ("handlers.b.grants.http[4].methods", Code::WrongValue),
-        ("handlers.b.grants.http[5]", Code::WrongType),
+        ("handlers.b.grants.http[4]", Code::WrongType),
     ] {
-        expected(&format!("tenants.acme.{key}"), code);
+        assert!(said.contains(&(format!("tenants.acme.{key}"), code)), "{key} {code} in {all}");
     }
-    assert!(
-        !format!("{}{all:?}", all.render(true)).contains("hunter2"),
-        "a secret is not repeated"
-    );
+    let shown = format!("{}{all:?}", all.render(true));
+    assert!(!shown.contains("hunter2"), "a secret is not repeated");
 }
 
 fn one(text: &str) -> Diagnostic {
@@ -256,7 +165,6 @@ fn granted(grants: &str) -> String {
     with_handler(&format!("[tenants.acme.handlers.orders.grants]\n{grants}\n"))
 }
 
-/// What is to come is refused by its name, so that nobody believes it in force.
 #[test]
 fn a_grant_that_is_to_come_is_refused_by_name() {
     for (key, name) in
@@ -265,7 +173,7 @@ fn a_grant_that_is_to_come_is_refused_by_name() {
         let found = one(&granted(&format!("{key} = true")));
         assert_eq!(found.code, Code::Unsupported, "{key}");
         assert!(
-            found.message.contains(&format!("`grants.{name}` is to come")),
+            found.message.contains(&format!("`grants.{name}` doesn't exist yet")),
             "{}",
             found.message
         );
@@ -273,46 +181,16 @@ fn a_grant_that_is_to_come_is_refused_by_name() {
 }
 
 #[test]
-fn a_host_of_outgoing_http_is_a_host_and_nothing_else() {
-    for host in
-        ["api.example.com", "*.example.com", "localhost", "127.0.0.1", "::1", "[::1]", "a_b.c-d.e"]
-    {
-        assert!(read(&granted(&format!("http = [{{ host = \"{host}\" }}]"))).is_ok(), "{host}");
-    }
-    for host in [
-        "",
-        "*",
-        "*.com",
-        "*.",
-        "a.*.com",
-        "http://a.com",
-        "a.com:443",
-        "a.com/x",
-        "u@a.com",
-        "a..com",
-        "ä.com",
-        "127.1",
-        "0x7f000001",
-        "a.com.",
-    ] {
-        let found = one(&granted(&format!("http = [{{ host = \"{host}\" }}]")));
-        let key = "tenants.acme.handlers.orders.grants.http[0].host";
-        assert_eq!((found.key.as_str(), found.code), (key, Code::WrongValue), "{host}");
-    }
-}
-
-#[test]
 fn the_same_host_twice_is_a_contradiction() {
-    let twice = "http = [{ host = \"a.example.com\" }, { host = \"A.example.com\", port = 443, methods = [\"PUT\"] }]";
+    let twice = "http = [{ host = \"a.example.com\" }, { host = \"https://A.example.com:443\", methods = [\"PUT\"] }]";
     let found = one(&granted(twice));
     assert_eq!(found.code, Code::Contradiction);
-    assert_eq!(found.key, "tenants.acme.handlers.orders.grants.http[1]");
-    let ports = "http = [{ host = \"a.example.com\" }, { host = \"a.example.com\", port = 8443 }]";
+    assert_eq!(found.key, "tenants.acme.handlers.orders.grants.http");
+    let ports = "http = [{ host = \"a.example.com\" }, { host = \"a.example.com:8443\" }]";
     assert!(read(&granted(ports)).is_ok());
 }
 
-/// A handler takes over its tenant's limit on processor time, and is not blamed for it where its own deadline is shorter
-/// by the tenant's word alone.
+/// A handler inherits its tenant's `cpu`. The error is shown at the tenant or the handler, whichever causes it.
 #[test]
 fn a_limit_on_processor_time_is_met_within_the_deadline() {
     let cpu = |tenant: &str, handler: &str| {
@@ -325,22 +203,6 @@ fn a_limit_on_processor_time_is_met_within_the_deadline() {
     assert_eq!(cpu("cpu = \"5s\"\ndeadline = \"1s\"", ""), [tenants]);
     let handlers = ("tenants.acme.handlers.orders.limits.deadline".to_owned(), Code::Contradiction);
     assert_eq!(cpu("cpu = \"5s\"\ndeadline = \"10s\"", "deadline = \"1s\""), [handlers]);
-}
-
-/// A component that its tenant may not have is found before anything starts.
-#[test]
-fn a_component_beyond_its_tenants_limit_is_said_when_the_file_is_loaded() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("p.toml");
-    let text = with_handler("[tenants.acme.limits]\ncomponent = \"2KiB\"\n");
-    std::fs::write(&path, text).expect("a file");
-    std::fs::write(folder.path().join("orders.wasm"), vec![0; 2048]).expect("a file");
-    assert!(load(&path, &every()).is_ok());
-    std::fs::write(folder.path().join("orders.wasm"), vec![0; 2049]).expect("a file");
-    let all = load(&path, &every()).expect_err("too large");
-    let one = all.iter().next().expect("one");
-    assert_eq!(one.key, "tenants.acme.handlers.orders.component");
-    assert!(one.message.contains("limits.component = 2KiB"), "{}", one.message);
 }
 
 #[test]

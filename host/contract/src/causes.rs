@@ -1,17 +1,17 @@
-//! What an error says, and why.
+//! Formats errors with their causes.
 
 use std::error::Error;
 
-/// An error with its causes in one line, each once: what another part says already is left out, as libraries that
-/// repeat their causes do.
+/// Returns an error and its causes in one line. Leaves out causes that an earlier part already contains, because some
+/// libraries repeat them.
 #[must_use]
 pub fn with_causes(error: &dyn Error) -> String {
     let mut parts: Vec<String> = Vec::new();
     let mut next = Some(error);
     while let Some(error) = next {
-        let said = error.to_string();
-        if !parts.iter().any(|part| part.contains(&said)) {
-            parts.push(said);
+        let text = error.to_string();
+        if !parts.iter().any(|part| part.contains(&text)) {
+            parts.push(text);
         }
         next = error.source();
     }
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_told_with_each_of_its_causes_once() {
+    fn each_cause_appears_once() {
         assert_eq!(line(&["not sent"]), "not sent");
         assert_eq!(line(&["not sent", "no route", "refused"]), "not sent: no route: refused");
         assert_eq!(line(&["not sent", "not sent", "refused", "refused"]), "not sent: refused");

@@ -1,33 +1,34 @@
-//! The copy that a rejection puts on its destination, and how it is known again (C-7, C-11).
+//! The copy of a rejected message that goes to its rejection destination (C-7, C-11).
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::decide::Why;
+use crate::decide::RejectionCause;
 use crate::message::TYPE_HEADER;
+use crate::ports::{PublishError, Sink};
 use crate::{Count, Headers, Message, Reason, Timestamp};
 
-/// The names that a rejected copy carries. They are spelled so on every transport, and `publish` refuses them.
+/// The names of the rejection metadata. They are the same on every transport. `publish` refuses headers with these names.
 pub mod names {
-    /// The configured source of the original.
+    /// The original's source, as configured.
     pub const ORIGINAL_TOPIC: &str = "originalTopic";
-    /// The original's type header as received, else empty.
+    /// The original's `type` header, or an empty text.
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
-    /// The reason. Its presence is what tells a rejected copy from an ordinary message.
+    /// The reason. A message with this header is a rejected copy.
     pub const REJECTION_REASON: &str = "rejectionReason";
-    /// What fired, or the handler's description.
+    /// The handler's description, or the host's.
     pub const REJECTION_MESSAGE: &str = "rejectionMessage";
-    /// When, in RFC 3339, UTC.
+    /// The time of the rejection in RFC 3339, UTC.
     pub const REJECTION_TIMESTAMP: &str = "rejectionTimestamp";
     /// The original's id.
     pub const ORIGINAL_MESSAGE_ID: &str = "originalMessageId";
-    /// `subscription/binding@version`.
+    /// `subscription/handler@version`.
     pub const REJECTED_BY: &str = "rejectedBy";
-    /// The deliveries so far, the rejecting one included.
+    /// The number of deliveries, including the rejected one.
     pub const DELIVERY_COUNT: &str = "deliveryCount";
 
-    /// All of them.
+    /// All names of the rejection metadata.
     pub const RESERVED: [&str; 8] = [
         ORIGINAL_TOPIC,
         ORIGINAL_MESSAGE_TYPE,
@@ -39,35 +40,64 @@ pub mod names {
         DELIVERY_COUNT,
     ];
 
-    /// Counters by the names that brokers and their clients give them. Where one stands among a message's headers
-    /// it is somebody's copy of a count: it is neither read nor shown to a handler (C-6), and never travels on.
+    /// The names that brokers and their clients use for delivery counters. A header with such a name is an old copy of a
+    /// counter. It is never read, shown to a handler or published (C-6).
     pub const COUNTERS: [&str; 3] =
         ["ApproximateReceiveCount", "googclient_deliveryattempt", "RECONSUME_TIME"];
 }
 
-/// What marks the end of a description that was shortened.
+/// Marks the end of a shortened text.
 const ELLIPSIS: &str = "…";
 
-/// A message on its way to a broker.
+/// The maximum length of each metadata text except the description, in bytes. The headers have the whole type.
+const MAX_TEXT: usize = 1_024;
+
+/// The maximum length of the description in a copy that was too large, in bytes.
+const SHORT_DESCRIPTION: usize = 256;
+
+/// A message to publish.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Outgoing {
     /// The sender's headers.
     pub headers: Headers,
     /// The media type of the body.
     pub content_type: Option<String>,
-    /// The key within which order is kept.
+    /// Messages with the same key stay in order.
     pub ordering_key: Option<String>,
-    /// Two messages of the same id are one to a broker that deduplicates. A transport may hash it.
+    /// A broker that deduplicates drops the second of two messages with the same id. Transports may hash it.
     pub deduplication_id: Option<String>,
-    /// The body, byte for byte.
+    /// The body.
     pub body: Bytes,
-    /// Set on a rejected copy.
-    pub stamp: Option<Stamp>,
+    /// The rejection metadata, if this is a rejected copy.
+    pub rejection: Option<RejectionMetadata>,
 }
 
-/// The rejection metadata of a copy. A transport writes it as headers, or packs it where headers are few.
+impl Outgoing {
+    /// Makes a rejected copy smaller. The first call shortens the description. Each further call drops the less useful
+    /// half of the metadata; the last one drops the reason. Returns false if there is nothing left to drop.
+    pub fn reduce_metadata(&mut self) -> bool {
+        let Some(metadata) = self.rejection.as_mut().filter(|it| it.kept > 0) else {
+            return false;
+        };
+        if metadata.message.len() > SHORT_DESCRIPTION {
+            metadata.message = shorten(&metadata.message, SHORT_DESCRIPTION);
+        } else {
+            metadata.kept /= 2;
+        }
+        true
+    }
+
+    /// Whether this is a rejected copy without any metadata, because there was no room for it. It is published exactly as
+    /// the original came, even if the original has headers with reserved names.
+    #[must_use]
+    pub fn is_bare_copy(&self) -> bool {
+        self.rejection.as_ref().is_some_and(|metadata| metadata.kept == 0)
+    }
+}
+
+/// The rejection metadata of a copy. Transports write it as headers, or pack it if their brokers allow few headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stamp {
+pub struct RejectionMetadata {
     /// `originalTopic`.
     pub original_topic: String,
     /// `originalMessageType`.
@@ -84,32 +114,36 @@ pub struct Stamp {
     pub rejected_by: String,
     /// `deliveryCount`.
     pub deliveries: u32,
+    /// How many of these eight are written. The most useful come first.
+    pub kept: usize,
 }
 
-impl Stamp {
-    /// The metadata by name, in a fixed order.
+impl RejectionMetadata {
+    /// The names and values to write. The most useful come first.
     #[must_use]
-    pub fn pairs(&self) -> [(&'static str, String); 8] {
-        [
-            (names::ORIGINAL_TOPIC, self.original_topic.clone()),
-            (names::ORIGINAL_MESSAGE_TYPE, self.original_message_type.clone()),
-            (names::REJECTION_REASON, self.reason.on_the_wire().to_owned()),
-            (names::REJECTION_MESSAGE, self.message.clone()),
-            (names::REJECTION_TIMESTAMP, self.timestamp.rfc3339()),
-            (names::ORIGINAL_MESSAGE_ID, self.original_message_id.clone()),
-            (names::REJECTED_BY, self.rejected_by.clone()),
+    pub fn pairs(&self) -> Vec<(&'static str, String)> {
+        let mut pairs = vec![
+            (names::REJECTION_REASON, self.reason.wire_name().to_owned()),
             (names::DELIVERY_COUNT, self.deliveries.to_string()),
-        ]
+            (names::ORIGINAL_MESSAGE_ID, self.original_message_id.clone()),
+            (names::ORIGINAL_TOPIC, self.original_topic.clone()),
+            (names::REJECTION_MESSAGE, self.message.clone()),
+            (names::REJECTED_BY, self.rejected_by.clone()),
+            (names::REJECTION_TIMESTAMP, self.timestamp.rfc3339()),
+            (names::ORIGINAL_MESSAGE_TYPE, self.original_message_type.clone()),
+        ];
+        pairs.truncate(self.kept);
+        pairs
     }
 }
 
-/// A text of at most `most` bytes: shortened on a character's border and ended in `…` where it is longer.
+/// Shortens a text to at most `max` bytes. A shortened text ends with `…`.
 #[must_use]
-pub fn shorten(text: &str, most: usize) -> String {
-    if text.len() <= most {
+pub fn shorten(text: &str, max: usize) -> String {
+    if text.len() <= max {
         return text.to_owned();
     }
-    let Some(room) = most.checked_sub(ELLIPSIS.len()) else {
+    let Some(room) = max.checked_sub(ELLIPSIS.len()) else {
         return String::new();
     };
     let end = text.floor_char_boundary(room);
@@ -118,75 +152,114 @@ pub fn shorten(text: &str, most: usize) -> String {
     short
 }
 
-/// Whether these headers are a rejected copy's. Only meaningful where the source honours copies (C-7).
+/// Replaces characters that some brokers refuse by U+FFFD: U+FFFE, U+FFFF, and control characters except tabs and line
+/// breaks.
+fn clean(text: &str) -> String {
+    let is_refused = |c: char| match c {
+        '\t' | '\n' | '\r' => false,
+        '\u{fffe}' | '\u{ffff}' => true,
+        c => c.is_control(),
+    };
+    text.replace(is_refused, "\u{fffd}")
+}
+
+/// Whether these are the headers of a rejected copy. Only use this for sources that hold rejected copies: elsewhere, the
+/// names have no meaning (C-7).
 #[must_use]
-pub fn is_routed_copy(headers: &Headers) -> bool {
+pub fn is_rejected_copy(headers: &Headers) -> bool {
     headers.get(names::REJECTION_REASON).is_some()
 }
 
-/// The count stamped in a rejected copy; 0 where it is absent or no number.
+/// The delivery count in a rejected copy's headers. 0 if it's missing or invalid.
 #[must_use]
-pub fn stamped_count(headers: &Headers) -> Count {
+pub fn count_in_copy(headers: &Headers) -> Count {
     Count(headers.text(names::DELIVERY_COUNT).and_then(|text| text.parse().ok()).unwrap_or(0))
 }
 
-/// The message as a handler sees it: without the counters among its headers (C-6). The same one where it has none.
+/// Removes headers that look like a broker's delivery counter, because handlers must not rely on them (C-6). Only copies
+/// the message if it has such headers.
 #[must_use]
-pub fn shown(message: &Arc<Message>) -> Arc<Message> {
-    let counts = |name: &str| names::COUNTERS.contains(&name);
-    if !message.headers.iter().any(|(name, _)| counts(name)) {
+pub fn without_counters(message: &Arc<Message>) -> Arc<Message> {
+    let is_counter = |name: &str| names::COUNTERS.contains(&name);
+    if !message.headers.iter().any(|(name, _)| is_counter(name)) {
         return message.clone();
     }
-    let mut shown = Message::clone(message);
-    shown.headers.retain(|name| !counts(name));
-    Arc::new(shown)
+    let mut message = Message::clone(message);
+    message.headers.retain(|name| !is_counter(name));
+    Arc::new(message)
 }
 
-/// The reserved names among these headers, which `publish` refuses.
+/// The headers whose names are reserved. `publish` refuses them.
 #[must_use]
-pub fn reserved_in(headers: &Headers) -> Vec<&str> {
+pub fn reserved_names(headers: &Headers) -> Vec<&str> {
     headers.iter().map(|(name, _)| name).filter(|name| names::RESERVED.contains(name)).collect()
 }
 
-/// Who rejects, and where.
+/// Where and when a message is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Provenance<'a> {
+pub struct RejectionOrigin<'a> {
     /// The source as configured.
     pub source: &'a str,
-    /// `subscription/binding@version`.
+    /// `subscription/handler@version`.
     pub rejected_by: &'a str,
-    /// Now.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// The copy of a message for its rejection destination: every header of the sender's, the body byte for byte,
-/// the key, the metadata, and the count c + 1 (C-11).
+/// Makes the copy for a message's rejection destination: the original's headers, body and ordering key, and the rejection
+/// metadata (C-11).
 #[must_use]
 pub fn rejected_copy(
     message: &Message,
     count: Count,
     reason: Reason,
-    why: &Why,
-    from: Provenance<'_>,
+    cause: &RejectionCause,
+    origin: RejectionOrigin<'_>,
 ) -> Outgoing {
     let mut headers = message.headers.clone();
     headers.retain(|name| !names::RESERVED.contains(&name) && !names::COUNTERS.contains(&name));
+    let text = |text: &str| shorten(&clean(text), MAX_TEXT);
+    let deduplication_id = format!("{}/{}/{}", origin.source, message.id, reason.wire_name());
     Outgoing {
         headers,
         content_type: message.content_type.clone(),
         ordering_key: message.ordering_key.clone(),
-        deduplication_id: Some(format!("{}/{}/{}", from.source, message.id, reason.on_the_wire())),
+        deduplication_id: Some(deduplication_id),
         body: message.body.clone(),
-        stamp: Some(Stamp {
-            original_topic: from.source.to_owned(),
-            original_message_type: message.headers.text(TYPE_HEADER).unwrap_or_default().to_owned(),
+        rejection: Some(RejectionMetadata {
+            original_topic: text(origin.source),
+            original_message_type: text(message.headers.text(TYPE_HEADER).unwrap_or_default()),
             reason,
-            message: why.to_string(),
-            timestamp: from.now,
-            original_message_id: message.id.clone(),
-            rejected_by: from.rejected_by.to_owned(),
+            message: clean(&cause.to_string()),
+            timestamp: origin.now,
+            original_message_id: text(&message.id),
+            rejected_by: text(origin.rejected_by),
             deliveries: count.deliveries(),
+            kept: names::RESERVED.len(),
         }),
+    }
+}
+
+/// Publishes a rejected copy. If the destination refuses it, tries again with less metadata. Returns the copy that was
+/// published.
+///
+/// # Errors
+/// The error of the last attempt.
+pub async fn publish_copy(sink: &dyn Sink, mut copy: Outgoing) -> Result<Outgoing, PublishError> {
+    loop {
+        match sink.publish(copy.clone()).await {
+            Ok(_) => return Ok(copy),
+            Err(PublishError::CopyRefused(..)) if copy.reduce_metadata() => {}
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+impl PublishError {
+    /// The error for a message that the broker refuses, for example because of its size.
+    #[must_use]
+    pub fn refusal(message: &Outgoing) -> fn(String, String) -> Self {
+        if message.rejection.is_some() { Self::CopyRefused } else { Self::Refused }
     }
 }
 
@@ -203,15 +276,20 @@ mod tests {
             body: Bytes::from_static(b"\x00\xff body"),
             ..Message::default()
         };
-        let from = Provenance {
+        let origin = RejectionOrigin {
             source: "orders",
             rejected_by: "orders/acme/orders@abc",
             now: Timestamp(0),
         };
-        rejected_copy(&message, Count(2), Reason::None, &Why::Handler("no".into()), from)
+        rejected_copy(
+            &message,
+            Count(2),
+            Reason::None,
+            &RejectionCause::Handler("no".into()),
+            origin,
+        )
     }
 
-    /// C-11.
     #[test]
     fn c_11_a_copy_carries_everything_of_the_original_and_the_metadata() {
         let raw = HeaderValue::Binary(Bytes::from_static(b"\xfe"));
@@ -222,23 +300,44 @@ mod tests {
         assert_eq!(copy.body, Bytes::from_static(b"\x00\xff body"));
         assert_eq!(copy.ordering_key.as_deref(), Some("k"));
         assert_eq!(copy.deduplication_id.as_deref(), Some("orders/m-1/None"));
-        let pairs = copy.stamp.expect("a stamp").pairs();
+        let pairs = copy.rejection.expect("metadata").pairs();
         let expected = [
-            ("originalTopic", "orders"),
-            ("originalMessageType", "order"),
             ("rejectionReason", "None"),
-            ("rejectionMessage", "no"),
-            ("rejectionTimestamp", "1970-01-01T00:00:00.000Z"),
-            ("originalMessageId", "m-1"),
-            ("rejectedBy", "orders/acme/orders@abc"),
             ("deliveryCount", "3"),
+            ("originalMessageId", "m-1"),
+            ("originalTopic", "orders"),
+            ("rejectionMessage", "no"),
+            ("rejectedBy", "orders/acme/orders@abc"),
+            ("rejectionTimestamp", "1970-01-01T00:00:00.000Z"),
+            ("originalMessageType", "order"),
         ];
-        assert_eq!(pairs.map(|(n, v)| (n, v)), expected.map(|(n, v)| (n, v.to_owned())));
+        assert_eq!(pairs, expected.map(|(n, v)| (n, v.to_owned())));
     }
 
-    /// C-11: no stale stamp and no broker's counter travels on.
+    /// The reason goes last, because it marks a message as a copy (C-7).
     #[test]
-    fn c_11_what_an_earlier_rejection_left_is_replaced() {
+    fn c_11_metadata_is_dropped_until_only_the_original_is_left() {
+        let mut copy = rejected([("own", "x")].into_iter().collect());
+        let original = Outgoing { rejection: None, ..copy.clone() };
+        assert!(!copy.is_bare_copy() && !original.is_bare_copy());
+        if let Some(metadata) = &mut copy.rejection {
+            metadata.message = "d".repeat(1_000);
+        }
+        let mut left = Vec::new();
+        while copy.reduce_metadata() {
+            let pairs = copy.rejection.as_ref().map(RejectionMetadata::pairs).unwrap_or_default();
+            let size: usize = pairs.iter().map(|(name, value)| name.len() + value.len()).sum();
+            left.push((pairs.len(), pairs.first().map(|(name, _)| *name), size < 500));
+        }
+        let reason = Some(names::REJECTION_REASON);
+        let expected = [(8, reason), (4, reason), (2, reason), (1, reason), (0, None)];
+        assert_eq!(left, expected.map(|(count, first)| (count, first, true)));
+        assert!(copy.is_bare_copy());
+        assert_eq!(Outgoing { rejection: None, ..copy }, original);
+    }
+
+    #[test]
+    fn c_11_a_copy_has_no_metadata_of_an_earlier_rejection() {
         let headers: Headers = [
             ("deliveryCount", "99"),
             ("rejectionReason", "None"),
@@ -249,39 +348,65 @@ mod tests {
         .collect();
         let copy = rejected(headers);
         assert_eq!(copy.headers.iter().map(|(n, _)| n).collect::<Vec<_>>(), ["own"]);
-        assert_eq!(copy.stamp.expect("a stamp").deliveries, 3);
+        assert_eq!(copy.rejection.expect("metadata").deliveries, 3);
     }
 
-    /// C-7.
+    /// Senders, handlers and configurations may contain any character.
     #[test]
-    fn c_7_a_copy_is_known_by_its_reason_alone() {
+    fn c_11_metadata_has_only_characters_that_every_broker_accepts() {
+        let odd = "\0\u{1}\u{2}\u{1b}\u{7f}\u{85}\u{9f}\u{fffe}\u{ffff}a\tb\r\nä\u{10ffff}";
+        let cleaned = "\u{fffd}".repeat(9) + "a\tb\r\nä\u{10ffff}";
+        let headers: Headers = [(TYPE_HEADER, odd)].into_iter().collect();
+        let message = Message { id: odd.into(), headers, ..Message::default() };
+        let origin = RejectionOrigin { source: odd, rejected_by: odd, now: Timestamp(0) };
+        let copy = rejected_copy(
+            &message,
+            Count(0),
+            Reason::None,
+            &RejectionCause::Handler(odd.into()),
+            origin,
+        );
+        let metadata = copy.rejection.expect("metadata");
+        let texts = [
+            &metadata.original_topic,
+            &metadata.original_message_type,
+            &metadata.message,
+            &metadata.original_message_id,
+            &metadata.rejected_by,
+        ];
+        assert_eq!(texts, [&cleaned; 5]);
+        assert_eq!(copy.headers, message.headers, "the original's headers stay as they are");
+    }
+
+    #[test]
+    fn c_7_a_message_with_a_rejection_reason_is_a_copy() {
         let copy: Headers =
             [("rejectionReason", "None"), ("deliveryCount", "3")].into_iter().collect();
         let ordinary: Headers = [("deliveryCount", "3")].into_iter().collect();
-        assert!(is_routed_copy(&copy) && !is_routed_copy(&ordinary));
-        assert_eq!(stamped_count(&copy), Count(3));
-        for absurd in ["", "-1", "many", "99999999999"] {
-            let headers: Headers = [("deliveryCount", absurd)].into_iter().collect();
-            assert_eq!(stamped_count(&headers), Count(0), "{absurd}");
+        assert!(is_rejected_copy(&copy) && !is_rejected_copy(&ordinary));
+        assert_eq!(count_in_copy(&copy), Count(3));
+        for invalid in ["", "-1", "many", "99999999999"] {
+            let headers: Headers = [("deliveryCount", invalid)].into_iter().collect();
+            assert_eq!(count_in_copy(&headers), Count(0), "{invalid}");
         }
     }
 
-    /// C-6.
     #[test]
-    fn c_6_a_counter_inside_the_message_is_not_shown() {
+    fn c_6_handlers_see_no_counter_among_the_headers() {
         let headers: Headers =
             [("ApproximateReceiveCount", "9"), ("own", "x"), ("RECONSUME_TIME", "7")]
                 .into_iter()
                 .collect();
         let message = Arc::new(Message { headers, ..Message::default() });
-        let names: Vec<_> = shown(&message).headers.iter().map(|(n, _)| n.to_owned()).collect();
+        let names: Vec<_> =
+            without_counters(&message).headers.iter().map(|(n, _)| n.to_owned()).collect();
         assert_eq!(names, ["own"]);
         let plain = Arc::new(Message::default());
-        assert!(Arc::ptr_eq(&plain, &shown(&plain)));
+        assert!(Arc::ptr_eq(&plain, &without_counters(&plain)));
     }
 
     #[test]
-    fn a_text_is_shortened_on_a_border() {
+    fn a_text_is_shortened_between_characters() {
         assert_eq!(shorten("abc", 3), "abc");
         assert_eq!(shorten("abcdef", 5), "ab…");
         assert_eq!(shorten("ääää", 6), "ä…");

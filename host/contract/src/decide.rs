@@ -1,6 +1,6 @@
-//! What becomes of a delivery: [`admit`] before the call, [`decide`] after it.
+//! Decides what happens to a delivery: [`admit`] before the handler's call, [`decide`] after it.
 //!
-//! Both are pure. The time comes in as an age, chance as a [`Roll`].
+//! Both are pure functions. Callers pass the message's age and a random number.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,109 +8,112 @@ use std::time::Duration;
 use crate::policy::{Budget, OnFault, Policy};
 use crate::{Count, Fault, FaultKind, Outcome, Reason, Rejection};
 
-/// The longest that a message waits after its copy could not be published (C-13).
-pub const LONGEST_WAIT_AFTER_FAILED_ROUTE: Duration = Duration::from_secs(10);
+/// After this many calls that started and never ended, the handler doesn't get the message again (C-17).
+pub const MAX_UNFINISHED_CALLS: u32 = 3;
 
-/// A number in [0, 1) that a caller drew by chance.
+/// The maximum delay of a message whose rejected copy couldn't be published (C-13).
+pub const MAX_DELAY_AFTER_FAILED_COPY: Duration = Duration::from_secs(10);
+
+/// A random number between 0 and 1, for jitter.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Roll(pub(crate) f64);
+pub struct JitterSample(pub(crate) f64);
 
-impl Roll {
-    /// From any number; what lies outside [0, 1] is brought to its edge.
+impl JitterSample {
+    /// Clamps the number to the range from 0 to 1.
     #[must_use]
     pub fn new(number: f64) -> Self {
         Self(if number.is_finite() { number.clamp(0.0, 1.0) } else { 1.0 })
     }
 }
 
-/// What is known of one delivery.
+/// What the decisions need to know about a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Facts<'a> {
-    /// How many deliveries came before.
+pub struct DeliveryInfo<'a> {
+    /// The number of earlier deliveries.
     pub count: Count,
-    /// Whether the count goes up from delivery to delivery (C-8).
-    pub advances: bool,
-    /// Whether this is a copy that a host put on a rejection destination, read from there (C-7).
-    pub routed_copy: bool,
-    /// Why the transport could not decode it.
+    /// Whether the count increases with each delivery (C-8).
+    pub count_advances: bool,
+    /// Whether the message is a rejected copy, read from its rejection destination (C-7).
+    pub is_rejected_copy: bool,
+    /// Why the transport couldn't decode the message, if it couldn't.
     pub undecodable: Option<&'a str>,
-    /// The time since the first delivery, or since publication where the first is not known.
+    /// The number of calls for this message that never ended, because the host was killed (C-17).
+    pub unfinished_calls: u32,
+    /// The time since the first delivery, or since publication if the first delivery is unknown.
     pub age: Option<Duration>,
-    /// The longest that the broker can still hold the message back.
-    pub longest_release: Duration,
+    /// The maximum delay that the broker still supports for this delivery.
+    pub max_delay: Duration,
 }
 
-/// Whether a delivery is handed to its handler.
+/// Whether the handler gets a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Admission {
-    /// Yes.
+    /// Call the handler.
     Call,
-    /// No: it is routed at once.
-    Route(Reason, Why),
+    /// Reject the message without calling the handler.
+    Reject(Reason, RejectionCause),
 }
 
-/// How a delivery is settled.
+/// What to do with a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
-    /// Acknowledged.
+    /// Remove it.
     Ack,
-    /// Given back to the source.
+    /// Return it to its source.
     Release {
-        /// How long it stays away.
-        after: Duration,
-        /// Whether a longer delay was asked for than the broker gives.
-        shortened: bool,
+        /// The time until its next delivery.
+        delay: Duration,
+        /// Whether the broker doesn't support the delay that was asked for, so that this one is shorter.
+        is_shortened: bool,
     },
-    /// Copied to the destination of the reason, then acknowledged.
-    Route(Reason, Why),
+    /// Publish a copy to the reason's destination, then remove the original.
+    Reject(Reason, RejectionCause),
 }
 
 impl Decision {
-    /// Given back at once: what a drain does with a message that no handler has answered.
-    pub const GIVE_BACK: Self = Self::Release { after: Duration::ZERO, shortened: false };
+    /// Returns the message without a delay. For messages that the handler didn't answer because of a shutdown.
+    pub const RELEASE_NOW: Self = Self::Release { delay: Duration::ZERO, is_shortened: false };
 }
 
-/// Why a message is routed; its text is the copy's `rejectionMessage` (C-11).
+/// Why a message is rejected. Its text becomes the copy's `rejectionMessage` (C-11).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Why {
-    /// The handler said so, in these words.
+pub enum RejectionCause {
+    /// The handler rejected it, with this description.
     Handler(String),
-    /// The budget is spent.
+    /// The last delivery that `max_deliveries` allows was deferred.
     Budget {
-        /// The deliveries so far, this one included.
+        /// The number of deliveries, including this one.
         deliveries: u32,
-        /// The budget.
+        /// `max_deliveries`.
         budget: Budget,
-        /// Whether the count is one that was stamped in a copy.
-        stamped: bool,
-        /// The fault that took the place of the last answer, where one did.
+        /// Whether the message is a rejected copy, which keeps the count of its original.
+        is_rejected_copy: bool,
+        /// The fault that counted as a deferral, if there was one.
         fault: Option<(FaultKind, String)>,
     },
-    /// The retry window is over.
+    /// The message was deferred after its retry window.
     Window {
         /// The message's age.
         age: Duration,
-        /// The window.
+        /// `retry.window`.
         window: Duration,
     },
-    /// A fault, where the subscription rejects on one.
+    /// The call failed, and the subscription has `on_fault = "reject"`.
     Fault(FaultKind, String),
-    /// The count shows that deliveries keep ending without an outcome (C-17).
-    Guard {
-        /// The deliveries so far, this one included.
-        deliveries: u32,
-        /// The budget.
-        budget: Budget,
+    /// The host was killed during earlier calls for this message (C-17).
+    KillsHost {
+        /// The number of calls that never ended.
+        calls: u32,
     },
-    /// The transport could not decode the message.
+    /// The transport couldn't decode the message.
     Undecodable(String),
 }
 
-impl fmt::Display for Why {
+impl fmt::Display for RejectionCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Handler(text) => f.write_str(text),
-            Self::Budget { deliveries, budget, stamped, fault } => {
+            Self::Budget { deliveries, budget, is_rejected_copy, fault } => {
                 write!(
                     f,
                     "max_deliveries reached: delivery {deliveries} of {budget} was deferred"
@@ -118,7 +121,7 @@ impl fmt::Display for Why {
                 if let Some((kind, detail)) = fault {
                     write!(f, " after the fault {kind}: {detail}")?;
                 }
-                if *stamped {
+                if *is_rejected_copy {
                     f.write_str(
                         "; the count is the one stamped in this rejected copy: remove its rejection metadata to give it a new budget",
                     )?;
@@ -132,96 +135,102 @@ impl fmt::Display for Why {
                 window.as_secs()
             ),
             Self::Fault(kind, detail) => write!(f, "handler fault {kind}: {detail}"),
-            Self::Guard { deliveries, budget } => write!(
+            Self::KillsHost { calls } => write!(
                 f,
-                "not handed to the handler: delivery {deliveries} with max_deliveries {budget} shows that earlier deliveries ended without an outcome (the host died, the lease lapsed or a settlement failed)"
+                "not handed to the handler: the host was killed during {calls} earlier calls for this message"
             ),
             Self::Undecodable(text) => write!(f, "the message could not be decoded: {text}"),
         }
     }
 }
 
-/// Asked once a delivery is decoded, before the handler is called.
+/// Decides whether the handler gets a message.
 #[must_use]
-pub fn admit(facts: &Facts<'_>, policy: &Policy) -> Admission {
-    if let Some(why) = facts.undecodable {
-        return Admission::Route(Reason::Unacceptable, Why::Undecodable(why.to_owned()));
+pub fn admit(delivery: &DeliveryInfo<'_>) -> Admission {
+    if let Some(error) = delivery.undecodable {
+        return Admission::Reject(
+            Reason::Unacceptable,
+            RejectionCause::Undecodable(error.to_owned()),
+        );
     }
-    match policy.budget.guard() {
-        Some(guard) if policy.guard && !facts.routed_copy && facts.count >= guard => {
-            Admission::Route(
-                Reason::DeliveryError,
-                Why::Guard { deliveries: facts.count.deliveries(), budget: policy.budget },
-            )
-        }
-        Some(_) | None => Admission::Call,
+    if delivery.unfinished_calls >= MAX_UNFINISHED_CALLS {
+        let cause = RejectionCause::KillsHost { calls: delivery.unfinished_calls };
+        return Admission::Reject(Reason::DeliveryError, cause);
     }
+    Admission::Call
 }
 
-/// Asked once a call has ended.
+/// Decides what to do with a message after the handler's call.
 #[must_use]
 pub fn decide(
-    ended: &Result<Outcome, Fault>,
-    facts: &Facts<'_>,
+    result: &Result<Outcome, Fault>,
+    delivery: &DeliveryInfo<'_>,
     policy: &Policy,
-    roll: Roll,
+    jitter: JitterSample,
 ) -> Decision {
-    match ended {
+    match result {
         Ok(Outcome::Ack) => Decision::Ack,
-        Ok(Outcome::Defer(delay)) => defer(*delay, None, facts, policy, roll),
+        Ok(Outcome::Defer(delay)) => defer(*delay, None, delivery, policy, jitter),
         Ok(Outcome::Reject(Rejection { reason, description })) => {
-            Decision::Route(*reason, Why::Handler(description.clone()))
+            Decision::Reject(*reason, RejectionCause::Handler(description.clone()))
         }
+        // Neither the message nor its handler caused this, so no budget applies.
+        Err(fault) if fault.kind.is_host_fault() => Decision::Release {
+            delay: delay_after_failed_copy(delivery, policy, jitter),
+            is_shortened: false,
+        },
         Err(fault) => match policy.on_fault {
-            OnFault::Defer => defer(None, Some(fault), facts, policy, roll),
-            OnFault::Reject => {
-                Decision::Route(Reason::DeliveryError, Why::Fault(fault.kind, fault.detail.clone()))
-            }
+            OnFault::Defer => defer(None, Some(fault), delivery, policy, jitter),
+            OnFault::Reject => Decision::Reject(
+                Reason::DeliveryError,
+                RejectionCause::Fault(fault.kind, fault.detail.clone()),
+            ),
         },
     }
 }
 
 fn defer(
-    asked: Option<Duration>,
+    delay: Option<Duration>,
     fault: Option<&Fault>,
-    facts: &Facts<'_>,
+    delivery: &DeliveryInfo<'_>,
     policy: &Policy,
-    roll: Roll,
+    jitter: JitterSample,
 ) -> Decision {
-    if policy.budget.is_spent_by(facts.count) {
-        return Decision::Route(Reason::DeliveryError, budget_spent(fault, facts, policy));
+    if policy.budget.is_spent_by(delivery.count) {
+        let cause = RejectionCause::Budget {
+            deliveries: delivery.count.deliveries(),
+            budget: policy.budget,
+            is_rejected_copy: delivery.is_rejected_copy,
+            fault: fault.map(|fault| (fault.kind, fault.detail.clone())),
+        };
+        return Decision::Reject(Reason::DeliveryError, cause);
     }
-    if let (Some(age), Some(window)) = (facts.age, policy.window)
+    if let (Some(age), Some(window)) = (delivery.age, policy.window)
         && age >= window
     {
-        return Decision::Route(Reason::DeliveryError, Why::Window { age, window });
+        return Decision::Reject(Reason::DeliveryError, RejectionCause::Window { age, window });
     }
-    let asked = asked.unwrap_or_else(|| backoff(facts, policy, roll));
-    let after = asked.min(facts.longest_release);
-    Decision::Release { after, shortened: after < asked }
+    let wanted = delay.unwrap_or_else(|| backoff(delivery, policy, jitter));
+    let delay = wanted.min(delivery.max_delay);
+    Decision::Release { delay, is_shortened: delay < wanted }
 }
 
-fn budget_spent(fault: Option<&Fault>, facts: &Facts<'_>, policy: &Policy) -> Why {
-    Why::Budget {
-        deliveries: facts.count.deliveries(),
-        budget: policy.budget,
-        stamped: facts.routed_copy,
-        fault: fault.map(|fault| (fault.kind, fault.detail.clone())),
-    }
-}
-
-fn backoff(facts: &Facts<'_>, policy: &Policy, roll: Roll) -> Duration {
-    if facts.advances {
-        policy.backoff.after(facts.count, roll)
+fn backoff(delivery: &DeliveryInfo<'_>, policy: &Policy, jitter: JitterSample) -> Duration {
+    if delivery.count_advances {
+        policy.backoff.after(delivery.count, jitter)
     } else {
-        policy.backoff.after_age(facts.age.unwrap_or_default(), roll)
+        policy.backoff.after_age(delivery.age.unwrap_or_default(), jitter)
     }
 }
 
-/// How long a message stays away after its copy could not be published (C-13).
+/// The delay of a message whose rejected copy couldn't be published (C-13).
 #[must_use]
-pub fn after_failed_route(facts: &Facts<'_>, policy: &Policy, roll: Roll) -> Duration {
-    backoff(facts, policy, roll).min(LONGEST_WAIT_AFTER_FAILED_ROUTE).min(facts.longest_release)
+pub fn delay_after_failed_copy(
+    delivery: &DeliveryInfo<'_>,
+    policy: &Policy,
+    jitter: JitterSample,
+) -> Duration {
+    backoff(delivery, policy, jitter).min(MAX_DELAY_AFTER_FAILED_COPY).min(delivery.max_delay)
 }
 
 #[cfg(test)]
@@ -229,14 +238,15 @@ mod tests {
     use super::*;
     use crate::{Backoff, Jitter};
 
-    fn facts(count: u32) -> Facts<'static> {
-        Facts {
+    fn delivery(count: u32) -> DeliveryInfo<'static> {
+        DeliveryInfo {
             count: Count(count),
-            advances: true,
-            routed_copy: false,
+            count_advances: true,
+            is_rejected_copy: false,
             undecodable: None,
+            unfinished_calls: 0,
             age: Some(Duration::from_secs(5)),
-            longest_release: Duration::from_secs(43_200),
+            max_delay: Duration::from_secs(43_200),
         }
     }
 
@@ -249,24 +259,24 @@ mod tests {
     }
 
     fn release(seconds: u64) -> Decision {
-        Decision::Release { after: Duration::from_secs(seconds), shortened: false }
+        Decision::Release { delay: Duration::from_secs(seconds), is_shortened: false }
     }
 
     fn reason_of(decision: &Decision) -> Option<Reason> {
         match decision {
-            Decision::Route(reason, _) => Some(*reason),
+            Decision::Reject(reason, _) => Some(*reason),
             Decision::Ack | Decision::Release { .. } => None,
         }
     }
 
-    const ROLL: Roll = Roll(0.5);
+    const JITTER: JitterSample = JitterSample(0.5);
     const DEFER: Result<Outcome, Fault> = Ok(Outcome::Defer(None));
 
     fn trap() -> Result<Outcome, Fault> {
         Err(Fault::new(FaultKind::Trap, "boom"))
     }
 
-    /// C-4, C-5: rejected when c + 1 ≥ R, and −1 never asks.
+    /// C-4, C-5: rejected if c + 1 ≥ R, and never if R is −1.
     #[test]
     fn c_4_a_deferral_is_rejected_at_the_budget() {
         let table: &[(i64, u32, Option<Reason>)] = &[
@@ -279,121 +289,118 @@ mod tests {
             (-1, 1000, None),
         ];
         for (budget, count, expected) in table {
-            let decision = decide(&DEFER, &facts(*count), &policy(*budget), ROLL);
+            let decision = decide(&DEFER, &delivery(*count), &policy(*budget), JITTER);
             assert_eq!(reason_of(&decision), *expected, "R {budget}, c {count}");
         }
     }
 
     #[test]
-    fn every_ending_has_its_settlement() {
+    fn each_result_of_a_call_has_its_decision() {
         let rejection =
             |reason| Ok(Outcome::Reject(Rejection { reason, description: "no".into() }));
         let reject_on_fault = Policy { on_fault: OnFault::Reject, ..policy(-1) };
-        let said = Why::Handler("no".into());
+        let rejected = |reason| Decision::Reject(reason, RejectionCause::Handler("no".into()));
+        let fault = RejectionCause::Fault(FaultKind::Trap, "boom".into());
         let table: Vec<(Result<Outcome, Fault>, Policy, Decision)> = vec![
             (Ok(Outcome::Ack), policy(1), Decision::Ack),
             (DEFER, policy(-1), release(1)),
             (Ok(Outcome::Defer(Some(Duration::from_secs(9)))), policy(-1), release(9)),
-            (
-                rejection(Reason::Unacceptable),
-                policy(5),
-                Decision::Route(Reason::Unacceptable, said.clone()),
-            ),
-            (
-                rejection(Reason::DeliveryError),
-                policy(5),
-                Decision::Route(Reason::DeliveryError, said.clone()),
-            ),
-            (rejection(Reason::None), policy(5), Decision::Route(Reason::None, said)),
+            (rejection(Reason::Unacceptable), policy(5), rejected(Reason::Unacceptable)),
+            (rejection(Reason::DeliveryError), policy(5), rejected(Reason::DeliveryError)),
+            (rejection(Reason::None), policy(5), rejected(Reason::None)),
             (trap(), policy(-1), release(1)),
-            (
-                trap(),
-                reject_on_fault,
-                Decision::Route(Reason::DeliveryError, Why::Fault(FaultKind::Trap, "boom".into())),
-            ),
+            (trap(), reject_on_fault, Decision::Reject(Reason::DeliveryError, fault)),
         ];
-        for (ended, policy, expected) in table {
-            assert_eq!(decide(&ended, &facts(0), &policy, ROLL), expected, "{ended:?}");
+        for (result, policy, expected) in table {
+            assert_eq!(decide(&result, &delivery(0), &policy, JITTER), expected, "{result:?}");
         }
     }
 
-    /// C-17: never for a routed copy, never where switched off, after decoding.
+    /// The delivery count doesn't matter. Undecodable messages stay unacceptable.
     #[test]
-    fn c_17_a_message_whose_deliveries_keep_ending_without_an_outcome_is_not_handed_over() {
-        let guarded = |count| admit(&facts(count), &policy(3));
-        assert_eq!(guarded(5), Admission::Call);
-        let Admission::Route(Reason::DeliveryError, why) = guarded(6) else {
-            unreachable!("not routed")
+    fn c_17_a_handler_does_not_get_a_message_that_killed_the_host_three_times() {
+        let killed = |calls| admit(&DeliveryInfo { unfinished_calls: calls, ..delivery(60) });
+        assert_eq!((killed(0), killed(2)), (Admission::Call, Admission::Call));
+        let Admission::Reject(Reason::DeliveryError, cause) = killed(3) else {
+            unreachable!("not rejected")
         };
-        assert!(why.to_string().contains("not handed to the handler: delivery 7"), "{why}");
-        let copy = Facts { routed_copy: true, ..facts(60) };
-        assert_eq!(admit(&copy, &policy(3)), Admission::Call);
-        assert_eq!(admit(&facts(60), &Policy { guard: false, ..policy(3) }), Admission::Call);
-        assert_eq!(admit(&facts(60), &policy(-1)), Admission::Call);
-        let undecodable = Facts { undecodable: Some("no JSON"), ..facts(60) };
-        assert!(matches!(
-            admit(&undecodable, &policy(3)),
-            Admission::Route(Reason::Unacceptable, _)
-        ));
+        assert!(cause.to_string().contains("killed during 3 earlier calls"), "{cause}");
+        let undecodable =
+            DeliveryInfo { undecodable: Some("no JSON"), unfinished_calls: 3, ..delivery(60) };
+        assert!(matches!(admit(&undecodable), Admission::Reject(Reason::Unacceptable, _)));
     }
 
-    /// S-2: shortened to what the broker still gives, and said so.
+    /// Neither the budget nor the window nor `on_fault` applies.
     #[test]
-    fn s_2_a_delay_is_shortened_to_what_the_broker_gives() {
-        let facts = Facts { longest_release: Duration::from_secs(100), ..facts(0) };
-        let asked = Ok(Outcome::Defer(Some(Duration::from_secs(43_200))));
+    fn c_18_a_host_fault_never_rejects_a_message() {
+        let strict =
+            Policy { on_fault: OnFault::Reject, window: Some(Duration::ZERO), ..policy(1) };
+        for kind in [FaultKind::Starved, FaultKind::Host] {
+            let decision = decide(&Err(Fault::new(kind, "busy")), &delivery(60), &strict, JITTER);
+            assert_eq!(decision, release(10), "{kind}");
+        }
+    }
+
+    #[test]
+    fn s_2_a_delay_is_shortened_to_what_the_broker_supports() {
+        let delivery = DeliveryInfo { max_delay: Duration::from_secs(100), ..delivery(0) };
+        let half_a_day = Ok(Outcome::Defer(Some(Duration::from_secs(43_200))));
         assert_eq!(
-            decide(&asked, &facts, &policy(-1), ROLL),
-            Decision::Release { after: Duration::from_secs(100), shortened: true }
+            decide(&half_a_day, &delivery, &policy(-1), JITTER),
+            Decision::Release { delay: Duration::from_secs(100), is_shortened: true }
         );
     }
 
-    /// S-2: where the count can't advance, the backoff follows the age.
     #[test]
-    fn s_2_backoff_follows_the_age_where_the_count_stands_still() {
-        let stuck = Facts { advances: false, age: Some(Duration::from_secs(7)), ..facts(0) };
-        assert_eq!(decide(&DEFER, &stuck, &policy(-1), ROLL), release(8));
+    fn s_2_backoff_follows_the_age_if_the_count_does_not_advance() {
+        let uncounted = DeliveryInfo {
+            count_advances: false,
+            age: Some(Duration::from_secs(7)),
+            ..delivery(0)
+        };
+        assert_eq!(decide(&DEFER, &uncounted, &policy(-1), JITTER), release(8));
     }
 
-    /// S-3: at a deferral alone, so that every message is handed over once.
+    /// Only a deferral is rejected, so every message is handled at least once.
     #[test]
-    fn s_3_past_the_window_a_deferral_becomes_a_delivery_error() {
+    fn s_3_a_deferral_after_the_window_is_a_delivery_error() {
         let windowed = Policy { window: Some(Duration::from_secs(60)), ..policy(-1) };
-        let at = |age| Facts { age: Some(Duration::from_secs(age)), ..facts(0) };
-        assert_eq!(decide(&DEFER, &at(59), &windowed, ROLL), release(1));
+        let at = |age| DeliveryInfo { age: Some(Duration::from_secs(age)), ..delivery(0) };
+        assert_eq!(decide(&DEFER, &at(59), &windowed, JITTER), release(1));
         assert_eq!(
-            reason_of(&decide(&DEFER, &at(60), &windowed, ROLL)),
+            reason_of(&decide(&DEFER, &at(60), &windowed, JITTER)),
             Some(Reason::DeliveryError)
         );
-        assert_eq!(decide(&Ok(Outcome::Ack), &at(600), &windowed, ROLL), Decision::Ack);
-        assert_eq!(admit(&at(600), &windowed), Admission::Call);
-        assert_eq!(decide(&DEFER, &Facts { age: None, ..facts(0) }, &windowed, ROLL), release(1));
+        assert_eq!(decide(&Ok(Outcome::Ack), &at(600), &windowed, JITTER), Decision::Ack);
+        assert_eq!(admit(&at(600)), Admission::Call);
+        let unknown = DeliveryInfo { age: None, ..delivery(0) };
+        assert_eq!(decide(&DEFER, &unknown, &windowed, JITTER), release(1));
     }
 
-    /// C-13: the backoff for the count, at most ten seconds, none where none is configured.
+    /// The usual backoff, but ten seconds at most. No delay if no backoff is configured.
     #[test]
-    fn c_13_a_failed_publish_waits_ten_seconds_at_most() {
-        let seconds = |count| after_failed_route(&facts(count), &policy(3), ROLL).as_secs();
+    fn c_13_a_message_waits_ten_seconds_at_most_after_a_failed_copy() {
+        let seconds =
+            |count| delay_after_failed_copy(&delivery(count), &policy(3), JITTER).as_secs();
         assert_eq!((seconds(0), seconds(3), seconds(30)), (1, 8, 10));
         let none =
             Policy { backoff: Backoff { base: Duration::ZERO, ..Backoff::default() }, ..policy(3) };
-        assert_eq!(after_failed_route(&facts(9), &none, ROLL), Duration::ZERO);
+        assert_eq!(delay_after_failed_copy(&delivery(9), &none, JITTER), Duration::ZERO);
     }
 
-    /// C-7, C-11: the texts say what fired.
     #[test]
-    fn the_reasons_that_the_host_gives_name_what_fired() {
-        let copy = Facts { routed_copy: true, ..facts(3) };
+    fn c_11_a_rejection_names_its_cause() {
+        let copy = DeliveryInfo { is_rejected_copy: true, ..delivery(3) };
         let texts = [
-            (decide(&DEFER, &facts(2), &policy(3), ROLL), "delivery 3 of 3"),
-            (decide(&DEFER, &copy, &policy(3), ROLL), "stamped in this rejected copy"),
-            (decide(&trap(), &facts(2), &policy(3), ROLL), "fault trap: boom"),
+            (decide(&DEFER, &delivery(2), &policy(3), JITTER), "delivery 3 of 3"),
+            (decide(&DEFER, &copy, &policy(3), JITTER), "stamped in this rejected copy"),
+            (decide(&trap(), &delivery(2), &policy(3), JITTER), "fault trap: boom"),
         ];
         for (decision, expected) in texts {
-            let Decision::Route(Reason::DeliveryError, why) = decision else {
-                unreachable!("not routed")
+            let Decision::Reject(Reason::DeliveryError, cause) = decision else {
+                unreachable!("not rejected")
             };
-            assert!(why.to_string().contains(expected), "{why}");
+            assert!(cause.to_string().contains(expected), "{cause}");
         }
     }
 }

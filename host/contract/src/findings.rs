@@ -1,6 +1,6 @@
-//! Findings: what a configuration will do that its author hardly meant, said before anything is consumed.
+//! Findings: settings that probably don't do what their author wants. They are reported before any message is received.
 //!
-//! The rules are pure and all run; none stops another. Warnings never block a start.
+//! All rules run, also if an earlier one found something. Only errors prevent a start.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -9,10 +9,10 @@ use std::time::Duration;
 use crate::Reason;
 use crate::policy::{Budget, Destinations};
 
-/// A source or destination by its canonical name, so that two spellings of one queue are equal.
+/// A source or destination. Two spellings of the same queue have the same address.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Address {
-    /// The transport's key in the configuration: `embedded`, `sqs`.
+    /// The transport's key in the configuration, for example `sqs`.
     pub transport: &'static str,
     /// The canonical name.
     pub name: String,
@@ -24,22 +24,22 @@ impl fmt::Display for Address {
     }
 }
 
-/// Which rule found something.
+/// The rule behind a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Rule {
-    /// Budget 0 or below −1.
+    /// `max_deliveries` is 0 or less than −1.
     F1,
-    /// The broker's own limit comes first.
+    /// The broker's own limit applies before `max_deliveries`.
     F2,
-    /// The budget can't be enforced.
+    /// `max_deliveries` can't be enforced.
     F3,
-    /// An unbounded retry.
+    /// Messages may be retried forever.
     F4,
-    /// A destination that loops, or is missing.
+    /// A destination is missing, or leads back to its source.
     F5,
-    /// A budget without backoff.
+    /// Messages are retried without a delay.
     F6,
-    /// A deduplication time shorter than a redelivery can take.
+    /// Messages may return after their marks for deduplication have expired.
     F7,
 }
 
@@ -58,12 +58,12 @@ impl fmt::Display for Rule {
     }
 }
 
-/// Whether a finding blocks the start.
+/// Whether a finding prevents the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Severity {
-    /// It doesn't.
+    /// The host starts.
     Warning,
-    /// It does.
+    /// The host doesn't start.
     Error,
 }
 
@@ -76,16 +76,16 @@ impl fmt::Display for Severity {
     }
 }
 
-/// One thing found.
+/// A finding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// By which rule.
+    /// The rule.
     pub rule: Rule,
-    /// How bad it is.
+    /// Whether it prevents the start.
     pub severity: Severity,
-    /// In which subscription.
+    /// The subscription.
     pub subscription: String,
-    /// What and why, and what to do.
+    /// What happens, why, and what to do about it.
     pub text: String,
 }
 
@@ -95,23 +95,23 @@ impl fmt::Display for Finding {
     }
 }
 
-/// What the rules need to know of a subscription.
+/// What the rules need to know about a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionFacts {
-    /// Its name.
+    /// The subscription's name.
     pub name: String,
-    /// Where its messages come from.
+    /// The source.
     pub source: Address,
-    /// Whether it says that its source holds rejected copies.
+    /// `reads_dead_letters`: whether the source holds rejected copies.
     pub rejected: bool,
     /// `max_deliveries`.
     pub budget: Budget,
-    /// M: the most deliveries, the first included, before the broker itself moves a message; where known.
+    /// The number of deliveries after which the broker itself moves a message, if known.
     pub native_limit: Option<u32>,
-    /// The deliveries after which other clients of the same source stop, where the broker itself does nothing then
-    /// (RocketMQ by POP); where known.
+    /// The number of deliveries after which other clients of the same source stop, if known. The broker itself does nothing
+    /// (RocketMQ with POP).
     pub advisory_limit: Option<u32>,
-    /// Why the count can't advance at this source; none where it does.
+    /// Why the delivery count doesn't advance at this source, if it doesn't.
     pub count_stands_still: Option<String>,
     /// `retry.backoff`.
     pub backoff: Duration,
@@ -125,11 +125,11 @@ pub struct SubscriptionFacts {
     pub invalid_message: Option<Address>,
     /// `deduplicate.ttl`.
     pub deduplicate_ttl: Option<Duration>,
-    /// How long the source keeps a message, where known.
+    /// How long the source keeps a message, if known.
     pub retention: Option<Duration>,
 }
 
-/// Every finding about these subscriptions, in the order of the subscriptions and then of the rules.
+/// Returns all findings, sorted by subscription and rule. Loops come last.
 #[must_use]
 pub fn review(subscriptions: &[SubscriptionFacts]) -> Vec<Finding> {
     let mut found: Vec<Finding> =
@@ -146,7 +146,7 @@ fn review_one(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Vec<Finding
         (Rule::F4, unbounded(one)),
         (Rule::F5, discards(one)),
         (Rule::F6, no_backoff(one)),
-        (Rule::F7, short_memory(one)),
+        (Rule::F7, marks_expire_early(one)),
     ];
     checks
         .into_iter()
@@ -174,7 +174,7 @@ fn native_limit_first(one: &SubscriptionFacts) -> Option<String> {
     ))
 }
 
-/// The limit is no M, since the broker does not act on it; who reads the same source by other means does.
+/// The broker itself doesn't apply this limit, but other clients of the same source do.
 fn advisory_limit_passed(one: &SubscriptionFacts) -> Option<String> {
     let Budget::Deliveries(budget) = one.budget else { return None };
     let limit = one.advisory_limit.filter(|limit| budget >= *limit)?;
@@ -184,19 +184,18 @@ fn advisory_limit_passed(one: &SubscriptionFacts) -> Option<String> {
     ))
 }
 
-/// F-3 for one subscription: why its budget can't be enforced; none where it can, or has none. A transport logs
-/// the same text when it opens the channel.
+/// Why a subscription's `max_deliveries` can't be enforced (F-3). `None` if it can be enforced, or isn't set.
 #[must_use]
 pub fn budget_unenforceable(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Option<String> {
     let Budget::Deliveries(budget @ 2..) = one.budget else { return None };
-    let reason = one.count_stands_still.clone().or_else(|| reads_copies(one, all))?;
+    let reason = one.count_stands_still.clone().or_else(|| reads_dead_letters(one, all))?;
     Some(format!(
         "subscription `{}` has max_deliveries = {budget}, which can't be enforced: {reason}",
         one.name
     ))
 }
 
-fn reads_copies(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Option<String> {
+fn reads_dead_letters(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Option<String> {
     let named = all.iter().find(|other| destinations(other).any(|(_, to)| *to == one.source));
     match named {
         Some(other) => Some(format!(
@@ -249,7 +248,7 @@ fn no_backoff(one: &SubscriptionFacts) -> Option<String> {
     })
 }
 
-fn short_memory(one: &SubscriptionFacts) -> Option<String> {
+fn marks_expire_early(one: &SubscriptionFacts) -> Option<String> {
     let ttl = one.deduplicate_ttl?;
     let redelivery = one.window.map(|window| window.saturating_add(one.max_backoff));
     let needed = redelivery.max(one.retention).filter(|needed| ttl < *needed)?;
@@ -266,7 +265,7 @@ fn destinations(one: &SubscriptionFacts) -> impl Iterator<Item = (&'static str, 
     dead_letter.chain(one.invalid_message.iter().map(|to| ("invalid_message", to)))
 }
 
-/// F-5: a message that is rejected again and again must not come back to where it started.
+/// A message that is rejected repeatedly must not return to its first source (F-5).
 fn loops(subscriptions: &[SubscriptionFacts]) -> Vec<Finding> {
     let mut seen: Vec<Vec<usize>> = Vec::new();
     let mut found = Vec::new();
@@ -302,19 +301,19 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionFacts]) -> Option<
     })
 }
 
-/// The shortest way from a subscription over rejection destinations back to its own source.
+/// The shortest chain of rejection destinations from a subscription back to its own source.
 fn chain_back_to(start: usize, subscriptions: &[SubscriptionFacts]) -> Option<Vec<usize>> {
     let goal = &subscriptions.get(start)?.source;
-    let mut came_from: HashMap<usize, usize> = HashMap::new();
+    let mut previous: HashMap<usize, usize> = HashMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
     while let Some(at) = queue.pop_front() {
         for (_, to) in subscriptions.get(at).into_iter().flat_map(destinations) {
             if to == goal {
-                return Some(trace(start, at, &came_from));
+                return Some(trace(start, at, &previous));
             }
             for next in readers_of(to, subscriptions) {
-                if next != start && !came_from.contains_key(&next) {
-                    came_from.insert(next, at);
+                if next != start && !previous.contains_key(&next) {
+                    previous.insert(next, at);
                     queue.push_back(next);
                 }
             }
@@ -330,11 +329,11 @@ fn readers_of<'a>(
     subscriptions.iter().enumerate().filter(|(_, one)| one.source == *address).map(|(i, _)| i)
 }
 
-fn trace(start: usize, end: usize, came_from: &HashMap<usize, usize>) -> Vec<usize> {
+fn trace(start: usize, end: usize, previous: &HashMap<usize, usize>) -> Vec<usize> {
     let mut chain = vec![end];
     let mut at = end;
     while at != start {
-        let Some(before) = came_from.get(&at) else { break };
+        let Some(before) = previous.get(&at) else { break };
         at = *before;
         chain.push(at);
     }

@@ -4,7 +4,7 @@ fn queue(name: &str) -> Address {
     Address { transport: "embedded", name: name.into() }
 }
 
-fn sound(name: &str) -> SubscriptionFacts {
+fn valid(name: &str) -> SubscriptionFacts {
     SubscriptionFacts {
         name: name.into(),
         source: queue(name),
@@ -32,35 +32,35 @@ fn text(one: SubscriptionFacts) -> String {
 }
 
 #[test]
-fn a_sound_subscription_has_no_finding() {
-    assert_eq!(found(&[sound("a")]), []);
+fn a_valid_subscription_has_no_findings() {
+    assert_eq!(found(&[valid("a")]), []);
 }
 
 #[test]
-fn each_rule_speaks_for_itself() {
+fn each_rule_reports_its_own_finding() {
     use Rule::{F1, F2, F3, F4, F5, F6, F7};
     let s = Duration::from_secs;
     let table: Vec<(SubscriptionFacts, Rule, &str)> = vec![
         (
-            SubscriptionFacts { budget: Budget::Suspicious(0), ..sound("a") },
+            SubscriptionFacts { budget: Budget::Suspicious(0), ..valid("a") },
             F1,
             "max_deliveries = 0",
         ),
         (
-            SubscriptionFacts { budget: Budget::Suspicious(-4), ..sound("a") },
+            SubscriptionFacts { budget: Budget::Suspicious(-4), ..valid("a") },
             F1,
             "write -1 for no budget, or 1",
         ),
-        (SubscriptionFacts { native_limit: Some(3), ..sound("a") }, F2, "the effective limit is 3"),
+        (SubscriptionFacts { native_limit: Some(3), ..valid("a") }, F2, "the effective limit is 3"),
         (
-            SubscriptionFacts { count_stands_still: Some("no policy".into()), ..sound("a") },
+            SubscriptionFacts { count_stands_still: Some("no policy".into()), ..valid("a") },
             F3,
             "= 3, which can't be enforced: no policy",
         ),
-        (SubscriptionFacts { rejected: true, ..sound("a") }, F3, "keeps the count"),
-        (SubscriptionFacts { budget: Budget::Unlimited, ..sound("a") }, F4, "without a bound"),
+        (SubscriptionFacts { rejected: true, ..valid("a") }, F3, "keeps the count"),
+        (SubscriptionFacts { budget: Budget::Unlimited, ..valid("a") }, F4, "without a bound"),
         (
-            SubscriptionFacts { dead_letter: None, ..sound("a") },
+            SubscriptionFacts { dead_letter: None, ..valid("a") },
             F5,
             "unacceptable, delivery-error, none",
         ),
@@ -68,14 +68,14 @@ fn each_rule_speaks_for_itself() {
             SubscriptionFacts {
                 dead_letter: None,
                 invalid_message: Some(queue("i")),
-                ..sound("a")
+                ..valid("a")
             },
             F5,
             "as delivery-error, none are",
         ),
-        (SubscriptionFacts { backoff: Duration::ZERO, ..sound("a") }, F6, "without backoff"),
+        (SubscriptionFacts { backoff: Duration::ZERO, ..valid("a") }, F6, "without backoff"),
         (
-            SubscriptionFacts { window: Some(s(600)), deduplicate_ttl: Some(s(659)), ..sound("a") },
+            SubscriptionFacts { window: Some(s(600)), deduplicate_ttl: Some(s(659)), ..valid("a") },
             F7,
             "659 s, and it can come back for 660 s",
         ),
@@ -83,7 +83,7 @@ fn each_rule_speaks_for_itself() {
             SubscriptionFacts {
                 retention: Some(s(600)),
                 deduplicate_ttl: Some(s(599)),
-                ..sound("a")
+                ..valid("a")
             },
             F7,
             "for 600 s",
@@ -96,8 +96,8 @@ fn each_rule_speaks_for_itself() {
 }
 
 #[test]
-fn a_bound_of_any_kind_silences_f_4() {
-    let unlimited = || SubscriptionFacts { budget: Budget::Unlimited, ..sound("a") };
+fn f_4_any_limit_is_enough() {
+    let unlimited = || SubscriptionFacts { budget: Budget::Unlimited, ..valid("a") };
     let windowed = SubscriptionFacts { window: Some(Duration::from_secs(60)), ..unlimited() };
     let native = SubscriptionFacts { native_limit: Some(5), ..unlimited() };
     assert_eq!(found(&[windowed]), []);
@@ -105,8 +105,8 @@ fn a_bound_of_any_kind_silences_f_4() {
 }
 
 #[test]
-fn f_2_a_limit_that_the_broker_does_not_act_on_is_said_and_bounds_nothing() {
-    let advised = |limit| SubscriptionFacts { advisory_limit: Some(limit), ..sound("a") };
+fn f_2_a_limit_that_only_other_clients_apply_does_not_bound_retries() {
+    let advised = |limit| SubscriptionFacts { advisory_limit: Some(limit), ..valid("a") };
     assert_eq!(found(&[advised(4)]), []);
     assert_eq!(found(&[advised(3)]), [(Rule::F2, Severity::Warning)]);
     assert!(text(advised(3)).contains("the effective limit is 3, but other clients"));
@@ -115,33 +115,33 @@ fn f_2_a_limit_that_the_broker_does_not_act_on_is_said_and_bounds_nothing() {
 }
 
 #[test]
-fn a_budget_below_the_native_limit_is_sound() {
-    assert_eq!(found(&[SubscriptionFacts { native_limit: Some(4), ..sound("a") }]), []);
+fn f_2_max_deliveries_may_be_less_than_the_brokers_limit() {
+    assert_eq!(found(&[SubscriptionFacts { native_limit: Some(4), ..valid("a") }]), []);
 }
 
 #[test]
-fn a_budget_of_one_is_enforceable_everywhere() {
+fn f_3_one_delivery_is_always_enforceable() {
     let one = SubscriptionFacts {
         budget: Budget::Deliveries(1),
         count_stands_still: Some("no policy".into()),
-        ..sound("a")
+        ..valid("a")
     };
     assert_eq!(found(&[one]), []);
 }
 
 #[test]
-fn f_3_a_reader_of_a_rejection_destination_has_no_budget() {
-    let reader = SubscriptionFacts { dead_letter: Some(queue("deader")), ..sound("dead") };
-    assert_eq!(found(&[sound("a"), reader]), [(Rule::F3, Severity::Warning)]);
+fn f_3_a_budget_for_rejected_copies_is_not_enforceable() {
+    let reader = SubscriptionFacts { dead_letter: Some(queue("deader")), ..valid("dead") };
+    assert_eq!(found(&[valid("a"), reader]), [(Rule::F3, Severity::Warning)]);
 }
 
-/// FR-10: to itself, over another, by either destination, named once each.
+/// Each loop is reported once, also if it leads through other subscriptions.
 #[test]
-fn fr_10_rejected_messages_cannot_circle() {
+fn f_5_rejected_messages_must_not_return_to_their_source() {
     let to = |name: &str, dead: &str| SubscriptionFacts {
         budget: Budget::Deliveries(1),
         dead_letter: Some(queue(dead)),
-        ..sound(name)
+        ..valid(name)
     };
     let error = [(Rule::F5, Severity::Error)];
     assert_eq!(found(&[to("a", "a")]), error);

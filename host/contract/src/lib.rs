@@ -1,13 +1,13 @@
-//! The delivery contract: what every transport, pump and handler of Pumphouse obeys.
+//! The delivery contract: the rules that every transport, pump and handler of Pumphouse follows.
 //!
-//! Nothing here knows a broker, WebAssembly or an async runtime. What a pump decides is decided by the pure
-//! functions [`admit`] and [`decide()`]; what it talks to are the [`ports`].
+//! This crate knows no broker, no WebAssembly and no async runtime. The pure functions [`admit`] and [`decide()`] decide
+//! what happens to a message. The [`ports`] are the traits that connect a pump to everything else.
 
-pub mod account;
 pub mod causes;
 pub mod copy;
 pub mod count;
 pub mod decide;
+pub mod effective_limits;
 pub mod findings;
 pub mod lease;
 pub mod message;
@@ -16,20 +16,24 @@ pub mod outcome;
 pub mod packed;
 pub mod policy;
 pub mod ports;
-pub mod terms;
+pub mod state;
 pub mod time;
 pub mod trace;
+pub mod usage;
 
-pub use account::{Account, HandlerAccount, TenantStatus};
 pub use causes::with_causes;
-pub use copy::{Outgoing, Provenance, Stamp, rejected_copy};
-pub use count::{Attempt, Count, Counted};
-pub use decide::{Admission, Decision, Facts, Roll, Why, admit, after_failed_route, decide};
+pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, rejected_copy};
+pub use count::{BrokerCount, Count};
+pub use decide::{
+    Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide,
+    delay_after_failed_copy,
+};
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionFacts, review};
 pub use lease::{Lease, LeaseBudget};
 pub use message::{Delivery, HeaderValue, Headers, Message, Receipt};
-pub use outcome::{Ended, Fault, FaultKind, Outcome, Reason, Rejection, Usage};
+pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Rejection};
 pub use packed::Packed;
 pub use policy::{Backoff, Budget, Destination, Destinations, Jitter, OnFault, Policy};
 pub use time::{Clock, Mono, Timestamp};
 pub use trace::TraceContext;
+pub use usage::{HandlerUsage, TenantStatus, Usage};

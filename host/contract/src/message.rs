@@ -1,28 +1,28 @@
-//! What a transport hands over.
+//! Messages and their deliveries.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::{Counted, Lease, Timestamp};
+use crate::{BrokerCount, Lease, Timestamp};
 
-/// The header that names a message's type; a rejected copy repeats it as `originalMessageType`.
+/// The header with a message's type. A rejected copy repeats it as `originalMessageType`.
 pub const TYPE_HEADER: &str = "type";
 
-/// One header's value, kept as the broker has it, so that a copy is faithful.
+/// A header's value, with the broker's data type, so that a rejected copy can keep it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HeaderValue {
     /// Text.
     Text(String),
-    /// A number in decimal digits, as the broker spells it.
+    /// A decimal number, as the broker wrote it.
     Number(String),
     /// Bytes.
     Binary(Bytes),
 }
 
 impl HeaderValue {
-    /// The text of a text or a number; none for bytes.
+    /// The text of a text or number. `None` for bytes.
     #[must_use]
     pub fn as_str(&self) -> Option<&str> {
         match self {
@@ -31,7 +31,7 @@ impl HeaderValue {
         }
     }
 
-    /// How many bytes the value has.
+    /// The length in bytes.
     #[must_use]
     pub fn len(&self) -> usize {
         match self {
@@ -40,7 +40,7 @@ impl HeaderValue {
         }
     }
 
-    /// Whether the value has no byte.
+    /// Whether the length is 0.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -59,7 +59,7 @@ impl From<String> for HeaderValue {
     }
 }
 
-/// Headers in the broker's order. Names are compared letter by letter, as brokers do.
+/// Headers in the broker's order. Names are case-sensitive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Headers(Vec<(String, HeaderValue)>);
 
@@ -70,41 +70,41 @@ impl Headers {
         Self::default()
     }
 
-    /// The first value of that name.
+    /// The first value with this name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&HeaderValue> {
         self.0.iter().find(|(n, _)| n == name).map(|(_, v)| v)
     }
 
-    /// The first value of that name, where it is a text or a number.
+    /// The first value with this name, if it's a text or a number.
     #[must_use]
     pub fn text(&self, name: &str) -> Option<&str> {
         self.get(name).and_then(HeaderValue::as_str)
     }
 
-    /// Adds a header; one of the same name is replaced.
+    /// Adds a header and removes others with the same name.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<HeaderValue>) {
         let name = name.into();
         self.0.retain(|(n, _)| *n != name);
         self.0.push((name, value.into()));
     }
 
-    /// Removes every header of that name.
+    /// Removes all headers with this name.
     pub fn remove(&mut self, name: &str) {
         self.0.retain(|(n, _)| n != name);
     }
 
-    /// Keeps what `keep` says.
+    /// Removes the headers for whose names `keep` returns false.
     pub fn retain(&mut self, mut keep: impl FnMut(&str) -> bool) {
         self.0.retain(|(n, _)| keep(n));
     }
 
-    /// Every header, in order.
+    /// All headers, in order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &HeaderValue)> {
         self.0.iter().map(|(n, v)| (n.as_str(), v))
     }
 
-    /// How many headers there are.
+    /// The number of headers.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
@@ -118,35 +118,35 @@ impl Headers {
 }
 
 impl<N: Into<String>, V: Into<HeaderValue>> FromIterator<(N, V)> for Headers {
-    /// The pairs as they come; a name that comes twice stays twice.
+    /// Keeps all pairs, also those with the same name.
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         Self(pairs.into_iter().map(|(n, v)| (n.into(), v.into())).collect())
     }
 }
 
-/// A message, the same over every delivery.
+/// A message. It is the same in each of its deliveries.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Message {
-    /// The broker's id that stays over redeliveries.
+    /// The broker's message id. Redeliveries have the same id.
     pub id: String,
-    /// What the sender attached. The broker's own counters are not among them (C-6).
+    /// The sender's headers, without the broker's own counters (C-6).
     pub headers: Headers,
-    /// The media type of the body, where the sender named one.
+    /// The media type of the body, if the sender set one.
     pub content_type: Option<String>,
-    /// The key within which an ordered source keeps the order.
+    /// An ordered source keeps messages with the same key in order.
     pub ordering_key: Option<String>,
-    /// When the broker took the message.
+    /// When the message was published.
     pub published_at: Option<Timestamp>,
-    /// The body, byte for byte.
+    /// The body.
     pub body: Bytes,
 }
 
-/// What a transport needs to settle one delivery. Opaque to everyone else.
+/// Identifies a delivery to its transport. Opaque to everyone else.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Receipt(pub Bytes);
 
 impl Receipt {
-    /// The receipt as text, where the transport made it from text.
+    /// The receipt as text, for transports that created it from text.
     #[must_use]
     pub fn as_text(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.0)
@@ -159,20 +159,20 @@ impl From<String> for Receipt {
     }
 }
 
-/// One message handed by a transport to a pump.
+/// One delivery of a message.
 #[derive(Debug, Clone)]
 pub struct Delivery {
-    /// The message; where `undecodable` is set, what could be had of it, with the body as received.
+    /// The message. If it's undecodable: the body as received, and the fields that could be read.
     pub message: Arc<Message>,
-    /// Why the transport could not decode what it received. Such a delivery is `unacceptable` (FR-06).
+    /// Why the transport couldn't decode the message, if it couldn't. The message is then rejected as `unacceptable`.
     pub undecodable: Option<String>,
-    /// Which delivery this is.
-    pub counted: Counted,
-    /// When the message was first delivered to anyone, where the broker tells (S-3).
+    /// The delivery count that the broker reports.
+    pub broker_count: BrokerCount,
+    /// When the message was first delivered, if the broker reports it (S-3).
     pub first_received_at: Option<Timestamp>,
-    /// How long the message is ours.
+    /// How long the broker doesn't deliver the message to anyone else.
     pub lease: Lease,
-    /// What settles it.
+    /// Identifies the delivery when it's settled.
     pub receipt: Receipt,
 }
 

@@ -1,66 +1,61 @@
-//! What a pump saw, for metrics.
+//! The events of a pump, for metrics.
 
 use std::time::Duration;
 
 use crate::decide::Decision;
 use crate::policy::Destination;
-use crate::ports::Failure;
-use crate::{Count, FaultKind, Reason, Usage};
+use crate::ports::SettleFailure;
+use crate::{CallUsage, Count, FaultKind, Reason};
 
-/// What a pump saw, for metrics. Recording must not block.
+/// Something that happened in a pump. `took` is always the duration of the operation.
 #[derive(Debug, Clone, PartialEq)]
-#[expect(missing_docs, reason = "the fields of the short variants are said by the variants")]
+#[expect(missing_docs, reason = "the variants explain their fields")]
 pub enum Event<'a> {
-    /// A receive came back, with so many messages.
+    /// A receive succeeded and returned this many messages.
     Received { messages: usize, took: Duration },
     /// A receive failed.
     ReceiveFailed { kind: &'static str, took: Duration },
-    /// A receive did not come back within its bound and was given up (FR-33).
+    /// A receive didn't return in time and was abandoned.
     ReceiveStalled,
-    /// A call began.
-    Began,
-    /// A call ended and was decided upon.
-    Handled {
-        /// What was decided.
+    /// A handler's call started.
+    CallStarted,
+    /// A handler's call ended.
+    CallEnded {
+        /// What happens to the message.
         decision: &'a Decision,
-        /// The fault, where there was no answer.
+        /// The fault, if the handler didn't answer.
         fault: Option<FaultKind>,
-        /// The count of the delivery.
+        /// The delivery count that the handler saw.
         count: Count,
-        /// How long the call took.
         took: Duration,
-        /// What it used.
-        usage: Usage,
+        /// The resources that the call used.
+        usage: CallUsage,
     },
-    /// A delivery was routed without a call.
-    Turned { reason: Reason },
-    /// A duplicate was acknowledged without a call (S-5).
+    /// A message was rejected without calling the handler.
+    RejectedWithoutCall { reason: Reason },
+    /// A message was released without calling the handler (C-18).
+    ReleasedWithoutCall,
+    /// A duplicate was acknowledged without calling the handler (S-5).
     Duplicate,
-    /// A delivery was given back without a call (C-18).
-    GivenBack,
-    /// A guest asked for a longer delay than the broker gives (S-2).
+    /// A handler asked for a longer delay than the broker supports (S-2).
     DelayShortened,
-    /// A copy was published and confirmed.
-    Routed { to: Destination, reason: Reason, took: Duration },
-    /// A copy could not be published.
-    RouteFailed { to: Destination, reason: Reason },
+    /// A rejected copy was published and confirmed.
+    CopyPublished { to: Destination, reason: Reason, took: Duration },
+    /// A rejected copy couldn't be published.
+    CopyFailed { to: Destination, reason: Reason },
     /// A rejected message had no destination and was removed (C-12).
     Discarded { reason: Reason },
-    /// A settlement ended.
+    /// A settlement succeeded or failed for the last time. `took` includes waiting for the batch.
     Settled {
-        /// `ack` or `release`.
+        /// [`Action::label`](crate::ports::Action::label).
         action: &'static str,
-        /// How it failed, where it did.
-        failure: Option<Failure>,
-        /// How long it took, waiting for its batch included.
+        failure: Option<SettleFailure>,
         took: Duration,
     },
-    /// A copy was read whose stamped count is honoured; for the log line of C-7.
-    CopyRead,
 }
 
-/// Takes note of what a pump saw. One for each subscription.
+/// Records the events of one subscription.
 pub trait Observer: Send + Sync {
-    /// Takes note.
+    /// Records an event. Must not block.
     fn record(&self, event: Event<'_>);
 }

@@ -1,4 +1,4 @@
-//! What a handler says, and what can happen to it instead. The two never share a type.
+//! The result of a handler's call: an outcome if it answered, a fault if it didn't.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,38 +6,38 @@ use std::time::Duration;
 /// The handler's answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Done.
+    /// The message was handled.
     Ack,
-    /// Not now; after this delay, or after the subscription's backoff where there is none.
+    /// Try again after this delay, or after the subscription's backoff.
     Defer(Option<Duration>),
-    /// Never.
+    /// Don't try again.
     Reject(Rejection),
 }
 
-/// The answer "never" and why.
+/// A handler's rejection of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
-    /// Decides the destination.
+    /// Determines the destination.
     pub reason: Reason,
-    /// For the person who will look at the copy.
+    /// Explains the rejection to the person who reads the copy.
     pub description: String,
 }
 
-/// Why a message is rejected; it decides the destination (C-10).
+/// Why a message is rejected. Determines the destination (C-10).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// The message itself can never be handled.
+    /// The message is invalid.
     Unacceptable,
-    /// Handling it failed for good.
+    /// Handling the message failed, and another attempt wouldn't help.
     DeliveryError,
     /// No reason given.
     None,
 }
 
 impl Reason {
-    /// The reason as it is spelled on the wire, the same on every transport.
+    /// The name in `rejectionReason`, the same on every transport.
     #[must_use]
-    pub fn on_the_wire(self) -> &'static str {
+    pub fn wire_name(self) -> &'static str {
         match self {
             Self::Unacceptable => "Unacceptable",
             Self::DeliveryError => "DeliveryError",
@@ -45,7 +45,7 @@ impl Reason {
         }
     }
 
-    /// The reason as a metric label and in logs.
+    /// The name in metrics and logs.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -62,61 +62,59 @@ impl fmt::Display for Reason {
     }
 }
 
-/// What happened to a call that gave no answer.
+/// Why a handler didn't answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// Which of the ways to fail.
+    /// The kind of fault.
     pub kind: FaultKind,
-    /// What a handler's author needs to know, in one or two sentences.
+    /// Explains the fault to the handler's author in one or two sentences.
     pub detail: String,
-    /// Function names of the guest, innermost first, where the component has them.
+    /// The guest's function names, innermost first. Empty if the component has no names.
     pub backtrace: Vec<String>,
     /// The last lines that the handler logged or printed.
     pub last_logs: Vec<String>,
 }
 
 impl Fault {
-    /// A fault with its explanation alone.
+    /// A fault without backtrace and logs.
     #[must_use]
     pub fn new(kind: FaultKind, detail: impl Into<String>) -> Self {
         Self { kind, detail: detail.into(), backtrace: Vec::new(), last_logs: Vec::new() }
     }
 }
 
-/// The ways in which a call can fail, each with a name of its own.
+/// The kinds of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FaultKind {
     /// The guest trapped: a panic, an unreachable instruction, a division by zero.
     Trap,
-    /// The guest left through `exit`.
+    /// The guest called `exit`.
     Exit,
     /// The deadline passed, in guest code or in a host call.
     Deadline,
-    /// The deadline passed while the guest waited for a processor: not its own doing.
+    /// The deadline passed while the guest waited for a processor. The host is to blame.
     Starved,
-    /// The limit on processor time.
+    /// The guest used more processor time than its limit.
     Cpu,
-    /// The memory limit.
+    /// The guest needed more memory than its limit.
     Memory,
-    /// The table limit.
+    /// The guest needed larger tables than its limit.
     Table,
-    /// The stack limit.
+    /// The guest's stack overflowed.
     Stack,
-    /// The budget for log output.
-    LogBudget,
-    /// The answer, or what a host call was given, is larger than the limit.
+    /// The answer, or an argument of a host call, is larger than the limit.
     ResultSize,
-    /// The answer is not a valid one: broken text, a length beyond the memory.
+    /// The answer is invalid, for example because its text isn't UTF-8.
     InvalidResult,
-    /// The component could not be instantiated.
+    /// The component couldn't be instantiated.
     Instantiation,
-    /// The host could not make the call: no version is loaded, or its own machinery failed.
+    /// The host couldn't make the call, for example because no version is loaded.
     Host,
 }
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 12] = [
         Self::Trap,
         Self::Exit,
         Self::Deadline,
@@ -125,14 +123,13 @@ impl FaultKind {
         Self::Memory,
         Self::Table,
         Self::Stack,
-        Self::LogBudget,
         Self::ResultSize,
         Self::InvalidResult,
         Self::Instantiation,
         Self::Host,
     ];
 
-    /// The name, as a metric label, in logs and in a rejection's text.
+    /// The name in metrics, logs and rejected copies.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -144,7 +141,6 @@ impl FaultKind {
             Self::Memory => "memory",
             Self::Table => "table",
             Self::Stack => "stack",
-            Self::LogBudget => "log-budget",
             Self::ResultSize => "result-size",
             Self::InvalidResult => "invalid-result",
             Self::Instantiation => "instantiation",
@@ -152,19 +148,24 @@ impl FaultKind {
         }
     }
 
-    /// The key below `limits` of the limit that was met; none where it was none.
+    /// Whether the host caused the fault, and not the message or its handler.
+    #[must_use]
+    pub fn is_host_fault(self) -> bool {
+        matches!(self, Self::Starved | Self::Host)
+    }
+
+    /// The key of the exceeded limit below `limits`, if a limit caused the fault.
     #[must_use]
     pub fn limit(self) -> Option<&'static str> {
         match self {
             Self::Deadline => Some("deadline"),
             Self::Cpu => Some("cpu"),
             Self::Memory => Some("memory"),
-            Self::Table => Some("table"),
-            Self::LogBudget => Some("log"),
-            Self::ResultSize => Some("result"),
             Self::Trap
             | Self::Exit
             | Self::Starved
+            | Self::Table
+            | Self::ResultSize
             | Self::Stack
             | Self::InvalidResult
             | Self::Instantiation
@@ -179,42 +180,42 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// What a call used.
+/// The resources that a call used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Usage {
-    /// Time on a processor.
+pub struct CallUsage {
+    /// Processor time.
     pub cpu: Duration,
     /// The largest linear memory, in bytes.
     pub memory_peak: u64,
-    /// How long making the instance took.
+    /// The time to create the instance.
     pub instantiation: Duration,
-    /// Calls of the guest to the host.
+    /// The number of host functions that the guest called.
     pub host_calls: u64,
-    /// What the guest was given: the message, and what came back from the host's services, in bytes.
+    /// Bytes that the guest received: the message, and the results of host functions.
     pub bytes_in: u64,
-    /// What the guest gave: its answer, its log and what it sent through the host, in bytes.
+    /// Bytes that the guest sent: its answer, its log, and the arguments of host functions.
     pub bytes_out: u64,
 }
 
-/// How a call ended.
+/// The result of a call and the resources that it used.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ended {
-    /// The answer, or what happened instead.
+pub struct CallReport {
+    /// The handler's answer, or why there is none.
     pub result: Result<Outcome, Fault>,
-    /// What it used.
-    pub usage: Usage,
+    /// The resources that the call used.
+    pub usage: CallUsage,
 }
 
-impl Ended {
-    /// An answer whose use was not measured.
+impl CallReport {
+    /// An answer without measured usage.
     #[must_use]
     pub fn outcome(outcome: Outcome) -> Self {
-        Self { result: Ok(outcome), usage: Usage::default() }
+        Self { result: Ok(outcome), usage: CallUsage::default() }
     }
 
-    /// A fault whose use was not measured.
+    /// A fault without measured usage.
     #[must_use]
     pub fn fault(fault: Fault) -> Self {
-        Self { result: Err(fault), usage: Usage::default() }
+        Self { result: Err(fault), usage: CallUsage::default() }
     }
 }

@@ -1,8 +1,13 @@
-//! What of a rejected copy can't be an attribute of a broker's own, as one JSON text (C-11).
+//! Packs the parts of a rejected copy that its broker can't store as attributes into one JSON text (C-11).
 //!
-//! A text holds, each where there is any: `headers`, a list of `["name", "String" | "Number" | "Binary", "text or
-//! base64"]`; `numbers`, the names of those attributes that are numbers; `orderingKey`. Where it has no room beside the
-//! body it stands behind it, and `{"behindBody": n}` in its place says how many bytes of it there are.
+//! The text is an object with these optional fields:
+//!
+//! - `headers`: a list of `["name", "String" | "Number" | "Binary", "text or base64"]`
+//! - `numbers`: the names of attributes that are numbers
+//! - `orderingKey`
+//!
+//! The text is an attribute of the copy. If it's too long for that, it follows the body, and the attribute is
+//! `{"behindBody": n}` with its length in bytes.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,14 +22,14 @@ const NUMBERS: &str = "numbers";
 const ORDERING_KEY: &str = "orderingKey";
 const BEHIND_BODY: &str = "behindBody";
 
-/// What is packed.
+/// The packed parts of a copy.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Packed {
-    /// Headers that are no attributes.
+    /// Headers that the broker can't store as attributes.
     pub headers: Vec<(String, HeaderValue)>,
-    /// The names of those headers that are attributes, and numbers.
+    /// The names of headers that are stored as attributes and are numbers.
     pub numbers: Vec<String>,
-    /// The ordering key where the message's own is another; empty where the original had none.
+    /// The original's ordering key, if the copy has a different one. Empty if the original had none.
     pub ordering_key: Option<String>,
 }
 
@@ -35,7 +40,7 @@ impl Packed {
         self.headers.is_empty() && self.numbers.is_empty() && self.ordering_key.is_none()
     }
 
-    /// The JSON text, on one line; the control characters below U+0020 are escaped in it.
+    /// The JSON text, on one line. Control characters are escaped.
     #[must_use]
     pub fn text(&self) -> String {
         let mut fields = Map::new();
@@ -51,9 +56,8 @@ impl Packed {
         Value::Object(fields).to_string()
     }
 
-    /// Reads the text that stood in a copy's attribute; where that says so, from behind the body, which is shortened.
-    /// None, and the body is as it was, where it is no such text. Of entries that are none of ours, or have a name of
-    /// the metadata, nothing is taken.
+    /// Unpacks the text in a copy's attribute. If the text follows the body, removes it from there. Returns `None` and
+    /// doesn't change the body if the text is invalid. Ignores invalid headers and headers with reserved names.
     #[must_use]
     pub fn take(text: &str, body: &mut Bytes) -> Option<Self> {
         let Some(length) = length_behind(text) else { return Self::read(text) };
@@ -74,7 +78,7 @@ impl Packed {
     }
 }
 
-/// The text that says that so many bytes stand behind the body.
+/// The attribute of a copy whose packed text follows the body.
 #[must_use]
 pub fn behind(length: usize) -> String {
     json!({ BEHIND_BODY: length }).to_string()
@@ -128,9 +132,9 @@ mod tests {
         (Packed::take(text, &mut body), body)
     }
 
-    /// The format is what copies lie in brokers with: it does not change.
+    /// Brokers hold copies in this format, so it must not change.
     #[test]
-    fn c_11_the_text_is_the_one_that_copies_have() {
+    fn c_11_the_format_is_stable() {
         let text = "{\"headers\":[[\"a\\u0001\",\"String\",\"b\\n\\\"ü\"],[\"\",\"Number\",\"1e3\"],[\"bytes\",\"Binary\",\"AP8=\"]],\"numbers\":[\"n\"],\"orderingKey\":\"key\"}";
         assert_eq!(some().text(), text);
         assert_eq!(taken(text, b"body"), (Some(some()), Bytes::from_static(b"body")));
@@ -142,18 +146,17 @@ mod tests {
     }
 
     #[test]
-    fn c_11_what_stands_behind_the_body_is_taken_off_it() {
+    fn c_11_a_text_behind_the_body_is_removed_from_it() {
         let text = some().text();
         let mut body = Bytes::from(format!("body{text}"));
         assert_eq!(Packed::take(&behind(text.len()), &mut body), Some(some()));
         assert_eq!(body, "body");
     }
 
-    /// C-7: what is none of ours is left alone, and so is the body.
     #[test]
-    fn c_7_foreign_texts_are_none() {
-        let foreign = ["", "7", "[]", "not json", "{\"behindBody\":9}", "{\"behindBody\":2}"];
-        for text in foreign {
+    fn c_7_invalid_texts_are_ignored() {
+        let invalid = ["", "7", "[]", "not json", "{\"behindBody\":9}", "{\"behindBody\":2}"];
+        for text in invalid {
             assert_eq!(taken(text, b"body"), (None, Bytes::from_static(b"body")), "{text}");
         }
         let odd = "{\"headers\":[7,[\"a\"],[\"deliveryCount\",\"String\",\"9\"],[\"b\",\"Binary\",\"?\"],[\"c\",\"x\",\"d\"]],\"numbers\":[7,\"n\"],\"orderingKey\":7,\"more\":1}";
@@ -174,9 +177,8 @@ mod tests {
     }
 
     proptest! {
-        /// C-11: beside the body or behind it, all of it is there again, byte for byte.
         #[test]
-        fn c_11_what_is_packed_is_there_again(
+        fn c_11_unpacking_returns_what_was_packed(
             headers in proptest::collection::vec((any::<String>(), value()), 0..5),
             numbers in any::<Vec<String>>(),
             ordering_key in any::<Option<String>>(),
@@ -185,9 +187,9 @@ mod tests {
             let packed = Packed { headers, numbers, ordering_key };
             let text = packed.text();
             prop_assert!(!text.contains(['\u{1}', '\u{2}', '\n']), "one line");
-            let mut beside = Bytes::from(body.clone());
-            prop_assert_eq!(Packed::take(&text, &mut beside), Some(packed.clone()));
-            prop_assert_eq!(&beside[..], &body[..]);
+            let mut unchanged = Bytes::from(body.clone());
+            prop_assert_eq!(Packed::take(&text, &mut unchanged), Some(packed.clone()));
+            prop_assert_eq!(&unchanged[..], &body[..]);
             let mut whole = Bytes::from([&body[..], text.as_bytes()].concat());
             prop_assert_eq!(Packed::take(&behind(text.len()), &mut whole), Some(packed));
             prop_assert_eq!(&whole[..], &body[..]);

@@ -1,23 +1,24 @@
-//! What a subscription's configuration says about retrying and rejecting.
+//! The settings for retries and rejections.
 
 use std::fmt;
 use std::time::Duration;
 
-use crate::{Count, Reason, Roll};
+use crate::{Count, JitterSample, Reason};
 
-/// `max_deliveries`: the most deliveries, the first included, before a deferral becomes a rejection.
+/// `max_deliveries`: the maximum number of deliveries, including the first. If the last one is deferred, the message is
+/// rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Budget {
-    /// `-1`, the default: no budget.
+    /// `-1`, the default: no maximum.
     Unlimited,
     /// 1 or more.
     Deliveries(u32),
-    /// 0 or below −1: the first deferral rejects, and finding F-1 asks what was meant (C-5).
+    /// 0 or less than −1. The first deferral rejects the message, and finding F-1 warns (C-5).
     Suspicious(i64),
 }
 
 impl Budget {
-    /// The budget that a configured number means.
+    /// Converts the configured number.
     #[must_use]
     pub fn from_configured(number: i64) -> Self {
         match number {
@@ -27,25 +28,21 @@ impl Budget {
         }
     }
 
-    /// Whether a deferral at this count is one too many: c + 1 ≥ R (C-4, C-5).
+    /// Whether a deferral at this count rejects the message: c + 1 ≥ R (C-4, C-5).
     #[must_use]
     pub fn is_spent_by(self, count: Count) -> bool {
         match self {
             Self::Unlimited => false,
-            Self::Deliveries(most) => count.deliveries() >= most,
+            Self::Deliveries(max) => count.deliveries() >= max,
             Self::Suspicious(_) => true,
         }
     }
 
-    /// The count from which a delivery is routed without a call: max(2R, R + 3) (C-17).
+    /// Whether the count is so high that earlier deliveries must have ended without an outcome: c ≥ R. Otherwise, the
+    /// deferral at c + 1 = R would have rejected the message (C-17).
     #[must_use]
-    pub fn guard(self) -> Option<Count> {
-        match self {
-            Self::Unlimited | Self::Suspicious(_) => None,
-            Self::Deliveries(most) => {
-                Some(Count(most.saturating_mul(2).max(most.saturating_add(3))))
-            }
-        }
+    pub fn is_exceeded_by(self, count: Count) -> bool {
+        matches!(self, Self::Deliveries(max) if count.0 >= max)
     }
 }
 
@@ -53,29 +50,29 @@ impl fmt::Display for Budget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unlimited => f.write_str("none"),
-            Self::Deliveries(most) => write!(f, "{most}"),
+            Self::Deliveries(max) => write!(f, "{max}"),
             Self::Suspicious(number) => write!(f, "{number}"),
         }
     }
 }
 
-/// How a delay is spread.
+/// How delays are randomized, so that messages that failed together don't return together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Jitter {
-    /// Anywhere between nothing and the whole delay.
+    /// A random part of the delay.
     Full,
-    /// The delay as it is.
+    /// Always the whole delay.
     None,
 }
 
-/// How long a deferral without a delay of its own waits (S-2).
+/// The delay after a deferral, if the handler doesn't choose one (S-2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backoff {
-    /// After the first delivery.
+    /// The delay after the first delivery. It doubles with each further one.
     pub base: Duration,
-    /// Never longer.
+    /// The maximum delay.
     pub max: Duration,
-    /// How it is spread.
+    /// How the delay is randomized.
     pub jitter: Jitter,
 }
 
@@ -86,55 +83,53 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// base × 2^count, capped, spread by `roll`.
+    /// The delay for a delivery count: base × 2^count, at most `max`.
     #[must_use]
-    pub fn after(&self, count: Count, roll: Roll) -> Duration {
+    pub fn after(&self, count: Count, jitter: JitterSample) -> Duration {
         let factor = 1u32.checked_shl(count.0.min(31)).unwrap_or(u32::MAX);
-        self.spread(self.base.saturating_mul(factor), roll)
+        self.randomize(self.base.saturating_mul(factor), jitter)
     }
 
-    /// The same schedule read off the age of a message whose count can't advance: after an age of
-    /// base × (2^n − 1) the next delay is base × 2^n.
+    /// The same delay for a message whose count doesn't advance. After n delays, its age is about base × (2^n − 1), and the
+    /// next delay is base × 2^n.
     #[must_use]
-    pub fn after_age(&self, age: Duration, roll: Roll) -> Duration {
+    pub fn after_age(&self, age: Duration, jitter: JitterSample) -> Duration {
         if self.base.is_zero() {
             return Duration::ZERO;
         }
-        self.spread(age.saturating_add(self.base), roll)
+        self.randomize(age.saturating_add(self.base), jitter)
     }
 
-    fn spread(&self, delay: Duration, roll: Roll) -> Duration {
+    fn randomize(&self, delay: Duration, jitter: JitterSample) -> Duration {
         let delay = delay.min(self.max);
         match self.jitter {
             Jitter::None => delay,
-            Jitter::Full => delay.mul_f64(roll.0),
+            Jitter::Full => delay.mul_f64(jitter.0),
         }
     }
 }
 
-/// What a fault means for its message.
+/// What happens to a message after a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum OnFault {
-    /// A deferral, under the budget and the window.
+    /// It's deferred. The budget and the window apply.
     #[default]
     Defer,
-    /// A rejection with `delivery-error`, at once.
+    /// It's rejected as `delivery-error`.
     Reject,
 }
 
-/// Everything that [`decide`](crate::decide()) needs to know of a subscription.
+/// The settings that [`decide`](crate::decide()) applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
     /// `max_deliveries`.
     pub budget: Budget,
     /// `retry.backoff`, `retry.max_backoff`, `retry.jitter`.
     pub backoff: Backoff,
-    /// `retry.window`: past it, a deferral becomes a `delivery-error` (S-3).
+    /// `retry.window`: after this time, a deferral becomes a `delivery-error` (S-3).
     pub window: Option<Duration>,
     /// `on_fault`.
     pub on_fault: OnFault,
-    /// Whether messages whose count shows that their lease keeps lapsing are routed without a call (C-17).
-    pub guard: bool,
 }
 
 impl Default for Policy {
@@ -144,7 +139,6 @@ impl Default for Policy {
             backoff: Backoff::default(),
             window: None,
             on_fault: OnFault::default(),
-            guard: true,
         }
     }
 }
@@ -159,7 +153,7 @@ pub enum Destination {
 }
 
 impl Destination {
-    /// The name as a metric label and in logs.
+    /// The name in metrics and logs.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -169,7 +163,7 @@ impl Destination {
     }
 }
 
-/// Which destinations are configured.
+/// Which rejection destinations are configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Destinations {
     /// Whether `dead_letter` is.
@@ -179,8 +173,8 @@ pub struct Destinations {
 }
 
 impl Destinations {
-    /// Where a message of this reason goes; none where the configuration has no place for it (C-10, C-12).
-    /// The dead-letter destination stands in for a missing invalid-message destination, never the reverse.
+    /// The destination for a reason, or `None` if the message is discarded (C-10, C-12). Without an invalid-message
+    /// destination, the dead-letter destination gets all messages; the reverse isn't true.
     #[must_use]
     pub fn choose(self, reason: Reason) -> Option<Destination> {
         let dead_letter = self.dead_letter.then_some(Destination::DeadLetter);
@@ -197,9 +191,9 @@ mod tests {
 
     const MS: fn(u64) -> Duration = Duration::from_millis;
 
-    /// C-4, C-5.
+    /// C-5: a budget of 0 or less than -1 is spent by the first delivery.
     #[test]
-    fn a_budget_is_spent_at_its_edge() {
+    fn c_4_the_last_delivery_spends_the_budget() {
         let table: &[(i64, u32, bool)] = &[
             (-1, 0, false),
             (-1, u32::MAX, false),
@@ -219,51 +213,54 @@ mod tests {
         }
     }
 
-    /// C-17.
     #[test]
-    fn the_guard_stands_at_twice_the_budget_or_three_above_it() {
-        for (configured, guard) in
-            [(1, Some(4)), (2, Some(5)), (3, Some(6)), (10, Some(20)), (-1, None), (0, None)]
-        {
-            assert_eq!(
-                Budget::from_configured(configured).guard(),
-                guard.map(Count),
-                "R {configured}"
-            );
+    fn c_17_a_count_beyond_the_budget_shows_deliveries_without_an_outcome() {
+        for (configured, count, exceeded) in [
+            (1, 0, false),
+            (1, 1, true),
+            (3, 2, false),
+            (3, 3, true),
+            (-1, 99, false),
+            (0, 99, false),
+        ] {
+            let budget = Budget::from_configured(configured);
+            assert_eq!(budget.is_exceeded_by(Count(count)), exceeded, "R {configured}, c {count}");
         }
     }
 
-    /// S-2.
     #[test]
-    fn backoff_doubles_up_to_its_cap() {
+    fn s_2_backoff_doubles_up_to_its_maximum() {
         let backoff = Backoff { base: MS(1000), max: MS(60_000), jitter: Jitter::None };
         for (count, delay) in
             [(0, 1000), (1, 2000), (5, 32_000), (6, 60_000), (40, 60_000), (u32::MAX, 60_000)]
         {
-            assert_eq!(backoff.after(Count(count), Roll::new(0.3)), MS(delay), "count {count}");
+            assert_eq!(
+                backoff.after(Count(count), JitterSample::new(0.3)),
+                MS(delay),
+                "count {count}"
+            );
         }
         for (age, delay) in [(0, 1000), (1000, 2000), (31_000, 32_000), (900_000, 60_000)] {
-            assert_eq!(backoff.after_age(MS(age), Roll::new(0.3)), MS(delay), "age {age}");
+            assert_eq!(backoff.after_age(MS(age), JitterSample::new(0.3)), MS(delay), "age {age}");
         }
     }
 
     #[test]
-    fn full_jitter_spreads_over_the_whole_delay() {
+    fn full_jitter_takes_a_random_part_of_the_delay() {
         let backoff = Backoff { base: MS(1000), max: MS(60_000), jitter: Jitter::Full };
-        assert_eq!(backoff.after(Count(1), Roll::new(0.0)), Duration::ZERO);
-        assert_eq!(backoff.after(Count(1), Roll::new(0.5)), MS(1000));
+        assert_eq!(backoff.after(Count(1), JitterSample::new(0.0)), Duration::ZERO);
+        assert_eq!(backoff.after(Count(1), JitterSample::new(0.5)), MS(1000));
     }
 
     #[test]
-    fn no_backoff_stays_none_at_every_age() {
+    fn without_backoff_there_is_never_a_delay() {
         let backoff = Backoff { base: Duration::ZERO, max: MS(60_000), jitter: Jitter::None };
-        assert_eq!(backoff.after(Count(9), Roll::new(0.9)), Duration::ZERO);
-        assert_eq!(backoff.after_age(MS(90_000), Roll::new(0.9)), Duration::ZERO);
+        assert_eq!(backoff.after(Count(9), JitterSample::new(0.9)), Duration::ZERO);
+        assert_eq!(backoff.after_age(MS(90_000), JitterSample::new(0.9)), Duration::ZERO);
     }
 
-    /// C-10, C-12.
     #[test]
-    fn a_reason_has_one_destination() {
+    fn c_10_each_reason_has_one_destination() {
         use Destination::{DeadLetter, InvalidMessage};
         let table = [
             (true, true, Some(InvalidMessage), Some(DeadLetter)),

@@ -1,4 +1,5 @@
-//! What a pump talks to. Transports, the sandbox, the store and the metrics implement these.
+//! The traits that connect a pump to everything else. Transports, the sandbox, the state store and the metrics implement
+//! them.
 
 use std::future::Future;
 use std::num::NonZeroUsize;
@@ -6,35 +7,27 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::account::{TenantStatus, Tenants};
+pub use crate::effective_limits::{EffectiveHandler, EffectiveLimits, EffectiveTenant};
 pub use crate::observe::{Event, Observer};
-pub use crate::terms::{HandlerTerms, TenantTerms, Terms};
-use crate::{Count, Delivery, Ended, Message, Outgoing, Receipt, Timestamp};
+pub use crate::state::{Commit, MarkKey, State, StateError};
+pub use crate::usage::{TenantStatus, Tenants};
+use crate::{CallReport, Count, Delivery, Fault, FaultKind, Message, Outgoing, Receipt};
 
-/// A future behind a pointer, so that ports can be trait objects.
+/// A boxed future, so that ports can be trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// What a pump asks of a source in one receive.
+/// The arguments of [`Source::receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ask {
-    /// The most messages; at least 1, at most [`Capabilities::receive_batch`].
+pub struct ReceiveRequest {
+    /// The maximum number of messages: from 1 to [`Capabilities::receive_batch`].
     pub max: usize,
-    /// How long to wait for the first; zero looks once.
+    /// How long to wait for the first message. Zero returns immediately.
     pub wait: Duration,
-    /// How long the messages must be ours.
+    /// How long the broker must not deliver the messages to anyone else.
     pub lease: Duration,
 }
 
-/// Where a source takes its lease from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LeaseSetting {
-    /// Each receive names it.
-    OnReceive,
-    /// The source has one of its own, which provisioning sets.
-    OnSource,
-}
-
-/// How good a source's counter is (C-3).
+/// How precise a source's delivery counter is (C-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Counter {
     /// The n-th delivery says n.
@@ -43,121 +36,126 @@ pub enum Counter {
     Approximate,
 }
 
-/// What order a source keeps (S-6).
+/// The order that a source keeps (S-6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ordering {
     /// None.
     None,
-    /// Among the messages of one ordering key, redeliveries included.
+    /// Messages with the same ordering key stay in order, also when they are delivered again.
     Key,
 }
 
-/// What a source can do. Each is a claim that the conformance suite tests.
+/// What a source can do. The conformance suite tests each of these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capabilities {
-    /// The `messaging.system` of OpenTelemetry.
+    /// OpenTelemetry's `messaging.system`.
     pub system: &'static str,
-    /// The most messages of one receive.
+    /// The maximum number of messages in one receive.
     pub receive_batch: usize,
-    /// The most entries of one settle.
+    /// The maximum number of settlements in one request.
     pub settle_batch: usize,
-    /// How long one settle waits for others; zero where a batch saves nothing.
+    /// How long a settlement waits for others, to share a request. Zero if batches save nothing.
     pub settle_linger: Duration,
-    /// How long a receive for less than a full batch waits for handlers that are about to be free; zero where a
-    /// receive costs little.
+    /// How long a receive for less than a full batch waits for handlers to finish. Zero if receives are cheap.
     pub receive_linger: Duration,
-    /// The longest wait of one receive.
-    pub longest_wait: Duration,
-    /// The longest delay of a release.
-    pub longest_delay: Duration,
-    /// Whether that is counted from the receive, so that a handler's time is taken from it (SQS).
+    /// The maximum wait of one receive.
+    pub max_wait: Duration,
+    /// The maximum delay of a release.
+    pub max_delay: Duration,
+    /// Whether the maximum delay counts from the receive, so that the handler's time reduces it (SQS).
     pub delay_counts_from_receive: bool,
-    /// The longest lease.
-    pub longest_lease: Duration,
-    /// Where the lease is set.
-    pub lease_setting: LeaseSetting,
-    /// Whether a delivery that is given back without a call counts all the same (C-18).
-    pub undispatched_release_counts: bool,
-    /// How good the counter is.
+    /// The maximum lease.
+    pub max_lease: Duration,
+    /// Whether [`Source::extend`] can extend a lease without raising the delivery count. If not, a pump receives only what
+    /// its handler can start immediately, and messages wait only briefly.
+    pub extends_lease: bool,
+    /// How precise the delivery counter is.
     pub counter: Counter,
-    /// Whether it advances at all (C-8).
+    /// Whether the count increases at all (C-8).
     pub count_advances: bool,
-    /// What order is kept.
+    /// The order that the source keeps.
     pub ordering: Ordering,
-    /// Whether one receive may bring several messages of one key. A pump then asks for one message at a time,
-    /// since those behind a head that is deferred would lose deliveries without having been handled (C-18).
-    pub batch_may_hold_followers: bool,
+    /// Whether one receive may return several messages with the same key. A pump then receives one message at a time:
+    /// if the first were deferred, the others would lose a delivery without having been handled (C-18).
+    pub batch_may_share_key: bool,
 }
 
-/// How a delivery is settled towards its source.
+/// What to do with a delivery at its source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// Removed.
+    /// Remove the message.
     Ack,
-    /// Back after this time; the transport rounds up to what its broker can say.
+    /// Deliver the message again after this delay. Transports round up to what their broker supports.
     Release(Duration),
 }
 
-/// One settlement.
+impl Action {
+    /// The name in metrics and logs.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Ack => "ack",
+            Self::Release(_) => "release",
+        }
+    }
+}
+
+/// An action for one delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settlement {
-    /// Of which delivery.
+    /// Identifies the delivery.
     pub receipt: Receipt,
-    /// How.
+    /// What to do with it.
     pub action: Action,
 }
 
-/// Why a settlement did not happen.
+/// Why a settlement failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Failure {
-    /// Trying again may help.
+pub enum SettleFailure {
+    /// Another attempt may succeed.
     Retry,
-    /// The lease is lost: the delivery is no longer ours.
+    /// The lease has ended. The broker may already have delivered the message to someone else.
     Gone,
-    /// The broker will not do it.
+    /// The broker refuses the request. Another attempt would fail, too.
     Refused,
 }
 
-/// A settlement that did not happen.
+/// A settlement that failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unsettled {
-    /// What was asked, given back so that it can be asked again.
+pub struct SettleError {
+    /// The settlement, returned for another attempt.
     pub settlement: Settlement,
-    /// Whether asking again may help.
-    pub failure: Failure,
-    /// What the broker said.
+    /// Whether another attempt may succeed.
+    pub failure: SettleFailure,
+    /// The broker's message.
     pub text: String,
 }
 
-/// Why nothing was received.
+/// Why a receive failed. The fields are the source and the broker's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReceiveError {
-    /// The broker can't be reached, or does not answer in time.
+    /// The broker can't be reached, or doesn't answer in time.
     #[error("broker of {0} is unavailable: {1}")]
     Unavailable(String, String),
-    /// The source is not there.
+    /// The source doesn't exist.
     #[error("source {0} does not exist: {1}")]
     Missing(String, String),
-    /// The host may not read it.
+    /// The host has no permission to read the source.
     #[error("reading {0} is denied: {1}")]
     Denied(String, String),
-    /// The broker's answer has no delivery counter, so no budget could be kept. The messages were given back.
-    #[error("broker of {0} reports no delivery count: {1}")]
-    CounterMissing(String, String),
-    /// Anything else that the broker said.
+    /// Any other error.
     #[error("receiving from {0} failed: {1}")]
     Other(String, String),
 }
 
 impl ReceiveError {
-    /// The kind as a metric label.
+    /// The kind of error, as a metric label.
     #[must_use]
     pub fn label(&self) -> &'static str {
         match self {
             Self::Unavailable(..) => "unavailable",
             Self::Missing(..) => "missing",
             Self::Denied(..) => "denied",
-            Self::CounterMissing(..) => "counter-missing",
             Self::Other(..) => "other",
         }
     }
@@ -165,61 +163,85 @@ impl ReceiveError {
 
 /// Where a pump's messages come from.
 ///
-/// A source never retries: the pump does. Its methods may be called concurrently.
+/// A source never retries; the pump does. Its methods may be called concurrently.
 pub trait Source: Send + Sync {
     /// What this source can do.
     fn capabilities(&self) -> &Capabilities;
 
-    /// Up to `ask.max` messages. Returns within `ask.wait` and the time of one request, an empty list where
-    /// none came.
+    /// Receives up to `request.max` messages. Returns an empty list if none arrives. Takes no longer than `request.wait`
+    /// and one request to the broker.
     ///
-    /// Not cancel-safe: messages of a dropped call stay leased until their lease lapses. A pump awaits it.
+    /// Not cancel-safe: if the call is dropped, messages may stay leased until their leases end.
     ///
     /// # Errors
-    /// Says what the broker said; nothing was received then.
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>>;
+    /// The broker's error. No message was received.
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>>;
 
-    /// Settles up to [`Capabilities::settle_batch`] deliveries in one request for each kind of action, and
-    /// answers for each in their order. A request that fails as a whole fails for each.
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>>;
+    /// Settles up to [`Capabilities::settle_batch`] deliveries, with one request for each kind of action. Returns one
+    /// result for each delivery, in the same order. If a request fails, so does each of its deliveries.
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>>;
 
-    /// Ends the waits of receives in progress, where nothing can be lost by it; a drain is quicker then.
+    /// Extends the lease of a delivery, so that it ends `lease` from now. Doesn't raise the delivery count. Only called if
+    /// [`Capabilities::extends_lease`] is true.
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>>;
+
+    /// Ends the waits of receives in progress if no message can be lost by it. Makes a shutdown quicker.
     fn interrupt(&self) {}
 
-    /// How many messages the broker has pushed that nobody has asked for yet; the source holds and extends them.
+    /// The number of messages that the broker has pushed and no receive has returned yet. The source extends their leases.
     fn held(&self) -> usize {
         0
     }
 
-    /// How many messages came again, so far, while their delivery before was handled.
+    /// The number of messages so far that were delivered again while their previous delivery was being handled.
     fn duplicates(&self) -> u64 {
         0
     }
 
-    /// Lets go of connections. Deliveries that are not settled lapse.
+    /// Closes connections. Deliveries that aren't settled are delivered again when their leases end.
     fn close(&self) -> BoxFuture<'_, ()>;
 }
 
-/// Why a message could not be published.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum PublishError {
-    /// The broker can't be reached, or did not confirm in time: the message may or may not be there.
-    #[error("destination {0} is unavailable: {1}")]
-    Unavailable(String, String),
-    /// The destination is not there.
-    #[error("destination {0} does not exist: {1}")]
-    Missing(String, String),
-    /// The broker will not take it.
-    #[error("destination {0} refused the message: {1}")]
-    Refused(String, String),
+/// Implements [`Source::extend`] for brokers that extend a lease and delay a release by the same request, and whose
+/// receipts stay valid during the delay: SQS and Pub/Sub.
+///
+/// # Errors
+/// Those of [`Source::settle`].
+pub async fn extend_by_release(
+    source: &dyn Source,
+    receipt: Receipt,
+    lease: Duration,
+) -> Result<(), SettleError> {
+    let extension = Settlement { receipt, action: Action::Release(lease) };
+    source.settle(vec![extension]).await.pop().unwrap_or(Ok(()))
 }
 
-/// How full a destination is; unknown where the broker can't tell.
+/// Why a publish failed. The fields are the destination and the broker's message.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PublishError {
+    /// The broker can't be reached, or didn't confirm in time. The message may have been published.
+    #[error("destination {0} is unavailable: {1}")]
+    Unavailable(String, String),
+    /// The destination doesn't exist.
+    #[error("destination {0} does not exist: {1}")]
+    Missing(String, String),
+    /// The broker refused the message.
+    #[error("destination {0} refused the message: {1}")]
+    Refused(String, String),
+    /// The broker refused a rejected copy. It may accept the copy with less metadata.
+    #[error("destination {0} refused the copy: {1}")]
+    CopyRefused(String, String),
+}
+
+/// How many messages are in a destination. Fields are `None` if the broker doesn't report them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Depth {
-    /// Messages waiting, in progress or delayed.
+    /// Messages that are waiting, in progress or delayed.
     pub messages: Option<u64>,
-    /// The age of the oldest.
+    /// The age of the oldest message.
     pub oldest_age: Option<Duration>,
 }
 
@@ -228,47 +250,47 @@ pub trait Sink: Send + Sync {
     /// The destination as configured, for logs and errors.
     fn name(&self) -> &str;
 
-    /// Publishes and waits for the broker's confirmation; gives the broker's id. Never retries and never makes
-    /// the destination. A dropped call may have published.
+    /// Publishes a message, waits for the broker's confirmation and returns the broker's message id. Never retries and
+    /// never creates the destination. If the call is dropped, the message may have been published.
     ///
     /// # Errors
-    /// The message is not there, or it is not known whether it is.
+    /// The message wasn't published, or the host can't know whether it was.
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>>;
 
-    /// How full the destination is.
+    /// Returns how many messages are in the destination.
     ///
     /// # Errors
-    /// The broker can't be asked.
+    /// The broker didn't answer.
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>>;
 }
 
-/// One call of a handler.
+/// The arguments of a handler's call.
 #[derive(Debug, Clone)]
 pub struct Invocation {
     /// The message.
     pub message: Arc<Message>,
     /// The source as configured.
     pub source: Arc<str>,
-    /// The subscription, for the log.
+    /// The subscription, for logs.
     pub subscription: Arc<str>,
-    /// What the handler is told.
+    /// The delivery count that the handler sees.
     pub count: Count,
 }
 
-/// A handler behind its sandbox.
+/// A message handler.
 pub trait Handler: Send + Sync {
-    /// Takes the version that this call will run, so that what is logged and stamped is what ran.
-    fn begin(&self) -> Arc<dyn Version>;
+    /// The current version. Use one version for all of a message's processing, so that logs and rejected copies name the
+    /// version that ran.
+    fn version(&self) -> Arc<dyn Version>;
 
-    /// How many calls can run at once, where there is a limit of its own.
-    fn slots(&self) -> Option<usize>;
+    /// The handler's own limit on concurrent calls, if it has one.
+    fn max_calls(&self) -> Option<usize>;
 
-    /// Resolves when there is room for calls, and says for how many beside those that are under way; none where it
-    /// does not matter. A pump asks before each receive, so that a tenant whose calls wait too long receives less
-    /// instead of receiving what starves (C-18).
+    /// Waits until the tenant can run more calls, and returns how many. `None` means that the number doesn't matter now.
+    /// A pump calls this before each receive, so that it receives less if the tenant's calls wait too long (C-18).
     ///
-    /// Takes no longer than a call's deadline. Cancel-safe: it reserves nothing.
-    fn welcome(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
+    /// Takes no longer than a call's deadline. Reserves nothing. Cancel-safe.
+    fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(std::future::ready(None))
     }
 }
@@ -281,75 +303,64 @@ pub trait Version: Send + Sync {
     /// SHA-256 of the component, in hexadecimal.
     fn digest(&self) -> &str;
 
-    /// Calls the handler. Its deadline, memory and output are the sandbox's to bound; the call ends within the
-    /// deadline and 100 ms. Dropping the future ends the call.
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended>;
-}
+    /// Whether a fault with this much text may be logged now. If not, the line is counted as dropped. The first fault of
+    /// each kind may always be logged.
+    fn may_log_fault(&self, _kind: FaultKind, _text_bytes: usize) -> bool {
+        true
+    }
 
-/// What makes a message a duplicate (S-5).
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct MarkKey {
-    /// `tenant/subscription/leg`: what one consumer handled says nothing about another.
-    pub scope: Arc<str>,
-    /// The idempotency key.
-    pub key: String,
-}
-
-/// What is stored before a delivery is acknowledged.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Commit {
-    /// The message that is handled.
-    pub mark: MarkKey,
-    /// Until when it is remembered.
-    pub until: Timestamp,
-}
-
-/// The store failed. Nothing is acknowledged on its account.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("state store {path}: {text}")]
-pub struct StateError {
-    /// Which store.
-    pub path: String,
-    /// What it said.
-    pub text: String,
-}
-
-/// The host's own store.
-pub trait State: Send + Sync {
-    /// Whether the message was handled, and is still remembered at `now`.
+    /// Waits for a free instance. The call's deadline hasn't started yet. Cancel-safe.
     ///
     /// # Errors
-    /// The store can't be read.
-    fn seen<'a>(
-        &'a self,
-        key: &'a MarkKey,
-        now: Timestamp,
-    ) -> BoxFuture<'a, Result<bool, StateError>>;
+    /// The host can't call this version now, for example because its component can't be loaded.
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>>;
 
-    /// Stores in one transaction. Not to be dropped between the commit and the acknowledgement.
-    ///
-    /// # Errors
-    /// Nothing was stored.
-    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>>;
+    /// Waits for a free instance and calls the handler.
+    fn call(&self, invocation: Invocation) -> BoxFuture<'_, CallReport> {
+        Box::pin(async move {
+            match self.ready().await {
+                Ok(call) => call.run(invocation).await,
+                Err(fault) => CallReport::fault(fault),
+            }
+        })
+    }
 }
 
-/// How a pump is doing.
+/// A call that can start immediately. Dropping it frees its instance.
+pub trait Call: Send {
+    /// Calls the handler. The sandbox enforces the deadline and all other limits: the call ends at most 100 ms after its
+    /// deadline. Dropping the future aborts the call.
+    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport>;
+}
+
+/// Handlers that need no sandbox, and wrappers, can use a closure as a call.
+impl<F, R> Call for F
+where
+    F: FnOnce(Invocation) -> R + Send,
+    R: Future<Output = CallReport> + Send + 'static,
+{
+    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
+        Box::pin((*self)(invocation))
+    }
+}
+
+/// The condition of a pump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Condition {
-    /// It has not yet had an answer from its broker.
+    /// The broker hasn't answered yet.
     Starting,
-    /// The last receive was answered.
+    /// The broker answered the last receive.
     Running,
-    /// The last receive failed, or never came back.
+    /// The last receive failed or timed out.
     Waiting,
-    /// It gives back what it holds and ends.
+    /// The pump receives nothing more, and finishes or releases its messages.
     Draining,
-    /// It has ended.
+    /// The pump has ended.
     Stopped,
 }
 
 impl Condition {
-    /// The name, in the status and in logs.
+    /// The name in logs and in the status.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -362,81 +373,81 @@ impl Condition {
     }
 }
 
-/// What can be seen of one subscription from outside.
+/// The status of a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionStatus {
-    /// Its name.
+    /// The subscription's name.
     pub name: String,
-    /// How it is doing.
+    /// The condition of its pump.
     pub condition: Condition,
-    /// Why, where it waits.
+    /// Why it waits, if it does.
     pub problem: Option<String>,
-    /// Deliveries in progress.
+    /// The number of messages in progress.
     pub in_flight: usize,
     /// How long the oldest of them has been in progress.
     pub oldest_in_progress: Option<Duration>,
-    /// The handler.
+    /// The handler's name.
     pub handler: String,
 }
 
-/// What the admin side sees of the subscriptions.
+/// The subscriptions of a running host, for the admin API.
 pub trait Subscriptions: Send + Sync {
-    /// Every subscription, by name.
+    /// All subscriptions, sorted by name.
     fn list(&self) -> Vec<SubscriptionStatus>;
 
-    /// Why the configuration on disk is not the one in force; none where it is.
+    /// Why the configuration on disk isn't in use; `None` if it is.
     fn rejected_configuration(&self) -> Option<String>;
 }
 
-/// What can be seen of one handler from outside.
+/// The status of a handler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HandlerStatus {
     /// `tenant/name`.
     pub name: String,
-    /// The version in use.
+    /// The digest of the version in use. Empty if there is none.
     pub digest: String,
-    /// Where it was read from.
+    /// The component's file.
     pub component: String,
-    /// Why the file that is there now is not in use; none where it is.
+    /// Why the file's current content isn't in use; `None` if it is.
     pub problem: Option<String>,
 }
 
-/// What the admin side sees of the handlers.
+/// The handlers of a running host, for the admin API.
 pub trait Handlers: Send + Sync {
-    /// Every handler, by name.
+    /// All handlers, sorted by name.
     fn list(&self) -> Vec<HandlerStatus>;
 }
 
-/// A message that waits in a queue of the embedded broker, as an operator sees it.
+/// A message in a queue of the embedded broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiting {
+pub struct QueuedMessage {
     /// The message.
     pub message: Arc<Message>,
     /// How often it was delivered.
     pub deliveries: u32,
-    /// `ready`, `delayed`, `leased`, or `behind` another of its ordering key.
+    /// `ready`, `delayed`, `leased`, or `behind` another message with the same ordering key.
     pub state: &'static str,
 }
 
-/// The queues of the embedded broker, for an operator on the same machine. Other brokers have tools of their own.
+/// The queues of the embedded broker, for the admin API.
 pub trait Queues: Send + Sync {
-    /// Puts a message on a queue and waits until it is stored; gives its id.
+    /// Publishes a message, waits until it is stored and returns its id.
     ///
     /// # Errors
-    /// The queue does not exist, or does not take it. Nothing was stored.
+    /// The queue doesn't exist, or refuses the message. Nothing was stored.
     fn publish<'a>(
         &'a self,
         queue: &'a str,
         message: Outgoing,
     ) -> BoxFuture<'a, Result<String, PublishError>>;
 
-    /// The oldest messages of a queue, at most `max`. Nothing is delivered or counted by it.
+    /// Returns the oldest messages of a queue, at most `max`, without delivering them.
     ///
     /// # Errors
-    /// The queue does not exist.
+    /// The queue doesn't exist.
     fn peek<'a>(
         &'a self,
         queue: &'a str,
         max: usize,
-    ) -> BoxFuture<'a, Result<Vec<Waiting>, PublishError>>;
+    ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>>;
 }

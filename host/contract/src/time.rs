@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-/// A point in time by the wall clock, in milliseconds since 1970-01-01T00:00:00Z.
+/// A time of the wall clock, in milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(pub u64);
 
 impl Timestamp {
-    /// How long ago `earlier` was. A clock that stepped back makes it zero, never negative.
+    /// The time since `earlier`. Zero if the clock was set back.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_millis(self.0.saturating_sub(earlier.0))
@@ -22,29 +22,29 @@ impl Timestamp {
     }
 }
 
-/// A point in time by the monotonic clock: the time since an origin that the clock chose.
+/// A time of the monotonic clock, since an origin that the clock chose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Mono(pub Duration);
 
 impl Mono {
-    /// This point, later by `by`.
+    /// This time plus a duration.
     #[must_use]
-    pub fn plus(self, by: Duration) -> Self {
-        Self(self.0.saturating_add(by))
+    pub fn plus(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(duration))
     }
 
-    /// The time from `earlier` to this point; zero where `earlier` is later.
+    /// The time since `earlier`. Zero if `earlier` is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }
 }
 
-/// The only way to the time.
+/// The clocks. All code gets the time from here, so that tests can replace it.
 pub trait Clock: Send + Sync {
-    /// For ages and time-to-lives; it may step.
+    /// For ages and expiry times. May jump.
     fn wall(&self) -> Timestamp;
-    /// For leases and deadlines; it never steps.
+    /// For leases and deadlines. Never jumps.
     fn mono(&self) -> Mono;
 }
 
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_steps_back_makes_ages_zero() {
+    fn an_age_is_zero_if_the_clock_was_set_back() {
         assert_eq!(Timestamp(5).since(Timestamp(9)), Duration::ZERO);
         assert_eq!(
             Mono(Duration::from_secs(1)).since(Mono(Duration::from_secs(2))),

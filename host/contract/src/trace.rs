@@ -7,26 +7,24 @@ use crate::Headers;
 /// The header that carries the context.
 pub const TRACEPARENT: &str = "traceparent";
 
-/// The flag that says that the caller may have recorded its part of the trace.
+/// The flag of a trace that the caller may have recorded.
 const SAMPLED: u8 = 1;
 
-/// Where a message stands in its trace.
-///
-/// Its `Display` is a `traceparent` of version 00.
+/// A trace context. `Display` formats it as a `traceparent` header of version 00.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct TraceContext {
-    /// The trace; never 0.
+    /// The trace's id. Never 0.
     pub trace_id: u128,
-    /// The span that caused this; never 0.
+    /// The id of the span that sent the message. Never 0.
     pub parent_id: u64,
-    /// Whether the caller may have recorded its part.
+    /// Whether the caller may have recorded the trace.
     pub sampled: bool,
 }
 
 impl TraceContext {
-    /// Reads a `traceparent`, without allocating. None where it is not a valid one, as if there were none.
+    /// Parses a `traceparent` header, without allocating. Returns `None` if it's invalid.
     ///
-    /// A version later than 00 is read by its first four parts, as the specification asks.
+    /// Of later versions than 00, only the first four parts are read, as the specification demands.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (version, rest) = text.split_once('-')?;
@@ -44,31 +42,31 @@ impl TraceContext {
         )
     }
 
-    /// Where the message with these headers stands.
+    /// The context in a message's headers.
     #[must_use]
     pub fn of(headers: &Headers) -> Option<Self> {
         headers.text(TRACEPARENT).and_then(Self::parse)
     }
 
-    /// A context of these parts. None where an id is 0, which the specification forbids.
+    /// Returns `None` if an id is 0, which the specification forbids.
     #[must_use]
     pub fn new(trace_id: u128, parent_id: u64, sampled: bool) -> Option<Self> {
         (trace_id != 0 && parent_id != 0).then_some(Self { trace_id, parent_id, sampled })
     }
 
-    /// The context to hand on from a span of ours. `span_id` is drawn by chance; 0 stands for 1.
+    /// The context for messages that a new span sends. `span_id` must be random. 0 becomes 1.
     #[must_use]
     pub fn child(self, span_id: u64) -> Self {
         Self { parent_id: span_id.max(1), ..self }
     }
 
-    /// The trace id for logs: 32 hexadecimal digits.
+    /// The trace's id for logs: 32 hexadecimal digits.
     #[must_use]
     pub fn trace(self) -> impl fmt::Display {
         Hexadecimal::<32>(self.trace_id)
     }
 
-    /// The id of the causing span for logs: 16 hexadecimal digits.
+    /// The parent span's id for logs: 16 hexadecimal digits.
     #[must_use]
     pub fn parent(self) -> impl fmt::Display {
         Hexadecimal::<16>(u128::from(self.parent_id))
@@ -95,7 +93,7 @@ impl<const DIGITS: usize> fmt::Display for Hexadecimal<DIGITS> {
     }
 }
 
-/// Exactly so many lower-case digits; the specification allows no others.
+/// Parses exactly this many lower-case digits. The specification allows no others.
 fn hexadecimal(text: &str, digits: usize) -> Option<u128> {
     let valid = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
     (text.len() == digits && text.bytes().all(valid))
@@ -109,7 +107,7 @@ mod tests {
     const EXAMPLE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
     #[test]
-    fn the_example_of_the_specification_is_read_and_written() {
+    fn the_specifications_example_is_parsed_and_formatted() {
         let context = TraceContext::parse(EXAMPLE).unwrap();
         assert_eq!(context.trace_id, 0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736);
         assert_eq!(context.parent_id, 0x00f0_67aa_0ba9_02b7);
@@ -120,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_valid_is_none() {
+    fn invalid_headers_are_ignored() {
         for text in [
             "",
             "-",
@@ -145,13 +143,13 @@ mod tests {
     }
 
     #[test]
-    fn a_later_version_is_read_by_its_first_parts() {
+    fn only_the_first_parts_of_a_later_version_are_read() {
         let later = "cc-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01-what-comes";
         assert_eq!(TraceContext::parse(later), TraceContext::parse(EXAMPLE));
     }
 
     #[test]
-    fn only_the_first_flag_says_sampled() {
+    fn only_the_first_flag_means_sampled() {
         for (flags, sampled) in [("00", false), ("01", true), ("02", false), ("ff", true)] {
             let text = format!("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-{flags}");
             assert_eq!(TraceContext::parse(&text).map(|c| c.sampled), Some(sampled), "{flags}");
@@ -159,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_child_stays_in_its_trace_and_is_never_without_an_id() {
+    fn a_child_has_the_same_trace_and_a_valid_id() {
         let context = TraceContext::parse(EXAMPLE).unwrap();
         let child = context.child(7);
         assert_eq!((child.trace_id, child.parent_id), (context.trace_id, 7));

@@ -1,12 +1,13 @@
-//! What holds of every decision, whatever the handler says and whatever is known of the delivery.
+//! Rules for all decisions, tested with random results, deliveries and policies.
 #![allow(missing_docs, clippy::indexing_slicing, reason = "a test")]
 
 use std::time::Duration;
 
 use proptest::prelude::*;
 use pumphouse_contract::{
-    Admission, Backoff, Budget, Count, Decision, Facts, Fault, FaultKind, Jitter, OnFault, Outcome,
-    Policy, Reason, Rejection, Roll, admit, after_failed_route, decide,
+    Admission, Backoff, Budget, Count, Decision, DeliveryInfo, Fault, FaultKind, Jitter,
+    JitterSample, OnFault, Outcome, Policy, Reason, Rejection, admit, decide,
+    delay_after_failed_copy,
 };
 
 fn reason() -> impl Strategy<Value = Reason> {
@@ -21,7 +22,7 @@ fn duration() -> impl Strategy<Value = Duration> {
     ]
 }
 
-fn ended() -> impl Strategy<Value = Result<Outcome, Fault>> {
+fn result() -> impl Strategy<Value = Result<Outcome, Fault>> {
     prop_oneof![
         Just(Ok(Outcome::Ack)),
         proptest::option::of(duration()).prop_map(|delay| Ok(Outcome::Defer(delay))),
@@ -49,93 +50,92 @@ fn policy() -> impl Strategy<Value = Policy> {
         backoff,
         proptest::option::of(duration()),
         any::<bool>(),
-        any::<bool>(),
     )
-        .prop_map(|(wild, tame, is_tame, backoff, window, reject, guard)| Policy {
+        .prop_map(|(wild, tame, is_tame, backoff, window, reject)| Policy {
             budget: Budget::from_configured(if is_tame { tame } else { wild }),
             backoff,
             window,
             on_fault: if reject { OnFault::Reject } else { OnFault::Defer },
-            guard,
         })
 }
 
-fn facts() -> impl Strategy<Value = Facts<'static>> {
+fn delivery() -> impl Strategy<Value = DeliveryInfo<'static>> {
     let count = prop_oneof![0u32..20, any::<u32>()];
     (
         count,
         any::<bool>(),
         any::<bool>(),
         any::<bool>(),
+        0u32..6,
         proptest::option::of(duration()),
         duration(),
     )
-        .prop_map(|(count, advances, routed_copy, undecodable, age, longest_release)| Facts {
-            count: Count(count),
-            advances,
-            routed_copy,
-            undecodable: undecodable.then_some("garbled"),
-            age,
-            longest_release,
-        })
+        .prop_map(
+            |(count, count_advances, is_rejected_copy, undecodable, calls, age, max_delay)| {
+                DeliveryInfo {
+                    count: Count(count),
+                    count_advances,
+                    is_rejected_copy,
+                    undecodable: undecodable.then_some("garbled"),
+                    unfinished_calls: calls,
+                    age,
+                    max_delay,
+                }
+            },
+        )
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
-    /// No outcome, fault or count acknowledges without an `ack`; and an `ack` always does.
     #[test]
-    fn only_an_ack_acknowledges(ended in ended(), facts in facts(), policy in policy(), roll in 0.0f64..1.0) {
-        let decision = decide(&ended, &facts, &policy, Roll::new(roll));
-        prop_assert_eq!(decision == Decision::Ack, ended == Ok(Outcome::Ack));
+    fn only_an_ack_acknowledges(result in result(), delivery in delivery(), policy in policy(), jitter in 0.0f64..1.0) {
+        let decision = decide(&result, &delivery, &policy, JitterSample::new(jitter));
+        prop_assert_eq!(decision == Decision::Ack, result == Ok(Outcome::Ack));
     }
 
-    /// A handler's rejection is routed by its own reason, whatever the budget says.
     #[test]
-    fn a_rejection_keeps_its_reason(reason in reason(), facts in facts(), policy in policy()) {
-        let ended = Ok(Outcome::Reject(Rejection { reason, description: "no".into() }));
-        let decision = decide(&ended, &facts, &policy, Roll::new(0.5));
-        prop_assert!(matches!(decision, Decision::Route(routed, _) if routed == reason));
+    fn a_handlers_rejection_keeps_its_reason(reason in reason(), delivery in delivery(), policy in policy()) {
+        let result = Ok(Outcome::Reject(Rejection { reason, description: "no".into() }));
+        let decision = decide(&result, &delivery, &policy, JitterSample::new(0.5));
+        prop_assert!(matches!(decision, Decision::Reject(actual, _) if actual == reason));
     }
 
-    /// A release is never longer than the broker gives (S-2), also after a failed publish, which waits ten seconds
-    /// at most (C-13).
+    /// After a failed copy, it's also never longer than ten seconds (C-13).
     #[test]
-    fn a_release_is_within_what_the_broker_gives(
-        ended in ended(), facts in facts(), policy in policy(), roll in 0.0f64..1.0,
+    fn s_2_a_delay_is_never_longer_than_the_brokers_maximum(
+        result in result(), delivery in delivery(), policy in policy(), jitter in 0.0f64..1.0,
     ) {
-        let roll = Roll::new(roll);
-        if let Decision::Release { after, .. } = decide(&ended, &facts, &policy, roll) {
-            prop_assert!(after <= facts.longest_release);
+        let jitter = JitterSample::new(jitter);
+        if let Decision::Release { delay, .. } = decide(&result, &delivery, &policy, jitter) {
+            prop_assert!(delay <= delivery.max_delay);
         }
-        let failed = after_failed_route(&facts, &policy, roll);
-        prop_assert!(failed <= facts.longest_release && failed <= Duration::from_secs(10));
+        let failed = delay_after_failed_copy(&delivery, &policy, jitter);
+        prop_assert!(failed <= delivery.max_delay && failed <= Duration::from_secs(10));
     }
 
-    /// With a budget of 1 or more no deferral is released at or past it (C-4); without one the count never rejects.
     #[test]
-    fn the_budget_is_the_edge(facts in facts(), policy in policy()) {
-        let decision = decide(&Ok(Outcome::Defer(None)), &facts, &policy, Roll::new(0.5));
+    fn c_4_no_deferral_is_released_after_the_last_delivery(delivery in delivery(), policy in policy()) {
+        let decision = decide(&Ok(Outcome::Defer(None)), &delivery, &policy, JitterSample::new(0.5));
         let released = matches!(decision, Decision::Release { .. });
         match policy.budget {
-            Budget::Deliveries(most) if facts.count.deliveries() >= most => prop_assert!(!released),
+            Budget::Deliveries(max) if delivery.count.deliveries() >= max => prop_assert!(!released),
             Budget::Suspicious(_) => prop_assert!(!released),
             Budget::Unlimited if policy.window.is_none() => prop_assert!(released),
             Budget::Unlimited | Budget::Deliveries(_) => {}
         }
     }
 
-    /// What can't be decoded never reaches a handler, and what can is turned away only by the guard (C-17).
+    /// The delivery count doesn't matter.
     #[test]
-    fn admission_is_refused_for_two_reasons_alone(facts in facts(), policy in policy()) {
-        match admit(&facts, &policy) {
-            Admission::Route(Reason::Unacceptable, _) => prop_assert!(facts.undecodable.is_some()),
-            Admission::Route(Reason::DeliveryError, _) => {
-                let guard = policy.budget.guard();
-                prop_assert!(guard.is_some_and(|guard| facts.count >= guard) && !facts.routed_copy);
+    fn c_17_a_handler_gets_all_messages_except_undecodable_and_deadly_ones(delivery in delivery()) {
+        match admit(&delivery) {
+            Admission::Reject(Reason::Unacceptable, _) => prop_assert!(delivery.undecodable.is_some()),
+            Admission::Reject(Reason::DeliveryError, _) => prop_assert!(delivery.unfinished_calls >= 3),
+            Admission::Reject(Reason::None, _) => prop_assert!(false, "not a reason of the host"),
+            Admission::Call => {
+                prop_assert!(delivery.undecodable.is_none() && delivery.unfinished_calls < 3);
             }
-            Admission::Route(Reason::None, _) => prop_assert!(false, "no such reason"),
-            Admission::Call => prop_assert!(facts.undecodable.is_none()),
         }
     }
 }

@@ -3,14 +3,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use pumphouse_contract::{Clock, Mono, Timestamp};
 use tokio::time::Instant;
 
-/// The machine's clocks. The monotonic one is Tokio's, so that tests can pause it.
+/// The system's clocks. The monotonic one is Tokio's, so that tests can pause it.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemClock {
     origin: Instant,
 }
 
 impl SystemClock {
-    /// A clock whose monotonic time begins now.
+    /// The monotonic time starts at 0.
     #[must_use]
     pub fn new() -> Self {
         Self { origin: Instant::now() }

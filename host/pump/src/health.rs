@@ -1,88 +1,127 @@
-//! How a pump's broker is doing: said once when trouble starts and once when it ends.
+//! Whether a pump can receive. Logs each problem once when it starts and once when it ends.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use pumphouse_contract::ports::Condition;
-use pumphouse_contract::{Backoff, Count, Jitter, Roll};
+use pumphouse_contract::ports::{Condition, ReceiveError, StateError};
+use pumphouse_contract::{Backoff, Count, Jitter, JitterSample};
 
-/// Waits between receives that fail.
+/// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(200),
     max: Duration::from_secs(10),
     jitter: Jitter::Full,
 };
 
-/// The kind of [`pumphouse_contract::ports::ReceiveError::Missing`].
-const MISSING: &str = "missing";
-
 #[derive(Debug)]
 struct State {
     condition: Condition,
-    kind: &'static str,
-    problem: Option<String>,
+    /// Why the last receive failed.
+    receive_error: Option<ReceiveError>,
+    /// Why the state store can't be used. The pump receives nothing meanwhile.
+    state_store_error: Option<String>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Health(Mutex<State>);
 
-impl Health {
-    pub(crate) fn new() -> Self {
-        Self(Mutex::new(State { condition: Condition::Starting, kind: "", problem: None }))
+impl Default for Health {
+    fn default() -> Self {
+        Self(Mutex::new(State {
+            condition: Condition::Starting,
+            receive_error: None,
+            state_store_error: None,
+        }))
     }
+}
 
-    fn state(&self) -> std::sync::MutexGuard<'_, State> {
+impl Health {
+    fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The condition, and why the pump waits.
-    pub(crate) fn get(&self) -> (Condition, Option<String>) {
+    pub(crate) fn status(&self) -> (Condition, Option<String>) {
         let state = self.state();
-        (state.condition, state.problem.clone())
+        match (state.condition, &state.state_store_error) {
+            (Condition::Running, Some(error)) => (Condition::Waiting, Some(error.clone())),
+            (condition, _) => (condition, state.receive_error.as_ref().map(ToString::to_string)),
+        }
     }
 
-    /// Whether the pump waits for a source that is not there.
-    pub(crate) fn misses_source(&self) -> bool {
+    /// Whether the last receive succeeded and nothing has failed since. False at the start.
+    pub(crate) fn is_connected(&self) -> bool {
         let state = self.state();
-        state.condition == Condition::Waiting && state.kind == MISSING
+        match state.condition {
+            Condition::Starting | Condition::Waiting => false,
+            Condition::Running => state.state_store_error.is_none(),
+            Condition::Draining | Condition::Stopped => true,
+        }
     }
 
-    /// A receive was answered.
-    pub(crate) fn answered(&self, subscription: &str) {
+    pub(crate) fn is_source_missing(&self) -> bool {
+        let state = self.state();
+        state.condition == Condition::Waiting
+            && matches!(state.receive_error, Some(ReceiveError::Missing(..)))
+    }
+
+    pub(crate) fn set_condition(&self, condition: Condition) {
+        self.state().condition = condition;
+    }
+
+    pub(crate) fn receive_succeeded(&self, subscription: &str) {
         let mut state = self.state();
         match state.condition {
             Condition::Running | Condition::Draining | Condition::Stopped => return,
             Condition::Starting => tracing::info!(subscription, "receiving"),
             Condition::Waiting => tracing::info!(subscription, "receiving again"),
         }
-        *state = State { condition: Condition::Running, kind: "", problem: None };
+        state.condition = Condition::Running;
+        state.receive_error = None;
     }
 
-    /// A receive failed. Another kind of failure is news; the same one is not.
-    pub(crate) fn failed(&self, subscription: &str, kind: &'static str, problem: String) {
+    pub(crate) fn receive_failed(&self, subscription: &str, error: ReceiveError) {
         let mut state = self.state();
         if matches!(state.condition, Condition::Draining | Condition::Stopped) {
             return;
         }
-        if state.condition != Condition::Waiting || state.kind != kind {
+        let kind = error.label();
+        if state.receive_error.as_ref().is_none_or(|before| before.label() != kind) {
             tracing::warn!(
                 subscription,
                 kind,
-                problem,
-                "receiving fails; trying again with backoff"
+                problem = %error,
+                "receive failed; trying again with backoff"
             );
         }
-        *state = State { condition: Condition::Waiting, kind, problem: Some(problem) };
+        state.condition = Condition::Waiting;
+        state.receive_error = Some(error);
     }
 
-    /// The pump drains, or has ended.
-    pub(crate) fn leave(&self, condition: Condition) {
-        self.state().condition = condition;
+    pub(crate) fn state_store_failed(&self, subscription: &str, error: &StateError) {
+        let problem = error.to_string();
+        if self.state().state_store_error.replace(problem.clone()).is_none() {
+            tracing::error!(
+                subscription,
+                problem,
+                "state store failed; receiving stops until it works"
+            );
+        }
+    }
+
+    pub(crate) fn state_store_works(&self, subscription: &str) {
+        if self.state().state_store_error.take().is_some() {
+            tracing::info!(subscription, "state store works again");
+        }
+    }
+
+    pub(crate) fn has_state_store_failed(&self) -> bool {
+        self.state().state_store_error.is_some()
     }
 }
 
-/// The wait before the next receive, after so many failures in a row.
+/// The delay before the next receive after this many consecutive failures.
 pub(crate) fn receive_backoff(failures: u32) -> Duration {
-    // Half of it is certain, so that an unlucky roll does not hammer a broker that is down.
-    RECEIVE_BACKOFF.after(Count(failures), Roll::new(0.5 + rand::random::<f64>() / 2.0))
+    // At least half of the delay, so that an unavailable broker gets few requests.
+    RECEIVE_BACKOFF.after(Count(failures), JitterSample::new(0.5 + rand::random::<f64>() / 2.0))
 }

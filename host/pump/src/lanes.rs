@@ -1,36 +1,38 @@
-//! Deliveries of one ordering key, one after another.
+//! Messages that wait for an earlier one with the same ordering key.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use pumphouse_contract::Delivery;
-use tokio::sync::OwnedSemaphorePermit;
 
-/// A delivery and the permit that it was received on.
-pub(crate) type Held = (Delivery, OwnedSemaphorePermit);
+use crate::capacity::Slot;
 
-/// What waits behind each key that is being handled. A key without an entry has no lane.
+/// A delivery and its slot.
+pub(crate) type Received = (Delivery, Slot);
+
+/// One queue for each ordering key that is being processed.
 #[derive(Debug, Default)]
-pub(crate) struct Lanes(Mutex<HashMap<String, VecDeque<Held>>>);
+pub(crate) struct Lanes(Mutex<HashMap<String, VecDeque<Received>>>);
 
 impl Lanes {
-    fn lanes(&self) -> std::sync::MutexGuard<'_, HashMap<String, VecDeque<Held>>> {
+    fn lanes(&self) -> MutexGuard<'_, HashMap<String, VecDeque<Received>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts a delivery behind its key. Gives it back where the key has no lane: the caller begins one with it.
-    pub(crate) fn enter(&self, key: &str, held: Held) -> Option<Held> {
+    /// Queues a delivery if its key is being processed. Otherwise creates the key's lane and returns the delivery. The
+    /// caller must then process it, and all that [`Lanes::next`] returns.
+    pub(crate) fn enter(&self, key: &str, received: Received) -> Option<Received> {
         let mut lanes = self.lanes();
         if let Some(waiting) = lanes.get_mut(key) {
-            waiting.push_back(held);
+            waiting.push_back(received);
             return None;
         }
         lanes.insert(key.to_owned(), VecDeque::new());
-        Some(held)
+        Some(received)
     }
 
-    /// The next of a key. Where there is none the lane is gone.
-    pub(crate) fn next(&self, key: &str) -> Option<Held> {
+    /// Returns the next delivery of a key. Removes the key's lane if there is none.
+    pub(crate) fn next(&self, key: &str) -> Option<Received> {
         let mut lanes = self.lanes();
         let next = lanes.get_mut(key).and_then(VecDeque::pop_front);
         if next.is_none() {

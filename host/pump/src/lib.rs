@@ -1,23 +1,29 @@
-//! The message pump: receive, admit, call, decide, settle.
+//! The message pump: receives messages, calls the handler and settles.
 //!
-//! The loop is `run` in `pump.rs`; one message's life is `live` in `life.rs`. What is decided
-//! there is decided by the pure functions of [`pumphouse_contract::decide()`].
+//! Start at `run` in `pump.rs`, the loop. `process` in `process.rs` handles a single message. The pure functions
+//! [`admit`](pumphouse_contract::admit()) and [`decide`](pumphouse_contract::decide()) make the decisions.
 
-mod admission;
+mod capacity;
 mod clock;
-mod duplicates;
+mod crash_guard;
+mod deduplicate;
 mod health;
 mod lanes;
-mod life;
 mod log;
-mod pace;
+mod process;
 mod progress;
 mod pump;
-mod route;
+mod rate_limiter;
+mod reject;
 mod settings;
-mod settler;
+mod settle;
+mod shared_limit;
+mod state_store;
+mod waiting;
 
 pub use clock::SystemClock;
-pub use pace::Pace;
+pub use crash_guard::CrashGuard;
 pub use pump::{Pump, Stopped};
-pub use settings::{Deduplicate, Dispatch, KeySource, Settings, Sinks, Subscription};
+pub use rate_limiter::RateLimiter;
+pub use settings::{Deduplicate, KeySource, Settings, Sinks, Subscription};
+pub use shared_limit::SharedLimit;

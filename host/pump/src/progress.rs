@@ -1,36 +1,35 @@
-//! Which deliveries are in progress, and since when.
+//! Counts the messages in progress.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::Mono;
 
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    next: AtomicU64,
-    /// By an ascending number, so that the first is the oldest.
-    since: Mutex<BTreeMap<u64, Mono>>,
-    /// Deliveries that have no outcome yet, those whose task has yet to run included; a settlement that waits for
-    /// company looks here.
+    next_id: AtomicU64,
+    /// When each message started. Ids increase, so the first entry is the oldest.
+    started: Mutex<BTreeMap<u64, Mono>>,
+    /// The number of received messages without a decision. Settlements wait briefly for them, to share a request.
     undecided: AtomicUsize,
 }
 
 impl Progress {
-    fn since(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, Mono>> {
-        self.since.lock().unwrap_or_else(PoisonError::into_inner)
+    fn started(&self) -> MutexGuard<'_, BTreeMap<u64, Mono>> {
+        self.started.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A delivery begins; it is in progress until the guard is dropped.
+    /// Counts a message as in progress until the guard is dropped.
     pub(crate) fn begin(&self, now: Mono) -> InProgress<'_> {
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
-        self.since().insert(number, now);
-        InProgress { progress: self, number }
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        self.started().insert(id, now);
+        InProgress { progress: self, id }
     }
 
-    /// A delivery will have an outcome soon, and is undecided until the guard is dropped.
-    pub(crate) fn expect(self: &Arc<Self>) -> Undecided {
+    /// Counts a message as undecided until the guard is dropped.
+    pub(crate) fn add_undecided(self: &Arc<Self>) -> Undecided {
         self.undecided.fetch_add(1, Ordering::AcqRel);
         Undecided(self.clone())
     }
@@ -40,27 +39,27 @@ impl Progress {
     }
 
     pub(crate) fn in_flight(&self) -> usize {
-        self.since().len()
+        self.started().len()
     }
 
     pub(crate) fn oldest(&self, now: Mono) -> Option<Duration> {
-        self.since().first_key_value().map(|(_, since)| now.since(*since))
+        self.started().first_key_value().map(|(_, started)| now.since(*started))
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct InProgress<'a> {
     progress: &'a Progress,
-    number: u64,
+    id: u64,
 }
 
 impl Drop for InProgress<'_> {
     fn drop(&mut self) {
-        self.progress.since().remove(&self.number);
+        self.progress.started().remove(&self.id);
     }
 }
 
-/// A delivery without an outcome. Dropped when the outcome is known; what is left is settling.
+/// A message without a decision.
 #[derive(Debug)]
 pub(crate) struct Undecided(Arc<Progress>);
 
@@ -75,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_is_the_first_that_is_still_in_progress() {
+    fn the_oldest_message_is_the_first_that_is_still_in_progress() {
         let progress = Progress::default();
         let at = |seconds| Mono(Duration::from_secs(seconds));
         let first = progress.begin(at(1));
@@ -90,9 +89,9 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_is_undecided_from_its_receipt_to_its_outcome() {
+    fn a_message_can_be_undecided_before_it_is_in_progress() {
         let progress = Arc::new(Progress::default());
-        let (first, second) = (progress.expect(), progress.expect());
+        let (first, second) = (progress.add_undecided(), progress.add_undecided());
         assert_eq!((progress.in_flight(), progress.undecided()), (0, 2));
         drop(first);
         assert_eq!(progress.undecided(), 1);

@@ -1,195 +1,180 @@
-//! The loop, and the life of one message.
+//! Receives the messages of one subscription and passes them to its handler.
+//!
+//! Start at [`Inner::run`]. `process.rs` handles a single message.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering as Memory};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Ask, Condition, Event, Ordering, ReceiveError, SubscriptionStatus,
+    Condition, Event, Ordering, ReceiveError, ReceiveRequest, SubscriptionStatus,
 };
 use pumphouse_contract::{Delivery, Mono};
-use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
-use tokio::task::yield_now;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::admission::Welcome;
-use crate::duplicates::Duplicates;
+use crate::capacity::{Batch, Capacity};
+use crate::deduplicate::Deduplicator;
 use crate::health::{Health, receive_backoff};
-use crate::lanes::{Held, Lanes};
+use crate::lanes::{Lanes, Received};
 use crate::progress::{Progress, Undecided};
 use crate::settings::Subscription;
-use crate::settler::{Bounds, Desk, Settler};
+use crate::settle::{SettleQueue, Settler};
 
-/// Receives at once: enough to keep the handlers busy while others wait for messages.
-const MOST_POLLS: usize = 8;
-/// For how many messages a second of a tenant's rate there is one receive.
-const PACED_POLL: usize = 10;
-/// The longest part of the grace that is kept for giving back what a cut leaves.
-const LONGEST_CUT: Duration = Duration::from_secs(5);
+/// Maximum number of concurrent receives: enough to keep the handlers busy while other receives wait for messages.
+const MAX_POLLS: usize = 8;
+/// A tenant's rate limit allows one concurrent receive for each 10 messages per second.
+const MESSAGES_PER_POLL: usize = 10;
+/// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
+const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 
-/// The pump of one subscription. Dropping it stops nothing: [`Pump::stop`] does.
+/// The pump of one subscription. Dropping it doesn't stop it; call [`Pump::stop`].
 pub struct Pump {
     inner: Arc<Inner>,
     settler: tokio::task::JoinHandle<()>,
 }
 
+/// The state that all tasks of a pump share.
 pub(crate) struct Inner {
     pub(crate) subscription: Subscription,
-    pub(crate) permits: Arc<Semaphore>,
-    /// Of the receive that asks, where the handler has little room.
-    pub(crate) turn: Arc<Mutex<()>>,
+    pub(crate) capacity: Capacity,
     pub(crate) lanes: Lanes,
-    pub(crate) duplicates: Option<Duplicates>,
-    pub(crate) desk: Desk,
+    pub(crate) deduplicator: Option<Deduplicator>,
+    pub(crate) settle_queue: SettleQueue,
     pub(crate) progress: Arc<Progress>,
-    pub(crate) health: Health,
-    pub(crate) tasks: TaskTracker,
-    /// Stop asking.
+    pub(crate) health: Arc<Health>,
+    tasks: TaskTracker,
+    /// Cancelled to stop receiving. Calls in progress continue.
     pub(crate) drain: CancellationToken,
-    /// Drop guest calls.
-    pub(crate) cut: CancellationToken,
-    pub(crate) said_shortened: AtomicBool,
-    pub(crate) said_copy: AtomicBool,
+    /// Cancelled to abort calls in progress.
+    pub(crate) abort: CancellationToken,
+    pub(crate) logged_shortened_delay: AtomicBool,
+    pub(crate) logged_copy_mode: AtomicBool,
+    /// Whether a settlement failed during the shutdown.
+    pub(crate) left_unsettled: AtomicBool,
 }
 
-/// Held from the leave to receive until what came of it is under way, where the handler has little room.
-type Turn = Option<OwnedMutexGuard<()>>;
-
-/// How a pump came to its end.
+/// The result of [`Pump::stop`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stopped {
-    /// Whether everything it held was settled within the grace.
+    /// Whether all messages were settled in time. The log names those that weren't.
     pub clean: bool,
 }
 
-/// How a delivery ended towards its source; a lane goes on only past one that is gone for good.
+/// Where a message is after its processing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Left {
-    Removed,
-    Back,
+pub(crate) enum Disposition {
+    /// Removed from its source.
+    Acked,
+    /// At its source. It will be delivered again.
+    Requeued,
 }
 
 impl Pump {
-    /// Starts the pump on the current runtime.
+    /// Starts a pump on the current runtime.
     #[must_use]
     pub fn start(subscription: Subscription) -> Self {
         let progress = Arc::new(Progress::default());
-        let lease = subscription.settings.lease;
-        let (desk, settler) = Settler::new(
-            subscription.source.clone(),
-            subscription.observer.clone(),
-            subscription.clock.clone(),
-            progress.clone(),
-            Bounds { timeout: lease.settle_timeout, tries: lease.settle_tries },
-        );
-        let inner = Arc::new(Inner::new(subscription, desk, progress));
+        let (settle_queue, settler) = Settler::new(&subscription, progress.clone());
+        let inner = Arc::new(Inner::new(subscription, settle_queue, progress));
         for _ in 0..inner.polls() {
             inner.tasks.spawn(inner.clone().run());
         }
         Self { inner, settler: tokio::spawn(settler.run()) }
     }
 
-    /// What can be seen of it.
+    /// The current status.
     #[must_use]
     pub fn status(&self) -> SubscriptionStatus {
         self.inner.status()
     }
 
-    /// Whether it waits for a source that is not there.
+    /// Whether the pump waits because its source doesn't exist.
     #[must_use]
-    pub fn misses_source(&self) -> bool {
-        self.inner.health.misses_source()
+    pub fn is_source_missing(&self) -> bool {
+        self.inner.health.is_source_missing()
     }
 
-    /// Stops asking for messages. What is in progress goes on.
+    /// Stops receiving. Calls in progress continue.
     pub fn drain(&self) {
-        self.inner.health.leave(Condition::Draining);
+        self.inner.health.set_condition(Condition::Draining);
         self.inner.drain.cancel();
         self.inner.subscription.source.interrupt();
     }
 
-    /// Drops the calls in progress; their messages are given back at once.
-    pub fn cut(&self) {
+    /// Stops receiving, aborts calls in progress and releases their messages.
+    pub fn abort(&self) {
         self.drain();
-        self.inner.cut.cancel();
+        self.inner.abort.cancel();
     }
 
-    /// Drains, cuts what is left near the end of the grace, and ends within it. Call [`Pump::cut`] meanwhile to
-    /// be quicker.
+    /// Stops receiving, waits for calls in progress and closes the source. Shortly before the end of `grace`, aborts the
+    /// calls that are still running. Call [`Pump::abort`] to abort them earlier.
     pub async fn stop(&self, grace: Duration) -> Stopped {
         self.drain();
         self.inner.tasks.close();
-        let for_cut = LONGEST_CUT.min(grace / 4);
+        let abort_time = MAX_ABORT_TIME.min(grace / 4);
         let idle = self.inner.tasks.wait();
         tokio::pin!(idle);
         let drained = tokio::select! {
             () = &mut idle => true,
-            () = sleep(grace.saturating_sub(for_cut)) => false,
-            () = self.inner.cut.cancelled() => false,
+            () = sleep(grace.saturating_sub(abort_time)) => false,
+            () = self.inner.abort.cancelled() => false,
         };
-        self.cut();
-        let clean = drained || timeout(for_cut, idle).await.is_ok();
+        self.abort();
+        let ended = drained || timeout(abort_time, idle).await.is_ok();
         self.settler.abort();
         let _ = timeout(Duration::from_secs(1), self.inner.subscription.source.close()).await;
-        self.inner.health.leave(Condition::Stopped);
-        Stopped { clean }
+        self.inner.health.set_condition(Condition::Stopped);
+        Stopped { clean: ended && !self.inner.left_unsettled.load(Memory::SeqCst) }
     }
 }
 
 impl Inner {
-    fn new(subscription: Subscription, desk: Desk, progress: Arc<Progress>) -> Self {
-        let limit = subscription.settings.dispatch.limit();
-        let slots = subscription.handler.slots().unwrap_or(limit).max(1);
-        let duplicates = subscription
-            .deduplicate
-            .clone()
-            .map(|settings| Duplicates::new(settings, subscription.clock.clone()));
+    fn new(subscription: Subscription, settle_queue: SettleQueue, progress: Arc<Progress>) -> Self {
+        let health = Arc::new(Health::default());
         Self {
-            permits: Arc::new(Semaphore::new(limit.min(slots))),
-            turn: Arc::default(),
+            capacity: Capacity::new(&subscription, progress.clone(), health.clone()),
             lanes: Lanes::default(),
-            duplicates,
-            desk,
+            deduplicator: Deduplicator::new(&subscription),
+            settle_queue,
             progress,
-            health: Health::new(),
+            health,
             tasks: TaskTracker::new(),
             drain: CancellationToken::new(),
-            cut: CancellationToken::new(),
-            said_shortened: AtomicBool::new(false),
-            said_copy: AtomicBool::new(false),
+            abort: CancellationToken::new(),
+            logged_shortened_delay: AtomicBool::new(false),
+            logged_copy_mode: AtomicBool::new(false),
+            left_unsettled: AtomicBool::new(false),
             subscription,
         }
     }
 
-    /// How many receives run at once. Fewer where a rate is low: each may bring more than is left of it.
+    /// Number of concurrent receives. A low rate limit needs fewer, because each receive may exceed it.
     fn polls(&self) -> usize {
-        let permits = self.permits.available_permits();
-        let pace = self.subscription.pace.as_ref().map(|pace| pace.per_second() as usize);
-        let most = pace.map_or(MOST_POLLS, |rate| rate.div_ceil(PACED_POLL).min(MOST_POLLS));
-        permits.div_ceil(self.batch()).clamp(1, most)
+        let rate = self.subscription.rate_limiter.as_ref().map(|rate| rate.per_second() as usize);
+        let max = rate.map_or(MAX_POLLS, |rate| rate.div_ceil(MESSAGES_PER_POLL).min(MAX_POLLS));
+        self.capacity.max().div_ceil(self.capacity.max_batch()).clamp(1, max)
     }
 
-    /// The most messages of one receive. Where a batch may hold several of one key, those behind a head that is
-    /// deferred would lose deliveries: one at a time, over parallel polls (C-18).
-    fn batch(&self) -> usize {
-        let capabilities = self.subscription.source.capabilities();
-        if capabilities.batch_may_hold_followers { 1 } else { capabilities.receive_batch.max(1) }
-    }
-
-    /// The pump's loop: permit → leave → receive → lane. A message is received only when a handler is free for it.
+    /// Receives until shutdown. Requests only as many messages as the handler can start now (C-18).
     async fn run(self: Arc<Self>) {
         let mut failures = 0;
-        while let Some((permits, _turn)) = self.permits().await {
-            match self.receive(permits.len()).await {
+        while let Some(mut batch) = self.acquire_batch().await {
+            match self.receive(&mut batch).await {
+                Ok(deliveries) if deliveries.is_empty() => {
+                    failures = 0;
+                    drop(batch);
+                    self.capacity.yield_to_others().await;
+                }
                 Ok(deliveries) => {
                     failures = 0;
-                    self.dispatch(deliveries, permits);
+                    self.dispatch(deliveries, batch);
                 }
                 Err(error) => {
-                    drop(permits);
-                    self.health.failed(self.name(), error.label(), error.to_string());
+                    drop(batch); // other subscriptions of the tenant can use the slots meanwhile
+                    self.health.receive_failed(self.name(), error);
                     self.pause(receive_backoff(failures)).await;
                     failures = failures.saturating_add(1);
                 }
@@ -197,134 +182,94 @@ impl Inner {
         }
     }
 
-    /// At least one permit, and as many more of a batch as are free. None once the pump drains.
-    async fn permits(&self) -> Option<(Vec<OwnedSemaphorePermit>, Turn)> {
-        let first = tokio::select! {
+    /// Waits until the handler can start messages, and reserves slots for them. Returns `None` at shutdown.
+    async fn acquire_batch(&self) -> Option<Batch> {
+        tokio::select! {
             biased;
-            () = self.drain.cancelled() => return None,
-            permit = self.permits.clone().acquire_owned() => permit.ok()?,
-        };
-        let (most, turn) = tokio::select! {
-            biased;
-            () = self.drain.cancelled() => return None,
-            leave = self.leave() => leave,
-        };
-        let mut permits = vec![first];
-        self.gather(&mut permits, most).await;
-        // A drain may have begun meanwhile.
-        (!self.drain.is_cancelled()).then_some((permits, turn))
-    }
-
-    /// The tenant's leave to receive, and the most messages that it is for. It is waited for before anything is
-    /// received, so that nothing has to be given back (C-18). Takes nothing, and may be dropped.
-    async fn leave(&self) -> (usize, Turn) {
-        let Welcome { most, turn } = self.welcome().await;
-        let paced = match &self.subscription.pace {
-            Some(pace) => pace.turn().await,
-            None => usize::MAX,
-        };
-        (self.batch().min(most).min(paced), turn)
-    }
-
-    /// A receive for a few messages costs as much as one for a full batch: where requests are worth saving, those
-    /// that are about to be free are waited for, as briefly as a settlement waits for its batch.
-    async fn gather(&self, permits: &mut Vec<OwnedSemaphorePermit>, batch: usize) {
-        let linger = self.subscription.source.capabilities().receive_linger;
-        let take = |permits: &mut Vec<OwnedSemaphorePermit>| {
-            while permits.len() < batch
-                && let Ok(permit) = self.permits.clone().try_acquire_owned()
-            {
-                permits.push(permit);
-            }
-        };
-        take(permits);
-        let until = Instant::now() + linger;
-        while !linger.is_zero() && permits.len() < batch {
-            // What can end now ends first. Woken by each, this would run once for every message.
-            yield_now().await;
-            take(permits);
-            if permits.len() == batch || self.progress.undecided() == 0 {
-                break;
-            }
-            match timeout_at(until, self.permits.clone().acquire_owned()).await {
-                Ok(Ok(permit)) => permits.push(permit),
-                Ok(Err(_)) | Err(_) => break,
-            }
+            () = self.drain.cancelled() => None,
+            batch = async {
+                self.wait_for_state_store().await;
+                self.capacity.acquire_batch().await
+            } => Some(batch),
         }
     }
 
-    /// Asks once. Not dropped by a drain: what the broker hands out meanwhile would stay leased.
-    async fn receive(&self, max: usize) -> Result<Vec<Delivery>, ReceiveError> {
-        let Subscription { source, settings, observer, clock, pace, .. } = &self.subscription;
-        // Until the broker has answered, a receive only looks, so that readiness does not wait for a message.
-        let wait = match self.health.get().0 {
-            Condition::Starting | Condition::Waiting => Duration::ZERO,
-            Condition::Running | Condition::Draining | Condition::Stopped => {
-                settings.wait(source.capabilities())
-            }
-        };
-        let began = clock.mono();
-        let ask = Ask { max, wait, lease: settings.lease.length() };
-        let received = match timeout(wait + settings.receive_margin, source.receive(ask)).await {
-            Ok(received) => received,
-            Err(_) => {
-                observer.record(Event::ReceiveStalled);
-                Err(self.stalled())
-            }
-        };
-        let took = clock.mono().since(began);
-        match &received {
+    /// Receives once. A shutdown doesn't cancel it: messages that the broker is sending would stay leased.
+    async fn receive(&self, batch: &mut Batch) -> Result<Vec<Delivery>, ReceiveError> {
+        let Subscription { source, settings, observer, clock, .. } = &self.subscription;
+        let wait = self.receive_wait();
+        let lease = settings.lease.length();
+        let request = ReceiveRequest { max: batch.slots.len(), wait, lease };
+        let started = clock.mono();
+        let receive = timeout(wait + settings.receive_margin, source.receive(request));
+        let result = self.capacity.lend_during(&mut batch.slots, receive).await;
+        let result = result.unwrap_or_else(|_| {
+            observer.record(Event::ReceiveStalled);
+            let source = self.subscription.source_name.to_string();
+            Err(ReceiveError::Unavailable(source, "a receive was not answered in time".to_owned()))
+        });
+        let took = clock.mono().since(started);
+        match &result {
             Ok(deliveries) => {
-                if let Some(pace) = pace {
-                    pace.received(deliveries.len());
+                if let Some(rate_limiter) = &self.subscription.rate_limiter {
+                    rate_limiter.charge(deliveries.len());
                 }
                 observer.record(Event::Received { messages: deliveries.len(), took });
-                self.health.answered(self.name());
+                self.health.receive_succeeded(self.name());
             }
             Err(error) => observer.record(Event::ReceiveFailed { kind: error.label(), took }),
         }
-        received
+        result
     }
 
-    fn stalled(&self) -> ReceiveError {
-        let source = self.subscription.source_name.to_string();
-        ReceiveError::Unavailable(source, "a receive was not answered in time".to_owned())
+    /// How long a receive waits for messages. The first one doesn't wait, so that the host is ready soon.
+    fn receive_wait(&self) -> Duration {
+        if !self.health.is_connected() {
+            return Duration::ZERO;
+        }
+        let max = self.subscription.source.capabilities().max_wait;
+        let wait = self.subscription.settings.receive_wait.min(max);
+        self.capacity.max_wait().map_or(wait, |max| max.min(wait))
     }
 
-    fn dispatch(self: &Arc<Self>, deliveries: Vec<Delivery>, permits: Vec<OwnedSemaphorePermit>) {
+    fn dispatch(self: &Arc<Self>, deliveries: Vec<Delivery>, batch: Batch) {
         let ordered = self.subscription.source.capabilities().ordering == Ordering::Key;
-        // All of them are expected before the first of them runs: its settlement waits for the others.
-        let expected: Vec<_> = deliveries.iter().map(|_| self.progress.expect()).collect();
-        for (held, undecided) in deliveries.into_iter().zip(permits).zip(expected) {
-            let key = held.0.message.ordering_key.clone().filter(|_| ordered);
+        // Register the whole batch first: settlements wait for messages that are still undecided.
+        let undecided: Vec<_> = deliveries.iter().map(|_| self.progress.add_undecided()).collect();
+        for (mut received, undecided) in deliveries.into_iter().zip(batch.slots).zip(undecided) {
+            let key = received.0.message.ordering_key.clone().filter(|_| ordered);
             match key {
                 Some(key) => {
-                    if let Some(head) = self.lanes.enter(&key, held) {
-                        self.tasks.spawn(self.clone().lane(key, head, undecided));
+                    if let Some(first) = self.lanes.enter(&key, received) {
+                        self.tasks.spawn(self.clone().process_lane(key, first, undecided));
                     }
                 }
                 None => {
                     let this = self.clone();
-                    // Borrowed from the task itself: an argument of a future is kept twice.
-                    self.tasks.spawn(async move { this.live(&held.0, held.1, undecided).await });
+                    // Moved into the block, because a future stores each of its arguments twice.
+                    self.tasks.spawn(async move {
+                        this.process(&mut received.0, received.1, undecided).await
+                    });
                 }
             }
         }
     }
 
-    /// One ordering key: the next begins when the one before is settled. Behind one that goes back, those that
-    /// wait go back too, in order (FR-11), unless it is itself again: a broker may hand it out anew before it has
-    /// answered its release.
-    async fn lane(self: Arc<Self>, key: String, head: Held, undecided: Undecided) {
-        let mut first = head.0.message.clone();
-        let mut left = self.live(&head.0, head.1, undecided).await;
-        while let Some((next, permit)) = self.lanes.next(&key) {
-            left = match left {
-                Left::Back if next.message.id != first.id => self.give_back(&next, permit).await,
-                Left::Back | Left::Removed => {
-                    first = next.message.clone();
-                    self.live(&next, permit, self.progress.expect()).await
-                }
+    /// Processes the messages of one ordering key, one after another. If a message returns to its source, the messages
+    /// behind it must return, too. Otherwise, they would overtake it.
+    async fn process_lane(self: Arc<Self>, key: String, first: Received, undecided: Undecided) {
+        let (mut previous, slot) = first;
+        let mut disposition = self.process(&mut previous, slot, undecided).await;
+        while let Some((mut next, slot)) = self.lanes.next(&key) {
+            // Not behind, but the same message: brokers may deliver it again before they confirm its release.
+            let is_behind = next.message.id != previous.message.id;
+            disposition = if disposition == Disposition::Requeued && is_behind {
+                self.release_without_call(&next, slot, Duration::ZERO).await
+            } else {
+                let disposition =
+                    self.process(&mut next, slot, self.progress.add_undecided()).await;
+                previous = next;
+                disposition
             };
         }
     }
@@ -345,14 +290,14 @@ impl Inner {
     }
 
     fn status(&self) -> SubscriptionStatus {
-        let (condition, problem) = self.health.get();
+        let (condition, problem) = self.health.status();
         SubscriptionStatus {
             name: self.name().to_owned(),
             condition,
             problem,
             in_flight: self.progress.in_flight(),
             oldest_in_progress: self.progress.oldest(self.now()),
-            handler: self.subscription.handler.begin().name().to_owned(),
+            handler: self.subscription.handler.version().name().to_owned(),
         }
     }
 }

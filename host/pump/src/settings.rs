@@ -1,57 +1,33 @@
+//! The settings and parts of a pump.
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Capabilities, Handler, Observer, Sink, Source, State};
-use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Policy};
-use tokio::sync::Semaphore;
+use pumphouse_contract::ports::{Handler, Observer, Sink, Source, State};
+use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Policy, Reason};
 
-use crate::pace::Pace;
+use crate::crash_guard::CrashGuard;
+use crate::rate_limiter::RateLimiter;
+use crate::shared_limit::SharedLimit;
 
-/// How many deliveries of a subscription are in its handler at once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dispatch {
-    /// One after another.
-    Sequential,
-    /// Up to this many; those of one ordering key still one after another.
-    Concurrent(usize),
-}
-
-impl Dispatch {
-    /// The most deliveries at once.
-    #[must_use]
-    pub fn limit(self) -> usize {
-        match self {
-            Self::Sequential => 1,
-            Self::Concurrent(limit) => limit.max(1),
-        }
-    }
-}
-
-/// What a subscription's pump keeps to.
+/// The settings of a pump.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// Sequential or concurrent.
-    pub dispatch: Dispatch,
-    /// Retrying and rejecting.
+    /// The maximum number of messages in progress. With 1, they are handled one after another.
+    pub concurrency: usize,
+    /// When messages are retried and rejected.
     pub policy: Policy,
-    /// Whether the source is a rejection destination, whose copies keep their stamped count (C-7).
-    pub honours_copies: bool,
-    /// What the lease is made of; its bounds hold for settling and publishing as well.
+    /// Whether the source holds rejected copies, which keep the delivery counts of their originals (C-7).
+    pub reads_dead_letters: bool,
+    /// The lease, and the time limits for settling and publishing.
     pub lease: LeaseBudget,
-    /// The longest wait of one receive. A drain waits for it.
+    /// The maximum wait of a receive. A shutdown may take this long.
     pub receive_wait: Duration,
-    /// What a receive may take beyond its wait before it is given up (FR-33).
+    /// A receive that takes this much longer than its wait has failed.
     pub receive_margin: Duration,
 }
 
-impl Settings {
-    /// The wait to ask of a source: never beyond what it can, so that a drain knows how long it may take.
-    pub(crate) fn wait(&self, capabilities: &Capabilities) -> Duration {
-        self.receive_wait.min(capabilities.longest_wait)
-    }
-}
-
-/// Where rejected messages go.
+/// The destinations of rejected messages.
 #[derive(Clone, Default)]
 pub struct Sinks {
     /// `dead_letter`.
@@ -61,66 +37,68 @@ pub struct Sinks {
 }
 
 impl Sinks {
-    pub(crate) fn configured(&self) -> Destinations {
-        Destinations {
+    /// The destination of messages that are rejected for this reason. `None` if they are discarded.
+    pub(crate) fn for_reason(&self, reason: Reason) -> Option<(Destination, &Arc<dyn Sink>)> {
+        let configured = Destinations {
             dead_letter: self.dead_letter.is_some(),
             invalid_message: self.invalid_message.is_some(),
-        }
-    }
-
-    pub(crate) fn get(&self, destination: Destination) -> Option<&Arc<dyn Sink>> {
-        match destination {
+        };
+        let destination = configured.choose(reason)?;
+        let sink = match destination {
             Destination::DeadLetter => self.dead_letter.as_ref(),
             Destination::InvalidMessage => self.invalid_message.as_ref(),
-        }
+        };
+        Some((destination, sink?))
     }
 }
 
-/// Where the idempotency key is.
+/// What identifies duplicates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeySource {
     /// The message id.
     Id,
-    /// A header; the message id where it is missing.
+    /// A header, or the message id if the header is missing.
     Header(String),
 }
 
-/// Deduplication of a subscription (S-5).
+/// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
-    /// Where handled messages are remembered.
+    /// Where handled messages are marked.
     pub state: Arc<dyn State>,
-    /// `tenant/subscription/leg`.
+    /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
-    /// Where the key is.
+    /// What identifies duplicates.
     pub key: KeySource,
-    /// How long a message is remembered.
+    /// How long a mark lasts.
     pub ttl: Duration,
 }
 
-/// A subscription with everything that it needs.
+/// A subscription with everything that its pump needs.
 #[derive(Clone)]
 pub struct Subscription {
-    /// Its name.
+    /// The subscription's name.
     pub name: Arc<str>,
-    /// The source as configured; what handlers and copies are told.
+    /// The source as configured, for handlers and rejected copies.
     pub source_name: Arc<str>,
     /// Where messages come from.
     pub source: Arc<dyn Source>,
-    /// What handles them.
+    /// The message handler.
     pub handler: Arc<dyn Handler>,
-    /// Where rejected ones go.
+    /// Where rejected messages go.
     pub sinks: Sinks,
-    /// How duplicates are told.
+    /// How duplicates are recognized, if they are.
     pub deduplicate: Option<Deduplicate>,
-    /// What the handlers of the tenant share: calls at once. None: no limit.
-    pub tenant: Option<Arc<Semaphore>>,
-    /// What the subscriptions of the tenant share: messages a second. None: no rate.
-    pub pace: Option<Arc<Pace>>,
-    /// What takes note.
+    /// Finds messages that kill the host. Without it, they are retried forever.
+    pub crash_guard: Option<CrashGuard>,
+    /// Limits on concurrent calls that other subscriptions share: first the handler's, then the tenant's.
+    pub limits: Vec<Arc<SharedLimit>>,
+    /// The tenant's limit on messages per second, if it has one.
+    pub rate_limiter: Option<Arc<RateLimiter>>,
+    /// Records events.
     pub observer: Arc<dyn Observer>,
-    /// The time.
+    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// What the pump keeps to.
+    /// All other settings.
     pub settings: Settings,
 }

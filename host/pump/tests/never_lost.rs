@@ -1,5 +1,4 @@
-//! No sequence of outcomes, faults, failed publishes and failed settlements removes a message without an `ack` or
-//! a confirmed copy.
+//! Whatever handlers answer and brokers refuse, a message is removed only after an `ack` or a confirmed copy.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod common;
@@ -8,11 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use common::{CAPABILITIES, Native, bench};
+use common::{CAPABILITIES, FakeHandler, setup};
 use proptest::prelude::*;
-use pumphouse_contract::ports::{Action, Failure};
+use pumphouse_contract::ports::{Action, SettleFailure};
 use pumphouse_contract::{Budget, Fault, FaultKind, OnFault, Outcome, Reason, Rejection};
-use pumphouse_pump::{Dispatch, Pump};
 
 #[derive(Debug, Clone, Copy)]
 enum Step {
@@ -36,13 +34,17 @@ impl Step {
     }
 }
 
-/// A message: its key, what its handler says on each delivery, and how its settlements fail.
-type Script = (Option<u8>, Vec<Step>, Vec<Failure>);
+/// A message: its ordering key, the handler's answers, and the failures of its first settlements.
+type Script = (Option<u8>, Vec<Step>, Vec<SettleFailure>);
 
 fn script() -> impl Strategy<Value = Script> {
     let step =
         prop_oneof![Just(Step::Ack), Just(Step::Defer), Just(Step::Reject), Just(Step::Trap)];
-    let failure = prop_oneof![Just(Failure::Retry), Just(Failure::Refused), Just(Failure::Gone)];
+    let failure = prop_oneof![
+        Just(SettleFailure::Retry),
+        Just(SettleFailure::Refused),
+        Just(SettleFailure::Gone)
+    ];
     (
         proptest::option::of(0u8..3),
         prop::collection::vec(step, 1..5),
@@ -70,7 +72,7 @@ fn case() -> impl Strategy<Value = Case> {
         })
 }
 
-/// Runs the case for a while; gives what was acked by a handler, copied, and what was removed.
+/// Runs a case. Returns the messages that were acknowledged, copied and removed.
 async fn run(case: Case) -> (BTreeSet<String>, BTreeSet<String>, BTreeSet<String>) {
     let steps: BTreeMap<String, Vec<Step>> = case
         .messages
@@ -79,35 +81,35 @@ async fn run(case: Case) -> (BTreeSet<String>, BTreeSet<String>, BTreeSet<String
         .map(|(n, script)| (format!("m{n:02}"), script.1.clone()))
         .collect();
     let acked = Arc::new(Mutex::new(BTreeSet::new()));
-    let noted = acked.clone();
-    let handler = Native::new(move |id, count| {
+    let log = acked.clone();
+    let handler = FakeHandler::new(move |id, count| {
         let steps = &steps[&id];
         let step = steps[(count as usize).min(steps.len() - 1)];
         if matches!(step, Step::Ack) {
-            noted.lock().unwrap().insert(id);
+            log.lock().unwrap().insert(id);
         }
         async move { step.ended() }
     });
-    let dispatch = if case.sequential { Dispatch::Sequential } else { Dispatch::Concurrent(8) };
-    let mut bench = bench(CAPABILITIES, dispatch, handler);
-    bench.subscription.settings.policy.budget = Budget::from_configured(case.budget);
+    let concurrency = if case.sequential { 1 } else { 8 };
+    let mut setup = setup(CAPABILITIES, concurrency, handler);
+    setup.subscription.settings.policy.budget = Budget::from_configured(case.budget);
     if case.reject_on_fault {
-        bench.subscription.settings.policy.on_fault = OnFault::Reject;
+        setup.subscription.settings.policy.on_fault = OnFault::Reject;
     }
-    *bench.dead_letter.refuse.lock().unwrap() = case.refusals;
+    *setup.dead_letter.refuse.lock().unwrap() = case.refusals;
     for (n, (key, _, failures)) in case.messages.iter().enumerate() {
         let id = format!("m{n:02}");
-        bench.source.fail(&id, failures);
-        bench.source.publish(&id, key.map(|key| key.to_string()).as_deref());
+        setup.source.fail(&id, failures);
+        setup.source.publish(&id, key.map(|key| key.to_string()).as_deref());
     }
-    let pump = Pump::start(bench.subscription.clone());
-    // Of the test's own time: some messages are deferred for ever.
+    let pump = setup.start();
+    // Some messages are deferred forever.
     tokio::time::sleep(Duration::from_secs(40)).await;
     assert!(pump.stop(Duration::from_secs(30)).await.clean);
-    let copied = bench.dead_letter.copies.lock().unwrap();
+    let copied = setup.dead_letter.copies.lock().unwrap();
     let copied =
-        copied.iter().map(|copy| copy.stamp.clone().unwrap().original_message_id).collect();
-    let settled = bench.source.settled.lock().unwrap();
+        copied.iter().map(|copy| copy.rejection.clone().unwrap().original_message_id).collect();
+    let settled = setup.source.settled.lock().unwrap();
     let removed = settled.iter().filter(|(_, action, done)| *action == Action::Ack && *done);
     let removed = removed.map(|(id, ..)| id.clone()).collect();
     let acked = acked.lock().unwrap().clone();

@@ -1,4 +1,4 @@
-//! The pump beside a scripted source: what real brokers don't do on demand, on paused time.
+//! The pump with fakes, on paused time.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test's helpers")]
 
@@ -8,49 +8,50 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::{
-    BOTH, Bench, CAPABILITIES, CONCURRENT, GRACE, Native, always, bench, stop, until, watched,
+    BOTH, CAPABILITIES, CONCURRENT, FakeHandler, GRACE, Setup, always, counting_concurrency,
+    eventually, setup, stop,
 };
-use pumphouse_contract::ports::{Action, Capabilities, Condition, Failure, ReceiveError};
+use pumphouse_contract::ports::{Action, Capabilities, Condition, ReceiveError, SettleFailure};
 use pumphouse_contract::{Budget, Fault, FaultKind, Outcome, Reason, Rejection};
-use pumphouse_pump::{Dispatch, Pump};
+use pumphouse_pump::Pump;
 use tokio::time::{Instant, sleep};
 
-fn rejecting() -> Native {
+fn rejecting() -> FakeHandler {
     always(Outcome::Reject(Rejection { reason: Reason::DeliveryError, description: "no".into() }))
 }
 
 #[tokio::test(start_paused = true)]
 async fn every_message_is_handled_once_and_removed() {
-    for dispatch in BOTH {
-        let bench = bench(CAPABILITIES, dispatch, always(Outcome::Ack));
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
         for n in 0..50 {
-            bench.source.publish(&format!("m{n:02}"), None);
+            setup.source.publish(&format!("m{n:02}"), None);
         }
-        let pump = Pump::start(bench.subscription.clone());
-        until("all handled", || bench.source.left() == 0).await;
-        assert_eq!(bench.handler.calls().len(), 50);
+        let pump = setup.start();
+        eventually("all handled", || setup.source.left() == 0).await;
+        assert_eq!(setup.handler.calls().len(), 50);
         stop(&pump).await;
     }
 }
 
-/// FR-11, C-18: one receive brings A1 A2 A3 B1 B2, and A1 is deferred. Those behind it go back in order without a
-/// call, and have lost a delivery by it.
+/// One receive returns A1, A2, A3, B1 and B2, and A1 is deferred. A2 and A3 return to the source without a call, and lose a
+/// delivery.
 #[tokio::test(start_paused = true)]
-async fn fr_11_those_behind_a_deferred_head_wait_and_others_go_on() {
-    let handler = Native::new(|id, count| async move {
+async fn s_6_a_deferred_message_holds_back_only_its_own_key() {
+    let handler = FakeHandler::new(|id, count| async move {
         Ok(if id == "A1" && count == 0 {
             Outcome::Defer(Some(Duration::from_secs(3)))
         } else {
             Outcome::Ack
         })
     });
-    let bench = bench(CAPABILITIES, CONCURRENT, handler);
+    let setup = setup(CAPABILITIES, CONCURRENT, handler);
     for (id, key) in [("A1", "A"), ("A2", "A"), ("A3", "A"), ("B1", "B"), ("B2", "B")] {
-        bench.source.publish(id, Some(key));
+        setup.source.publish(id, Some(key));
     }
-    let pump = Pump::start(bench.subscription.clone());
-    until("all handled", || bench.source.left() == 0).await;
-    let calls = bench.handler.calls();
+    let pump = setup.start();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let calls = setup.handler.calls();
     let of = |key: &str| -> Vec<(String, u32)> {
         calls.iter().filter(|(id, _)| id.starts_with(key)).cloned().collect()
     };
@@ -59,114 +60,129 @@ async fn fr_11_those_behind_a_deferred_head_wait_and_others_go_on() {
     };
     assert_eq!(of("A"), expected(&[("A1", 0), ("A1", 1), ("A2", 1), ("A3", 1)]));
     assert_eq!(of("B"), expected(&[("B1", 0), ("B2", 0)]));
-    assert_eq!(bench.notes.count("GivenBack"), 2);
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 2);
     stop(&pump).await;
 }
 
-/// FR-11: where a batch may hold followers, one message is asked for at a time, and none loses a delivery.
+/// None of them loses a delivery.
 #[tokio::test(start_paused = true)]
-async fn fr_11_an_ordered_source_is_asked_for_one_message_at_a_time() {
-    let handler = Native::new(|id, count| async move {
+async fn c_18_messages_are_received_one_at_a_time_if_a_batch_may_share_a_key() {
+    let handler = FakeHandler::new(|id, count| async move {
         Ok(if id == "A1" && count == 0 { Outcome::Defer(None) } else { Outcome::Ack })
     });
-    let ordered = Capabilities { batch_may_hold_followers: true, ..CAPABILITIES };
-    let bench = bench(ordered, CONCURRENT, handler);
+    let ordered = Capabilities { batch_may_share_key: true, ..CAPABILITIES };
+    let setup = setup(ordered, CONCURRENT, handler);
     for (id, key) in [("A1", "A"), ("A2", "A"), ("A3", "A"), ("B1", "B")] {
-        bench.source.publish(id, Some(key));
+        setup.source.publish(id, Some(key));
     }
-    let pump = Pump::start(bench.subscription.clone());
-    until("all handled", || bench.source.left() == 0).await;
-    let calls = bench.handler.calls();
+    let pump = setup.start();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let calls = setup.handler.calls();
     assert!(calls.iter().all(|(id, count)| *count == 0 || id == "A1"), "{calls:?}");
-    assert!(bench.source.receives.lock().unwrap().iter().all(|(_, ask)| ask.max == 1));
-    assert_eq!(bench.notes.count("GivenBack"), 0);
+    assert!(setup.source.receives.lock().unwrap().iter().all(|(_, request)| request.max == 1));
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
     stop(&pump).await;
 }
 
-/// C-4, C-18: a head that is released at once may be here again before its release is answered. It is handled then;
-/// given back, it would lose a delivery each time.
+/// If each delivery were taken for the first, the message would be retried forever.
 #[tokio::test(start_paused = true)]
-async fn c_18_a_head_that_is_back_before_its_release_is_answered_is_handled() {
-    for dispatch in BOTH {
-        let mut bench = bench(CAPABILITIES, dispatch, always(Outcome::Defer(Some(Duration::ZERO))));
-        bench.subscription.settings.policy.budget = Budget::Deliveries(5);
-        *bench.source.answers_late.lock().unwrap() = Duration::from_millis(50);
-        bench.source.publish("m", Some("key"));
-        let pump = Pump::start(bench.subscription.clone());
-        until("it is routed and removed", || bench.source.left() == 0).await;
-        let counts: Vec<u32> = bench.handler.calls().iter().map(|(_, count)| *count).collect();
+async fn c_6_a_message_with_an_unreadable_count_is_released() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    for id in ["a", "unreadable", "b"] {
+        setup.source.publish(id, None);
+    }
+    let pump = setup.start();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let calls = setup.handler.calls();
+    assert_eq!(calls, [("a", 0), ("b", 0), ("unreadable", 1)].map(|(id, n)| (id.to_owned(), n)));
+    let released = ("unreadable".to_owned(), Action::Release(Duration::from_secs(10)), true);
+    assert!(setup.source.settled.lock().unwrap().contains(&released));
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 1);
+    stop(&pump).await;
+}
+
+/// If it were released again, it would lose a delivery each time.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled() {
+    for concurrency in BOTH {
+        let mut setup =
+            setup(CAPABILITIES, concurrency, always(Outcome::Defer(Some(Duration::ZERO))));
+        setup.subscription.settings.policy.budget = Budget::Deliveries(5);
+        *setup.source.settle_delay.lock().unwrap() = Duration::from_millis(50);
+        setup.source.publish("m", Some("key"));
+        let pump = setup.start();
+        eventually("removed", || setup.source.left() == 0).await;
+        let counts: Vec<u32> = setup.handler.calls().iter().map(|(_, count)| *count).collect();
         assert_eq!(counts, [0, 1, 2, 3, 4]);
-        assert_eq!(bench.notes.count("GivenBack"), 0);
+        assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
         stop(&pump).await;
     }
 }
 
-/// FR-34: of a batch of ten, eight are settled at once, one after a repetition, one never.
+/// Of ten settlements, eight succeed, one succeeds when it's retried, and one is refused.
 #[tokio::test(start_paused = true)]
-async fn fr_34_every_entry_of_a_batch_answer_is_looked_at() {
-    let bench = bench(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+async fn c_19_only_failed_settlements_of_a_batch_are_retried() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
     for n in 0..10 {
-        bench.source.publish(&format!("m{n}"), None);
+        setup.source.publish(&format!("m{n}"), None);
     }
-    bench.source.fail("m3", &[Failure::Retry]);
-    bench.source.fail("m7", &[Failure::Refused]);
-    let pump = Pump::start(bench.subscription.clone());
-    until("nine are settled", || bench.source.left() == 1).await;
+    setup.source.fail("m3", &[SettleFailure::Retry]);
+    setup.source.fail("m7", &[SettleFailure::Refused]);
+    let pump = setup.start();
+    eventually("nine are settled", || setup.source.left() == 1).await;
     sleep(Duration::from_secs(20)).await;
-    let settled = bench.source.settled.lock().unwrap().clone();
+    let settled = setup.source.settled.lock().unwrap().clone();
     let tries = |id: &str| settled.iter().filter(|(settled, ..)| settled == id).count();
     assert_eq!((tries("m3"), tries("m7"), tries("m0")), (2, 1, 1));
-    assert_eq!(bench.notes.count("Settled { action: \"ack\", failure: None"), 9);
-    assert_eq!(bench.notes.count("Settled { action: \"ack\", failure: Some(Refused)"), 1);
-    assert_eq!(bench.handler.calls().len(), 10);
+    assert_eq!(setup.events.count("Settled { action: \"ack\", failure: None"), 9);
+    assert_eq!(setup.events.count("Settled { action: \"ack\", failure: Some(Refused)"), 1);
+    assert_eq!(setup.handler.calls().len(), 10);
     stop(&pump).await;
 }
 
-/// C-19: a repetition ends with the tries, and the message stays at its source.
 #[tokio::test(start_paused = true)]
-async fn c_19_a_settlement_that_keeps_failing_ends_with_its_tries() {
-    let bench = bench(CAPABILITIES, Dispatch::Sequential, always(Outcome::Ack));
-    bench.source.fail("m", &[Failure::Retry; 9]);
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("it is given up", || {
-        bench.notes.count("Settled { action: \"ack\", failure: Some(Retry)") == 1
+async fn c_19_after_three_failed_settlements_a_message_stays_at_its_source() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
+    setup.source.fail("m", &[SettleFailure::Retry; 9]);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("the last attempt", || {
+        setup.events.count("Settled { action: \"ack\", failure: Some(Retry)") == 1
     })
     .await;
-    assert_eq!(bench.source.settled.lock().unwrap().len(), 3);
-    assert_eq!(bench.source.left(), 1);
+    assert_eq!(setup.source.settled.lock().unwrap().len(), 3);
+    assert_eq!(setup.source.left(), 1);
     stop(&pump).await;
 }
 
-/// FR-33: a receive that never comes back is given up at its bound, and the next one works.
 #[tokio::test(start_paused = true)]
-async fn fr_33_a_receive_that_hangs_does_not_stop_the_pump() {
-    for dispatch in BOTH {
-        let bench = bench(CAPABILITIES, dispatch, always(Outcome::Ack));
-        *bench.source.hang.lock().unwrap() = 2;
-        bench.source.publish("m", None);
-        let began = Instant::now();
-        let pump = Pump::start(bench.subscription.clone());
-        until("waiting is seen", || pump.status().condition == Condition::Waiting).await;
+async fn a_receive_that_hangs_does_not_stop_the_pump() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
+        *setup.source.hang.lock().unwrap() = 2;
+        setup.source.publish("m", None);
+        let started = Instant::now();
+        let pump = setup.start();
+        eventually("waiting", || pump.status().condition == Condition::Waiting).await;
         assert!(pump.status().problem.unwrap().contains("not answered in time"));
-        until("handled", || bench.source.left() == 0).await;
-        assert!(began.elapsed() < Duration::from_secs(60));
-        assert_eq!(bench.notes.count("ReceiveStalled"), 2);
+        eventually("handled", || setup.source.left() == 0).await;
+        assert!(started.elapsed() < Duration::from_secs(60));
+        assert_eq!(setup.events.count("ReceiveStalled"), 2);
         assert_eq!(pump.status().condition, Condition::Running);
         stop(&pump).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_that_is_away_is_waited_for_with_growing_pauses() {
-    let bench = bench(CAPABILITIES, Dispatch::Sequential, always(Outcome::Ack));
-    let away = ReceiveError::Unavailable("queue".into(), "connection refused".into());
-    bench.source.receive_errors.lock().unwrap().extend(std::iter::repeat_n(away, 8));
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("handled", || bench.source.left() == 0).await;
+async fn delays_between_failed_receives_increase() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
+    let error = ReceiveError::Unavailable("queue".into(), "connection refused".into());
+    setup.source.receive_errors.lock().unwrap().extend(std::iter::repeat_n(error, 8));
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("handled", || setup.source.left() == 0).await;
     let at: Vec<Instant> =
-        bench.source.receives.lock().unwrap().iter().map(|(at, _)| *at).collect();
+        setup.source.receives.lock().unwrap().iter().map(|(at, _)| *at).collect();
     let pauses: Vec<Duration> = at.windows(2).map(|w| w[1] - w[0]).take(8).collect();
     assert!(
         pauses[0] >= Duration::from_millis(100) && pauses[0] <= Duration::from_millis(250),
@@ -179,216 +195,268 @@ async fn a_broker_that_is_away_is_waited_for_with_growing_pauses() {
     stop(&pump).await;
 }
 
-/// C-4, C-5: called exactly R times on an exact counter, counts ascending from 0.
+/// C-5: a budget of 0 or less than -1 allows one delivery.
 #[tokio::test(start_paused = true)]
-async fn c_4_a_handler_that_always_defers_is_called_exactly_as_often_as_the_budget_says() {
-    for dispatch in BOTH {
+async fn c_4_a_handler_that_always_defers_is_called_max_deliveries_times() {
+    for concurrency in BOTH {
         for (budget, calls) in [(1, 1), (2, 2), (3, 3), (0, 1), (-9, 1)] {
-            let mut bench = bench(CAPABILITIES, dispatch, always(Outcome::Defer(None)));
-            bench.subscription.settings.policy.budget = Budget::from_configured(budget);
-            bench.source.publish("m", None);
-            let pump = Pump::start(bench.subscription.clone());
-            until("routed", || bench.source.left() == 0).await;
+            let mut setup = setup(CAPABILITIES, concurrency, always(Outcome::Defer(None)));
+            setup.subscription.settings.policy.budget = Budget::from_configured(budget);
+            setup.source.publish("m", None);
+            let pump = setup.start();
+            eventually("removed", || setup.source.left() == 0).await;
             stop(&pump).await;
-            let counts: Vec<u32> = bench.handler.calls().iter().map(|(_, count)| *count).collect();
+            let counts: Vec<u32> = setup.handler.calls().iter().map(|(_, count)| *count).collect();
             assert_eq!(counts, (0..calls).collect::<Vec<_>>(), "budget {budget}");
-            let copies = bench.dead_letter.copies.lock().unwrap();
-            assert_eq!(copies[0].stamp.as_ref().unwrap().deliveries, calls);
+            let copies = setup.dead_letter.copies.lock().unwrap();
+            assert_eq!(copies[0].rejection.as_ref().unwrap().deliveries, calls);
             assert_eq!(
-                copies[0].stamp.as_ref().unwrap().rejected_by,
+                copies[0].rejection.as_ref().unwrap().rejected_by,
                 "sub/test/native@0123456789ab"
             );
-            let requeues = bench.source.settled.lock().unwrap().len() - 1;
+            let requeues = setup.source.settled.lock().unwrap().len() - 1;
             assert_eq!(requeues, calls as usize - 1, "budget {budget}");
         }
     }
 }
 
-/// C-9, C-13, FR-07: while the destination refuses, the message stays and comes back; then it moves.
+/// The message returns to its source each time that the destination fails (C-13).
 #[tokio::test(start_paused = true)]
-async fn fr_07_the_original_is_removed_only_after_the_copy_is_confirmed() {
-    for dispatch in BOTH {
-        let bench = bench(CAPABILITIES, dispatch, rejecting());
-        *bench.dead_letter.refuse.lock().unwrap() = 3;
-        bench.source.publish("m", None);
-        let pump = Pump::start(bench.subscription.clone());
-        until("moved", || bench.source.left() == 0).await;
+async fn c_9_the_original_stays_until_its_copy_is_confirmed() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, rejecting());
+        *setup.dead_letter.refuse.lock().unwrap() = 3;
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("removed", || setup.source.left() == 0).await;
         stop(&pump).await;
-        assert_eq!(bench.dead_letter.copies.lock().unwrap().len(), 1);
-        assert_eq!(bench.notes.count("RouteFailed"), 3);
-        let settled = bench.source.settled.lock().unwrap().clone();
+        assert_eq!(setup.dead_letter.copies.lock().unwrap().len(), 1);
+        assert_eq!(setup.events.count("CopyFailed"), 3);
+        let settled = setup.source.settled.lock().unwrap().clone();
         let actions: Vec<Action> = settled.into_iter().map(|(_, action, _)| action).collect();
         let release = |seconds| Action::Release(Duration::from_secs(seconds));
         assert_eq!(actions, [release(1), release(2), release(4), Action::Ack]);
     }
 }
 
-/// C-9: a publish that is not confirmed within its bound counts as failed, wherever the copy is.
 #[tokio::test(start_paused = true)]
-async fn c_9_an_unconfirmed_publish_keeps_the_original() {
-    let bench = bench(CAPABILITIES, Dispatch::Sequential, rejecting());
-    *bench.dead_letter.slow.lock().unwrap() = Duration::from_secs(60);
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("a publish is given up", || bench.notes.count("RouteFailed") == 1).await;
-    *bench.dead_letter.slow.lock().unwrap() = Duration::ZERO;
-    until("moved", || bench.source.left() == 0).await;
+async fn c_9_the_original_stays_if_the_confirmation_takes_too_long() {
+    let setup = setup(CAPABILITIES, 1, rejecting());
+    *setup.dead_letter.slow.lock().unwrap() = Duration::from_secs(60);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("the publish timed out", || setup.events.count("CopyFailed") == 1).await;
+    *setup.dead_letter.slow.lock().unwrap() = Duration::ZERO;
+    eventually("removed", || setup.source.left() == 0).await;
     stop(&pump).await;
 }
 
-/// C-17, C-14: while the destination keeps refusing, calls end at the guard's count.
 #[tokio::test(start_paused = true)]
-async fn c_14_calls_end_at_the_guard_while_the_destination_refuses() {
-    let mut bench = bench(CAPABILITIES, Dispatch::Sequential, always(Outcome::Defer(None)));
-    bench.subscription.settings.policy.budget = Budget::Deliveries(3);
-    *bench.dead_letter.refuse.lock().unwrap() = 12;
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("moved", || bench.source.left() == 0).await;
+async fn c_11_a_copy_without_room_for_metadata_is_published() {
+    let setup = setup(CAPABILITIES, CONCURRENT, rejecting());
+    *setup.dead_letter.is_full.lock().unwrap() = true;
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("removed", || setup.source.left() == 0).await;
+    assert_eq!(setup.handler.calls().len(), 1);
+    assert_eq!(setup.dead_letter.copies.lock().unwrap().len(), 1);
     stop(&pump).await;
-    assert_eq!(bench.handler.calls().len(), 6);
-    assert_eq!(bench.notes.count("RouteFailed"), 12);
-    let copies = bench.dead_letter.copies.lock().unwrap();
-    assert!(copies[0].stamp.as_ref().unwrap().message.contains("not handed to the handler"));
 }
 
-/// C-12: no destination: removed, and counted as discarded.
+#[tokio::test(start_paused = true)]
+async fn c_14_the_handler_is_called_again_while_the_destination_fails() {
+    let mut setup = setup(CAPABILITIES, 1, always(Outcome::Defer(None))).with_crash_guard();
+    setup.subscription.settings.policy.budget = Budget::Deliveries(3);
+    *setup.dead_letter.refuse.lock().unwrap() = 12;
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("removed", || setup.source.left() == 0).await;
+    stop(&pump).await;
+    assert_eq!((setup.handler.calls().len(), setup.events.count("CopyFailed")), (15, 12));
+}
+
+/// Only calls count that started and never ended, not releases without a call.
+#[tokio::test(start_paused = true)]
+async fn c_17_a_message_that_killed_the_host_three_times_is_rejected() {
+    for (killed, calls) in [(2, 1), (3, 0)] {
+        let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_crash_guard();
+        setup.subscription.settings.policy.budget = Budget::Deliveries(1);
+        setup.state.unfinished.lock().unwrap().insert("m".into(), killed);
+        setup.source.publish("m", None);
+        setup.source.add_lost_deliveries("m", 5);
+        let pump = setup.start();
+        eventually("done", || setup.source.left() == 0).await;
+        stop(&pump).await;
+        assert_eq!(setup.handler.calls().len(), calls, "killed {killed} times");
+        assert_eq!(setup.dead_letter.copies.lock().unwrap().len(), 1 - calls);
+        assert_eq!(setup.state.unfinished.lock().unwrap().is_empty(), calls == 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_17_suspect_messages_are_handled_one_at_a_time() {
+    let (handler, max) = counting_concurrency(Duration::from_secs(1));
+    let mut setup = setup(CAPABILITIES, CONCURRENT, handler).with_crash_guard();
+    setup.subscription.settings.policy.budget = Budget::Deliveries(1);
+    for id in ["a", "b", "c"] {
+        setup.state.unfinished.lock().unwrap().insert(id.into(), 1);
+        setup.source.publish(id, None);
+        setup.source.add_lost_deliveries(id, 1);
+    }
+    let pump = setup.start();
+    eventually("done", || setup.source.left() == 0).await;
+    stop(&pump).await;
+    assert_eq!((setup.handler.calls().len(), max.load(Ordering::SeqCst)), (3, 1));
+}
+
 #[tokio::test(start_paused = true)]
 async fn c_12_without_a_destination_a_rejected_message_is_removed() {
-    let mut bench = bench(CAPABILITIES, CONCURRENT, rejecting());
-    bench.subscription.sinks.dead_letter = None;
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("removed", || bench.source.left() == 0).await;
+    let mut setup = setup(CAPABILITIES, CONCURRENT, rejecting());
+    setup.subscription.sinks.dead_letter = None;
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("removed", || setup.source.left() == 0).await;
     stop(&pump).await;
-    assert_eq!(bench.notes.count("Discarded"), 1);
+    assert_eq!(setup.events.count("Discarded"), 1);
 }
 
-/// A fault is a deferral; it never acknowledges.
 #[tokio::test(start_paused = true)]
-async fn a_fault_is_a_deferral() {
-    for dispatch in BOTH {
-        let handler = Native::new(|_, count| async move {
+async fn a_fault_counts_as_a_deferral() {
+    for concurrency in BOTH {
+        let handler = FakeHandler::new(|_, count| async move {
             if count < 2 { Err(Fault::new(FaultKind::Trap, "boom")) } else { Ok(Outcome::Ack) }
         });
-        let bench = bench(CAPABILITIES, dispatch, handler);
-        bench.source.publish("m", None);
-        let pump = Pump::start(bench.subscription.clone());
-        until("handled", || bench.source.left() == 0).await;
+        let setup = setup(CAPABILITIES, concurrency, handler);
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("handled", || setup.source.left() == 0).await;
         stop(&pump).await;
-        assert_eq!(bench.handler.calls().len(), 3);
+        assert_eq!(setup.handler.calls().len(), 3);
     }
 }
 
-/// FR-14: only an ack makes a later copy a duplicate; FR-15: a duplicate is acked.
 #[tokio::test(start_paused = true)]
-async fn fr_14_an_id_is_seen_only_after_the_handler_succeeded() {
-    for dispatch in BOTH {
-        let handler = Native::new(|_, count| async move {
+async fn s_5_only_an_ack_marks_a_message_as_handled() {
+    for concurrency in BOTH {
+        let handler = FakeHandler::new(|_, count| async move {
             if count == 0 { Err(Fault::new(FaultKind::Trap, "boom")) } else { Ok(Outcome::Ack) }
         });
-        let bench = bench(CAPABILITIES, dispatch, handler).deduplicated();
-        bench.source.publish("m", None);
-        let pump = Pump::start(bench.subscription.clone());
-        until("handled", || bench.source.left() == 0).await;
-        bench.source.publish("m", None);
-        until("the copy is gone", || bench.source.left() == 0).await;
+        let setup = setup(CAPABILITIES, concurrency, handler).with_deduplication();
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("handled", || setup.source.left() == 0).await;
+        setup.source.publish("m", None);
+        eventually("the copy is gone", || setup.source.left() == 0).await;
         stop(&pump).await;
-        assert_eq!(bench.handler.calls().len(), 2);
-        assert_eq!(bench.notes.count("Duplicate"), 1);
+        assert_eq!(setup.handler.calls().len(), 2);
+        assert_eq!(setup.events.count("Duplicate"), 1);
     }
 }
 
-/// FR-15: the delete of a handled message failed; it comes back, and is acked without a call.
+/// The message returns because its removal failed.
 #[tokio::test(start_paused = true)]
-async fn fr_15_a_duplicate_is_acked_not_ignored() {
-    let bench = bench(CAPABILITIES, Dispatch::Sequential, always(Outcome::Ack)).deduplicated();
-    bench.source.fail("m", &[Failure::Refused]);
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("the delete failed", || {
-        bench.notes.count("Settled { action: \"ack\", failure: Some") == 1
+async fn s_5_a_duplicate_is_acknowledged_without_a_call() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack)).with_deduplication();
+    setup.source.fail("m", &[SettleFailure::Refused]);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("the delete failed", || {
+        setup.events.count("Settled { action: \"ack\", failure: Some") == 1
     })
     .await;
-    bench.source.publish("m", None);
-    until("the copy is gone", || bench.source.left() == 1).await;
+    setup.source.publish("m", None);
+    eventually("the copy is gone", || setup.source.left() == 1).await;
     stop(&pump).await;
-    assert_eq!((bench.handler.calls().len(), bench.notes.count("Duplicate")), (1, 1));
+    assert_eq!((setup.handler.calls().len(), setup.events.count("Duplicate")), (1, 1));
 }
 
-/// FR-14: two copies at the same time: one runs, the other is not acked while the first is undecided.
 #[tokio::test(start_paused = true)]
-async fn fr_14_of_two_copies_at_once_one_runs() {
-    let (handler, most) = watched(Duration::from_secs(5));
-    let bench = bench(CAPABILITIES, CONCURRENT, handler).deduplicated();
-    bench.source.publish("m", None);
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("both are gone", || bench.source.left() == 0).await;
+async fn s_5_of_two_copies_at_the_same_time_one_is_handled() {
+    let (handler, max) = counting_concurrency(Duration::from_secs(5));
+    let setup = setup(CAPABILITIES, CONCURRENT, handler).with_deduplication();
+    setup.source.publish("m", None);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("both are gone", || setup.source.left() == 0).await;
     stop(&pump).await;
-    assert_eq!((bench.handler.calls().len(), most.load(Ordering::SeqCst)), (1, 1));
-    assert_eq!(bench.notes.count("Duplicate"), 1);
+    assert_eq!((setup.handler.calls().len(), max.load(Ordering::SeqCst)), (1, 1));
+    assert_eq!(setup.events.count("Duplicate"), 1);
 }
 
-/// S-5: a store that fails never acknowledges.
+/// Meanwhile, the subscription receives nothing, and nothing is acknowledged.
 #[tokio::test(start_paused = true)]
-async fn s_5_a_store_that_fails_never_acknowledges() {
-    let bench = bench(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).deduplicated();
-    *bench.marks.fail.lock().unwrap() = true;
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("it was given back", || !bench.source.settled.lock().unwrap().is_empty()).await;
-    assert!(bench.handler.calls().is_empty());
-    *bench.marks.fail.lock().unwrap() = false;
-    until("handled", || bench.source.left() == 0).await;
+async fn c_18_a_failed_state_store_costs_no_deliveries() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();
+    let pump = setup.start();
+    eventually("running", || pump.status().condition == Condition::Running).await;
+    *setup.state.fail.lock().unwrap() = true;
+    (0..40).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
+    sleep(Duration::from_secs(300)).await;
+    let status = pump.status();
+    assert_eq!(status.condition, Condition::Waiting);
+    assert!(status.problem.unwrap().contains("disk full"));
+    assert!(setup.handler.calls().is_empty());
+    assert!(setup.source.ready().len() >= 20, "most stay at the broker");
+    *setup.state.fail.lock().unwrap() = false;
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_eq!(pump.status().condition, Condition::Running);
     stop(&pump).await;
-    assert_eq!(bench.handler.calls().len(), 1);
+    let calls = setup.handler.calls();
+    assert!(calls.len() == 40 && calls.iter().all(|(_, count)| *count == 0), "{calls:?}");
 }
 
-fn slow(seconds: u64) -> Native {
-    Native::new(move |_, _| async move {
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_with_failed_settlements_is_not_clean() {
+    let setup = setup(CAPABILITIES, CONCURRENT, slow(3));
+    setup.source.publish("m", None);
+    setup.source.fail("m", &[SettleFailure::Retry; 9]);
+    let pump = setup.start();
+    eventually("started", || pump.status().in_flight == 1).await;
+    assert!(!pump.stop(GRACE).await.clean);
+}
+
+fn slow(seconds: u64) -> FakeHandler {
+    FakeHandler::new(move |_, _| async move {
         sleep(Duration::from_secs(seconds)).await;
         Ok(Outcome::Ack)
     })
 }
 
-/// FR-36: a drain finishes what it can within the grace.
 #[tokio::test(start_paused = true)]
-async fn fr_36_a_drain_finishes_what_is_in_progress() {
-    for dispatch in BOTH {
-        let bench = bench(CAPABILITIES, dispatch, slow(3));
-        bench.source.publish("m", None);
-        let pump = Pump::start(bench.subscription.clone());
-        until("begun", || pump.status().in_flight == 1).await;
-        let began = Instant::now();
+async fn a_shutdown_waits_for_calls_in_progress() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, slow(3));
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("started", || pump.status().in_flight == 1).await;
+        let started = Instant::now();
         stop(&pump).await;
-        assert!(began.elapsed() < GRACE);
-        assert_eq!(bench.source.left(), 0);
+        assert!(started.elapsed() < GRACE);
+        assert_eq!(setup.source.left(), 0);
     }
 }
 
-/// FR-36: a call that does not end is cut near the end of the grace, and its message is given back at once.
 #[tokio::test(start_paused = true)]
-async fn fr_36_a_call_that_does_not_end_is_cut_within_the_grace() {
-    for dispatch in BOTH {
-        let bench = bench(CAPABILITIES, dispatch, slow(10_000));
-        bench.source.publish("m", None);
-        let pump = Pump::start(bench.subscription.clone());
-        until("begun", || pump.status().in_flight == 1).await;
-        let began = Instant::now();
+async fn a_shutdown_aborts_long_calls_and_releases_their_messages() {
+    for concurrency in BOTH {
+        let setup = setup(CAPABILITIES, concurrency, slow(10_000));
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("started", || pump.status().in_flight == 1).await;
+        let started = Instant::now();
         stop(&pump).await;
-        assert!(began.elapsed() < GRACE, "{:?}", began.elapsed());
-        assert_eq!(bench.source.ready(), ["m"]);
+        assert!(started.elapsed() < GRACE, "{:?}", started.elapsed());
+        assert_eq!(setup.source.ready(), ["m"]);
     }
 }
 
-/// FR-36: what an open long poll brings after the signal is given back at once, without a call.
 #[tokio::test(start_paused = true)]
-async fn fr_36_what_a_long_poll_brings_after_the_signal_is_given_back() {
-    for dispatch in BOTH {
-        let Bench { source, handler, subscription, .. } = &bench(CAPABILITIES, dispatch, slow(1));
+async fn a_shutdown_releases_messages_that_arrive_late() {
+    for concurrency in BOTH {
+        let Setup { source, handler, subscription, .. } =
+            &setup(CAPABILITIES, concurrency, slow(1));
         let pump = Pump::start(subscription.clone());
-        until("polling", || !source.receives.lock().unwrap().is_empty()).await;
+        eventually("polling", || !source.receives.lock().unwrap().is_empty()).await;
         pump.drain();
         sleep(Duration::from_secs(1)).await;
         for n in 0..5 {
@@ -400,19 +468,19 @@ async fn fr_36_what_a_long_poll_brings_after_the_signal_is_given_back() {
     }
 }
 
-/// S-2: a delay beyond what the broker gives is shortened to what is left from the receive on (FR-32).
+/// The maximum counts from the receive, so the call reduces it.
 #[tokio::test(start_paused = true)]
-async fn fr_32_a_delay_beyond_the_limit_is_shortened_to_what_is_left() {
-    let handler = Native::new(|_, _| async move {
+async fn s_2_a_delay_is_shortened_to_the_brokers_maximum() {
+    let handler = FakeHandler::new(|_, _| async move {
         sleep(Duration::from_secs(5)).await;
         Ok(Outcome::Defer(Some(Duration::from_secs(43_200))))
     });
-    let bench = bench(CAPABILITIES, Dispatch::Sequential, handler);
-    bench.source.publish("m", None);
-    let pump = Pump::start(bench.subscription.clone());
-    until("deferred", || !bench.source.settled.lock().unwrap().is_empty()).await;
-    let (_, action, _) = bench.source.settled.lock().unwrap()[0].clone();
+    let setup = setup(CAPABILITIES, 1, handler);
+    setup.source.publish("m", None);
+    let pump = setup.start();
+    eventually("deferred", || !setup.source.settled.lock().unwrap().is_empty()).await;
+    let (_, action, _) = setup.source.settled.lock().unwrap()[0].clone();
     assert_eq!(action, Action::Release(Duration::from_secs(43_193)));
-    assert_eq!(bench.notes.count("DelayShortened"), 1);
+    assert_eq!(setup.events.count("DelayShortened"), 1);
     stop(&pump).await;
 }

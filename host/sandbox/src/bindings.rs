@@ -1,4 +1,4 @@
-//! What the WIT says, as Rust.
+//! Rust bindings for the WIT.
 
 #![allow(missing_docs, unreachable_pub, reason = "generated")]
 

@@ -1,8 +1,8 @@
-//! Compiled components on disk, from one start to the next.
+//! Keeps compiled components on disk across restarts.
 //!
-//! What is loaded becomes machine code of this process. So it is only taken from a folder that nobody else can
-//! write, only where its digest is the one that was sealed with the host's own key, and from a copy without a name that
-//! was made while it was compared.
+//! Loading an artifact means running it as machine code in this process. The cache therefore trusts an artifact only if
+//! nobody else can write to its folder and its digest was sealed with the host's own key. It loads a private copy
+//! without a name, made while the digest was computed.
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -22,18 +22,18 @@ use crate::proof::{Fit, Proof, Subject};
 use crate::seal::Seal;
 use crate::stock::Stock;
 
-/// Changes whenever what is kept, or how, changes.
+/// Change this whenever the format of the files changes.
 const FORMAT: &str = "2";
 const ARTIFACT: &str = "cwasm";
 const PROOF: &str = "proof";
-/// What hosts of the first format kept.
+/// The extension of the first format's digest files.
 const DIGEST: &str = "sha256";
 const UNFINISHED: &str = "tmp";
 const KEY: &str = "key";
 const OTHERS_WRITE: u32 = 0o022;
 const LARGEST: u64 = 1024 * 1024 * 1024;
 const LARGEST_PROOF: u64 = 64 * 1024;
-/// One file of a pair may be there before the other.
+/// How long an artifact may exist without its proof, because another host may be writing it.
 const UNPAIRED: Duration = Duration::from_secs(600);
 
 /// The folder of compiled components.
@@ -45,11 +45,11 @@ pub(crate) struct Cache {
     most_unused: u64,
     temporary: AtomicU64,
     stock: Mutex<Stock>,
-    /// Proofs are read, added to and written by one at a time.
+    /// Held while a proof is changed, so that concurrent changes aren't lost.
     proofs: Mutex<()>,
 }
 
-/// A component that a handler uses: its artefact stays as long as this lives.
+/// Keeps the artifact of a component in the cache until dropped.
 #[derive(Debug)]
 pub(crate) struct Held {
     cache: Arc<Cache>,
@@ -62,8 +62,8 @@ impl Drop for Held {
     }
 }
 
-/// An artefact that is the one that was sealed: a copy of it that has no name, so that nobody else can open it, and
-/// change or shorten it while its code runs.
+/// A verified copy of an artifact. It has no name, so nobody else can open it and change or truncate it while its code
+/// runs.
 #[derive(Debug)]
 pub(crate) struct Kept {
     copy: File,
@@ -71,12 +71,11 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    /// A path that is this copy's as long as this lives.
+    /// A path to the copy, valid until `self` is dropped.
     pub(crate) fn path(&self) -> PathBuf {
         PathBuf::from(format!("/proc/self/fd/{}", self.copy.as_raw_fd()))
     }
 
-    /// Its bytes.
     pub(crate) fn bytes(&self) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(usize::try_from(self.proof.size).unwrap_or(0));
         (&self.copy).seek(SeekFrom::Start(0))?;
@@ -86,10 +85,10 @@ impl Kept {
 }
 
 impl Cache {
-    /// Makes the folder and its key if they are missing, and refuses what is not this user's alone.
+    /// Creates the folder and its key if they are missing. Rejects them if other users can access them.
     ///
     /// # Errors
-    /// Says what is wrong, and what to do.
+    /// The text names the problem and its solution.
     pub(crate) fn open(
         folder: &Path,
         key: Option<&Path>,
@@ -118,27 +117,28 @@ impl Cache {
         })
     }
 
-    /// Says that a handler uses this component, whether it is here yet or not.
+    /// Marks a component as used by a handler, even if it isn't in the cache yet.
     pub(crate) fn hold(self: &Arc<Self>, component: &str) -> Held {
         let key = self.key(component).into_boxed_str();
         self.stock().hold(&key);
         Held { cache: self.clone(), key }
     }
 
-    /// Whether there is an artefact of the component. It is not read.
+    /// Whether the cache has an artifact of the component. Doesn't read or verify it.
     pub(crate) fn has(&self, component: &str) -> bool {
         let proof = self.proof(component);
         proof.is_some_and(|proof| self.is_there(component, &proof))
     }
 
-    /// That the component fits a handler, where that was found out before and its artefact is still there.
+    /// Returns the stored result if the component was already found to be compatible with a handler and its artifact
+    /// still exists.
     pub(crate) fn fit(&self, component: &str, handler: &str) -> Option<Fit> {
         let proof = self.proof(component)?;
         let fit = proof.fit(handler)?;
         self.is_there(component, &proof).then(|| fit.clone())
     }
 
-    /// Remembers that a component fits a handler. A failure costs time at the next start and nothing else.
+    /// Stores that a component is compatible with a handler. A failure only makes the next start slower.
     pub(crate) fn add_fit(&self, component: &str, fit: Fit) {
         let _alone = self.proofs.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(mut proof) = self.proof(component) else { return };
@@ -148,11 +148,12 @@ impl Cache {
         proof.add(fit);
         let path = self.path(component, PROOF);
         if let Err(error) = self.replace(&path, self.sealed(component, &proof).as_bytes()) {
-            tracing::warn!(path = %path.display(), %error, "compiled component could not be kept");
+            tracing::warn!(path = %path.display(), %error, "compiled component not cached");
         }
     }
 
-    /// The artefact of a component, where it is there and untouched. Reads it whole, and holds no more than a piece.
+    /// Returns the artifact of a component if it exists and is unchanged. Copies it piece by piece, so it needs little
+    /// memory.
     pub(crate) fn get(&self, component: &str) -> Option<Kept> {
         let proof = self.proof(component)?;
         let path = self.path(component, ARTIFACT);
@@ -172,13 +173,13 @@ impl Cache {
             Ok((digest, copy)) if digest == proof.digest => return Some(Kept { copy, proof }),
             Ok(_) => poisoned(&path, "its bytes are others"),
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "compiled component could not be read");
+                tracing::warn!(path = %path.display(), %error, "compiled component not read from the cache");
             }
         }
         None
     }
 
-    /// A file without a name, on the same disk.
+    /// Creates a file without a name on the same disk.
     fn unnamed(&self) -> io::Result<File> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).mode(0o600);
@@ -186,14 +187,14 @@ impl Cache {
         if let Ok(file) = options.clone().custom_flags(flags).open(&self.folder) {
             return Ok(file);
         }
-        // Not every file system has such files.
+        // Not every file system supports `O_TMPFILE`.
         let path = self.temporary(&self.folder.join("copy"));
         let file = options.create_new(true).open(&path)?;
         fs::remove_file(&path)?;
         Ok(file)
     }
 
-    /// Keeps an artefact. False where that failed, which costs time at the next start.
+    /// Stores an artifact. Returns false if that failed, which only makes the next start slower.
     pub(crate) fn put(&self, component: &str, artifact: &[u8]) -> bool {
         let path = self.path(component, ARTIFACT);
         let proof = Proof::new(digest::of(artifact), artifact.len() as u64);
@@ -203,7 +204,7 @@ impl Cache {
             self.replace(&self.path(component, PROOF), sealed.as_bytes())
         });
         if let Err(error) = &stored {
-            tracing::warn!(path = %path.display(), %error, "compiled component could not be kept");
+            tracing::warn!(path = %path.display(), %error, "compiled component not cached");
             return false;
         }
         self.stock().put(&self.key(component), proof.size, SystemTime::now());
@@ -249,7 +250,7 @@ impl Cache {
         found.is_ok_and(|found| found.is_file() && found.len() == proof.size)
     }
 
-    /// Whoever reads sees the old file or the new one, never half of one.
+    /// Replaces a file atomically, so readers never see half of it.
     fn replace(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let temporary = self.temporary(path);
         let written = OpenOptions::new()
@@ -265,13 +266,13 @@ impl Cache {
         written
     }
 
-    /// A path beside another, which nobody else takes.
+    /// A unique path in the same folder.
     fn temporary(&self, path: &Path) -> PathBuf {
         let number = self.temporary.fetch_add(1, Ordering::Relaxed);
         path.with_extension(format!("{}-{number}.{UNFINISHED}", std::process::id()))
     }
 
-    /// Removes the oldest that nobody uses, beyond what is kept of them.
+    /// Removes the oldest unused artifacts if they exceed the maximum size.
     fn prune(&self) {
         let surplus = self.stock().surplus(self.most_unused);
         for key in surplus {
@@ -302,7 +303,7 @@ fn check_owner(found: &Metadata) -> Result<(), String> {
     Ok(())
 }
 
-/// Opens a file that this host may have written; none where there is none. Follows no link and waits for no pipe.
+/// Opens a file if it exists and only this host's user can write to it. Doesn't follow links or block on pipes.
 fn open(path: &Path) -> io::Result<Option<(File, Metadata)>> {
     let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK;
     let file = OpenOptions::new()
@@ -321,7 +322,7 @@ fn open(path: &Path) -> io::Result<Option<(File, Metadata)>> {
     Ok(Some((file, found)))
 }
 
-/// In place of whatever has the name.
+/// Also replaces a directory.
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::IsADirectory => {
@@ -336,12 +337,12 @@ fn poisoned(path: &Path, touched: &str) {
     tracing::warn!(
         path = %path.display(),
         touched,
-        "compiled component is not what was stored; it is compiled again"
+        "cached component changed on disk: compiling it again"
     );
 }
 
-/// Lists what is there. Removes what a host left that died while it stored, what an older host kept, and everything
-/// where the key is new. Whoever else stores here just now stores at the next start.
+/// Lists the artifacts in the folder. Removes unfinished files and those of older formats, and everything if the key is
+/// new. Another host that is storing an artifact right now may lose it and stores it again at its next start.
 fn take_stock(folder: &Path, new_key: bool) -> io::Result<Stock> {
     let (mut stock, mut distrusted) = (Stock::default(), 0);
     for entry in fs::read_dir(folder)? {
@@ -362,7 +363,7 @@ fn take_stock(folder: &Path, new_key: bool) -> io::Result<Stock> {
         tracing::warn!(
             folder = %folder.display(),
             components = distrusted,
-            "the key of the compiled components is new: they are compiled again"
+            "cache key replaced: compiling all components again"
         );
     }
     Ok(stock)

@@ -19,7 +19,7 @@ impl Scene {
         self.cache.get(component).map(|kept| kept.bytes().unwrap())
     }
 
-    /// What the next start finds.
+    /// Opens the cache again, as the next start does.
     fn again(&self) -> Arc<Cache> {
         opened(&self.home, UNBOUNDED)
     }
@@ -62,7 +62,7 @@ fn that_it_fits_is_remembered_as_long_as_the_artefact_is_there() {
     assert_eq!(scene.cache.fit("a", "f"), None);
 }
 
-/// Every way to touch a pair of files; each time nothing is taken, and it can be stored again.
+/// Changes the files in various ways. The cache must ignore them each time, and be able to store the artifact again.
 #[test]
 fn what_was_touched_is_not_taken() {
     let touches: [(&str, fn(&Path, &Path)); 8] = [
@@ -115,7 +115,7 @@ fn two_pairs_that_were_swapped_are_not_taken() {
     }
 }
 
-/// Who can write the folder and not read the key can't make a pair that is taken.
+/// Someone who can write to the folder but can't read the key can't create files that the cache accepts.
 #[test]
 fn what_another_key_sealed_is_not_taken() {
     let (scene, foreign) = (Scene::new(), Scene::new());
@@ -182,7 +182,8 @@ fn what_handlers_use_stays_and_of_the_rest_so_much() {
     assert_eq!(fs::read_dir(home.path().join("cache")).unwrap().count(), 4);
 }
 
-/// Code that runs is mapped from a file: who changes or shortens what is stored changes no code and ends no process.
+/// Running code is mapped from a file. Changing or truncating the stored artifact must not change that code or crash
+/// the process.
 #[test]
 fn what_was_taken_stays_as_it_was() {
     let scene = Scene::new();

@@ -1,18 +1,19 @@
-//! One call: a place, an instance, the guest's answer or what happened instead.
+//! One call: waits for an instance, runs the guest, reports its answer or its fault.
 
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::Invocation;
-use pumphouse_contract::{Ended, Fault, FaultKind, HeaderValue, Outcome, Usage};
-use tokio::sync::SemaphorePermit;
+use pumphouse_contract::ports::{self, BoxFuture, Invocation};
+use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, HeaderValue, Outcome};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
+use tracing::{Instrument, Span};
 use wasmtime::Store;
 
 use crate::demand::Pace;
 use crate::entry::Entry;
-use crate::faults::{self, Circumstances, Lack, Phase};
+use crate::faults::{self, Circumstances, Phase};
 use crate::guest::Guest;
 use crate::journal::{Journal, Speaker};
 use crate::ledger::Logged;
@@ -20,18 +21,18 @@ use crate::meter::Meter;
 use crate::pace::{CpuSpent, Paced};
 use crate::resident::Loaded;
 use crate::reuse::{Live, Seat};
-use crate::version::Code;
+use crate::version::{Code, GuestTask};
 
-/// A call that was begun. It is under way until it ends or is dropped, and then entered in the accounts.
+/// A waiting or running call. Its usage is recorded when it ends or is dropped.
 pub(crate) struct Call {
     code: Arc<Code>,
     began: Instant,
     entered: bool,
 }
 
-/// How a call ended, and what the accounts want to know beside that.
+/// The result of a call, with data that is only needed for recording usage.
 struct Done {
-    ended: Ended,
+    ended: CallReport,
     waited: Duration,
     logged: Logged,
     late: bool,
@@ -44,12 +45,22 @@ impl Call {
         Self { code, began: Instant::now(), entered: false }
     }
 
-    /// Calls the handler, in a fresh instance where its policy has no other. Ends within the deadline, which began
-    /// with the call.
-    pub(crate) async fn run(mut self, invocation: Invocation) -> Ended {
-        let done = run(&self.code, invocation, self.began).await;
-        self.enter(&done);
-        done.ended
+    /// Waits for everything that the call needs. The order matters: calls don't occupy one of the handler's slots while
+    /// their component loads, nor one of the pool's while they wait for the handler's.
+    ///
+    /// # Errors
+    /// The component can't be loaded.
+    pub(crate) async fn ready(self) -> Result<ReadyCall, Fault> {
+        let code = &self.code;
+        code.component.get(&code.machine).await?;
+        let place = code.places.clone().acquire_owned().await.ok();
+        let seat = match code.shelf.try_seat() {
+            Some(seat) => seat,
+            None => code.shelf.seat().await,
+        };
+        // The component may have been evicted while the call waited.
+        let loaded = code.component.get(&code.machine).await?;
+        Ok(ReadyCall { _place: place, seat, loaded, call: self })
     }
 
     fn enter(&mut self, done: &Done) {
@@ -72,30 +83,56 @@ impl Drop for Call {
 }
 
 impl Done {
-    fn fault(fault: Fault, waited: Duration) -> Self {
-        Self { ended: Ended::fault(fault), waited, logged: Logged::default(), late: true }
-    }
-
-    /// Whether there was room for it: not where it would have gone on, had it had more time.
+    /// Whether the call had enough processor time. False if it ended only because it ran out of time.
     fn is_in_time(&self) -> bool {
         let cut = |kind| matches!(kind, FaultKind::Deadline | FaultKind::Starved | FaultKind::Cpu);
         !self.late && !self.ended.result.as_ref().is_err_and(|fault| cut(fault.kind))
     }
 }
 
-async fn run(code: &Code, invocation: Invocation, began: Instant) -> Done {
-    let deadline = began + code.limits.deadline;
-    let Seated { _place, seat, loaded, waited } = match seated(code, began, deadline).await {
-        Ok(seated) => seated,
-        Err(fault) => return Done::fault(fault, began.elapsed()),
-    };
+/// A call that can start immediately.
+pub(crate) struct ReadyCall {
+    seat: Seat,
+    loaded: Arc<Loaded>,
+    call: Call,
+    /// The handler's slot, released at the end of the call.
+    _place: Option<OwnedSemaphorePermit>,
+}
+
+impl ReadyCall {
+    pub(crate) async fn run_here(self, invocation: Invocation) -> CallReport {
+        let Self { seat, loaded, mut call, _place } = self;
+        let done = run(&call.code, seat, &loaded, invocation, call.began.elapsed()).await;
+        call.enter(&done);
+        done.ended
+    }
+}
+
+impl ports::Call for ReadyCall {
+    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
+        let machine = self.call.code.machine.clone();
+        let call = self.run_here(invocation).instrument(Span::current());
+        Box::pin(GuestTask::new(machine.guests().spawn(call)))
+    }
+}
+
+/// Runs the guest. The deadline starts when the guest first gets a processor, so waiting before that doesn't count.
+async fn run(
+    code: &Code,
+    seat: Seat,
+    loaded: &Loaded,
+    invocation: Invocation,
+    waited: Duration,
+) -> Done {
+    let places = &code.machine.tenants.places;
+    let mut pace = Paced::new(&code.owner.tenant, places, &code.limits, waited);
+    pace.first_turn().await;
+    let deadline = Instant::now() + code.limits.deadline;
     let _running = code.shelf.pool.ticker.running();
     let mut live = live(code, seat, &invocation, deadline);
     let mut progress = Progress { phase: Phase::Instantiating, instantiation: Duration::ZERO };
-    let places = &code.machine.tenants.places;
-    let mut pace = Paced::new(&code.owner.tenant, places, &code.limits, waited);
     let attempt = {
-        // Pinned here: these futures are large, and each adapter around them would move them once more.
+        // Pinned here because these futures are large: passing them on by value would copy them.
         let attempt = pin!(attempt(&loaded.entry, &invocation, &mut live, &mut progress));
         let paced = pin!(pace.run(attempt));
         timeout_at(deadline.into(), paced).await
@@ -117,39 +154,6 @@ async fn run(code: &Code, invocation: Invocation, began: Instant) -> Done {
     done
 }
 
-/// What a call needs before it can begin.
-struct Seated<'a> {
-    /// The handler's own place.
-    _place: SemaphorePermit<'a>,
-    seat: Seat,
-    loaded: Arc<Loaded>,
-    waited: Duration,
-}
-
-/// Waits for what a call needs before it can begin.
-///
-/// # Errors
-/// The fault of a call that did not get it before its deadline.
-async fn seated(code: &Code, began: Instant, deadline: Instant) -> Result<Seated<'_>, Fault> {
-    // Who waits for a component to be loaded holds no place.
-    code.component.get(&code.machine, deadline).await?;
-    let (place, seat) = places(code, deadline).await.map_err(|lack| never_began(code, lack))?;
-    let waited = began.elapsed();
-    // A place may come free at the very deadline, when those that hold one are cut.
-    if waited >= code.limits.deadline {
-        return Err(never_began(code, Lack::Concurrency));
-    }
-    // It may have left while the call waited for its place.
-    let loaded = code.component.get(&code.machine, deadline).await?;
-    Ok(Seated { _place: place, seat, loaded, waited })
-}
-
-/// That its tenant has more calls than it can do need not be found out twice.
-fn never_began(code: &Code, lack: Lack) -> Fault {
-    code.owner.tenant.late();
-    faults::never_began(&code.limits, lack)
-}
-
 fn done(
     result: Result<Outcome, Fault>,
     invocation: &Invocation,
@@ -159,7 +163,7 @@ fn done(
 ) -> Done {
     let usage = usage(&result, invocation, store, progress, &pace.meter);
     Done {
-        ended: Ended { result, usage },
+        ended: CallReport { result, usage },
         waited: pace.meter.waited,
         logged: store.data().journal.logged(),
         late: pace.is_late(),
@@ -172,27 +176,7 @@ struct Progress {
     instantiation: Duration,
 }
 
-/// A place of the handler's own, then one of the pool's: calls that have to wait hold none of the pool's.
-///
-/// # Errors
-/// What was short until the deadline.
-async fn places(code: &Code, deadline: Instant) -> Result<(SemaphorePermit<'_>, Seat), Lack> {
-    let place = match code.places.try_acquire() {
-        Ok(place) => place,
-        Err(_) => {
-            let place = timeout_at(deadline.into(), code.places.acquire()).await;
-            place.ok().and_then(Result::ok).ok_or(Lack::Concurrency)?
-        }
-    };
-    if let Some(seat) = code.shelf.try_seat() {
-        return Ok((place, seat));
-    }
-    let seat = timeout_at(deadline.into(), code.shelf.seat()).await;
-    let short = || code.shelf.pool.slots.short(code.owner.tenant.id);
-    Ok((place, seat.map_err(|_| Lack::Instances(short()))?))
-}
-
-/// What the call runs in: an instance that rested, or the place for a new one.
+/// Returns an idle instance, or prepares a new one.
 fn live(code: &Code, seat: Seat, invocation: &Invocation, deadline: Instant) -> Live {
     let speaker = Speaker {
         handler: code.name.clone(),
@@ -204,17 +188,16 @@ fn live(code: &Code, seat: Seat, invocation: &Invocation, deadline: Instant) -> 
     match seat {
         Seat::Free(slot) => Live::new(store(code, speaker, deadline), slot),
         Seat::Rested(mut live) => {
-            live.renew(speaker, deadline, &code.limits);
+            live.renew(speaker, deadline);
             live
         }
     }
 }
 
 fn store(code: &Code, speaker: Speaker, deadline: Instant) -> Store<Guest> {
-    let journal = Journal::new(speaker, code.services.clone(), &code.limits);
-    let guest =
-        Guest::new(&code.limits, deadline, journal).with_clocks(code.machine.clock_resolution);
-    guest.into_store(&code.shelf.pool.engine, &code.limits)
+    let journal = Journal::new(speaker, code.services.clone());
+    let pool = &code.shelf.pool;
+    Guest::new(&code.limits, pool.profile.room(), deadline, journal).into_store(&pool.engine)
 }
 
 async fn attempt(
@@ -245,7 +228,7 @@ fn circumstances<'a>(
     }
 }
 
-/// What the guest says reaches logs and dead letters: not with a secret in it.
+/// Removes secrets from the guest's texts, which end up in logs and dead letters.
 fn clean(code: &Code, result: Result<Outcome, Fault>) -> Result<Outcome, Fault> {
     let Some(redactor) = &code.services.redactor else { return result };
     match result {
@@ -260,10 +243,10 @@ fn usage(
     store: &Store<Guest>,
     progress: &Progress,
     meter: &Meter,
-) -> Usage {
+) -> CallUsage {
     let guest = store.data();
     let (sent, received) = guest.traffic();
-    Usage {
+    CallUsage {
         cpu: meter.cpu,
         memory_peak: guest.limiter.peak(),
         instantiation: progress.instantiation,
@@ -273,7 +256,7 @@ fn usage(
     }
 }
 
-/// What the guest is given of a message, in bytes.
+/// The size of the data that the guest receives with a message, in bytes.
 fn size_of_invocation(Invocation { message, source, .. }: &Invocation) -> u64 {
     let length = |text: &Option<String>| text.as_ref().map_or(0, String::len);
     let headers = message.headers.iter().map(|(name, value)| {

@@ -1,8 +1,7 @@
-//! Compiling components: one at a time, in a process of its own, and fair among tenants.
+//! Compiles components one at a time, with a fair queue for tenants.
 //!
-//! A thread of low priority takes the jobs in turns. It reads the component only then, so that what waits is
-//! small, however large it is; it puts what came of it into the cache, and the next job for the same component finds
-//! it there.
+//! A low-priority thread takes the jobs in turn. It reads a component only when its turn has come, so waiting jobs need
+//! little memory. It stores the result in the cache, where the next job for the same component finds it.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -24,10 +23,10 @@ use crate::{digest, file, process};
 
 const NAME: &str = "pumphouse-compile";
 
-/// Jobs of one tenant that wait. Each is some hundred bytes.
+/// Maximum number of waiting jobs of one tenant. Each needs some hundred bytes.
 const MOST_WAITING: usize = 10_000;
 
-/// The compiling thread. Dropping this ends it and what it is at.
+/// The compiler's thread. Dropping this stops it and aborts the current compilation.
 #[derive(Debug)]
 pub(crate) struct Compiler {
     shared: Arc<Shared>,
@@ -39,20 +38,19 @@ struct Shared {
     bell: Notify,
     stop: Notify,
     stopped: AtomicBool,
-    /// A message was handled: there is somebody to give way to.
+    /// Whether a message was handled. From then on, compiling runs at low priority.
     served: AtomicBool,
 }
 
-/// A component to be compiled.
 #[derive(Debug)]
 pub(crate) struct Work {
     pub(crate) tenant: Arc<str>,
     pub(crate) path: PathBuf,
-    /// Of the component that is meant. The file may be another by the time that it is read.
+    /// The digest of the expected component. The file may have changed when it is read.
     pub(crate) digest: String,
-    /// The most bytes that it may have.
+    /// Maximum size of the component, in bytes.
     pub(crate) most: u64,
-    /// What the cache has of it is of no use.
+    /// Whether to ignore the artifact in the cache because it is unusable.
     pub(crate) anew: bool,
 }
 
@@ -62,32 +60,29 @@ struct Job {
     answer: oneshot::Sender<Result<Compiled, DeployError>>,
 }
 
-/// What came of it.
 #[derive(Debug)]
 pub(crate) struct Compiled {
-    /// Of the component.
+    /// The digest of the component.
     pub(crate) digest: String,
-    /// None where the cache had it by then.
+    /// `None` if the cache already had it.
     pub(crate) artifact: Option<Vec<u8>>,
-    /// It is in the cache.
+    /// Whether it is in the cache.
     pub(crate) kept: bool,
 }
 
-/// Why a component was not compiled.
 #[derive(Debug)]
 pub(crate) enum CompileError {
-    /// It is not a valid one.
+    /// The component is invalid.
     Invalid(String),
-    /// It was too much for the compiler.
+    /// The component exceeded the compiler's limits.
     Ended(CompilerEnd),
-    /// There is no worker to be had.
+    /// The compile worker couldn't be started.
     NoWorker(io::Error),
-    /// The sandbox is gone.
+    /// The sandbox was shut down.
     Stopped,
 }
 
 impl Compiler {
-    /// Starts the thread.
     pub(crate) fn start(
         engine: &Engine,
         how: &Compiling,
@@ -111,13 +106,13 @@ impl Compiler {
         Ok(Self { shared })
     }
 
-    /// Compiles a component when its tenant's turn has come. That takes seconds for a large one, and longer where
-    /// others wait.
+    /// Compiles a component when its tenant's turn has come. This takes seconds for a large component, and longer if
+    /// others are waiting.
     ///
-    /// Dropping the future withdraws the job, if it has not begun.
+    /// Dropping the future cancels the job unless it has started.
     ///
     /// # Errors
-    /// It can't be read or compiled, or too much waits already.
+    /// The component can't be read or compiled, or too many jobs are waiting.
     pub(crate) async fn compile(&self, work: Work) -> Result<Compiled, DeployError> {
         let (answer, result) = oneshot::channel();
         let (tenant, path) = (work.tenant.clone(), work.path.clone());
@@ -133,14 +128,14 @@ impl Compiler {
         result.await.unwrap_or_else(|_| Err(deploy_error(path, CompileError::Stopped)))
     }
 
-    /// Says that messages are handled from here on.
+    /// Reports that the host handles messages, so compiling must run at low priority.
     pub(crate) fn note_served(&self) {
         if !self.shared.served.load(Ordering::Relaxed) {
             self.shared.served.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Ends what is being compiled, and takes no more.
+    /// Aborts the current compilation and rejects further jobs.
     pub(crate) fn stop(&self) {
         self.shared.stopped.store(true, Ordering::Release);
         *self.shared.turns() = Turns::new(0);
@@ -160,7 +155,7 @@ impl Shared {
         self.turns.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The next job that someone waits for. None where there will be no more.
+    /// Waits for the next job that wasn't cancelled. Returns `None` after a shutdown.
     async fn next(&self) -> Option<Job> {
         loop {
             if self.stopped.load(Ordering::Acquire) {
@@ -176,7 +171,6 @@ impl Shared {
     }
 }
 
-/// What the thread works with.
 struct Bench {
     engine: Engine,
     how: Compiling,
@@ -184,16 +178,16 @@ struct Bench {
 }
 
 fn work(runtime: &Runtime, bench: &Bench, shared: &Shared) {
-    // On Linux this is the calling thread's priority, not the process's. A worker sets its own.
+    // On Linux this sets the priority of the calling thread, not of the process. A worker sets its own.
     if matches!(bench.how, Compiling::Here)
         && let Err(error) = rustix::process::setpriority_process(None, LOW_PRIORITY)
     {
-        tracing::warn!(%error, "components are compiled at ordinary priority");
+        tracing::warn!(%error, "compiler priority not lowered");
     }
     runtime.block_on(async {
         while let Some(Job { work, answer }) = shared.next().await {
             let done = bench.work(&work, shared).await;
-            // Whoever asked may have gone.
+            // The caller may have stopped waiting.
             drop(answer.send(done));
         }
     });

@@ -1,4 +1,4 @@
-//! What a tenant's calls want of the processors, and whether its subscriptions may receive more (C-18).
+//! Counts a tenant's calls, and decides whether its subscriptions may receive more messages (C-18).
 
 use std::num::NonZeroUsize;
 use std::pin::pin;
@@ -9,25 +9,25 @@ use tokio::sync::Notify;
 
 use crate::window::Window;
 
-/// The calls of one tenant that are under way.
+/// The unfinished calls of one tenant.
 #[derive(Debug)]
 pub(crate) struct Demand {
-    /// Calls that were begun and have not ended.
+    /// Calls that have started and not ended, including those that wait.
     under_way: AtomicUsize,
-    /// Of these, those that wait in a host call and want no processor.
+    /// Those of them that wait in a host call and need no processor.
     pending: AtomicUsize,
     window: Mutex<Window>,
-    /// Whether the window has a size; a call that ends looks here first.
+    /// Whether the window has a limit. Lets calls skip the lock if there is none.
     bounded: AtomicBool,
     room: Notify,
 }
 
-/// How a call ended, as far as the window is concerned.
+/// Whether a call shows that its tenant has enough processor time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// It waited for little, and ended by itself.
+    /// It hardly waited and wasn't aborted.
     InTime,
-    /// It says nothing about whether there was room.
+    /// It doesn't tell.
     Neither,
 }
 
@@ -38,22 +38,20 @@ enum Room {
 }
 
 impl Demand {
-    pub(crate) fn new(runnable: usize) -> Self {
+    pub(crate) fn new(max_running: usize) -> Self {
         Self {
             under_way: AtomicUsize::new(0),
             pending: AtomicUsize::new(0),
-            window: Mutex::new(Window::new(runnable)),
+            window: Mutex::new(Window::new(max_running)),
             bounded: AtomicBool::new(true),
             room: Notify::new(),
         }
     }
 
-    /// A call begins.
     pub(crate) fn begin(&self) {
         self.under_way.fetch_add(1, SeqCst);
     }
 
-    /// A call ended.
     pub(crate) fn end(&self, pace: Pace) {
         self.under_way.fetch_sub(1, SeqCst);
         if !self.bounded.load(SeqCst) {
@@ -65,7 +63,7 @@ impl Demand {
         self.room.notify_waiters();
     }
 
-    /// A call waits in a host call.
+    /// Counts a call that starts waiting in a host call.
     pub(crate) fn pend(&self) {
         self.pending.fetch_add(1, SeqCst);
         if self.bounded.load(SeqCst) {
@@ -73,32 +71,32 @@ impl Demand {
         }
     }
 
-    /// A call is back from its host call.
+    /// Counts a call that returns from a host call.
     pub(crate) fn resume(&self) {
         self.pending.fetch_sub(1, SeqCst);
     }
 
-    /// A call has waited too long for its turn.
-    pub(crate) fn late(&self, runnable: usize) {
-        self.change(|window| window.late(runnable));
+    /// Limits the tenant's calls after one had to wait too long.
+    pub(crate) fn late(&self, max_running: usize) {
+        self.change(|window| window.late(max_running));
     }
 
-    /// The tenant may compute in so many places from now on.
-    pub(crate) fn resize(&self, runnable: usize) {
-        self.change(|window| window.resize(runnable));
+    /// Adapts to a new maximum number of computing calls.
+    pub(crate) fn resize(&self, max_running: usize) {
+        self.change(|window| window.resize(max_running));
         self.room.notify_waiters();
     }
 
-    /// Whether there is a bound because a call was late.
+    /// Whether there is a limit because a call had to wait too long.
     pub(crate) fn is_slowed(&self) -> bool {
         self.window().is_slowed()
     }
 
-    /// Resolves when there is room for calls, and says for how many; none without a bound.
-    pub(crate) async fn welcome(&self) -> Option<NonZeroUsize> {
+    /// Waits until the tenant may start more calls, and returns how many. `None` means that there is no limit.
+    pub(crate) async fn wait_for_room(&self) -> Option<NonZeroUsize> {
         loop {
             let mut changed = pin!(self.room.notified());
-            // From here on no change is missed.
+            // Register before checking, so that no change is missed.
             changed.as_mut().enable();
             match self.room() {
                 Room::Open => return None,
@@ -135,15 +133,15 @@ mod tests {
     use std::time::Duration;
 
     async fn opens(demand: &Demand) -> bool {
-        tokio::time::timeout(Duration::from_millis(20), demand.welcome()).await.is_ok()
+        tokio::time::timeout(Duration::from_millis(20), demand.wait_for_room()).await.is_ok()
     }
 
     #[tokio::test]
     async fn there_is_room_until_the_window_is_full_and_again_when_a_call_ends_or_pends() {
         let demand = Demand::new(1);
-        assert_eq!(demand.welcome().await, NonZeroUsize::new(2));
+        assert_eq!(demand.wait_for_room().await, NonZeroUsize::new(2));
         demand.begin();
-        assert_eq!(demand.welcome().await, NonZeroUsize::new(1));
+        assert_eq!(demand.wait_for_room().await, NonZeroUsize::new(1));
         demand.begin();
         assert!(!opens(&demand).await);
         demand.pend();
@@ -151,7 +149,7 @@ mod tests {
         demand.resume();
         assert!(!opens(&demand).await);
         demand.end(Pace::Neither);
-        assert_eq!(demand.welcome().await, NonZeroUsize::new(1));
+        assert_eq!(demand.wait_for_room().await, NonZeroUsize::new(1));
     }
 
     #[tokio::test]
@@ -160,7 +158,7 @@ mod tests {
         (0..2).for_each(|_| demand.begin());
         let waiting = tokio::spawn({
             let demand = demand.clone();
-            async move { demand.welcome().await }
+            async move { demand.wait_for_room().await }
         });
         tokio::time::sleep(Duration::from_millis(20)).await;
         assert!(!waiting.is_finished());
@@ -176,8 +174,8 @@ mod tests {
             demand.begin();
             demand.end(Pace::InTime);
         }
-        assert_eq!(demand.welcome().await, None);
+        assert_eq!(demand.wait_for_room().await, None);
         demand.late(1);
-        assert_eq!(demand.welcome().await, NonZeroUsize::new(2));
+        assert_eq!(demand.wait_for_room().await, NonZeroUsize::new(2));
     }
 }

@@ -1,4 +1,4 @@
-//! From a file to a version that can be called: read, compiled, checked, linked.
+//! Turns a file into a version: reads, compiles, checks and links it.
 
 use std::panic::resume_unwind;
 use std::path::Path;
@@ -21,38 +21,36 @@ use crate::version::{Code, LoadedVersion};
 use crate::worker::LOW_PRIORITY;
 use crate::{digest, fit, load, needs};
 
-/// What `\0asm` is followed by in a component, and in a core module.
+/// The first bytes of a file. Components and core modules differ in the next four.
 const MAGIC: &[u8] = b"\0asm";
 const COMPONENT: [u8; 4] = [0x0d, 0, 1, 0];
 const CORE_MODULE: [u8; 4] = [1, 0, 0, 0];
 
-/// In bytes; what is digested within a millisecond or two is not worth a thread.
+/// In bytes. Smaller files are hashed within a millisecond or two, which isn't worth a thread.
 const LARGE: u64 = 1 << 20;
 const LOOKING: &str = "pumphouse-look";
 
-/// What was found in a handler's file.
 pub(crate) enum Found {
-    /// The version that was known already.
+    /// The file contains the version in use.
     Same,
-    /// Another one.
     New(Arc<LoadedVersion>),
 }
 
-/// What was found out of a file without compiling it.
+/// The result of reading a file without compiling it.
 enum Read {
-    /// The version that was known already.
+    /// The file contains the version in use.
     Same,
-    /// A component that fits, and may not be in memory yet.
+    /// A compatible component that may not be in memory yet.
     Fits(Arc<Resident>),
-    /// One that has to be compiled.
+    /// A component that must be compiled.
     Unknown(Arc<Resident>),
 }
 
-/// Loads what is in the handler's file now. What was compiled and found to fit before is not compiled, and where as many
-/// as may be are in memory already it is not loaded either: its first call does that.
+/// Loads the current content of the handler's file. A cached component isn't compiled again. If the memory for
+/// components is full, it isn't loaded either: its first call does that.
 ///
 /// # Errors
-/// The file can't be read, is no component, or does not fit this host.
+/// The file can't be read, isn't a component, or is incompatible with this host.
 pub(crate) async fn load(
     machine: &Arc<Machine>,
     spec: &Arc<HandlerSpec>,
@@ -68,11 +66,39 @@ pub(crate) async fn load(
             resident
         }
     };
+    Ok((Found::New(version(machine, spec, places, resident)?), look))
+}
+
+/// Creates a version from an earlier version's component, with the handler's current limits and grants.
+///
+/// # Errors
+/// The component is incompatible with them, or can't be loaded again.
+pub(crate) async fn keep(
+    machine: &Arc<Machine>,
+    spec: &Arc<HandlerSpec>,
+    places: &Arc<Semaphore>,
+    before: &LoadedVersion,
+) -> Result<Arc<LoadedVersion>, DeployError> {
+    let before = before.component();
+    let loaded = before.get(machine).await;
+    let found = loaded.map_err(|fault| host(&spec.component, &fault.detail))?.found.clone();
+    let resident = Resident::new(machine, spec.clone(), &before.digest, before.pool.clone());
+    let (there, same) = (machine.clone(), resident.clone());
+    blocking(machine, &spec.component, move || same.link(&there, found).map(drop)).await?;
+    version(machine, spec, places, resident)
+}
+
+fn version(
+    machine: &Arc<Machine>,
+    spec: &HandlerSpec,
+    places: &Arc<Semaphore>,
+    resident: Arc<Resident>,
+) -> Result<Arc<LoadedVersion>, DeployError> {
     let services = Services::new(&machine.outside, &spec.name, &spec.grants)
         .map_err(|text| host(&spec.component, &text))?;
     let owner = machine.tenants.owner(&spec.name);
     let services = services.of(owner.tenant.clone());
-    let version = LoadedVersion::new(Code {
+    Ok(Arc::new(LoadedVersion::new(Code {
         machine: machine.clone(),
         name: spec.name.as_str().into(),
         digest: resident.digest.clone(),
@@ -82,8 +108,7 @@ pub(crate) async fn load(
         limits: spec.limits,
         services: Arc::new(services),
         places: places.clone(),
-    });
-    Ok((Found::New(Arc::new(version)), look))
+    })))
 }
 
 async fn read(
@@ -91,14 +116,14 @@ async fn read(
     spec: &Arc<HandlerSpec>,
     known: Option<&str>,
 ) -> Result<(Read, Look), DeployError> {
-    // A few at once: many deploys do not hold up the load of a component that a message waits for.
+    // Limited, so that many deployments don't delay loading components for waiting messages.
     let _turn = machine.deploying.acquire().await;
     let (there, its, known) = (machine.clone(), spec.clone(), known.map(str::to_owned));
     blocking(machine, &spec.component, move || look_aside(&there, &its, known.as_deref())).await
 }
 
-/// Looks into a large file at low priority: reading and digesting one takes a processor for as long as thousands of
-/// calls do, and a tenant may deploy as many as it likes.
+/// Reads a large file at low priority. Hashing it takes as much processor time as thousands of calls, and a tenant may
+/// deploy any number of files.
 fn look_aside(
     machine: &Machine,
     spec: &Arc<HandlerSpec>,
@@ -109,14 +134,14 @@ fn look_aside(
     }
     thread::scope(|scope| {
         let aside = thread::Builder::new().name(LOOKING.to_owned()).spawn_scoped(scope, || {
-            // At ordinary priority it does the same.
+            // If this fails, the thread works at normal priority.
             let _ = rustix::process::setpriority_process(None, LOW_PRIORITY);
             look_into(machine, spec, known)
         });
         match aside.map(ScopedJoinHandle::join) {
             Ok(Ok(found)) => found,
             Ok(Err(panic)) => resume_unwind(panic),
-            // No thread is to be had: here, then.
+            // The thread couldn't be started, so use this one.
             Err(_) => look_into(machine, spec, known),
         }
     })
@@ -127,7 +152,6 @@ fn look_into(
     spec: &Arc<HandlerSpec>,
     known: Option<&str>,
 ) -> Result<(Read, Look), DeployError> {
-    check_limits(machine, spec)?;
     let (bytes, look) = read_file(machine, spec)?;
     let digest = digest::of(&bytes);
     if known == Some(digest.as_str()) {
@@ -137,7 +161,7 @@ fn look_into(
     let pool = pool(machine, spec, &bytes)?;
     drop(bytes);
     let resident = Resident::new(machine, spec.clone(), &digest, pool);
-    // As long as there is room it is loaded at once: its file may be another by the time of its first message.
+    // If there is room, load the component now: its file may have changed by the time of its first message.
     if !machine.residents.has_room()
         && let Some(fit) =
             machine.cache.as_ref().and_then(|cache| cache.fit(&digest, resident.handler()))
@@ -155,14 +179,7 @@ fn look_into(
 }
 
 fn read_file(machine: &Machine, spec: &HandlerSpec) -> Result<(Vec<u8>, Look), DeployError> {
-    let tenant = machine.tenants.of_handler(&spec.name).limits.load().component_bytes;
-    let most = tenant.unwrap_or(u64::MAX).min(machine.max_component);
-    file::read(&spec.component, most).map_err(|error| match error {
-        DeployError::TooLarge { path, size, limit, .. } if most < machine.max_component => {
-            DeployError::TooLarge { path, size, limit, key: Some("limits.component") }
-        }
-        error => error,
-    })
+    file::read(&spec.component, machine.max_component)
 }
 
 async fn compile(
@@ -179,7 +196,7 @@ async fn compile(
     taken.await
 }
 
-/// Checks that a component fits its handler, and links it.
+/// Checks that a component is compatible with its handler, and links it.
 fn take_in(
     machine: &Machine,
     spec: &Arc<HandlerSpec>,
@@ -201,14 +218,11 @@ fn take_in(
 
 fn say_network(spec: &HandlerSpec, wants_network: bool) {
     if wants_network {
-        tracing::warn!(
-            handler = spec.name,
-            "the component imports sockets: handlers have no network, every attempt will be denied"
-        );
+        tracing::warn!(handler = spec.name, "component imports sockets, which handlers can't use");
     }
 }
 
-/// Where threads may wait.
+/// Runs work that may block its thread.
 async fn blocking<T: Send + 'static>(
     machine: &Machine,
     path: &Path,
@@ -218,23 +232,22 @@ async fn blocking<T: Send + 'static>(
     done.unwrap_or_else(|error| Err(host(path, &error.to_string())))
 }
 
-/// A limit that the pool can't give would be a limit in name only.
-fn check_limits(machine: &Machine, spec: &HandlerSpec) -> Result<(), DeployError> {
-    let limits = [
-        ("limits.memory", spec.limits.memory, machine.max_memory),
-        ("limits.table", spec.limits.table_elements, machine.max_table_elements),
-    ];
-    match limits.into_iter().find(|(_, asked, most)| asked > most) {
-        Some((key, asked, most)) => {
-            Err(DeployError::Limit { handler: spec.name.clone(), key, asked, most })
-        }
-        None => Ok(()),
+/// Rejects limits that the pool can't provide.
+pub(crate) fn check_limits(machine: &Machine, spec: &HandlerSpec) -> Result<(), DeployError> {
+    let (asked, most) = (spec.limits.memory, machine.max_memory);
+    if asked > most {
+        return Err(DeployError::Limit {
+            handler: spec.name.clone(),
+            key: "limits.memory",
+            asked,
+            most,
+        });
     }
+    Ok(())
 }
 
-/// The pool that the handler's instances come from.
 fn pool(machine: &Machine, spec: &HandlerSpec, component: &[u8]) -> Result<Arc<Pool>, DeployError> {
-    let pool = machine.pool(needs::profile(spec.runtime, component));
+    let pool = machine.pool(needs::profile(component));
     pool.map_err(|error| DeployError::NoPool { path: spec.component.clone(), error })
 }
 

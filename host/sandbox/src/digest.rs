@@ -1,4 +1,4 @@
-//! SHA-256, in hexadecimal.
+//! SHA-256 as hexadecimal text.
 
 use std::fmt::Write as _;
 use std::hash::{Hash, Hasher};
@@ -8,12 +8,11 @@ use sha2::{Digest, Sha256};
 
 const PIECE: usize = 64 * 1024;
 
-/// The digest of some bytes.
 pub(crate) fn of(bytes: &[u8]) -> String {
     hex(&Sha256::digest(bytes))
 }
 
-/// Copies all that can be read, and gives its digest. Holds no more than a piece of it.
+/// Copies everything from `source` and returns its digest. Needs memory for only one piece at a time.
 pub(crate) fn of_copied(mut source: impl Read, mut copy: impl Write) -> io::Result<String> {
     let (mut digest, mut piece) = (Sha256::new(), vec![0; PIECE]);
     loop {
@@ -28,7 +27,7 @@ pub(crate) fn of_copied(mut source: impl Read, mut copy: impl Write) -> io::Resu
     }
 }
 
-/// A digest of what has no bytes of its own, but can be hashed.
+/// Computes the digest of a value that only implements `Hash`.
 pub(crate) fn of_hash(value: &impl Hash) -> String {
     let mut hasher = Sha(Sha256::new());
     value.hash(&mut hasher);
@@ -42,7 +41,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     })
 }
 
-/// None where it is no hexadecimal.
+/// Returns `None` if the text isn't hexadecimal.
 pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
     let pair = |at: usize| {
         let pair = text.get(at..at + 2)?;
@@ -52,7 +51,7 @@ pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
     (0..text.len()).step_by(2).map(pair).collect()
 }
 
-/// `Hash` in a digest that is the same in every process.
+/// A `Hasher` whose digest is the same in every process.
 struct Sha(Sha256);
 
 impl Hasher for Sha {
@@ -60,7 +59,7 @@ impl Hasher for Sha {
         self.0.update(bytes);
     }
 
-    /// Not what it is used for: the whole digest is.
+    /// Only required by the trait: callers use the whole digest.
     fn finish(&self) -> u64 {
         let digest = self.0.clone().finalize();
         digest.iter().take(8).fold(0, |sum, byte| (sum << 8) | u64::from(*byte))

@@ -1,4 +1,5 @@
-//! The engines and their pools of instances. The settings are measured ones; docs/adr/0003 and 0014 say which matter.
+//! Configures the engines and their instance pools. The values were measured; docs/adr/0003 and 0014 say which ones
+//! matter.
 
 use std::num::NonZeroUsize;
 
@@ -11,27 +12,27 @@ use crate::errors::SandboxError;
 use crate::limits::{HEAVY, LEAN, Room};
 use crate::settings::SandboxSettings;
 
-/// The most frames of a guest's backtrace.
+/// Maximum number of frames in a guest's backtrace.
 pub(crate) const FRAMES: usize = 32;
 
 const MIB: usize = 1024 * 1024;
-/// What host functions need of a stack beside the guest.
+/// Stack that host functions need in addition to the guest's.
 const HOST_STACK: usize = MIB;
 const SMALLEST_STACK: usize = 64 * 1024;
 const LARGEST_STACK: usize = 64 * 1024 * 1024;
 const LARGEST_MEMORY: u64 = 4 * 1024 * 1024 * 1024;
 
-/// What an engine's pool is made for. Both compile alike: an artefact of one is an artefact of the other.
+/// The kind of guest that an engine's pool is made for. Both engines compile the same code, so they can share
+/// artifacts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Profile {
     /// Compiled guests: many small instances.
     Lean,
-    /// Guests that bring an interpreter: few large ones.
+    /// Guests that include an interpreter: few large instances.
     Heavy,
 }
 
 impl Profile {
-    /// What one instance may have.
     pub(crate) fn room(self) -> Room {
         match self {
             Self::Lean => LEAN,
@@ -39,15 +40,14 @@ impl Profile {
         }
     }
 
-    /// The key of the setting that says how many instances the pool has.
+    /// The configuration key for the pool's size.
     pub(crate) fn key(self) -> &'static str {
         match self {
-            Self::Lean => "host.pool_slots",
-            Self::Heavy => "host.heavy_slots",
+            Self::Lean => "host.max_instances",
+            Self::Heavy => "host.max_instances",
         }
     }
 
-    /// How many instances the pool has.
     pub(crate) fn slots(self, settings: &SandboxSettings) -> usize {
         match self {
             Self::Lean => settings.pool_slots,
@@ -55,12 +55,7 @@ impl Profile {
         }
     }
 
-    /// The most elements of one table.
-    pub(crate) fn table_elements(self, settings: &SandboxSettings) -> u64 {
-        settings.max_table_elements.max(self.room().table_elements)
-    }
-
-    /// What an instance leaves in memory for the next one: three to four times what such a guest touches.
+    /// Bytes of memory that stay resident for the next instance: three to four times what a typical guest touches.
     fn keep_resident(self) -> usize {
         match self {
             Self::Lean => 2 * MIB,
@@ -69,12 +64,13 @@ impl Profile {
     }
 }
 
-/// An engine that only compiles, for every other: a pool's reservation would not fit a compiler's limits.
+/// Creates an engine that only compiles. It has no pool, because a pool's address space would exceed the limits of the
+/// compile worker.
 pub(crate) fn compiling() -> wasmtime::Result<Engine> {
     Engine::new(&compiled())
 }
 
-/// What compiled code depends on.
+/// The settings that affect the compiled code.
 fn compiled() -> Config {
     let mut config = Config::new();
     config
@@ -82,17 +78,18 @@ fn compiled() -> Config {
         .epoch_interruption(true)
         .concurrency_support(false)
         .memory_init_cow(true)
-        // One component at a time, on one core: the others are the guests'.
+        // Compile on one core only and leave the others to guests.
         .parallel_compilation(false)
         .wasm_memory64(false)
-        // Line numbers would have the host parse a guest's debugging information.
+        // With line numbers, the host would have to parse a guest's debugging information.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
-        // For debuggers of the host. Guests' backtraces do without, and who is loaded or leaves takes less time.
+        // Only debuggers of the host need this. Guests' backtraces work without it, and loading and unloading are
+        // faster.
         .native_unwind_info(false);
     config
 }
 
-/// An engine with a pool of instances.
+/// Creates an engine with an instance pool.
 pub(crate) fn engine(profile: Profile, settings: &SandboxSettings) -> Result<Engine, SandboxError> {
     validate(settings)?;
     let mut config = compiled();
@@ -118,17 +115,17 @@ fn pool(
     let scan = PoolingAllocationConfig::is_pagemap_scan_available();
     if !scan {
         tracing::info!(
-            "the kernel has no pagemap scan (Linux 6.7 has): a call costs about three times as much"
+            "kernel has no pagemap scan: each call costs about three times as much (Linux 6.7 has it)"
         );
     }
-    // Without the scan a large part that stays resident is slower than none.
+    // Without pagemap scan, keeping much memory resident is slower than keeping none.
     let resident = if scan { profile.keep_resident() } else { 0 };
     let mut pool = PoolingAllocationConfig::new();
     pool.pagemap_scan(if scan { Enabled::Yes } else { Enabled::No })
         .linear_memory_keep_resident(resident)
         .table_keep_resident(resident)
         .max_memory_size(number("limits.memory", settings.max_memory)?)
-        .table_elements(number("limits.table", profile.table_elements(settings))?)
+        .table_elements(number("table", room.table_elements)?)
         .max_memories_per_component(room.memories)
         .max_tables_per_component(room.tables)
         .max_core_instances_per_component(room.core_instances)
@@ -178,14 +175,14 @@ mod tests {
     use std::hash::{DefaultHasher, Hash, Hasher};
 
     #[test]
-    fn fr_23_a_pool_that_the_machine_can_not_reserve_is_an_error_that_says_what_to_lower() {
+    fn a_pool_that_the_machine_can_not_reserve_is_an_error_that_says_what_to_lower() {
         let settings = SandboxSettings {
             pool_slots: 60_000,
             heavy_slots: 60_000,
             ..SandboxSettings::default()
         };
         for (profile, key) in
-            [(Profile::Lean, "host.pool_slots"), (Profile::Heavy, "host.heavy_slots")]
+            [(Profile::Lean, "host.max_instances"), (Profile::Heavy, "host.max_instances")]
         {
             let error = engine(profile, &settings).unwrap_err();
             assert!(matches!(error, SandboxError::Pool { slots: 60_000, .. }), "{error}");
@@ -210,8 +207,8 @@ mod tests {
     fn senseless_settings_are_refused_by_key() {
         let ok = SandboxSettings::default();
         for (settings, key) in [
-            (SandboxSettings { pool_slots: 0, ..ok.clone() }, "host.pool_slots"),
-            (SandboxSettings { heavy_slots: 0, ..ok.clone() }, "host.heavy_slots"),
+            (SandboxSettings { pool_slots: 0, ..ok.clone() }, "host.max_instances"),
+            (SandboxSettings { heavy_slots: 0, ..ok.clone() }, "host.max_instances"),
             (SandboxSettings { max_memory: 0, ..ok.clone() }, "limits.memory"),
             (SandboxSettings { max_memory: 5 << 30, ..ok.clone() }, "limits.memory"),
             (SandboxSettings { guest_threads: Some(0), ..ok.clone() }, "host.guest_threads"),

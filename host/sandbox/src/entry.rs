@@ -1,4 +1,4 @@
-//! How a component is entered: the worlds that a guest may be written for, one way to instantiate and call.
+//! Instantiates and calls components, whichever of the supported worlds they implement.
 
 use std::time::Duration;
 
@@ -14,36 +14,35 @@ use crate::bindings::{Handler, HandlerPre};
 use crate::fit;
 use crate::guest::Guest;
 use crate::worlds::World;
-use crate::worlds::messaging::{self, Served, ServedPre};
+use crate::worlds::messaging::{self, Messaging, MessagingPre};
 use crate::worlds::spin_sqs::{self, SpinSqs, SpinSqsPre};
 
-/// A component that is linked and can be instantiated.
+/// A linked component that can be instantiated.
 pub(crate) enum Entry {
     /// The world of `pumphouse:handler`.
     Handler(HandlerPre<Guest>),
     /// The world of `wasi:messaging`.
-    Messaging(ServedPre<Guest>),
-    /// The world of Spin's trigger for SQS.
+    Messaging(MessagingPre<Guest>),
+    /// The world of Spin's SQS trigger.
     SpinSqs(SpinSqsPre<Guest>),
 }
 
-/// An instance that can be called.
 pub(crate) enum Instance {
     Handler(Handler),
-    Messaging(Served),
+    Messaging(Messaging),
     SpinSqs(SpinSqs),
 }
 
 impl Entry {
-    /// Of a component that exports this world.
+    /// Creates the entry of a component that exports `world`.
     ///
     /// # Errors
-    /// What it exports has another shape than this host's.
+    /// The component's exports differ from the host's definition of the world.
     pub(crate) fn new(pre: InstancePre<Guest>, world: World) -> wasmtime::Result<Self> {
         fit::check_shape(&pre, world)?;
         Ok(match world {
             World::Handler => Self::Handler(HandlerPre::new(pre)?),
-            World::Messaging => Self::Messaging(ServedPre::new(pre)?),
+            World::Messaging => Self::Messaging(MessagingPre::new(pre)?),
             World::SpinSqs => Self::SpinSqs(SpinSqsPre::new(pre)?),
         })
     }
@@ -58,7 +57,7 @@ impl Entry {
 }
 
 impl Instance {
-    /// The guest's answer to one message.
+    /// Passes one message to the guest and returns its answer.
     pub(crate) async fn call(
         &self,
         store: &mut Store<Guest>,
@@ -78,7 +77,7 @@ impl Instance {
     }
 }
 
-/// The values that a guest sees in base64, in order. Most messages have none.
+/// Encodes binary header values as base64, in order. Most messages have none.
 fn binary_headers(message: &Message) -> Vec<String> {
     let binary = message.headers.iter().filter_map(|(_, value)| match value {
         HeaderValue::Binary(bytes) => Some(BASE64.encode(bytes)),

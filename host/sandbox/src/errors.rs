@@ -1,216 +1,205 @@
-//! Why a sandbox could not be made, and why a component was not taken.
+//! Errors from creating a sandbox and from deploying a component.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::fit::Misfits;
 
-/// Why there is no sandbox. The host cannot start.
+/// The sandbox can't be created, so the host can't start.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
-    /// The machine does not give what the pool reserves, or a setting is beyond what the engine can do.
+    /// The machine can't provide the memory for the pool, or a setting exceeds what the engine supports.
     #[error(
         "the sandbox can't reserve a pool of {slots} instances with {memory} bytes of memory each: {text}; \
          lower `{key}` or the largest `limits.memory`, or raise the limit on address space (`ulimit -v`)"
     )]
     Pool {
-        /// The setting that says how many instances.
+        /// The configuration key for the number of instances.
         key: &'static str,
-        /// The instances asked for.
+        /// The requested number of instances.
         slots: usize,
-        /// The memory of each, in bytes.
+        /// The memory of each instance, in bytes.
         memory: u64,
-        /// What the engine said.
+        /// The engine's error message.
         text: String,
     },
-    /// A setting that makes no sense.
+    /// A setting is invalid.
     #[error("setting `{key}`: {text}")]
     Setting {
-        /// Its key.
+        /// The setting's key.
         key: &'static str,
-        /// What is wrong with it.
+        /// Why it is invalid.
         text: String,
     },
     /// The folder for compiled components can't be trusted or used.
     #[error("cache folder {}: {text}", path.display())]
     Cache {
-        /// The folder.
+        /// The path of the folder.
         path: PathBuf,
-        /// What is wrong with it, and what to do.
+        /// The problem and its solution.
         text: String,
     },
-    /// The operating system gave no thread.
+    /// The operating system couldn't start a thread.
     #[error("thread {0} could not be started: {1}")]
     Thread(&'static str, std::io::Error),
-    /// The engine could not be set up.
+    /// The engine couldn't be set up.
     #[error("the WebAssembly engine could not be set up: {0}")]
     Engine(String),
 }
 
-/// Why a component is not taken. What was loaded before goes on.
+/// A component can't be deployed. The previous version stays in use.
 #[derive(Debug, thiserror::Error)]
 pub enum DeployError {
     /// The file can't be read.
     #[error("component {} can't be read: {error}", path.display())]
     Read {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The operating system's error.
         error: std::io::Error,
     },
-    /// The file was written while it was read.
+    /// The file changed while it was read.
     #[error("component {} changed while it was read; it is read again when it rests", path.display())]
     Unsettled {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
     },
-    /// The file is larger than a component may be.
+    /// The file exceeds the maximum size of a component.
     #[error(
-        "component {} has {size} bytes, more than the {limit} of {bound}; {remedy}",
-        path.display(),
-        bound = key.map_or_else(|| "the host".to_owned(), |key| format!("`{key}`")),
-        remedy = key.map_or("make it smaller, for example by leaving out debugging information", |_| {
-            "make it smaller, or raise the tenant's limit"
-        })
+        "component {} is too large: {size} bytes, limit {limit}; build it without debugging information",
+        path.display()
     )]
     TooLarge {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
         /// Its size in bytes.
         size: u64,
         /// The limit in bytes.
         limit: u64,
-        /// The key of the tenant's limit; none where it is the host's own.
-        key: Option<&'static str>,
     },
     /// The file is not a component.
     #[error("{} is not a WebAssembly component: {text}", path.display())]
     NotAComponent {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What it is instead, and what to do.
+        /// What the file contains instead, and how to fix it.
         text: String,
     },
-    /// The component does not compile: it is broken, or it was cut off.
+    /// The component does not compile because it is invalid or truncated.
     #[error("component {} does not compile: {text}", path.display())]
     Compile {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What the compiler said.
+        /// The compiler's error message.
         text: String,
     },
-    /// It was too much for the compiler, which was ended. Others are compiled as before.
+    /// The component exceeded the compiler's limits. Other components aren't affected.
     #[error("component {} was not compiled: {end}", path.display())]
     CompilerEnded {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What it was too much of, and what to do.
+        /// The exceeded limit.
         end: CompilerEnd,
     },
-    /// Too many components of the tenant wait for the compiler.
+    /// Too many components of the tenant are waiting for the compiler.
     #[error(
         "component {} was not compiled: {waiting} of tenant {tenant} wait for the compiler already; deploy it again \
          when fewer do",
         path.display()
     )]
     CompilerBusy {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// The tenant.
+        /// The name of the tenant.
         tenant: String,
-        /// How many wait.
+        /// How many are waiting.
         waiting: usize,
     },
-    /// The tenant has as many handlers as it may have.
-    #[error(
-        "handler {handler} would be number {asked} of its tenant, more than the {limit} of `{key}`; remove another, \
-         or raise the tenant's limit"
-    )]
-    TenantLimit {
-        /// The handler.
-        handler: String,
-        /// The limit's key.
-        key: &'static str,
-        /// How many there would be.
-        asked: usize,
-        /// How many there may be.
-        limit: usize,
-    },
-    /// The component is a valid one, but no handler that this host can run.
+    /// The component is valid, but incompatible with this host or with its handler's settings.
     #[error("component {} does not fit: {misfits}", path.display())]
     Misfit {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What does not fit.
+        /// All incompatibilities.
         misfits: Misfits,
     },
-    /// There is no pool that its instances could come from. The heavy one is reserved for the first that needs it.
+    /// The pool for its instances can't be reserved. This can only happen for the heavy pool, which is reserved at its
+    /// first use.
     #[error("component {} has no instances to be had: {error}", path.display())]
     NoPool {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What the machine did not give, and what to lower.
+        /// The resource that the machine couldn't provide, and the setting to lower.
         error: SandboxError,
     },
-    /// A limit is beyond what the host's sandbox was made for.
+    /// A limit exceeds the maximum that the host reserved at its start.
     #[error(
         "handler {handler}: `{key}` is {asked}, more than the {most} that the running host made room for; \
          restart the host to raise it"
     )]
     Limit {
-        /// The handler.
+        /// The name of the handler.
         handler: String,
         /// The limit's key.
         key: &'static str,
-        /// What was asked.
+        /// The requested value.
         asked: u64,
-        /// What the host made room for when it started.
+        /// The maximum that the host reserved.
         most: u64,
     },
-    /// The sandbox was shut down meanwhile, or its own machinery failed.
+    /// The sandbox was shut down during the deployment, or had an internal error.
     #[error("component {} could not be loaded: {text}", path.display())]
     Host {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What happened.
+        /// The error message.
         text: String,
     },
 }
 
-/// What a component was too much of for the compiler.
+impl DeployError {
+    /// How long to wait before trying the same file again. `None` if only a different file can help.
+    pub(crate) fn retry_after(&self) -> Option<Duration> {
+        match self {
+            Self::NotAComponent { .. } | Self::Compile { .. } | Self::Misfit { .. } => None,
+            // Compiling is expensive. Another attempt helps only if the machine was overloaded.
+            Self::CompilerEnded { .. } => Some(Duration::from_secs(600)),
+            _ => Some(Duration::from_secs(5)),
+        }
+    }
+}
+
+/// Why the compiler was ended.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CompilerEnd {
-    /// Address space.
+    /// It exceeded the limit on address space.
     #[error(
-        "the compiler needed more than the {limit} bytes of `host.compile.memory`; make the component's functions \
-         smaller, or raise it"
+        "the compiler needed more than {limit} bytes of memory; make the component's functions smaller"
     )]
     Memory {
-        /// In bytes.
+        /// The limit in bytes.
         limit: u64,
     },
-    /// Time on a processor.
+    /// It exceeded the limit on processor time.
     #[error(
-        "the compiler computed for more than the {limit:?} of `host.compile.time`; make the component smaller, or \
-         raise it"
+        "the compiler needed more than {limit:?} of processor time; make the component smaller"
     )]
     Time {
-        /// How long it may compute.
+        /// The maximum processor time.
         limit: Duration,
     },
-    /// Time that passed.
+    /// It exceeded the limit on wall-clock time.
     #[error(
-        "the compiler had not ended after {limit:?}, many times `host.compile.time`; the machine is overloaded, or the \
-         component too large"
+        "the compiler hadn't finished after {limit:?}; the machine is overloaded, or the component too large"
     )]
     Slow {
-        /// How long it was waited for.
+        /// The maximum wall-clock time.
         limit: Duration,
     },
-    /// A fault of the compiler.
+    /// The compiler crashed.
     #[error("the compiler failed on it ({text}); please report this")]
     Crashed {
-        /// What is known of it.
+        /// The signal or the error message.
         text: String,
     },
 }

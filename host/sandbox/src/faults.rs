@@ -1,4 +1,4 @@
-//! What happened to a call that gave no answer, in words for the handler's author.
+//! Explains to the handler's author why a call gave no answer.
 
 use std::time::Duration;
 
@@ -9,8 +9,7 @@ use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
 use crate::engine::FRAMES;
-use crate::guest::DeadlinePassed;
-use crate::journal::BudgetSpent;
+use crate::guest::{DeadlinePassed, MAX_RESULT_BYTES};
 use crate::limits::Tripped;
 use crate::meter::Meter;
 use crate::settings::Limits;
@@ -21,22 +20,21 @@ use crate::worlds::messaging::TooMuchHeld;
 const LONGEST_NAME: usize = 200;
 const LONGEST_DETAIL: usize = 600;
 
-/// A backtrace that is full and has so few functions is a recursion's.
+/// A backtrace of maximum length with at most this many different functions indicates a recursion.
 const FUNCTIONS_OF_A_RECURSION: usize = FRAMES / 4;
 
-/// A deadline was not the guest's own doing where it waited for more than this part of it …
+/// A missed deadline isn't the guest's fault if it waited for more than 1/`STARVED_WAIT` of the time …
 const STARVED_WAIT: u32 = 2;
-/// … and had a processor for less than this part of it.
+/// … and computed for less than 1/`STARVED_CPU` of it.
 const STARVED_CPU: u32 = 10;
 
-/// How far a call came.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
     Instantiating,
     Calling,
 }
 
-/// What is known of a call beside its error.
+/// The context of an error.
 #[derive(Debug)]
 pub(crate) struct Circumstances<'a> {
     pub(crate) phase: Phase,
@@ -44,24 +42,24 @@ pub(crate) struct Circumstances<'a> {
     pub(crate) stack: usize,
     pub(crate) tripped: Option<Tripped>,
     pub(crate) meter: &'a Meter,
-    /// What the guest logged or printed at last.
+    /// The last lines that the guest logged or printed.
     pub(crate) tail: Vec<String>,
 }
 
-/// The fault of an error that ended a call.
+/// Creates the fault for an error that ended a call.
 pub(crate) fn fault(error: &Error, around: Circumstances<'_>) -> Fault {
     let backtrace = backtrace(error);
     let (kind, detail) = explain(error, &backtrace, &around);
     Fault { kind, detail, backtrace, last_logs: around.tail }
 }
 
-/// The fault of a call that was cut in a host call, or while it waited for its turn.
+/// Creates the fault for a call that reached its deadline in a host call or while waiting for a processor.
 pub(crate) fn cut(around: Circumstances<'_>) -> Fault {
     let (kind, detail) = deadline(&around, "it was waiting, in a call to the host or for its turn");
     Fault { kind, detail, backtrace: Vec::new(), last_logs: around.tail }
 }
 
-/// The fault of a call that used up its time on a processor.
+/// Creates the fault for a call that exceeded its processor time.
 pub(crate) fn cpu(around: Circumstances<'_>) -> Fault {
     let detail = format!(
         "the handler used {:?} of processor time, more than its limit of {:?}. Make it do less for one message, or \
@@ -72,45 +70,9 @@ pub(crate) fn cpu(around: Circumstances<'_>) -> Fault {
     Fault { kind: FaultKind::Cpu, detail, backtrace: Vec::new(), last_logs: around.tail }
 }
 
-/// What a call had too little of to begin.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lack {
-    /// The handler's own places.
-    Concurrency,
-    /// Instances of a pool.
-    Instances(Short),
-}
-
-/// The fault of a call that never got an instance.
-pub(crate) fn never_began(limits: &Limits, lack: Lack) -> Fault {
-    let (what, raise) = match lack {
-        Lack::Concurrency => (
-            "as many calls of the handler as may run at once had not ended",
-            "`limits.concurrency` of the handler",
-        ),
-        Lack::Instances(Short::Tenant) => (
-            "the handlers of its tenant had all the instances that they may have",
-            "`limits.instances` of the tenant",
-        ),
-        Lack::Instances(Short::All) => (
-            "all handlers together had all the instances that there are",
-            "`host.pool_slots`, or lower `limits.instances` of tenants that have many",
-        ),
-    };
-    let detail = format!(
-        "no instance was free within the deadline of {:?}: {what}; the handler was not called. Raise {raise}, or \
-         lower the concurrency of its subscriptions",
-        limits.deadline
-    );
-    Fault::new(FaultKind::Starved, detail)
-}
-
 fn explain(error: &Error, trace: &[String], around: &Circumstances<'_>) -> (FaultKind, String) {
     if error.is::<DeadlinePassed>() {
         return deadline(around, "it was computing");
-    }
-    if error.is::<BudgetSpent>() {
-        return log_budget(around.limits);
     }
     if let Some(I32Exit(status)) = error.downcast_ref() {
         return exit(*status);
@@ -160,11 +122,11 @@ fn trapped(trap: Trap, trace: &[String], around: &Circumstances<'_>) -> (FaultKi
     }
 }
 
-/// An error that is no trap: the host's own, or what it found wrong with what it was given.
+/// Explains errors other than traps: errors of the host itself, and invalid values from the guest.
 fn other(error: &Error, around: &Circumstances<'_>) -> (FaultKind, String) {
     let text = escaped(&error.root_cause().to_string(), LONGEST_DETAIL);
     if text.contains("fuel allocated for hostcalls") {
-        return result_size(around.limits);
+        return result_size();
     }
     if text.contains("requested len") {
         let detail = "the handler asked the host for more in one call than it gives";
@@ -181,11 +143,11 @@ fn other(error: &Error, around: &Circumstances<'_>) -> (FaultKind, String) {
 
 fn deadline(around: &Circumstances<'_>, doing: &str) -> (FaultKind, String) {
     let (limit, meter) = (around.limits.deadline, around.meter);
-    if meter.waited > limit / STARVED_WAIT && meter.cpu < limit / STARVED_CPU {
+    if meter.waited_since_start() > limit / STARVED_WAIT && meter.cpu < limit / STARVED_CPU {
         let detail = format!(
             "the deadline of {limit:?} passed while the handler waited for a processor or a free \
              instance, {:?} in all; it ran for {:?}. {}",
-            rounded(meter.waited),
+            rounded(meter.waited_since_start()),
             rounded(meter.cpu),
             remedy(meter.short)
         );
@@ -199,11 +161,11 @@ fn deadline(around: &Circumstances<'_>, doing: &str) -> (FaultKind, String) {
     (FaultKind::Deadline, detail)
 }
 
-/// What helps a call that had no turn.
+/// Suggests how to avoid starved calls.
 fn remedy(short: Option<Short>) -> &'static str {
     match short {
         Some(Short::Tenant) => {
-            "Its tenant's handlers computed in all the places that they may have: raise `limits.runnable` of the \
+            "Its tenant's handlers computed in all the places that they may have: raise `limits.max_running` of the \
              tenant, or lower the concurrency of its handlers"
         }
         Some(Short::All) | None => {
@@ -226,11 +188,7 @@ fn limit(tripped: Tripped, limits: &Limits) -> (FaultKind, String) {
         ),
         Tripped::Table { asked } => (
             FaultKind::Table,
-            format!(
-                "the handler asked for a table of {asked} elements, more than its limit of {}. Raise \
-                 `limits.table` if it needs more",
-                limits.table_elements
-            ),
+            format!("table limit exceeded: the handler asked for {asked} elements"),
         ),
     }
 }
@@ -253,21 +211,10 @@ fn own_stack(trace: &[String]) -> (FaultKind, String) {
     (FaultKind::Stack, detail)
 }
 
-fn log_budget(limits: &Limits) -> (FaultKind, String) {
+fn result_size() -> (FaultKind, String) {
     let detail = format!(
-        "the handler logged more than {} or {} lines in one call. Log less, or raise `limits.log` and \
-         `limits.log_lines`",
-        size(limits.log_bytes),
-        limits.log_lines
-    );
-    (FaultKind::LogBudget, detail)
-}
-
-fn result_size(limits: &Limits) -> (FaultKind, String) {
-    let detail = format!(
-        "the handler's answer, or a text that it gave to the host, is larger than {}. Make it shorter, or raise \
-         `limits.result`",
-        size(limits.result_bytes)
+        "the handler's answer, or a text that it gave to the host, is larger than {}",
+        size(MAX_RESULT_BYTES as u64)
     );
     (FaultKind::ResultSize, detail)
 }
@@ -285,7 +232,7 @@ fn exit(status: i32) -> (FaultKind, String) {
     (FaultKind::Exit, detail)
 }
 
-/// What a Rust guest prints when it panics: `thread … panicked at FILE:LINE:COLUMN:`, then the message, then a note.
+/// Finds the message of a Rust panic: `thread … panicked at FILE:LINE:COLUMN:`, then the message, then a note.
 fn panic_text(tail: &[String]) -> Option<String> {
     let at = tail.iter().rposition(|line| line.contains("panicked at "))?;
     let place = tail.get(at)?.split_once("panicked at ")?.1.trim_end_matches(':');
@@ -303,7 +250,7 @@ fn backtrace(error: &Error) -> Vec<String> {
 fn function(name: Option<&str>, index: u32) -> String {
     match name {
         Some(name) => {
-            // A name from a hostile component may unfold into a very long one.
+            // In a hostile component, demangling a name may produce a very long one.
             let name = pumphouse_contract::copy::shorten(name, LONGEST_NAME * 4);
             escaped(&format!("{:#}", rustc_demangle::demangle(&name)), LONGEST_NAME)
         }
@@ -326,7 +273,7 @@ fn rounded(time: Duration) -> Duration {
     Duration::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// As it is spelled in the configuration.
+/// Formats a size as in the configuration.
 fn size(bytes: u64) -> String {
     const KIB: u64 = 1024;
     const MIB: u64 = 1024 * KIB;

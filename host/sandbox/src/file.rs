@@ -1,4 +1,4 @@
-//! A component's file: what tells one state of it from another, and reading one state whole.
+//! Detects changes of a component's file, and reads it consistently.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read};
@@ -7,13 +7,18 @@ use std::path::Path;
 
 use crate::errors::DeployError;
 
-/// What is seen of a file without reading it. Links are followed, so that a swapped link shows.
+/// A file's metadata. Follows links, so that replacing a link counts as a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Look {
-    /// There is no such file, or it can't be looked at.
+    /// The file doesn't exist or can't be accessed.
     Missing,
-    /// There is one.
-    There { device: u64, inode: u64, size: u64, modified: (i64, i64), changed: (i64, i64) },
+    There {
+        device: u64,
+        inode: u64,
+        size: u64,
+        modified: (i64, i64),
+        changed: (i64, i64),
+    },
 }
 
 impl Look {
@@ -21,7 +26,6 @@ impl Look {
         fs::metadata(path).as_ref().map_or(Self::Missing, Self::of)
     }
 
-    /// Whether there is one of more bytes.
     pub(crate) fn is_larger_than(self, bytes: u64) -> bool {
         matches!(self, Self::There { size, .. } if size > bytes)
     }
@@ -37,13 +41,13 @@ impl Look {
     }
 }
 
-/// Reads a file whole, unless it is too large or changes meanwhile.
+/// Reads a whole file.
 ///
 /// # Errors
-/// It can't be read, is too large, or changed.
+/// The file can't be read, is too large, or changed while it was read.
 pub(crate) fn read(path: &Path, most: u64) -> Result<(Vec<u8>, Look), DeployError> {
     let failed = |error: io::Error| DeployError::Read { path: path.to_owned(), error };
-    // Looked at before it is opened: opening a pipe waits for its other end, for ever.
+    // Checked before opening, because opening a pipe blocks until its other end is opened.
     if !fs::metadata(path).map_err(failed)?.is_file() {
         return Err(failed(io::Error::other("it is not a file")));
     }
@@ -54,7 +58,7 @@ pub(crate) fn read(path: &Path, most: u64) -> Result<(Vec<u8>, Look), DeployErro
     }
     if found.len() > most {
         let (path, size) = (path.to_owned(), found.len());
-        return Err(DeployError::TooLarge { path, size, limit: most, key: None });
+        return Err(DeployError::TooLarge { path, size, limit: most });
     }
     let mut bytes = Vec::with_capacity(usize::try_from(found.len()).unwrap_or(0));
     file.by_ref().take(most.saturating_add(1)).read_to_end(&mut bytes).map_err(failed)?;

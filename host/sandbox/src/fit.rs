@@ -1,4 +1,4 @@
-//! Whether a component fits this host: found out when it is deployed, by name, not at its first message (FR-28).
+//! Checks at deployment whether a component is compatible with this host, instead of failing at its first message.
 
 use std::fmt;
 
@@ -7,26 +7,27 @@ use wasmtime::component::{Component, ComponentNamedList, InstancePre, Lift, Lowe
 use wasmtime::{Engine, error::Context};
 
 use crate::bindings::pumphouse::handler::types::{Message, Outcome};
+use crate::limits::HEAVY;
 use crate::settings::{Grants, Limits};
 use crate::worlds::{World, messaging, spin_sqs};
 
-/// The version of the package `pumphouse:handler` that this host speaks.
+/// The supported version of the package `pumphouse:handler`.
 pub const SPOKEN: &str = "1.0.0";
 
 const HANDLE: &str = "handle";
 const LOGGING: Interface<'_> = Interface { name: "wasi:logging/logging", version: "0.1.0-draft" };
 const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0.2.0-rc.1" };
-const SECRETS: Interface<'_> = Interface { name: "pumphouse:secrets/store", version: "1.0.0" };
+const SECRETS: Interface<'_> = Interface { name: "pumphouse:handler/secrets", version: SPOKEN };
 const HTTP: Interface<'_> = Interface { name: "wasi:http/outgoing-handler", version: "0.2.0" };
 const HTTP_TYPES: Interface<'_> = Interface { name: "wasi:http/types", version: "0.2.0" };
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
 
-/// The packages whose grant is to come, and the names that are kept for it.
+/// Packages that this host will support later, and the configuration keys that are reserved for them.
 const RESERVED: [(&str, &str); 2] =
     [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
 
-/// The packages that compiled guests import whatever they do. They are there and give nothing.
+/// Packages that compilers add to most guests. They are always linked, but give access to nothing.
 const SEALED: [&str; 6] =
     ["wasi:cli", "wasi:clocks", "wasi:filesystem", "wasi:io", "wasi:random", "wasi:sockets"];
 const SEALED_VERSION: &str = "0.2.0";
@@ -34,18 +35,18 @@ const SEALED_VERSION: &str = "0.2.0";
 const PAGE: u64 = 64 * 1024;
 const MOST_NAMED: usize = 8;
 
-/// Why a valid component is no handler that this host can run.
+/// Why this host can't run a valid component as a handler.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Misfit {
-    /// It imports what a grant would give.
+    /// It imports an interface that needs a grant.
     #[error("it imports {import}, which is not granted; grant it with `{grant}`")]
     NotGranted {
         /// The interface.
         import: String,
-        /// The line of the configuration that grants it.
+        /// The configuration line that grants it.
         grant: &'static str,
     },
-    /// It imports what a grant will give one day.
+    /// It imports an interface that this host will support later.
     #[error(
         "it imports {import}, which this host does not offer yet; `{grant}` is reserved for it, and a component \
          must do without until then"
@@ -53,67 +54,68 @@ pub enum Misfit {
     Reserved {
         /// The interface.
         import: String,
-        /// The key of the configuration that will grant it.
+        /// The configuration key that is reserved for it.
         grant: &'static str,
     },
     /// It exports the handlers of several worlds.
     #[error("it exports {}: it must export the handler of one world alone", found.join(" and "))]
     SeveralWorlds {
-        /// What it exports.
+        /// The exported handlers.
         found: Vec<String>,
     },
-    /// It imports what this host has not.
+    /// It imports an interface or function that this host doesn't have.
     #[error("it imports {import}, which this host does not offer")]
     UnknownImport {
         /// The interface or function.
         import: String,
     },
-    /// It speaks another version than this host.
+    /// It was built for another version of an interface.
     #[error("it was built for {found}, and this host speaks {spoken}")]
     OtherVersion {
-        /// What the component has.
+        /// The component's version.
         found: String,
-        /// What the host has.
+        /// The host's version.
         spoken: String,
     },
-    /// It does not export a handler.
+    /// It doesn't export a handler.
     #[error("it does not export {expected}; it exports {}", list(found))]
     MissingExport {
-        /// The interface.
+        /// The expected interface.
         expected: String,
-        /// What it exports instead.
+        /// The exports of the component.
         found: Vec<String>,
     },
-    /// An interface has the right name and another shape.
+    /// An interface has the right name, but different functions or types.
     #[error("an interface has another shape than this host's: {text}")]
     Shape {
-        /// What the engine said.
+        /// The engine's error message.
         text: String,
     },
-    /// It needs more at its start than any instance of this host has.
-    #[error(
-        "it needs more at its start than an instance of this host has: {text}; see `limits.memory` \
-         and `limits.table`"
-    )]
+    /// It needs more resources than an instance has.
+    #[error("it needs more than an instance of this host has; see `limits.memory`: {text}")]
     NoInstance {
-        /// What the engine said.
+        /// The engine's error message.
         text: String,
     },
-    /// It needs more at its start than its limit.
-    #[error("it needs {needed} {unit} at its start, more than the {limit} of `{key}`")]
-    Needs {
-        /// How much.
+    /// It needs more memory at its start than its limit.
+    #[error("it starts with {needed} bytes of memory, more than the {limit} of `limits.memory`")]
+    Memory {
+        /// The memory that it starts with, in bytes.
         needed: u64,
-        /// Of what.
-        unit: &'static str,
-        /// The limit.
+        /// The limit in bytes.
         limit: u64,
-        /// The limit's key.
-        key: &'static str,
+    },
+    /// It has a table that exceeds the limit.
+    #[error("it has a table of {needed} elements, and the limit is {limit}")]
+    Table {
+        /// The initial number of elements.
+        needed: u64,
+        /// The maximum number of elements.
+        limit: u64,
     },
 }
 
-/// Several misfits as one text.
+/// All incompatibilities of a component. Displayed as one line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Misfits(pub Vec<Misfit>);
 
@@ -129,10 +131,10 @@ impl fmt::Display for Misfits {
     }
 }
 
-/// Compares what a component wants and gives with what this host gives and wants: the world that it exports.
+/// Checks a component's imports, exports and sizes. Returns the world that it exports.
 ///
 /// # Errors
-/// Every misfit at once.
+/// All incompatibilities, not only the first.
 pub(crate) fn check(
     engine: &Engine,
     component: &Component,
@@ -153,10 +155,11 @@ pub(crate) fn check(
     }
 }
 
-/// Compares the function that is called with the WIT. The bindings do that only when they instantiate it.
+/// Compares the type of the exported function with the WIT. The generated bindings do that only at the first
+/// instantiation.
 ///
 /// # Errors
-/// What differs, in the engine's words.
+/// The engine's description of the difference.
 pub(crate) fn check_shape<T>(pre: &InstancePre<T>, world: World) -> wasmtime::Result<()> {
     match world {
         World::Handler => check_function::<T, (Message<'_>,), (Outcome,)>(pre, world, HANDLE),
@@ -199,12 +202,12 @@ where
     }
 }
 
-/// The interfaces among a component's imports that give a network where there is one.
+/// Whether the component imports sockets, which handlers can't use.
 pub(crate) fn wants_network(engine: &Engine, component: &Component) -> bool {
     component.component_type().imports(engine).any(|(name, _)| name.starts_with("wasi:sockets/"))
 }
 
-/// The world that a component exports.
+/// Finds the world that a component exports.
 fn world(exports: &[String]) -> Result<World, Misfit> {
     let exported = |world: &World| {
         let mut found = exports.iter().map(|name| Interface::parse(name));
@@ -227,6 +230,13 @@ fn world(exports: &[String]) -> Result<World, Misfit> {
 
 fn misfit_of_import(name: &str, grants: &Grants, world: Option<World>) -> Option<Misfit> {
     let import = Interface::parse(name);
+    if let Some((spoken, granted, grant)) = grantable(import.name, grants) {
+        return match import.fits(spoken) {
+            true if granted => None,
+            true => Some(Misfit::NotGranted { import: import.to_string(), grant }),
+            false => Some(import.other_version(spoken)),
+        };
+    }
     if import.package() == "pumphouse:handler" {
         let spoken = Interface { name: import.name, version: SPOKEN };
         return Some(if import.fits(spoken) {
@@ -239,13 +249,6 @@ fn misfit_of_import(name: &str, grants: &Grants, world: Option<World>) -> Option
         let spoken = Interface { name: import.name, version: SEALED_VERSION };
         return (!import.fits(spoken)).then(|| import.other_version(spoken));
     }
-    if let Some((spoken, granted, grant)) = grantable(import.name, grants) {
-        return match import.fits(spoken) {
-            true if granted => None,
-            true => Some(Misfit::NotGranted { import: import.to_string(), grant }),
-            false => Some(import.other_version(spoken)),
-        };
-    }
     if import.name == MESSAGING_TYPES.name && world == Some(World::Messaging) {
         return (!import.fits(MESSAGING_TYPES)).then(|| import.other_version(MESSAGING_TYPES));
     }
@@ -256,7 +259,8 @@ fn misfit_of_import(name: &str, grants: &Grants, world: Option<World>) -> Option
     ))
 }
 
-/// An interface that a grant gives: the version that is spoken, whether it is granted, and the line that does it.
+/// Finds an interface that needs a grant. Returns the supported version, whether it is granted, and the configuration
+/// line that grants it.
 fn grantable(name: &str, grants: &Grants) -> Option<(Interface<'static>, bool, &'static str)> {
     const GRANT_HTTP: &str = "grants.http = [{ host = \"api.example.com\", methods = [\"GET\"] }]";
     let http = grants.http.is_some();
@@ -270,7 +274,7 @@ fn grantable(name: &str, grants: &Grants) -> Option<(Interface<'static>, bool, &
     all.into_iter().find(|(interface, ..)| interface.name == name)
 }
 
-/// Whether an import asks for more than the names of types.
+/// Whether an import contains more than types.
 fn needs_something(engine: &Engine, item: &ComponentItem) -> bool {
     match item {
         ComponentItem::ComponentInstance(instance) => {
@@ -285,15 +289,13 @@ fn misfits_of_size(component: &Component, limits: &Limits) -> Vec<Misfit> {
     let Some(needs) = component.resources_required() else { return Vec::new() };
     let memory = needs.max_initial_memory_size.unwrap_or(0).saturating_mul(PAGE);
     let elements = needs.max_initial_table_size.unwrap_or(0);
-    let sizes = [
-        (memory, "bytes of memory", limits.memory, "limits.memory"),
-        (elements, "table elements", limits.table_elements, "limits.table"),
-    ];
-    let over = sizes.into_iter().filter(|(needed, _, limit, _)| needed > limit);
-    over.map(|(needed, unit, limit, key)| Misfit::Needs { needed, unit, limit, key }).collect()
+    let (limit, most) = (limits.memory, HEAVY.table_elements);
+    let memory = (memory > limit).then_some(Misfit::Memory { needed: memory, limit });
+    let table = (elements > most).then_some(Misfit::Table { needed: elements, limit: most });
+    memory.into_iter().chain(table).collect()
 }
 
-/// An interface's name and version: `namespace:package/interface@version`.
+/// The name and version of an interface, as in `namespace:package/interface@version`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Interface<'a> {
     name: &'a str,
@@ -301,7 +303,7 @@ struct Interface<'a> {
 }
 
 impl Interface<'static> {
-    /// What a component of that world exports.
+    /// The interface that a component of this world exports.
     fn of(world: World) -> Self {
         Self { name: world.export(), version: world.version() }
     }
@@ -317,8 +319,8 @@ impl<'a> Interface<'a> {
         self.name.split_once('/').map_or(self.name, |(package, _)| package)
     }
 
-    /// Whether the engine links the one with the other: the same major version, or the same minor one of a
-    /// package before 1.0. A pre-release fits itself alone.
+    /// Whether the engine links the two versions: they have the same major version, or the same minor version before
+    /// 1.0. A pre-release is compatible only with itself.
     fn fits(&self, other: Interface<'_>) -> bool {
         self.version == other.version
             || track(self.version).is_some_and(|own| Some(own) == track(other.version))
@@ -351,7 +353,7 @@ fn track(version: &str) -> Option<(u64, u64)> {
     }
 }
 
-/// A name that a component gave, fit for an error message.
+/// Makes a name from a component safe for an error message.
 fn plain(name: &str) -> String {
     crate::text::escaped(name, 200)
 }
@@ -365,7 +367,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fr_28_a_compatible_minor_version_fits_and_another_major_does_not() {
+    fn a_compatible_minor_version_fits_and_another_major_does_not() {
         let spoken = Interface::parse("pumphouse:handler/incoming-handler@1.0.0");
         for (version, fits) in [
             ("1.0.0", true),
@@ -396,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn fr_28_an_import_is_refused_by_name_and_with_the_grant() {
+    fn an_import_is_refused_by_name_and_with_the_grant() {
         let none = Grants::default();
         let text = |name| misfit_of_import(name, &none, None).map(|misfit| misfit.to_string());
         assert_eq!(
@@ -406,7 +408,7 @@ mod tests {
         );
         let http = text("wasi:http/outgoing-handler@0.2.4").unwrap();
         assert!(http.contains("`grants.http = [{ host = "), "{http}");
-        let secrets = text("pumphouse:secrets/store@1.0.0").unwrap();
+        let secrets = text("pumphouse:handler/secrets@1.0.0").unwrap();
         assert!(secrets.contains("`grants.secrets.NAME = "), "{secrets}");
         assert!(text("wasi:http/incoming-handler@0.2.4").unwrap().contains("does not offer"));
         assert!(text("wasi:http/types@0.3.0").unwrap().contains("speaks"));
@@ -419,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn fr_28_what_is_to_come_is_refused_with_the_name_that_is_kept_for_it() {
+    fn what_is_to_come_is_refused_with_the_name_that_is_kept_for_it() {
         let text = |name, world| {
             misfit_of_import(name, &Grants::default(), world).map(|misfit| misfit.to_string())
         };
@@ -439,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn fr_28_the_export_decides_the_world_and_two_are_refused() {
+    fn the_export_decides_the_world_and_two_are_refused() {
         let exports =
             |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         let (own, wasi) = (
@@ -463,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn fr_28_a_missing_export_names_what_is_there() {
+    fn a_missing_export_names_what_is_there() {
         let misfit = world(&["wasi:cli/run@0.2.0".to_owned()]).unwrap_err();
         assert_eq!(
             misfit.to_string(),

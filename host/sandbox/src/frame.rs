@@ -1,4 +1,4 @@
-//! What a host and its compile worker say to each other: lengths of eight bytes, little-endian, and what they are of.
+//! The protocol between a host and its compile worker. Each part starts with its length: eight bytes, little-endian.
 
 use std::io::{self, Read, Write};
 
@@ -7,18 +7,16 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 const ARTIFACT: u8 = b'A';
 const REFUSED: u8 = b'R';
 
-/// What a compiler says of a component that is none is a line or two.
+/// A compiler's error message is only a line or two.
 const LONGEST_TEXT: u64 = 16 * 1024;
 
-/// The worker's answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answer<'a> {
     Artifact(&'a [u8]),
-    /// Why the component is not a valid one.
+    /// Why the component is invalid.
     Refused(&'a str),
 }
 
-/// Hands a component to the worker.
 pub(crate) async fn write_component(
     mut to: impl AsyncWrite + Unpin,
     component: &[u8],
@@ -28,7 +26,7 @@ pub(crate) async fn write_component(
     to.shutdown().await
 }
 
-/// The component, in the worker.
+/// Reads the component, in the worker.
 pub(crate) fn read_component(mut from: impl Read, most: u64) -> io::Result<Vec<u8>> {
     let mut length = [0; 8];
     from.read_exact(&mut length)?;
@@ -44,7 +42,7 @@ pub(crate) fn read_component(mut from: impl Read, most: u64) -> io::Result<Vec<u
     Err(io::ErrorKind::UnexpectedEof.into())
 }
 
-/// Answers, in the worker.
+/// Writes the answer, in the worker.
 pub(crate) fn write_answer(mut to: impl Write, answer: Answer<'_>) -> io::Result<()> {
     let (kind, bytes) = match answer {
         Answer::Artifact(bytes) => (ARTIFACT, bytes),
@@ -58,10 +56,10 @@ pub(crate) fn write_answer(mut to: impl Write, answer: Answer<'_>) -> io::Result
     to.flush()
 }
 
-/// The worker's answer: an artefact of at most so many bytes, or why there is none.
+/// Reads the worker's answer: an artifact of at most `most` bytes, or an error message.
 ///
 /// # Errors
-/// It ended before it had answered, or said what no worker says.
+/// The worker ended before it answered, or its answer is malformed.
 pub(crate) async fn read_answer(
     mut from: impl AsyncRead + Unpin,
     most: u64,

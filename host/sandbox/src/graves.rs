@@ -1,4 +1,4 @@
-//! Where components go that nobody uses any more: to unmap one takes longer than most calls.
+//! Drops unused components on a background thread, because unmapping one takes longer than most calls.
 
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
@@ -10,21 +10,21 @@ use crate::worker::LOW_PRIORITY;
 
 const NAME: &str = "pumphouse-drop";
 
-/// What waits. Beyond it, whoever drops a component pays for it, so that no more than these are held in vain.
+/// Maximum number of waiting components. If the queue is full, the caller drops the component itself. This limits the
+/// memory that unused components occupy.
 const MOST_WAITING: usize = 256;
 
-/// The thread that drops components. It ends when the last of these is gone.
+/// The queue of the background thread, which ends when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct Graves(SyncSender<Component>);
 
 impl Graves {
-    /// Starts the thread.
     pub(crate) fn dig() -> Result<Self, SandboxError> {
         let (sender, dropped) = sync_channel::<Component>(MOST_WAITING);
         thread::Builder::new()
             .name(NAME.to_owned())
             .spawn(move || {
-                // At ordinary priority it does the same.
+                // If this fails, the thread works at normal priority.
                 let _ = rustix::process::setpriority_process(None, LOW_PRIORITY);
                 dropped.into_iter().for_each(drop);
             })
@@ -32,9 +32,9 @@ impl Graves {
         Ok(Self(sender))
     }
 
-    /// Drops a component, or a share of one, later and elsewhere.
+    /// Drops a component on the background thread.
     pub(crate) fn bury(&self, component: Component) {
-        // What is given back is dropped here.
+        // If the queue is full, `try_send` returns the component and it is dropped here.
         drop(self.0.try_send(component));
     }
 }

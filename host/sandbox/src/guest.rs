@@ -1,7 +1,7 @@
-//! The host's side of one instance: what its imports reach.
+//! The host's side of one instance: its state and the functions that it imports.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use wasmtime::component::{HasSelf, Linker, ResourceTable};
 use wasmtime::{Engine, Store, UpdateDeadline};
@@ -10,19 +10,21 @@ use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 use wasmtime_wasi::{WasiCtx, WasiCtxBuilder, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
+use crate::bindings::pumphouse::handler::secrets;
 use crate::bindings::wasi::config::store;
 use crate::bindings::wasi::logging::logging;
-use crate::clocks::Coarse;
+use crate::clocks::CoarseClocks;
 use crate::http::{self, HttpCall};
 use crate::journal::{Journal, Level, Speaker, Stream};
-use crate::limits::Limiter;
+use crate::limits::{Limiter, Room};
 use crate::meter;
-use crate::secrets;
 use crate::settings::{Grants, Limits};
 use crate::worlds::{World, messaging};
 
-/// Handles that a guest may hold at once: streams, pollables. Each costs the host memory.
+/// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
 const MOST_HANDLES: usize = 1_024;
+/// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host in one call.
+pub(crate) const MAX_RESULT_BYTES: usize = 1024 * 1024;
 const MOST_RANDOM_BYTES: u64 = 64 * 1024;
 const WRITE_CHUNK: usize = 64 * 1024;
 
@@ -31,32 +33,32 @@ const WRITE_CHUNK: usize = 64 * 1024;
 #[error("the deadline passed")]
 pub(crate) struct DeadlinePassed;
 
-/// The data of a store.
+/// The host's data in an instance's store.
 pub(crate) struct Guest {
-    /// Made at the first call that needs it: many handlers never make one.
+    /// Created at the first use, because many handlers never need it.
     wasi: Option<Box<WasiCtx>>,
-    /// Made at the first request.
+    /// Created at the first request.
     http: Option<Box<HttpCall>>,
     pub(crate) table: ResourceTable,
-    /// What the guest holds of messages of `wasi:messaging`, in bytes.
+    /// The total size of the `wasi:messaging` messages that the guest holds, in bytes.
     pub(crate) held: usize,
-    clocks: Coarse,
+    clocks: CoarseClocks,
     deadline: Instant,
     pub(crate) limiter: Limiter,
     pub(crate) journal: Arc<Journal>,
     pub(crate) tally: Tally,
 }
 
-/// What passes between a guest and the host in one call, beside its message, its answer and its log.
+/// Counts the data exchanged in one call, except for the message, the answer and the log.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Tally {
     pub(crate) host_calls: u64,
-    /// What the guest was given of its settings and secrets, in bytes.
+    /// The size of the settings and secrets that the guest read, in bytes.
     pub(crate) bytes_in: u64,
 }
 
 impl Guest {
-    pub(crate) fn new(limits: &Limits, deadline: Instant, journal: Journal) -> Self {
+    pub(crate) fn new(limits: &Limits, room: Room, deadline: Instant, journal: Journal) -> Self {
         let mut table = ResourceTable::new();
         table.set_max_capacity(MOST_HANDLES);
         Self {
@@ -64,60 +66,54 @@ impl Guest {
             http: None,
             table,
             held: 0,
-            clocks: Coarse::default(),
+            clocks: CoarseClocks::default(),
             deadline,
-            limiter: Limiter::new(limits),
+            limiter: Limiter::new(limits, room),
             journal: Arc::new(journal),
             tally: Tally::default(),
         }
     }
 
-    /// What a call of the guest to the host reaches. It is counted.
+    /// Counts a host call and returns the state for it.
     pub(crate) fn called(&mut self) -> &mut Self {
         self.tally.host_calls += 1;
         self
     }
 
-    /// Its clocks step by so much.
-    pub(crate) fn with_clocks(mut self, step: Duration) -> Self {
-        self.clocks = Coarse::new(step);
-        self
-    }
-
-    /// The next message of an instance that has answered one. Its memory's limit holds over its life.
-    pub(crate) fn renew(&mut self, speaker: Speaker, deadline: Instant, limits: &Limits) {
+    /// Prepares a reused instance for its next message. The memory limit applies to the instance's whole life.
+    pub(crate) fn renew(&mut self, speaker: Speaker, deadline: Instant) {
         self.deadline = deadline;
         self.tally = Tally::default();
         self.http = None;
         self.limiter.renew();
-        self.journal.renew(speaker, limits);
+        self.journal.renew(speaker);
     }
 
-    /// What the guest sent and received through the host's services, in bytes.
+    /// Bytes sent and received by HTTP.
     pub(crate) fn traffic(&self) -> (u64, u64) {
         self.http.as_ref().map_or((0, 0), |http| http.traffic())
     }
 
-    /// A store for one call: limited, interrupted at every tick, cut at the deadline.
-    pub(crate) fn into_store(self, engine: &Engine, limits: &Limits) -> Store<Self> {
+    /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.
+    pub(crate) fn into_store(self, engine: &Engine) -> Store<Self> {
         let mut store = Store::new(engine, self);
         store.limiter(|guest| &mut guest.limiter);
-        store.set_hostcall_fuel(usize::try_from(limits.result_bytes).unwrap_or(usize::MAX));
+        store.set_hostcall_fuel(MAX_RESULT_BYTES);
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(|store| {
             if Instant::now() >= store.data().deadline {
                 return Err(DeadlinePassed.into());
             }
             meter::note_yield();
-            // Not the engine's own yield: it would wake the task at once, before timers and I/O had a turn.
+            // Not the engine's own yield, which wakes the task immediately, before timers and I/O are checked.
             Ok(UpdateDeadline::YieldCustom(1, Box::pin(tokio::task::yield_now())))
         });
         store
     }
 }
 
-/// What a handler can reach, by its grants. WASI is there for compiled guests that import it whatever they do,
-/// and gives nothing: no variables, arguments, folders or network.
+/// Links the interfaces that a handler's grants allow. WASI is always linked, because compilers add it to most guests,
+/// but it gives access to nothing: no variables, arguments, folders or network.
 pub(crate) fn linker(
     engine: &Engine,
     grants: &Grants,
@@ -132,7 +128,7 @@ pub(crate) fn linker(
         store::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, Guest::called)?;
     }
     if !grants.secrets.is_empty() {
-        secrets::store::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, Guest::called)?;
+        secrets::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, Guest::called)?;
     }
     if grants.http.is_some() {
         http::add_to_linker(&mut linker)?;
@@ -163,7 +159,7 @@ impl WasiHttpView for Guest {
     }
 }
 
-fn sealed(journal: &Arc<Journal>, clocks: Coarse) -> WasiCtx {
+fn sealed(journal: &Arc<Journal>, clocks: CoarseClocks) -> WasiCtx {
     WasiCtxBuilder::new()
         .monotonic_clock(clocks)
         .wall_clock(clocks)
@@ -191,7 +187,8 @@ impl logging::Host for Guest {
             logging::Level::Error => Level::Error,
             logging::Level::Critical => Level::Critical,
         };
-        Ok(self.journal.log(level, &context, &message)?)
+        self.journal.log(level, &context, &message);
+        Ok(())
     }
 }
 
@@ -212,7 +209,7 @@ impl store::Host for Guest {
     }
 }
 
-impl secrets::store::Host for Guest {
+impl secrets::Host for Guest {
     fn get(&mut self, name: String) -> wasmtime::Result<Option<String>> {
         let secret = self.journal.services().secrets.get(&name);
         let secret = secret.map(|secret| secret.expose().to_owned());
@@ -221,7 +218,7 @@ impl secrets::store::Host for Guest {
     }
 }
 
-/// A standard stream: it takes everything at once and keeps little.
+/// Standard output or error. Writing never blocks, and only the last lines are kept.
 #[derive(Clone)]
 struct Printer {
     journal: Arc<Journal>,
@@ -236,7 +233,7 @@ impl IsTerminal for Printer {
 
 impl StdoutStream for Printer {
     fn async_stream(&self) -> Box<dyn tokio::io::AsyncWrite + Send + Sync> {
-        // Asked for by later versions of WASI alone, which are not linked.
+        // Only used by later versions of WASI, which aren't linked.
         Box::new(tokio::io::sink())
     }
 
@@ -260,7 +257,7 @@ impl OutputStream for Printer {
     }
 }
 
-/// `Pollable` is declared with `async_trait`; this is what that makes of `async fn ready`.
+/// `Pollable` is declared with `async_trait`. This is the expanded form of `async fn ready`.
 impl Pollable for Printer {
     fn ready<'a, 'b>(&'a mut self) -> std::pin::Pin<Box<dyn Future<Output = ()> + Send + 'b>>
     where

@@ -1,102 +1,136 @@
-//! A handler: the version in use, and the file that the next one comes from.
+//! A handler: the version in use, and the file for the next one.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
-use arc_swap::ArcSwap;
+use arc_swap::ArcSwapOption;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
 use crate::deploy::{self, Found};
 use crate::errors::DeployError;
 use crate::file::Look;
 use crate::machine::Machine;
-use crate::roster::Entered;
 use crate::settings::HandlerSpec;
 use crate::tenant::Owner;
-use crate::version::LoadedVersion;
+use crate::version::{LoadedVersion, NoVersion};
 
-/// A handler in the sandbox. Cheap to call [`Handler::begin`] on; a swap never waits for calls.
+/// A handler in the sandbox. [`Handler::version`] is cheap, and replacing a version never waits for calls.
 #[derive(Debug)]
 pub struct LoadedHandler {
     machine: Arc<Machine>,
     spec: Arc<HandlerSpec>,
-    /// Its tenant, and its account from one version to the next.
+    /// The tenant and the usage, which all versions share.
     owner: Arc<Owner>,
     places: Arc<Semaphore>,
-    current: ArcSwap<LoadedVersion>,
-    /// A file is being loaded.
+    /// `None` until there is a usable component.
+    current: ArcSwapOption<LoadedVersion>,
+    /// Whether the file is being loaded.
     loading: AtomicBool,
     watched: Mutex<Watched>,
-    /// It is one of its tenant's.
-    _entered: Entered,
 }
 
 #[derive(Debug)]
 struct Watched {
-    /// The file as it was at the last scan.
+    /// The state of the file at the last scan.
     seen: Look,
-    /// The file as it was when it was loaded, or refused.
-    settled: Look,
-    /// Why what is there now is not in use.
+    /// The state of the file when it was last loaded or rejected.
+    settled: Option<Look>,
+    /// When to try the same file again.
+    retry_at: Option<Instant>,
+    /// Why the current file is not in use.
     problem: Option<String>,
 }
 
+/// What a handler does while its component can't be used.
+#[derive(Debug, Clone)]
+pub struct Fallback {
+    /// How long loading waits for the component. After that, compilation continues in the background.
+    pub timeout: Duration,
+    /// The version whose component the handler uses meanwhile, with its own limits and grants.
+    pub version: Option<Arc<LoadedVersion>>,
+}
+
 impl LoadedHandler {
-    /// Loads a handler.
-    pub(crate) async fn load(
-        machine: &Arc<Machine>,
-        spec: HandlerSpec,
-        entered: Entered,
-    ) -> Result<Self, DeployError> {
-        let spec = Arc::new(spec);
-        let places = Arc::new(Semaphore::new(places(&spec)));
-        let (found, look) = deploy::load(machine, &spec, &places, None).await?;
-        let Found::New(version) = found else {
-            return Err(DeployError::Host {
-                path: spec.component.clone(),
-                text: "it was taken for a version that was there before".to_owned(),
-            });
-        };
-        tracing::info!(handler = spec.name, version = version.digest(), "handler loaded");
+    /// Creates a handler without a version.
+    pub(crate) fn new(machine: &Arc<Machine>, spec: HandlerSpec) -> Result<Self, DeployError> {
+        deploy::check_limits(machine, &spec)?;
+        let seen = Look::at(&spec.component);
         Ok(Self {
             machine: machine.clone(),
             owner: machine.tenants.owner(&spec.name),
-            spec,
-            places,
-            current: ArcSwap::new(version),
-            loading: AtomicBool::new(false),
-            watched: Mutex::new(Watched { seen: look, settled: look, problem: None }),
-            _entered: entered,
+            places: Arc::new(Semaphore::new(places(&spec))),
+            spec: Arc::new(spec),
+            current: ArcSwapOption::empty(),
+            loading: AtomicBool::new(true),
+            watched: Mutex::new(Watched { seen, settled: None, retry_at: None, problem: None }),
         })
     }
 
-    /// `tenant/name`.
+    /// Loads the first version. With a fallback, an unusable component is not an error.
+    pub(crate) async fn load(
+        self: &Arc<Self>,
+        fallback: Option<Fallback>,
+    ) -> Result<(), DeployError> {
+        let (handler, its) = (self.clone(), fallback.clone());
+        let loading = self.machine.guests().spawn(async move { handler.load_first(its).await });
+        let max = fallback.as_ref().map_or(Duration::MAX, |fallback| fallback.timeout);
+        if let Ok(loaded) = timeout(max, loading).await {
+            return loaded.unwrap_or_else(|_| Err(self.stopped()));
+        }
+        tracing::debug!(handler = self.spec.name, "handler still loading");
+        self.keep(fallback.and_then(|fallback| fallback.version)).await;
+        Ok(())
+    }
+
+    async fn load_first(&self, fallback: Option<Fallback>) -> Result<(), DeployError> {
+        let _loading = Loading(&self.loading);
+        let look = Look::at(&self.spec.component);
+        match (deploy::load(&self.machine, &self.spec, &self.places, None).await, fallback) {
+            (Ok((found, look)), _) => self.take(found, look),
+            (Err(error), Some(fallback)) => {
+                self.keep(fallback.version).await;
+                self.refuse(look, &error);
+            }
+            (Err(error), None) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn stopped(&self) -> DeployError {
+        let text = "the sandbox was shut down".to_owned();
+        DeployError::Host { path: self.spec.component.clone(), text }
+    }
+
+    /// The name, as `tenant/name`.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.spec.name
     }
 
-    /// The version in use.
+    /// The version in use. `None` if there was no usable component yet.
     #[must_use]
-    pub fn current(&self) -> Arc<LoadedVersion> {
+    pub fn current(&self) -> Option<Arc<LoadedVersion>> {
         self.current.load_full()
     }
 
-    /// What can be seen of it from outside.
+    /// The handler's status for reports.
     #[must_use]
     pub fn status(&self) -> HandlerStatus {
+        let current = self.current();
         HandlerStatus {
             name: self.spec.name.clone(),
-            digest: self.current.load().digest().to_owned(),
+            digest: current.as_ref().map(|version| version.digest().to_owned()).unwrap_or_default(),
             component: self.spec.component.display().to_string(),
             problem: self.watched().problem.clone(),
         }
     }
 
-    /// Looks at the file. Where it is another than before and has rested since the last scan, it is loaded, beside
-    /// whatever is called meanwhile.
+    /// Checks the file. Loads it in the background if it is new and didn't change since the last scan, or if another
+    /// attempt is due.
     pub(crate) fn scan(self: &Arc<Self>) {
         if !self.spec.watch || self.loading.load(Ordering::Acquire) {
             return;
@@ -104,7 +138,8 @@ impl LoadedHandler {
         let look = Look::at(&self.spec.component);
         let mut watched = self.watched();
         let rests = std::mem::replace(&mut watched.seen, look) == look;
-        if !rests || watched.settled == look {
+        let is_due = watched.retry_at.is_some_and(|at| at <= Instant::now());
+        if !rests || (watched.settled == Some(look) && !is_due) {
             return;
         }
         drop(watched);
@@ -118,46 +153,71 @@ impl LoadedHandler {
 
     async fn reload(&self, look: Look) {
         let known = self.current();
-        let digest = Some(known.digest());
+        let digest = known.as_ref().map(|known| known.digest());
         match deploy::load(&self.machine, &self.spec, &self.places, digest).await {
-            Ok((Found::New(version), look)) => self.swap(&known, version, look),
-            Ok((Found::Same, look)) => self.settle(look, None),
-            // Neither settled nor refused: the next scans see it change, and rest.
-            Err(DeployError::Unsettled { .. }) => {}
-            Err(error) => self.settle(look, Some(error.to_string())),
+            Ok((found, look)) => self.take(found, look),
+            Err(error) => self.refuse(look, &error),
         }
     }
 
-    fn swap(&self, old: &LoadedVersion, new: Arc<LoadedVersion>, look: Look) {
-        tracing::info!(
-            handler = self.spec.name,
-            from = old.digest(),
-            to = new.digest(),
-            "handler swapped"
-        );
-        self.current.store(new);
-        self.settle(look, None);
+    /// Uses the component of an earlier version with the new limits and grants, unless there is already a new version.
+    async fn keep(&self, before: Option<Arc<LoadedVersion>>) {
+        let Some(before) = before.filter(|_| self.current().is_none()) else { return };
+        match deploy::keep(&self.machine, &self.spec, &self.places, &before).await {
+            Ok(version) => {
+                self.current.compare_and_swap(&None::<Arc<LoadedVersion>>, Some(version));
+            }
+            Err(error) => {
+                tracing::debug!(handler = self.spec.name, %error, "earlier handler version not usable");
+            }
+        }
     }
 
-    /// Warns at the first of several problems in a row: a file that is written slowly is one event.
-    fn settle(&self, look: Look, problem: Option<String>) {
+    fn take(&self, found: Found, look: Look) {
+        if let Found::New(version) = found {
+            self.swap(version);
+        }
         let mut watched = self.watched();
-        watched.settled = look;
-        let before = std::mem::replace(&mut watched.problem, problem);
-        let Some(problem) = &watched.problem else { return };
-        let (handler, loaded) = (&self.spec.name, self.current.load());
-        let version = loaded.digest();
-        match before {
-            None => tracing::warn!(
-                handler,
-                version,
-                problem,
-                "new component refused, the version in use goes on"
-            ),
-            Some(before) if before != *problem => {
-                tracing::info!(handler, version, problem, "component still refused");
+        (watched.settled, watched.retry_at, watched.problem) = (Some(look), None, None);
+    }
+
+    fn swap(&self, new: Arc<LoadedVersion>) {
+        let handler = &self.spec.name;
+        match self.current.swap(Some(new.clone())) {
+            Some(old) => {
+                tracing::info!(handler, from = old.digest(), to = new.digest(), "handler replaced")
             }
-            Some(_) => {}
+            None => tracing::info!(handler, version = new.digest(), "handler loaded"),
+        }
+    }
+
+    fn refuse(&self, look: Look, error: &DeployError) {
+        // Record nothing: the next scans notice the change and load the file when it no longer changes.
+        if matches!(error, DeployError::Unsettled { .. }) {
+            return;
+        }
+        let problem = error.to_string();
+        let mut watched = self.watched();
+        watched.settled = Some(look);
+        watched.retry_at = error.retry_after().map(|after| Instant::now() + after);
+        let before = watched.problem.replace(problem.clone());
+        drop(watched);
+        if before.as_ref() != Some(&problem) {
+            self.log_refused(&problem, before.is_none());
+        }
+    }
+
+    /// Warns only about the first of several problems in a row. A file that is written slowly would cause many
+    /// warnings.
+    fn log_refused(&self, problem: &str, is_first: bool) {
+        let (handler, current) = (&self.spec.name, self.current());
+        let version = current.as_ref().map(|version| version.digest());
+        if !is_first {
+            tracing::info!(handler, version, problem, "new handler version still rejected");
+        } else if version.is_some() {
+            tracing::warn!(handler, version, problem, "new handler version rejected");
+        } else {
+            tracing::warn!(handler, problem, "handler not available: its messages wait");
         }
     }
 
@@ -166,7 +226,7 @@ impl LoadedHandler {
     }
 }
 
-/// A handler's file is being loaded as long as this lives, a panic included.
+/// Resets the flag when dropped, even after a panic.
 struct Loading<'a>(&'a AtomicBool);
 
 impl Drop for Loading<'_> {
@@ -180,15 +240,19 @@ fn places(spec: &HandlerSpec) -> usize {
 }
 
 impl Handler for LoadedHandler {
-    fn begin(&self) -> Arc<dyn Version> {
-        self.current()
+    fn version(&self) -> Arc<dyn Version> {
+        match self.current() {
+            Some(version) => version,
+            None => Arc::new(NoVersion(self.spec.name.clone())),
+        }
     }
 
-    fn slots(&self) -> Option<usize> {
-        Some(places(&self.spec).min(self.current.load().pool_size()))
+    fn max_calls(&self) -> Option<usize> {
+        let pool = self.current().map_or(usize::MAX, |version| version.pool_size());
+        Some(places(&self.spec).min(pool))
     }
 
-    fn welcome(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
-        Box::pin(self.owner.tenant.welcome())
+    fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
+        Box::pin(self.owner.tenant.wait_for_room())
     }
 }

@@ -1,8 +1,7 @@
-//! What a guest says in one call: the lines that it logs, and what it prints.
+//! The log and output of a guest during one call.
 //!
-//! Both are bounded. Logged lines go to the operator's log, where that is granted, until the call's budget is
-//! spent; then the call ends. What is printed needs no grant, so it ends no call: it is kept for the fault alone,
-//! and shown at debug level where logging is granted, as far as the budget goes.
+//! If logging is granted, log lines go to the operator's log, within the tenant's rate limit. Printing needs no grant.
+//! The last printed lines become part of a fault, and are also logged at debug level if logging is granted.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -13,9 +12,9 @@ use pumphouse_contract::trace::TraceContext;
 use pumphouse_contract::{Count, Message};
 
 use crate::ledger::Logged;
+use crate::rate::Author;
 use crate::secrets::Redactor;
 use crate::services::Services;
-use crate::settings::Limits;
 use crate::text::escaped;
 
 const TAIL_LINES: usize = 20;
@@ -23,12 +22,7 @@ const TAIL_BYTES: usize = 4 * 1024;
 const LONGEST_LINE: usize = 4 * 1024;
 const LONGEST_TAIL_LINE: usize = 1024;
 
-/// The budget for log output is spent.
-#[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("the budget for log output is spent")]
-pub(crate) struct BudgetSpent;
-
-/// How much a line matters; as in the WIT.
+/// The log levels of the WIT.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Level {
     Trace,
@@ -39,14 +33,31 @@ pub(crate) enum Level {
     Critical,
 }
 
-/// Where a guest prints to.
+impl Level {
+    /// Whether the operator's log includes this level.
+    fn is_logged(self) -> bool {
+        macro_rules! enabled {
+            ($as:ident) => {
+                tracing::enabled!(target: "pumphouse::guest", tracing::Level::$as)
+            };
+        }
+        match self {
+            Self::Trace => enabled!(TRACE),
+            Self::Debug => enabled!(DEBUG),
+            Self::Info => enabled!(INFO),
+            Self::Warn => enabled!(WARN),
+            Self::Error | Self::Critical => enabled!(ERROR),
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stream {
     Out,
     Err,
 }
 
-/// Whose lines these are.
+/// The context of log lines: the handler and the message.
 #[derive(Debug, Clone)]
 pub(crate) struct Speaker {
     pub(crate) handler: Arc<str>,
@@ -57,7 +68,7 @@ pub(crate) struct Speaker {
 }
 
 impl Speaker {
-    /// What every line about the message says; made where something is said.
+    /// Creates the span for everything logged about the message.
     pub(crate) fn span(&self) -> tracing::Span {
         let trace = TraceContext::of(&self.message.headers);
         tracing::error_span!(
@@ -72,7 +83,6 @@ impl Speaker {
     }
 }
 
-/// The lines of one call.
 #[derive(Debug)]
 pub(crate) struct Journal {
     speaker: ArcSwap<Speaker>,
@@ -80,39 +90,32 @@ pub(crate) struct Journal {
     state: Mutex<State>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
-    bytes_left: u64,
-    lines_left: u64,
     tail: VecDeque<String>,
     tail_bytes: usize,
     unfinished: [Vec<u8>; 2],
-    /// Bytes that the guest logged or printed, whatever became of them.
+    /// Number of bytes that the guest logged or printed, including dropped ones.
     said: u64,
     logged: Logged,
 }
 
 impl Journal {
-    pub(crate) fn new(speaker: Speaker, services: Arc<Services>, limits: &Limits) -> Self {
-        let speaker = ArcSwap::from_pointee(speaker);
-        Self { speaker, services, state: Mutex::new(State::new(limits)) }
+    pub(crate) fn new(speaker: Speaker, services: Arc<Services>) -> Self {
+        Self { speaker: ArcSwap::from_pointee(speaker), services, state: Mutex::default() }
     }
 
-    /// Begins the lines of another call in the same instance, whose streams go on writing here.
-    pub(crate) fn renew(&self, speaker: Speaker, limits: &Limits) {
+    /// Starts the log of the next call. The instance's streams keep writing to this journal.
+    pub(crate) fn renew(&self, speaker: Speaker) {
         let mut state = self.state();
         self.speaker.store(Arc::new(speaker));
-        *state = State::new(limits);
+        *state = State::default();
     }
 
-    /// Adds a line to the operator's log.
-    pub(crate) fn log(&self, level: Level, context: &str, text: &str) -> Result<(), BudgetSpent> {
+    /// Handles a line that the guest logs.
+    pub(crate) fn log(&self, level: Level, context: &str, text: &str) {
         let mut state = self.state();
-        let bytes = context.len() + text.len();
-        state.said += bytes as u64;
-        if !state.spend(bytes) {
-            return Err(BudgetSpent);
-        }
+        state.said += (context.len() + text.len()) as u64;
         let (context, text) = (self.redacted(context), self.redacted(text));
         let (context, text) = (escaped(&context, LONGEST_TAIL_LINE), escaped(&text, LONGEST_LINE));
         state.remember(&if context.is_empty() {
@@ -120,15 +123,14 @@ impl Journal {
         } else {
             format!("{level:?} {context}: {text}")
         });
-        let passes = self.passes(&mut state, bytes);
+        let passes = self.passes(&mut state, level, context.len() + text.len());
         drop(state);
         if passes {
             self.emit(level, &context, &text);
         }
-        Ok(())
     }
 
-    /// Takes what was printed.
+    /// Handles bytes that the guest prints.
     pub(crate) fn print(&self, stream: Stream, bytes: &[u8]) {
         let mut state = self.state();
         state.said += bytes.len() as u64;
@@ -142,7 +144,7 @@ impl Journal {
         state.add(stream, rest, self.room());
     }
 
-    /// The last lines, oldest first, those that were not ended included.
+    /// Returns the last lines, oldest first. Includes unfinished lines.
     pub(crate) fn tail(&self) -> Vec<String> {
         let mut state = self.state();
         for stream in [Stream::Out, Stream::Err] {
@@ -158,38 +160,35 @@ impl Journal {
         }
         let text = escaped(&self.readable(&line), LONGEST_TAIL_LINE);
         state.remember(&text);
-        // Most hosts do not log at this level: what goes nowhere is not counted.
-        let heard = self.services.logging
-            && tracing::enabled!(target: "pumphouse::guest", tracing::Level::DEBUG);
-        if heard && state.spend(line.len()) && self.passes(state, line.len()) {
+        // Most hosts don't log at debug level. Lines that aren't logged don't count.
+        let heard = self.services.logging && Level::Debug.is_logged();
+        if heard && self.passes(state, Level::Debug, text.len()) {
             let context = if stream == Stream::Out { "stdout" } else { "stderr" };
             self.emit(Level::Debug, context, &text);
         }
     }
 
-    /// What went to the operator's log, and what did not.
     pub(crate) fn logged(&self) -> Logged {
         self.state().logged
     }
 
-    /// The bytes that the guest logged or printed.
+    /// Number of bytes that the guest logged or printed.
     pub(crate) fn said(&self) -> u64 {
         self.state().said
     }
 
-    /// Whether the tenant's rate lets a line pass. It counts either way.
-    fn passes(&self, state: &mut State, bytes: usize) -> bool {
-        let passes = self.services.tenant.as_ref().is_none_or(|tenant| tenant.may_log(bytes));
+    /// Whether the tenant's rate limit allows a line. A line below the log's level doesn't count towards the limit.
+    fn passes(&self, state: &mut State, level: Level, bytes: usize) -> bool {
+        let tenant = self.services.tenant.as_ref().filter(|_| level.is_logged());
+        let passes = tenant.is_none_or(|tenant| tenant.may_log(Author::Handler, bytes));
         state.logged.count(bytes, passes);
         passes
     }
 
-    /// What the guest may see and do.
     pub(crate) fn services(&self) -> &Services {
         &self.services
     }
 
-    /// Whose lines these are now.
     pub(crate) fn speaker(&self) -> Arc<Speaker> {
         self.speaker.load_full()
     }
@@ -198,7 +197,7 @@ impl Journal {
         self.services.redactor.as_ref().map_or(Cow::Borrowed(text), |redactor| redactor.apply(text))
     }
 
-    /// How much of a printed line is kept: a secret that begins in what is shown is there to its end.
+    /// How many bytes of a printed line are kept: enough for the visible part and a whole secret that starts in it.
     fn room(&self) -> usize {
         LONGEST_TAIL_LINE + 1 + self.longest_secret()
     }
@@ -207,7 +206,8 @@ impl Journal {
         self.services.redactor.as_ref().map_or(0, Redactor::longest)
     }
 
-    /// A printed line as text, without secrets. Where it was cut, a secret's beginning may be its end.
+    /// Converts a printed line to text without secrets. If the line was truncated, removes its end, which may be the
+    /// beginning of a secret.
     fn readable(&self, line: &[u8]) -> String {
         let mut text = self.redacted(&String::from_utf8_lossy(line)).into_owned();
         if line.len() >= self.room() {
@@ -242,41 +242,19 @@ impl Journal {
         }
     }
 
-    /// A guest that panicked inside a host call does not take the journal with it.
+    /// Ignores poisoning, so the journal still works after a panic in a host call.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl State {
-    fn new(limits: &Limits) -> Self {
-        Self {
-            bytes_left: limits.log_bytes,
-            lines_left: limits.log_lines,
-            tail: VecDeque::new(),
-            tail_bytes: 0,
-            unfinished: [Vec::new(), Vec::new()],
-            said: 0,
-            logged: Logged::default(),
-        }
-    }
-
-    fn spend(&mut self, bytes: usize) -> bool {
-        match (self.bytes_left.checked_sub(bytes as u64), self.lines_left.checked_sub(1)) {
-            (Some(bytes), Some(lines)) => {
-                (self.bytes_left, self.lines_left) = (bytes, lines);
-                true
-            }
-            _ => false,
-        }
-    }
-
     fn line(&mut self, stream: Stream) -> &mut Vec<u8> {
         let [out, err] = &mut self.unfinished;
         if stream == Stream::Out { out } else { err }
     }
 
-    /// Adds to the line that is not ended yet, as far as it will be shown.
+    /// Appends to an unfinished line, up to `room` bytes in total.
     fn add(&mut self, stream: Stream, bytes: &[u8], room: usize) {
         let line = self.line(stream);
         let room = room.saturating_sub(line.len());
@@ -298,7 +276,7 @@ impl State {
 mod tests {
     use super::*;
 
-    fn journal(limits: &Limits) -> Journal {
+    fn journal() -> Journal {
         let speaker = Speaker {
             handler: "acme/orders".into(),
             version: "abc".into(),
@@ -307,12 +285,12 @@ mod tests {
             count: Count(0),
         };
         let services = Services { logging: true, ..Services::default() };
-        Journal::new(speaker, Arc::new(services), limits)
+        Journal::new(speaker, Arc::new(services))
     }
 
     #[test]
     fn the_tail_is_the_last_lines_and_bounded() {
-        let journal = journal(&Limits::default());
+        let journal = journal();
         for n in 0..100 {
             journal.print(Stream::Err, format!("line {n}\n").as_bytes());
         }
@@ -331,22 +309,10 @@ mod tests {
 
     #[test]
     fn a_line_may_come_in_pieces_and_in_broken_text() {
-        let journal = journal(&Limits::default());
+        let journal = journal();
         journal.print(Stream::Out, b"one ");
         journal.print(Stream::Err, b"other\n");
         journal.print(Stream::Out, b"line\xff\n\nnext");
         assert_eq!(journal.tail(), ["other", "one line\u{fffd}", "next"]);
-    }
-
-    #[test]
-    fn logging_ends_at_either_budget_and_printing_does_not() {
-        let bytes = journal(&Limits { log_bytes: 10, ..Limits::default() });
-        assert!(bytes.log(Level::Info, "a", "123456789").is_ok());
-        assert!(bytes.log(Level::Info, "", "1").is_err());
-        bytes.print(Stream::Out, b"still here\n");
-        assert_eq!(bytes.tail(), ["Info a: 123456789", "still here"]);
-        let lines = journal(&Limits { log_lines: 2, ..Limits::default() });
-        assert!(lines.log(Level::Info, "", "").is_ok() && lines.log(Level::Warn, "", "").is_ok());
-        assert!(lines.log(Level::Info, "", "").is_err());
     }
 }

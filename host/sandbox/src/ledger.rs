@@ -1,25 +1,25 @@
-//! What calls used, summed: one ledger for each tenant and for each handler.
+//! Sums up the usage of calls, for each tenant and for each handler.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::{Account, Ended};
+use pumphouse_contract::{CallReport, Usage};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// What one call logged.
+/// The log output of one call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Logged {
-    /// Lines in the operator's log, and their bytes.
+    /// Lines in the operator's log, and their size.
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
-    /// Lines that the tenant's rate did not let pass.
+    /// Lines dropped by the tenant's rate limit.
     pub(crate) dropped: u64,
 }
 
 impl Logged {
-    /// Counts a line of so many bytes that passed, or did not.
+    /// Counts a line that was logged (`passed`) or dropped.
     pub(crate) fn count(&mut self, bytes: usize, passed: bool) {
         if passed {
             self.lines += 1;
@@ -30,7 +30,7 @@ impl Logged {
     }
 }
 
-/// An account that calls are entered in.
+/// The usage of one tenant or handler.
 #[derive(Debug)]
 pub(crate) struct Ledger {
     book: Mutex<Book>,
@@ -40,16 +40,16 @@ pub(crate) struct Ledger {
 
 #[derive(Debug)]
 struct Book {
-    account: Account,
-    /// When this minute began.
+    account: Usage,
+    /// The start of the current minute.
     since: Instant,
-    /// The largest memory of this minute, and of the one before.
+    /// The peak memory of the current minute and of the previous one.
     lately: (u64, u64),
 }
 
 impl Ledger {
     pub(crate) fn new() -> Self {
-        let book = Book { account: Account::default(), since: Instant::now(), lately: (0, 0) };
+        let book = Book { account: Usage::default(), since: Instant::now(), lately: (0, 0) };
         Self {
             book: Mutex::new(book),
             instances: AtomicU64::new(0),
@@ -57,25 +57,29 @@ impl Ledger {
         }
     }
 
-    /// Enters a call that ended.
-    pub(crate) fn enter(&self, ended: &Ended, waited: Duration, logged: Logged, now: Instant) {
+    /// Records a call that ended.
+    pub(crate) fn enter(&self, ended: &CallReport, waited: Duration, logged: Logged, now: Instant) {
         let mut book = self.book();
         book.turn_over(now);
         book.lately.0 = book.lately.0.max(ended.usage.memory_peak);
         let account = &mut book.account;
-        account.enter(ended);
+        account.add(ended);
         account.waited += waited;
         account.log_lines += logged.lines;
         account.log_bytes += logged.bytes;
         account.log_dropped += logged.dropped;
     }
 
-    /// Enters a call that was dropped before it ended.
+    /// Counts a host's line about a call that the tenant's rate limit dropped.
+    pub(crate) fn enter_log_dropped(&self) {
+        self.book().account.log_dropped += 1;
+    }
+
+    /// Records a call that was dropped before it ended.
     pub(crate) fn enter_dropped(&self) {
         self.book().account.dropped += 1;
     }
 
-    /// An instance begins to live.
     pub(crate) fn instance_made(&self) {
         let live = self.instances.fetch_add(1, Relaxed) + 1;
         if live > self.instances_peak.load(Relaxed) {
@@ -83,17 +87,16 @@ impl Ledger {
         }
     }
 
-    /// An instance is gone.
     pub(crate) fn instance_dropped(&self) {
         self.instances.fetch_sub(1, Relaxed);
     }
 
-    /// The account as it stands.
-    pub(crate) fn read(&self) -> Account {
+    /// Returns the current totals.
+    pub(crate) fn read(&self) -> Usage {
         let mut book = self.book();
         book.turn_over(Instant::now());
-        Account {
-            memory_peak_lately: book.lately.0.max(book.lately.1),
+        Usage {
+            memory_recent_peak: book.lately.0.max(book.lately.1),
             instances: self.instances.load(Relaxed),
             instances_peak: self.instances_peak.load(Relaxed),
             ..book.account
@@ -106,7 +109,7 @@ impl Ledger {
 }
 
 impl Book {
-    /// Begins another minute, where one is over.
+    /// Starts a new minute if the current one is over.
     fn turn_over(&mut self, now: Instant) {
         let past = now.saturating_duration_since(self.since);
         if past < MINUTE {
@@ -120,15 +123,18 @@ impl Book {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pumphouse_contract::{Outcome, Usage};
+    use pumphouse_contract::{CallUsage, Outcome};
 
-    fn ended(memory_peak: u64) -> Ended {
-        Ended { result: Ok(Outcome::Ack), usage: Usage { memory_peak, ..Usage::default() } }
+    fn ended(memory_peak: u64) -> CallReport {
+        CallReport {
+            result: Ok(Outcome::Ack),
+            usage: CallUsage { memory_peak, ..CallUsage::default() },
+        }
     }
 
     #[test]
     fn the_peak_of_late_is_forgotten_after_two_minutes_and_the_greatest_never() {
-        let mut book = Book { account: Account::default(), since: Instant::now(), lately: (9, 0) };
+        let mut book = Book { account: Usage::default(), since: Instant::now(), lately: (9, 0) };
         let start = book.since;
         book.turn_over(start + MINUTE);
         assert_eq!(book.lately, (0, 9));
@@ -141,7 +147,7 @@ mod tests {
         for peak in [3, 7, 5] {
             ledger.enter(&ended(peak), Duration::ZERO, Logged::default(), Instant::now());
         }
-        assert_eq!((ledger.read().memory_peak, ledger.read().memory_peak_lately), (7, 7));
+        assert_eq!((ledger.read().memory_peak, ledger.read().memory_recent_peak), (7, 7));
     }
 
     #[test]

@@ -1,16 +1,16 @@
-//! Handlers as sandboxed WebAssembly components.
+//! Runs handlers as sandboxed WebAssembly components.
 //!
-//! A [`Sandbox`] loads components and implements the contract's ports over them: [`LoadedHandler`] is a
-//! [`Handler`](pumphouse_contract::ports::Handler), [`LoadedVersion`] a
-//! [`Version`](pumphouse_contract::ports::Version), the sandbox itself
+//! A [`Sandbox`] loads components and implements the contract's ports: [`LoadedHandler`] is a
+//! [`Handler`](pumphouse_contract::ports::Handler), [`LoadedVersion`] is a
+//! [`Version`](pumphouse_contract::ports::Version), and the sandbox itself is
 //! [`Handlers`](pumphouse_contract::ports::Handlers).
 //!
-//! Every call gets a fresh instance, limited in time, memory and output, with nothing granted but what its
-//! [`Grants`] say. Whatever a guest does, the call ends within its deadline, with an answer or with a fault that
-//! says what happened. Guests run on threads of their own.
+//! Time, memory and output of every call are limited, and a guest reaches only what its [`Grants`] allow. Every call
+//! ends within its deadline, with an answer or with a fault that explains what happened. Guests run on separate
+//! threads.
 //!
-//! A message's way leads through `version` (to the guests' threads), `call` (a place, an instance, the answer)
-//! and, where there is no answer, `faults`. A file's way leads through `watch`, `handler` and `deploy`.
+//! To follow a message, read `version` (moves the call to the guests' threads), `call` (gets an instance and runs it)
+//! and `faults` (explains failures). To follow a component's file, read `watch`, `handler` and `deploy`.
 
 mod bindings;
 mod cache;
@@ -46,7 +46,6 @@ mod rate;
 mod resident;
 mod reuse;
 mod room;
-mod roster;
 mod sandbox;
 mod sched;
 mod seal;
@@ -68,13 +67,12 @@ mod worlds;
 pub use crate::http::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
 pub use errors::{CompilerEnd, DeployError, SandboxError};
 pub use fit::{Misfit, Misfits, SPOKEN};
-pub use handler::LoadedHandler;
+pub use handler::{Fallback, LoadedHandler};
 pub use room::{Shortage, raise_open_files, shortages};
 pub use sandbox::Sandbox;
 pub use secrets::SecretText;
 pub use settings::{
-    CompileWorker, Compiling, Grants, HandlerSpec, Instances, Limits, Runtime, SandboxSettings,
-    TenantLimits,
+    CompileWorker, Compiling, Grants, HandlerSpec, Instances, Limits, SandboxSettings, TenantLimits,
 };
 pub use version::LoadedVersion;
 pub use worker::compile_worker;

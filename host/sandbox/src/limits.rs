@@ -1,35 +1,33 @@
-//! The limits of one instance, and which of them it met.
+//! Limits the memory and tables of one instance, and records which limit it exceeded.
 
 use wasmtime::ResourceLimiter;
 
 use crate::settings::Limits;
 
-/// What one component may have. The pool of its profile is made for as many.
+/// Maximum resources of one component. The pool of its profile is sized for them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Room {
     pub(crate) memories: u32,
     pub(crate) tables: u32,
     pub(crate) core_instances: u32,
-    /// Elements of one table. A host may give more.
+    /// Maximum number of elements in one table.
     pub(crate) table_elements: u64,
 }
 
 pub(crate) const LEAN: Room =
     Room { memories: 2, tables: 8, core_instances: 16, table_elements: 20_000 };
 
-/// A guest that is linked of many libraries, as Python's is, has a core instance for each.
+/// A guest that consists of many linked libraries, such as Python, has a core instance for each.
 pub(crate) const HEAVY: Room =
     Room { memories: 2, tables: 16, core_instances: 64, table_elements: 100_000 };
 
-/// A limit that was met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tripped {
     Memory { asked: u64 },
     Table { asked: u64 },
 }
 
-/// Says no to growth beyond the limits, and remembers that it did: the guest that got no memory dies of
-/// something else.
+/// Denies growth beyond the limits and records it, because the guest then fails with an unrelated error.
 #[derive(Debug)]
 pub(crate) struct Limiter {
     memory: u64,
@@ -41,10 +39,10 @@ pub(crate) struct Limiter {
 }
 
 impl Limiter {
-    pub(crate) fn new(limits: &Limits) -> Self {
+    pub(crate) fn new(limits: &Limits, room: Room) -> Self {
         Self {
             memory: limits.memory,
-            table_elements: limits.table_elements,
+            table_elements: room.table_elements,
             used: 0,
             last_growth: 0,
             peak: 0,
@@ -52,13 +50,13 @@ impl Limiter {
         }
     }
 
-    /// Begins another call's account. What the instance has, it has.
+    /// Starts the accounting of the next call. The instance keeps its memory.
     pub(crate) fn renew(&mut self) {
         self.tripped = None;
         self.peak = self.used;
     }
 
-    /// The most memory that the instance had, over all its memories, in bytes.
+    /// Maximum total size of the instance's memories during the call, in bytes.
     pub(crate) fn peak(&self) -> u64 {
         self.peak
     }
@@ -107,7 +105,7 @@ impl ResourceLimiter for Limiter {
         Ok(true)
     }
 
-    // The pool of the component's profile is the stricter one.
+    // The pool of the component's profile has stricter limits.
 
     fn instances(&self) -> usize {
         HEAVY.core_instances as usize
@@ -126,10 +124,9 @@ impl ResourceLimiter for Limiter {
 mod tests {
     use super::*;
 
-    /// FR-21.
     #[test]
-    fn fr_21_the_limit_holds_over_all_memories_of_an_instance() {
-        let mut limiter = Limiter::new(&Limits { memory: 100, ..Limits::default() });
+    fn the_limit_holds_over_all_memories_of_an_instance() {
+        let mut limiter = Limiter::new(&Limits { memory: 100, ..Limits::default() }, LEAN);
         assert!(limiter.memory_growing(0, 60, None).unwrap());
         assert!(limiter.memory_growing(0, 40, None).unwrap());
         assert!(!limiter.memory_growing(40, 41, None).unwrap());
@@ -139,7 +136,7 @@ mod tests {
 
     #[test]
     fn what_the_machine_did_not_give_is_not_counted() {
-        let mut limiter = Limiter::new(&Limits { memory: 100, ..Limits::default() });
+        let mut limiter = Limiter::new(&Limits { memory: 100, ..Limits::default() }, LEAN);
         assert!(limiter.memory_growing(0, 60, None).unwrap());
         limiter.memory_grow_failed(wasmtime::Error::msg("no memory")).unwrap();
         assert!(limiter.memory_growing(0, 90, None).unwrap());
@@ -147,8 +144,8 @@ mod tests {
     }
 
     #[test]
-    fn fr_21_a_table_has_a_limit() {
-        let mut limiter = Limiter::new(&Limits { table_elements: 10, ..Limits::default() });
+    fn a_table_has_a_limit() {
+        let mut limiter = Limiter::new(&Limits::default(), Room { table_elements: 10, ..LEAN });
         assert!(limiter.table_growing(0, 10, None).unwrap());
         assert!(!limiter.table_growing(10, 11, None).unwrap());
         assert_eq!(limiter.tripped(), Some(Tripped::Table { asked: 11 }));

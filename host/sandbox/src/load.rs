@@ -1,4 +1,4 @@
-//! From an artefact to a component that can be instantiated.
+//! Loads artifacts and links them.
 
 use std::collections::HashMap;
 use std::fs;
@@ -25,7 +25,7 @@ use crate::{digest, text};
 
 const LONGEST_TEXT: usize = 600;
 
-/// Which interfaces a handler's grants give, whatever is behind them.
+/// The interfaces that a handler's grants allow, whatever their settings are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Interfaces {
     logging: bool,
@@ -45,7 +45,7 @@ impl Interfaces {
     }
 }
 
-/// What is linked to components: one for all handlers that reach the same.
+/// Linkers, shared by all handlers that use the same interfaces.
 #[derive(Default)]
 pub(crate) struct Linkers(Mutex<HashMap<(Profile, World, Interfaces), Arc<Linker<Guest>>>>);
 
@@ -73,16 +73,16 @@ impl Linkers {
     }
 }
 
-/// All of a handler that decides whether a component fits it, as a digest. What another build of the host found out
-/// says nothing about this one.
+/// Hashes everything about a handler that decides whether a component is compatible. Includes the build of the host,
+/// because another build may decide differently.
 pub(crate) fn fingerprint(build: &str, pool: &Pool, spec: &HandlerSpec) -> String {
     let (reach, limits) = (Interfaces::of(&spec.grants), &spec.limits);
-    let (memory, table) = (limits.memory, limits.table_elements);
-    let all = format!("{build}/{SPOKEN}/{:?}/{reach:?}/{memory}/{table}", pool.profile);
+    let memory = limits.memory;
+    let all = format!("{build}/{SPOKEN}/{:?}/{reach:?}/{memory}", pool.profile);
     digest::of(all.as_bytes())
 }
 
-/// What tells this build of the host from others.
+/// Identifies this build of the host.
 pub(crate) fn build() -> String {
     let version = env!("CARGO_PKG_VERSION");
     match fs::metadata("/proc/self/exe") {
@@ -90,33 +90,34 @@ pub(crate) fn build() -> String {
             let (size, time, nanos) = (found.size(), found.mtime(), found.mtime_nsec());
             format!("{version}/{size}/{time}.{nanos}")
         }
-        // Better found out anew at every start than taken from another build.
+        // Unique for each start: checking again is safer than trusting the result of another build.
         Err(_) => format!("{version}/{}", std::process::id()),
     }
 }
 
-/// A component, and whether its artefact is kept where it can be loaded from again.
+/// A component, and whether its artifact is in the cache.
+#[derive(Clone)]
 pub(crate) struct Found {
     pub(crate) component: Component,
     pub(crate) kept: bool,
 }
 
-/// The component from the cache. Blocks for a fraction of a millisecond, or a few where it is large.
+/// Loads a component from the cache. Blocks for less than a millisecond, or for a few if the component is large.
 pub(crate) fn cached(machine: &Machine, pool: &Pool, component: &str) -> Option<Found> {
     let kept = machine.cache.as_ref()?.get(component)?;
     match machine.mapping.load(&pool.engine, &kept) {
         Ok(component) => Some(Found { component, kept: true }),
         Err(error) => {
-            tracing::warn!(%error, "compiled component can't be loaded; it is compiled again");
+            tracing::warn!(%error, "cached component not usable: compiling it again");
             None
         }
     }
 }
 
-/// The component as it was compiled just now. Blocks.
+/// Loads a component that was just compiled. Blocks.
 ///
 /// # Errors
-/// The pool has no room for it, or what was kept is gone already.
+/// The component doesn't fit into the pool, or its artifact was already removed from the cache.
 pub(crate) fn compiled(
     machine: &Machine,
     pool: &Pool,
@@ -132,7 +133,8 @@ pub(crate) fn compiled(
         let text = "what was compiled of it was removed while it was loaded; try again".to_owned();
         return Err(DeployError::Host { path: path.to_owned(), text });
     };
-    // The compiler has just made it: what the engine still refuses is what its pool has no room for.
+    // The artifact is valid, because the compiler has just created it. The engine rejects it only if it doesn't fit
+    // into the pool.
     let component = deserialize(&pool.engine, artifact).map_err(|error| {
         let text = text::escaped(&format!("{error:#}"), LONGEST_TEXT);
         misfit(path, Misfit::NoInstance { text })
@@ -140,10 +142,10 @@ pub(crate) fn compiled(
     Ok(Found { component, kept: false })
 }
 
-/// Checks that a component fits its handler, and links it with what that reaches.
+/// Checks that a component is compatible with its handler, and links the interfaces that the handler may use.
 ///
 /// # Errors
-/// It does not fit, or an interface has another shape than the host's.
+/// The component is incompatible, or one of its interfaces differs from the host's.
 pub(crate) fn link(
     machine: &Machine,
     pool: &Pool,
@@ -167,7 +169,7 @@ fn misfit(path: &Path, misfit: Misfit) -> DeployError {
     DeployError::Misfit { path: path.to_owned(), misfits: Misfits(vec![misfit]) }
 }
 
-/// Whether artefacts can be mapped: not where their folder's file system allows no code.
+/// Whether artifacts can be mapped into memory. Not if the file system of the cache is mounted `noexec`.
 #[derive(Debug)]
 pub(crate) struct Mapping(AtomicBool);
 
@@ -178,7 +180,7 @@ impl Default for Mapping {
 }
 
 impl Mapping {
-    /// Maps the copy that was compared. Its pages are the page cache's: they cost no memory of this process's own.
+    /// Maps the verified copy. Its pages belong to the page cache, so they don't add to this process's memory.
     fn load(&self, engine: &Engine, kept: &Kept) -> wasmtime::Result<Component> {
         if self.0.load(Ordering::Relaxed) {
             match map(engine, &kept.path()) {
@@ -189,7 +191,7 @@ impl Mapping {
         deserialize(engine, &kept.bytes()?)
     }
 
-    /// Where the copy in memory can be loaded, it was the mapping that failed.
+    /// Stops mapping if the file system doesn't permit it.
     fn is_of_no_use(&self, error: &wasmtime::Error) {
         let forbidden = error.chain().any(|cause| {
             let denied = cause.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
@@ -197,8 +199,7 @@ impl Mapping {
         });
         if forbidden && self.0.swap(false, Ordering::Relaxed) {
             tracing::warn!(
-                "code can't be mapped from the cache's file system (is it mounted noexec?): each resident handler \
-                 costs as much memory as its compiled component is large"
+                "compiled code can't be mapped from the cache (is it mounted noexec?): each handler needs more memory"
             );
         }
     }
@@ -206,22 +207,23 @@ impl Mapping {
 
 #[expect(unsafe_code, reason = "loading machine code is what a compiler's cache is for")]
 fn map(engine: &Engine, path: &Path) -> wasmtime::Result<Component> {
-    // SAFETY: the path is that of a descriptor of this process's own. The file behind it has no name: nobody else can
-    // open it, and this host writes to it no more. Its digest was compared, while it was made, with the one that was
-    // sealed when this host stored the artefact.
+    // SAFETY: the path is that of a descriptor of this process. The file behind it has no name, so nobody else can open
+    // it, and this host no longer writes to it. Its digest was compared, while the copy was made, with the digest that
+    // was sealed when this host stored the artifact.
     unsafe { Component::deserialize_file(engine, path) }
 }
 
 #[expect(unsafe_code, reason = "loading machine code is what a compiler's cache is for")]
 fn deserialize(engine: &Engine, artifact: &[u8]) -> wasmtime::Result<Component> {
-    // SAFETY: the bytes come from this host's compiler, or from the cache, and then their digest was compared with the
-    // one that was sealed when this host stored them. They are in memory, so what was compared is what is loaded.
+    // SAFETY: the bytes come from this host's compiler or from the cache. In the second case, their digest was compared
+    // with the digest that was sealed when this host stored them. They are in memory, so they can't change between the
+    // comparison and loading.
     unsafe { Component::deserialize(engine, artifact) }
 }
 
 impl Work {
-    /// The component of a handler, as it was read. It was not to be had from the cache: what is there all the same was
-    /// touched, or does not load.
+    /// Describes the compilation of a handler's component. `anew` is set if the cache has an artifact: it was tried
+    /// before and is damaged or can't be loaded.
     pub(crate) fn of(machine: &Machine, spec: &HandlerSpec, digest: &str) -> Self {
         let tenant = machine.tenants.of_handler(&spec.name);
         Self {
@@ -234,7 +236,7 @@ impl Work {
     }
 }
 
-/// The cache's part for one component that a handler uses.
+/// Keeps a component's artifact in the cache while a handler uses it.
 pub(crate) fn hold(cache: Option<&Arc<Cache>>, component: &str) -> Option<crate::cache::Held> {
     cache.map(|cache| cache.hold(component))
 }

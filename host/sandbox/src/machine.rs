@@ -1,7 +1,6 @@
-//! What all handlers of a sandbox share.
+//! The resources that all handlers of a sandbox share.
 
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
@@ -20,28 +19,27 @@ use crate::sched;
 use crate::settings::SandboxSettings;
 use crate::tenant::Tenants;
 
-/// Threads that load components: reading, hashing, linking. Compiling has one of its own.
+/// Threads that load components: they read, hash and link. The compiler has a separate thread.
 const LOADING_THREADS: usize = 4;
 
-/// Of which so many read what is deployed; the others are for messages that wait.
+/// Maximum number of threads that read new deployments. The others load components for waiting messages.
 const DEPLOYING: usize = LOADING_THREADS / 2;
 
-/// Threads beside one for each core: as many as calls of one tenant compute at once, unless it is told otherwise. Some of
-/// what a guest has done for it is interrupted by no tick, such as filling memory or giving it back. While all calls of
-/// a tenant are at that, another's finds a thread, and the kernel has them take turns.
+/// Guest threads in addition to one per core: as many as the calls that one tenant runs concurrently by default. The
+/// host does some work for guests that a tick can't interrupt, such as filling or releasing memory. While all calls of
+/// one tenant do that, other tenants' calls still get a thread, and the kernel shares the processors.
 const SPARE_THREADS: usize = 4;
 
-/// How many turns a thread gives before it looks at timers, at I/O, and at the guests that gave theirs away at a tick.
-/// With the runtime's own 61, these would stand behind some two hundred calls that end within a tick.
+/// Number of tasks that a thread polls before it checks timers, I/O and guests that yielded at a tick. With Tokio's
+/// default of 61, those would wait behind about two hundred short calls.
 const TURNS: u32 = 4;
 
 const NAME: &str = "pumphouse-guest";
 
-/// The pools, the guests' runtime, the compiler and its cache.
 #[derive(Debug)]
 pub(crate) struct Machine {
     pub(crate) lean: Arc<Pool>,
-    /// Made for the first handler that needs it: a host without one pays nothing.
+    /// Created for the first handler that needs it, so other hosts don't pay for it.
     heavy: OnceLock<Arc<Pool>>,
     making_heavy: Mutex<()>,
     settings: SandboxSettings,
@@ -51,16 +49,14 @@ pub(crate) struct Machine {
     pub(crate) linkers: Linkers,
     pub(crate) residents: Residents,
     pub(crate) graves: Graves,
-    /// What tells this build of the host from others.
+    /// Identifies this build of the host.
     pub(crate) build: String,
-    /// Deploys that read their files.
+    /// Limits how many deployments read their files concurrently.
     pub(crate) deploying: Semaphore,
     pub(crate) tenants: Tenants,
     pub(crate) outside: Outside,
     pub(crate) stack: usize,
-    pub(crate) clock_resolution: Duration,
     pub(crate) max_memory: u64,
-    pub(crate) max_table_elements: u64,
     pub(crate) max_component: u64,
     guests: Handle,
     runtime: Mutex<Option<Runtime>>,
@@ -74,7 +70,7 @@ impl Machine {
         let cache = cache(settings, &lean.engine)?;
         let compiler = Compiler::start(&lean.engine, &settings.compiling, cache.clone())?;
         let graves = Graves::dig()?;
-        // Last, since it may not be dropped where the caller is: nothing may fail after it.
+        // Keep this last: nothing may fail after it, because a runtime can't be dropped in async code.
         let runtime = runtime(settings.guest_threads.unwrap_or_else(|| cores() + SPARE_THREADS))?;
         Ok(Self {
             lean,
@@ -92,19 +88,17 @@ impl Machine {
             tenants,
             outside: Outside::new(settings.http_trust.clone()),
             stack: settings.stack,
-            clock_resolution: settings.clock_resolution,
             max_memory: settings.max_memory,
-            max_table_elements: settings.max_table_elements,
             max_component: settings.max_component,
             guests: runtime.handle().clone(),
             runtime: Mutex::new(Some(runtime)),
         })
     }
 
-    /// The pool for handlers of a profile. The heavy one is reserved when it is asked for first.
+    /// Returns the pool for a profile. Reserves the heavy pool at its first use.
     ///
     /// # Errors
-    /// The machine does not give what the heavy pool reserves. The next who asks tries again.
+    /// The machine can't provide the memory for the heavy pool. The next call tries again.
     pub(crate) fn pool(&self, profile: Profile) -> Result<Arc<Pool>, SandboxError> {
         match profile {
             Profile::Lean => Ok(self.lean.clone()),
@@ -119,22 +113,22 @@ impl Machine {
         }
         let pool = Arc::new(Pool::new(Profile::Heavy, &self.settings)?);
         self.tenants.share(&pool.slots);
-        tracing::info!(slots = pool.size, "pool for large handlers reserved");
+        tracing::info!(slots = pool.size, "pool for interpreters reserved");
         Ok(self.heavy.get_or_init(|| pool).clone())
     }
 
-    /// Drops the instances that have rested past their time, and says what log lines were dropped.
+    /// Drops instances that were idle too long, and reports dropped log lines.
     pub(crate) fn sweep(&self) {
-        self.tenants.settle_logs();
+        self.tenants.report_dropped_logs();
         [Some(&self.lean), self.heavy.get()].into_iter().flatten().for_each(|pool| pool.sweep());
     }
 
-    /// Where guests run: a runtime of their own, so that computing guests never delay transports and timers.
+    /// The runtime for guests. It is separate so that computing guests never delay brokers' connections and timers.
     pub(crate) fn guests(&self) -> &Handle {
         &self.guests
     }
 
-    /// Cuts every call. Does not wait: a guest gives its thread back within a tick.
+    /// Aborts all calls. Does not wait: a guest releases its thread within a tick.
     pub(crate) fn stop(&self) {
         self.compiler.stop();
         let mut runtime = self.runtime.lock().unwrap_or_else(PoisonError::into_inner);
@@ -146,13 +140,13 @@ impl Machine {
 }
 
 impl Drop for Machine {
-    /// A runtime may not simply be dropped where the last handle goes: that may be one of its own threads.
+    /// The last reference may be dropped on one of the runtime's own threads, where a plain drop would panic.
     fn drop(&mut self) {
         self.stop();
     }
 }
 
-/// The engines compile alike, so what is compiled and kept for one is good for both.
+/// One cache serves both engines, because they compile the same code.
 fn cache(settings: &SandboxSettings, engine: &Engine) -> Result<Option<Arc<Cache>>, SandboxError> {
     let Some(folder) = &settings.cache else { return Ok(None) };
     let key = settings.cache_key.as_deref();
@@ -186,7 +180,7 @@ mod tests {
         stopped: AtomicBool,
     }
 
-    /// A call that ends in its first turn, and is followed by another.
+    /// Starts the next call as soon as it has run once.
     fn call(crowd: Arc<Crowd>) {
         tokio::spawn(async move {
             crowd.turns.fetch_add(1, SeqCst);
@@ -210,7 +204,7 @@ mod tests {
             calls.turns.load(SeqCst)
         });
         let between = runtime.block_on(guest).unwrap() / GIVEN;
-        // A thread may run three tasks more in a turn, those that were spawned last.
+        // A thread may run up to three more tasks in each turn, the most recently spawned ones.
         assert!(between <= TURNS as usize * 4, "{between} turns of others for each");
     }
 }

@@ -1,4 +1,4 @@
-//! What a call takes of the processors, and how long it waited for one.
+//! Measures a call's processor time, and how long it waited for a processor.
 
 use std::cell::Cell;
 use std::pin::Pin;
@@ -10,60 +10,72 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::shares::Short;
 use crate::ticker::TICK;
 
-/// Beyond so long in one turn a thread did not run: a guest gives it back at every tick.
+/// Maximum duration of one turn. If more time passed, the thread wasn't running, because a guest yields at every tick.
 const LONGEST_TURN: Duration = TICK.saturating_mul(2);
 
 thread_local! {
     static YIELDED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Says that the guest on this thread gives its turn away and is ready for the next one.
+/// Records that the guest on this thread yields, but could go on immediately.
 pub(crate) fn note_yield() {
     YIELDED.set(true);
 }
 
-/// The account of one call.
+/// The measurements of one call.
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
-    /// Time on a processor.
+    /// Processor time.
     pub(crate) cpu: Duration,
-    /// Time in which the guest could have run and had no processor, no place or no instance.
+    /// Time when the guest could have run, but had no processor, slot or instance.
     pub(crate) waited: Duration,
-    /// What was short when it had to wait for a place last.
+    /// The part of `waited` before the deadline started.
+    before: Duration,
+    /// Why the call last had to wait for a slot.
     pub(crate) short: Option<Short>,
     ready_since: Option<Instant>,
     turns: u32,
 }
 
-/// One turn of a guest.
+/// The result of polling a guest once.
 pub(crate) struct Turn<T> {
     pub(crate) polled: Poll<T>,
-    /// Time on a processor.
+    /// Processor time.
     pub(crate) used: Duration,
-    /// It gave its turn away at a tick, and is ready for the next one.
+    /// The guest yielded at a tick and could go on immediately.
     pub(crate) yielded: bool,
 }
 
 impl Meter {
-    /// Of a call that has waited for its first turn.
+    /// Takes the time that the call has already waited.
     pub(crate) fn after(waited: Duration) -> Self {
         Self { waited, ..Self::default() }
     }
 
-    /// It is ready and has to wait.
+    /// Starts the deadline.
+    pub(crate) fn start(&mut self) {
+        self.end();
+        self.before = self.waited;
+    }
+
+    pub(crate) fn waited_since_start(&self) -> Duration {
+        self.waited.saturating_sub(self.before)
+    }
+
+    /// Starts waiting for a slot, unless the call already waits.
     pub(crate) fn wait(&mut self, short: Option<Short>) {
         self.short = short;
         self.ready_since.get_or_insert_with(Instant::now);
     }
 
-    /// It will not get another turn: what it waits for until now is added.
+    /// Stops waiting and adds the time to `waited`.
     pub(crate) fn end(&mut self) {
         if let Some(since) = self.ready_since.take() {
             self.waited += since.elapsed();
         }
     }
 
-    /// Runs one turn of a future and charges it.
+    /// Polls a future once and measures its time.
     pub(crate) fn turn<F: Future>(
         &mut self,
         future: Pin<&mut F>,
@@ -73,7 +85,7 @@ impl Meter {
         if let Some(since) = self.ready_since.take() {
             self.waited += began - since;
         }
-        // Most calls end in their first turn: they are spared the thread's own clock, a system call.
+        // Most calls end in their first turn. Measuring that by wall-clock time saves them system calls.
         let exact = (self.turns > 0).then(thread_time);
         self.turns = self.turns.saturating_add(1);
         YIELDED.set(false);
@@ -90,7 +102,7 @@ impl Meter {
     }
 }
 
-/// What this thread has had of a processor.
+/// The processor time of this thread.
 pub(crate) fn thread_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }

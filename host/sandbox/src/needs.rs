@@ -1,4 +1,4 @@
-//! What a component needs of a pool, read from its bytes before anything is compiled.
+//! Chooses the pool for a component from its bytes, before it is compiled.
 
 use std::ops::Range;
 
@@ -6,33 +6,27 @@ use wasmparser::{Instance, Parser, Payload, TableSectionReader};
 
 use crate::engine::Profile;
 use crate::limits::LEAN;
-use crate::settings::Runtime;
 
-/// The code and data of a compiled guest are smaller, and those of an interpreter larger.
+/// Compiled guests have less code and data than this, interpreters have more.
 const MOST_LEAN: u64 = 1024 * 1024;
 
-/// What was counted in all modules of a component, nested ones included.
+/// The resources that all modules of a component need, including nested ones.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Needs {
-    /// Bytes of code and data. Names and debugging information are none.
+    /// Size of code and data in bytes, without names and debugging information.
     substance: u64,
     core_instances: u64,
     tables: u64,
     table_elements: u64,
 }
 
-/// The profile of a component's pool: what its handler says, or what the component needs.
-pub(crate) fn profile(runtime: Runtime, component: &[u8]) -> Profile {
-    match runtime {
-        Runtime::Lean => Profile::Lean,
-        Runtime::Heavy => Profile::Heavy,
-        Runtime::Auto if Needs::of(component).fit_lean() => Profile::Lean,
-        Runtime::Auto => Profile::Heavy,
-    }
+/// Returns the smallest profile that the component fits into.
+pub(crate) fn profile(component: &[u8]) -> Profile {
+    if Needs::of(component).fit_lean() { Profile::Lean } else { Profile::Heavy }
 }
 
 impl Needs {
-    /// Reads as far as the component can be read: who compiles it says what is wrong with it.
+    /// Stops at the first invalid part. The compiler reports the error later.
     fn of(component: &[u8]) -> Self {
         let mut needs = Self::default();
         let payloads = Parser::new(0).parse_all(component);
@@ -107,8 +101,7 @@ mod tests {
             "(component (component (core module $m (table 20001 funcref))))".to_owned(),
         ] {
             let bytes = wat::parse_str(&text).unwrap();
-            assert_eq!(profile(Runtime::Auto, &bytes), Profile::Heavy);
-            assert_eq!(profile(Runtime::Lean, &bytes), Profile::Lean);
+            assert_eq!(profile(&bytes), Profile::Heavy);
         }
     }
 
@@ -116,7 +109,6 @@ mod tests {
     fn what_can_not_be_read_is_lean_and_the_compilers_business() {
         let mut bytes = wat::parse_str("(component (core module $m (func)))").unwrap();
         bytes.truncate(bytes.len() - 2);
-        assert_eq!(profile(Runtime::Auto, &bytes), Profile::Lean);
-        assert_eq!(profile(Runtime::Heavy, b""), Profile::Heavy);
+        assert_eq!(profile(&bytes), Profile::Lean);
     }
 }

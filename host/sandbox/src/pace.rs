@@ -1,4 +1,5 @@
-//! A guest's way through the processors: turn by turn, each only with a place, each charged to its tenant.
+//! Shares the processors among guests. A guest computes only while it holds a slot, and each turn is charged to its
+//! tenant.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -10,28 +11,28 @@ use crate::sched::{Claim, Gate};
 use crate::settings::Limits;
 use crate::tenant::Tenant;
 
-/// A call that has waited for more than this part of its deadline says that its tenant has more than it can do.
+/// A call that waited for more than 1/`LATE` of its deadline shows that its tenant has too many calls.
 const LATE: u32 = 10;
 
-/// The call used more time on a processor than its limit.
+/// The call exceeded its limit on processor time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CpuSpent;
 
-/// Runs one call's future: it computes while it holds a place, and holds none while it waits in a host call.
+/// Runs the future of one call. The call holds a slot while it computes, but not while it waits in a host call.
 #[derive(Debug)]
 pub(crate) struct Paced<'a> {
     tenant: &'a Tenant,
     limits: &'a Limits,
     place: Claim<&'a Gate>,
     pub(crate) meter: Meter,
-    /// It waits in a host call.
+    /// Whether the call waits in a host call.
     pending: bool,
-    /// It has waited too long, and that was said.
+    /// Whether the call waited too long. This was already reported to its tenant.
     late: bool,
 }
 
 impl<'a> Paced<'a> {
-    /// Of a call that has waited so long already.
+    /// Takes the time that the call has already waited.
     pub(crate) fn new(
         tenant: &'a Tenant,
         places: &'a Gate,
@@ -43,18 +44,31 @@ impl<'a> Paced<'a> {
         Self { tenant, limits, place, meter, pending: false, late: false }
     }
 
-    /// Whether it waited so long that its tenant was told to receive less.
     pub(crate) fn is_late(&self) -> bool {
         self.late
     }
 
-    /// Runs it to its end, or until it has used up its limit. May be dropped at any time.
+    /// Waits until the call gets a slot for the first time.
+    pub(crate) async fn first_turn(&mut self) {
+        poll_fn(|cx| {
+            let polled = self.place.poll_take(cx);
+            if polled.is_pending() {
+                self.meter.wait(self.place.short());
+            }
+            polled
+        })
+        .await;
+        self.meter.start();
+        self.note_lateness();
+    }
+
+    /// Runs the future until it ends or exceeds its processor time. Can be dropped at any time.
     pub(crate) async fn run<F: Future>(&mut self, future: F) -> Result<F::Output, CpuSpent> {
         let mut future = pin!(future);
         poll_fn(|cx| self.turn(future.as_mut(), cx)).await
     }
 
-    /// It was cut at its deadline: what it waited for until now counts.
+    /// Records the last wait of a call that was aborted at its deadline.
     pub(crate) fn cut(&mut self) {
         self.meter.end();
         self.note_lateness();

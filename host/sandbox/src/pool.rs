@@ -1,4 +1,4 @@
-//! A pool of instances: the engine that makes them, its clock, its slots, and the instances that rest.
+//! A pool of instances: its engine, ticker, slots and idle instances.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -21,15 +21,15 @@ pub(crate) struct Pool {
     pub(crate) profile: Profile,
     pub(crate) engine: Engine,
     pub(crate) ticker: Ticker,
-    /// How many instances live at once.
+    /// Maximum number of concurrent instances.
     pub(crate) size: usize,
-    /// As many as `size`: who has one never finds the pool exhausted.
+    /// There are `size` slots, so a call with a slot never finds the engine's pool exhausted.
     pub(crate) slots: Arc<Gate>,
     resting: Resting,
 }
 
 impl Pool {
-    /// Reserves the pool and starts its clock.
+    /// Reserves the pool and starts its ticker.
     pub(crate) fn new(profile: Profile, settings: &SandboxSettings) -> Result<Self, SandboxError> {
         let engine = engine::engine(profile, settings)?;
         let size = profile.slots(settings);
@@ -43,20 +43,20 @@ impl Pool {
         })
     }
 
-    /// A slot, where one is free for this owner.
+    /// Returns a slot if the tenant can have one immediately.
     pub(crate) fn try_slot(&self, owner: &Arc<Owner>) -> Option<Slot> {
         let mut claim = self.claim(owner);
         claim.try_take().then(|| Slot::new(claim, owner))
     }
 
-    /// A slot, as soon as it is this owner's turn. Instances that rest give way.
+    /// Waits for a slot. Drops idle instances if that helps.
     ///
-    /// May be dropped at any time.
+    /// The future can be dropped at any time.
     pub(crate) async fn slot(&self, owner: &Arc<Owner>) -> Slot {
         let (mut claim, tenant) = (self.claim(owner), owner.tenant.id);
         poll_fn(|cx| {
             let mut polled = claim.poll_take(cx);
-            // Once it waits nothing is laid to rest that it could have, so that what is freed goes to those who wait.
+            // Once this call is queued, instances whose slot it could use are dropped instead of becoming idle.
             while polled.is_pending() && self.make_room(tenant) {
                 polled = claim.poll_take(cx);
             }
@@ -70,40 +70,40 @@ impl Pool {
         Claim::new(self.slots.clone(), owner.tenant.id)
     }
 
-    /// Drops an instance that rests: one of the tenant's own, where it has as many as it may have.
+    /// Drops the instance that was idle longest. If the tenant has reached its own limit, drops one of its instances.
     fn make_room(&self, tenant: usize) -> bool {
         let short = self.slots.short(tenant);
         self.resting.drop_oldest(|of| short == Short::All || of == tenant)
     }
 
-    /// The instance of a shelf that was used last, if one rests whose time is not over.
+    /// Takes the most recently used idle instance of a version, unless it has expired.
     pub(crate) fn wake(&self, shelf: u64) -> Option<Live> {
         self.resting.take(shelf, Instant::now())
     }
 
-    /// Keeps an instance for a later message, unless a call waits for its slot or enough of its shelf rest.
+    /// Keeps an instance for a later message, unless a call waits for its slot or the version has enough idle ones.
     pub(crate) fn rest(&self, live: Live, shelf: u64, most: usize, until: Option<Instant>) {
         let tenant = live.tenant();
         self.resting.put(live, shelf, most, until, || self.slots.wanted(tenant));
     }
 
-    /// Drops what rests on a shelf.
+    /// Drops the idle instances of a version.
     pub(crate) fn clear(&self, shelf: u64) {
         self.resting.clear(|entry| entry == shelf);
     }
 
-    /// Drops what has rested past its time.
+    /// Drops expired instances.
     pub(crate) fn sweep(&self) {
         self.resting.sweep(Instant::now());
     }
 
-    /// Drops all that rests.
+    /// Drops all idle instances.
     pub(crate) fn empty(&self) {
         self.resting.clear(|_| true);
     }
 }
 
-/// The place of one instance in a pool, from before it is made until it is gone. Dropping it frees it.
+/// Reserves room for one instance in the pool. Dropping it releases the room.
 #[derive(Debug)]
 pub(crate) struct Slot {
     claim: Claim<Arc<Gate>>,
@@ -116,7 +116,7 @@ impl Slot {
         Self { claim, owner: owner.clone() }
     }
 
-    /// The number of the tenant whose it is.
+    /// The ID of the tenant.
     pub(crate) fn tenant(&self) -> usize {
         self.claim.tenant()
     }

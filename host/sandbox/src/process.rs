@@ -1,4 +1,4 @@
-//! The host's side of a compile worker: one process for one component.
+//! The host's side of a compile worker: one process for each component.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -17,22 +17,21 @@ use crate::frame;
 use crate::settings::CompileWorker;
 use crate::worker::Orders;
 
-/// An artefact is three times its component, or ten times a small one.
+/// An artifact is about three times as large as its component, or ten times for small ones.
 const ARTIFACT_LEAST: u64 = 64 * 1024 * 1024;
 const ARTIFACT_PER_BYTE: u64 = 32;
 
-/// What is read of what a worker says before it dies.
+/// How much of a worker's error output is read.
 const LONGEST_COMPLAINT: u64 = 8 * 1024;
 const LONGEST_TEXT: usize = 300;
-/// How long a worker takes to end that has answered or died, and how long its last words take.
+/// How long a worker may take to exit after it answered or failed, and how long reading its error output may take.
 const LAST_WORDS: Duration = Duration::from_secs(5);
 
-/// Compiles in a process of its own, which is gone when this returns.
-///
-/// It gives way to everything else where that is asked.
+/// Compiles in a separate process, which has ended when this returns. With `gives_way`, the process runs at low
+/// priority.
 ///
 /// # Errors
-/// The component is none, or was too much for the worker; or `stop` rang.
+/// The component is invalid or exceeded the worker's limits, or `stop` was notified.
 pub(crate) async fn compile(
     worker: &CompileWorker,
     component: &[u8],
@@ -85,7 +84,7 @@ fn start(worker: &CompileWorker, orders: Orders) -> io::Result<Child> {
         .spawn()
 }
 
-/// An error of the answer, not of the question: a worker that refuses to read says why in its end.
+/// Sends the component and reads the answer. If this fails, the worker's error output says why.
 async fn converse(
     child: &mut Child,
     component: &[u8],
@@ -99,14 +98,13 @@ async fn converse(
     asked.and(answered)
 }
 
-/// How a worker ended.
 struct Death {
     status: Option<ExitStatus>,
-    /// What it said on standard error.
+    /// Its output on standard error.
     complaint: String,
 }
 
-/// Waits for the end of a worker that has said what it will say. One that goes on is killed.
+/// Waits until a worker exits, and kills it if that takes too long.
 async fn end(mut child: Child) -> Death {
     let stderr = child.stderr.take();
     let ended = async {
@@ -123,21 +121,21 @@ async fn end(mut child: Child) -> Death {
 }
 
 async fn kill(mut child: Child) {
-    // It is dead already where that fails.
+    // Fails only if the process is already dead.
     let _ = child.kill().await;
 }
 
 async fn complaint(stderr: Option<ChildStderr>) -> String {
     let mut bytes = Vec::new();
     if let Some(stderr) = stderr {
-        // What could not be read is not said.
+        // The output is only an explanation, so errors are ignored.
         let mut last = stderr.take(LONGEST_COMPLAINT);
         let _ = timeout(LAST_WORDS, last.read_to_end(&mut bytes)).await;
     }
     String::from_utf8_lossy(&bytes).trim().to_owned()
 }
 
-/// Why a worker gave no answer.
+/// Explains why a worker gave no answer.
 fn cause(
     error: &io::Error,
     status: Option<ExitStatus>,

@@ -1,35 +1,35 @@
-//! What the host keeps of a compiled component beside it: which bytes they are, and which handlers they fit.
+//! The metadata of a cached artifact: its digest, and the handlers that it is compatible with.
 
 use crate::seal::Seal;
 
 const FORMAT: &str = "pumphouse-artefact 2";
 
-/// Handlers of one component that differ in what counts. Beyond it the oldest is found out anew.
+/// Maximum number of stored compatibility results for each component. The oldest is dropped and must be checked again.
 const MOST_FITS: usize = 32;
 
-/// Of which component, for which engine.
+/// The component and engine that an artifact belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Subject<'a> {
     pub(crate) component: &'a str,
     pub(crate) engine: &'a str,
 }
 
-/// The artefact of a component, and what was found out about it.
+/// The metadata of one artifact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Proof {
-    /// SHA-256.
+    /// SHA-256 of the artifact.
     pub(crate) digest: String,
     pub(crate) size: u64,
-    /// For whom it was found to fit, the oldest first.
+    /// Compatible handlers, the oldest result first.
     fits: Vec<Fit>,
 }
 
-/// That a component fits a handler.
+/// Records that a component is compatible with a handler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fit {
-    /// All of the handler that counts, as a digest.
+    /// A digest of the handler's relevant settings.
     pub(crate) handler: String,
-    /// It imports what would give a network.
+    /// Whether the component imports sockets.
     pub(crate) wants_network: bool,
 }
 
@@ -50,7 +50,7 @@ impl Proof {
         self.fits.push(fit);
     }
 
-    /// As text, sealed.
+    /// Formats the proof as text, with an authentication code.
     pub(crate) fn sealed(&self, subject: &Subject<'_>, seal: &Seal) -> String {
         let Subject { component, engine } = subject;
         let mut text = format!(
@@ -64,7 +64,7 @@ impl Proof {
         text + "seal " + &mac + "\n"
     }
 
-    /// None where it is not what was sealed, or was sealed for another subject.
+    /// Parses a proof. Returns `None` if it was changed or belongs to another subject.
     pub(crate) fn open(text: &str, subject: &Subject<'_>, seal: &Seal) -> Option<Self> {
         let at = text.rfind("seal ")?;
         let (sealed, rest) = text.split_at_checked(at)?;
@@ -127,7 +127,7 @@ mod tests {
             assert_eq!(Proof::open(&changed, &A, &own), None, "byte {at}");
             assert_eq!(Proof::open(&text[..at], &A, &own), None, "up to {at}");
         }
-        // A second seal behind the first: what it covers is no proof.
+        // A second seal after the first one. Its code is valid, but the text before it isn't a proof.
         let twice = format!("{text}seal {}\n", own.of(b"other"));
         assert_eq!(Proof::open(&twice, &A, &own), None);
     }

@@ -1,53 +1,81 @@
-//! How much a tenant may log in a second. What is above it is dropped and counted; it ends no call.
+//! Limits how much a tenant's handlers may log. Lines above the limit are dropped and counted; no call fails.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::settings::TenantLimits;
 
-/// What may be used at once after a rest, and how often a tenant's dropped lines are told at most.
-const SECOND: Duration = Duration::from_secs(1);
+/// The time over which the rates are averaged. A short burst loses nothing.
+const BURST: Duration = Duration::from_secs(30);
 
-/// The log rates of one tenant, over all its calls.
+/// The size of a line's other fields in the log: time, handler, version, subscription, message ID.
+const FIELDS_BYTES: u64 = 400;
+
+/// The time between two reports of dropped lines.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Who writes a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Author {
+    Handler,
+    /// The host, about a call that failed.
+    Host,
+}
+
+impl Author {
+    /// The host's lines may use twice the burst, so that a handler's own lines never crowd them out.
+    fn burst(self) -> Duration {
+        match self {
+            Self::Handler => BURST,
+            Self::Host => BURST * 2,
+        }
+    }
+}
+
+/// The limiter of one tenant, for the lines of all its calls.
 #[derive(Debug, Default)]
-pub(crate) struct LogRate(Mutex<State>);
+pub(crate) struct LogLimiter(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    bytes: Bucket,
-    lines: Bucket,
-    /// Lines and bytes that were dropped and not told yet.
-    dropped: (u64, u64),
-    told: Option<Instant>,
+    bucket: Bucket,
+    dropped: Dropped,
+    reported: Option<Instant>,
 }
 
-/// Filled at a steady rate, up to what flows in a second.
+/// Lines that were dropped since the last report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+struct Dropped {
+    lines: u64,
+    bytes: u64,
+}
+
+/// A token bucket, as the time at which it will be full again.
 #[derive(Debug, Clone, Copy, Default)]
-struct Bucket {
-    /// When it will be full. None, or the past: it is.
-    full: Option<Instant>,
-}
+struct Bucket(Option<Instant>);
 
-impl LogRate {
-    /// Whether a line of so many bytes may be logged now.
-    pub(crate) fn allows(&self, tenant: &str, limits: &TenantLimits, bytes: u64) -> bool {
-        let (byte_rate, line_rate) = (limits.log_bytes_per_second, limits.log_lines_per_second);
-        if byte_rate.is_none() && line_rate.is_none() {
-            return true;
-        }
+impl LogLimiter {
+    /// Whether a line with this much text may be logged now.
+    pub(crate) fn allows(
+        &self,
+        tenant: &str,
+        limits: &TenantLimits,
+        author: Author,
+        text_bytes: usize,
+    ) -> bool {
         let now = Instant::now();
         let mut state = self.state();
-        let allowed = state.take(now, (bytes, byte_rate), line_rate);
-        let told = if allowed { None } else { state.tell(now) };
+        let allowed = state.take(now, limits, author, text_bytes as u64 + FIELDS_BYTES);
+        let dropped = if allowed { None } else { state.take_report(now) };
         drop(state);
-        say(tenant, told);
+        report(tenant, dropped);
         allowed
     }
 
-    /// Says what was dropped and not told yet; for the time after a flood, when nobody logs.
-    pub(crate) fn settle(&self, tenant: &str) {
-        let told = self.state().tell(Instant::now());
-        say(tenant, told);
+    /// Reports dropped lines after the flood has ended.
+    pub(crate) fn report(&self, tenant: &str) {
+        let dropped = self.state().take_report(Instant::now());
+        report(tenant, dropped);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -55,56 +83,44 @@ impl LogRate {
     }
 }
 
-/// Never what was dropped: only how much.
-fn say(tenant: &str, told: Option<(u64, u64)>) {
-    let Some((lines, bytes)) = told else { return };
-    tracing::warn!(
-        tenant,
-        lines,
-        bytes,
-        "log lines dropped: the tenant's handlers log more than `limits.log_rate` or `limits.log_lines_rate`"
-    );
+fn report(tenant: &str, dropped: Option<Dropped>) {
+    let Some(Dropped { lines, bytes }) = dropped else { return };
+    tracing::warn!(tenant, lines, bytes, limit = "log_rate", "log lines dropped");
 }
 
 impl State {
-    /// Takes one line from both buckets, or from neither.
-    fn take(&mut self, now: Instant, bytes: (u64, Option<u64>), line_rate: Option<u64>) -> bool {
-        let after = self.bytes.without(now, bytes.0, bytes.1);
-        match after.zip(self.lines.without(now, 1, line_rate)) {
-            Some((bytes, lines)) => {
-                (self.bytes, self.lines) = (bytes, lines);
+    fn take(&mut self, now: Instant, limits: &TenantLimits, author: Author, bytes: u64) -> bool {
+        match self.bucket.take(now, bytes, limits.log_bytes_per_second, author.burst()) {
+            Some(left) => {
+                self.bucket = left;
                 true
             }
             None => {
-                self.dropped = (self.dropped.0 + 1, self.dropped.1 + bytes.0);
+                self.dropped.lines += 1;
+                self.dropped.bytes += bytes;
                 false
             }
         }
     }
 
-    /// What was dropped, where it is time to say so.
-    fn tell(&mut self, now: Instant) -> Option<(u64, u64)> {
-        let due = self.told.is_none_or(|told| now.saturating_duration_since(told) >= SECOND);
-        if !due || self.dropped.0 == 0 {
+    /// The dropped lines, if it is time to report them.
+    fn take_report(&mut self, now: Instant) -> Option<Dropped> {
+        let since = self.reported.map(|reported| now.saturating_duration_since(reported));
+        if self.dropped.lines == 0 || since.is_some_and(|since| since < REPORT_INTERVAL) {
             return None;
         }
-        self.told = Some(now);
+        self.reported = Some(now);
         Some(std::mem::take(&mut self.dropped))
     }
 }
 
 impl Bucket {
-    /// The bucket after so much was taken; none where it holds less. A full one gives anything: otherwise a line that is
-    /// longer than the rate would never be logged.
-    fn without(self, now: Instant, amount: u64, rate: Option<u64>) -> Option<Self> {
-        let Some(rate) = rate else { return Some(self) };
-        let nanos = u128::from(amount) * SECOND.as_nanos() / u128::from(rate.max(1));
+    /// Returns the bucket after taking `amount`, or `None` if it holds less.
+    fn take(self, now: Instant, amount: u64, rate: u64, burst: Duration) -> Option<Self> {
+        let nanos = u128::from(amount) * 1_000_000_000 / u128::from(rate.max(1));
         let cost = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
-        let missing = self.full.map_or(Duration::ZERO, |full| full.saturating_duration_since(now));
-        let gives = rate > 0 && (missing.is_zero() || missing + cost <= SECOND);
-        // At most a minute of silence, however long the line was.
-        let full = now + (missing + cost).min(SECOND * 60);
-        gives.then_some(Self { full: Some(full) })
+        let full = self.0.map_or(now, |full| full.max(now)) + cost;
+        (full <= now + burst).then_some(Self(Some(full)))
     }
 }
 
@@ -112,43 +128,39 @@ impl Bucket {
 mod tests {
     use super::*;
 
-    fn allowed(state: &mut State, now: Instant, lines: u64, bytes: u64) -> u64 {
-        let taken = (0..lines).filter(|_| state.take(now, (bytes, Some(1_000)), Some(10)));
-        taken.count() as u64
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// How many of `lines` lines are logged at 1000 bytes per second.
+    fn logged(state: &mut State, now: Instant, author: Author, lines: u64, bytes: u64) -> usize {
+        let limits = TenantLimits { log_bytes_per_second: 1_000, ..TenantLimits::default() };
+        (0..lines).filter(|_| state.take(now, &limits, author, bytes)).count()
     }
 
     #[test]
-    fn a_seconds_worth_at_once_and_then_the_rate() {
+    fn a_burst_is_logged_and_then_the_rate() {
         let (mut state, start) = (State::default(), Instant::now());
-        assert_eq!(allowed(&mut state, start, 50, 1), 10, "lines");
-        assert_eq!(allowed(&mut state, start + SECOND / 2, 50, 1), 5);
-        assert_eq!(allowed(&mut state, start + SECOND * 10, 50, 200), 5, "bytes");
-        assert_eq!(state.dropped.0, 40 + 45 + 45);
+        assert_eq!(logged(&mut state, start, Author::Handler, 1_000, 100), 300);
+        assert_eq!(logged(&mut state, start + SECOND / 2, Author::Handler, 50, 100), 5);
+        assert_eq!(logged(&mut state, start + BURST * 2, Author::Handler, 1_000, 200), 150);
+        assert_eq!(state.dropped.lines, 700 + 45 + 850);
     }
 
     #[test]
-    fn a_line_that_is_longer_than_the_rate_is_logged_when_nothing_was_for_a_while() {
+    fn a_handlers_flood_leaves_room_for_the_hosts_lines() {
         let (mut state, start) = (State::default(), Instant::now());
-        assert_eq!(allowed(&mut state, start, 2, 2_500), 1);
-        assert_eq!(allowed(&mut state, start + SECOND, 1, 10), 0);
-        assert_eq!(allowed(&mut state, start + SECOND * 2, 1, 10), 1);
+        logged(&mut state, start, Author::Handler, 1_000, 100);
+        assert_eq!(logged(&mut state, start, Author::Host, 1_000, 100), 300);
     }
 
     #[test]
-    fn a_rate_of_zero_logs_nothing_and_none_everything() {
+    fn every_dropped_line_is_reported_at_intervals() {
         let (mut state, start) = (State::default(), Instant::now());
-        assert!(!state.take(start, (1, Some(0)), None));
-        assert!((0..10_000).all(|_| state.take(start, (1_000, None), None)));
-    }
-
-    #[test]
-    fn what_was_dropped_is_told_once_a_second_at_most_and_completely() {
-        let (mut state, start) = (State::default(), Instant::now());
-        allowed(&mut state, start, 30, 1);
-        assert_eq!(state.tell(start), Some((20, 20)));
-        allowed(&mut state, start, 30, 1);
-        assert_eq!(state.tell(start + SECOND / 2), None);
-        assert_eq!(state.tell(start + SECOND), Some((30, 30)));
-        assert_eq!(state.tell(start + SECOND * 2), None);
+        logged(&mut state, start, Author::Handler, 320, 100);
+        assert_eq!(state.take_report(start), Some(Dropped { lines: 20, bytes: 2_000 }));
+        logged(&mut state, start, Author::Handler, 30, 100);
+        assert_eq!(state.take_report(start + REPORT_INTERVAL / 2), None);
+        let dropped = Some(Dropped { lines: 30, bytes: 3_000 });
+        assert_eq!(state.take_report(start + REPORT_INTERVAL), dropped);
+        assert_eq!(state.take_report(start + REPORT_INTERVAL * 2), None);
     }
 }

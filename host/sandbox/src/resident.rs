@@ -1,4 +1,4 @@
-//! A version's component: in memory while it is used, in the cache otherwise.
+//! A version's component: in memory while it is used, otherwise in the cache.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwapOption;
 use pumphouse_contract::{Fault, FaultKind};
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::timeout_at;
 
 use crate::cache::Held;
 use crate::compiler::Work;
@@ -19,17 +18,17 @@ use crate::machine::Machine;
 use crate::pool::Pool;
 use crate::settings::HandlerSpec;
 
-/// How long a load that failed is not tried again: those who waited for it fail with it.
+/// How long to wait before retrying a failed load. Until then, calls fail with the same error.
 const AFTER_A_FAILURE: Duration = Duration::from_secs(1);
 
-/// This part of them makes room at once, beyond the one that is needed: to find the oldest is to look at all. A larger
-/// part would be unmapped while those that took its place wait for their own mapping.
+/// Evicts 1/`SPARE` of the components more than necessary, because finding the oldest ones means checking all. Evicting
+/// more would delay new components, which can't be mapped while others are unmapped.
 const SPARE: usize = 256;
 
 /// A component that can be instantiated.
 pub(crate) struct Loaded {
     pub(crate) entry: Entry,
-    found: Found,
+    pub(crate) found: Found,
     graves: Graves,
 }
 
@@ -40,30 +39,30 @@ impl Loaded {
 }
 
 impl Drop for Loaded {
-    /// To unmap it takes longer than most calls: that is done elsewhere.
+    /// Unmapping takes longer than most calls, so a background thread does it.
     fn drop(&mut self) {
         self.graves.bury(self.found.component.clone());
     }
 }
 
-/// What a version's component is loaded from, and the component while it is.
+/// Loads a version's component when it is needed.
 pub(crate) struct Resident {
     spec: Arc<HandlerSpec>,
     pub(crate) digest: Arc<str>,
     pub(crate) pool: Arc<Pool>,
-    /// All of the handler that decides whether the component fits it, as a digest.
+    /// A digest of the handler's settings that decide whether the component is compatible.
     handler: Box<str>,
     loaded: ArcSwapOption<Loaded>,
-    /// When it was asked for last, in nanoseconds of [`Residents`].
+    /// The time of the last use, in nanoseconds since the start of [`Residents`].
     used: AtomicU64,
     loading: Arc<tokio::sync::Mutex<()>>,
     failed: Mutex<Option<(Instant, String)>>,
-    /// Its artefact stays in the cache.
+    /// Keeps the artifact in the cache.
     _held: Option<Held>,
 }
 
 impl Resident {
-    /// Of a component that is not in memory; it was found out before that it fits.
+    /// Creates the entry of a component that isn't in memory yet.
     pub(crate) fn new(
         machine: &Machine,
         spec: Arc<HandlerSpec>,
@@ -87,7 +86,7 @@ impl Resident {
         &self.handler
     }
 
-    /// Takes a component in that was just loaded.
+    /// Stores a component that was just loaded.
     fn set(self: &Arc<Self>, machine: &Machine, loaded: Loaded) -> Arc<Loaded> {
         let loaded = Arc::new(loaded);
         self.used.store(machine.residents.now(), Ordering::Relaxed);
@@ -96,30 +95,24 @@ impl Resident {
         loaded
     }
 
-    /// The component, which is loaded first where it is not in memory. Who asks while it is loaded waits for the
-    /// same load. Dropping the future does not end it.
+    /// Returns the component, and loads it first if necessary. Concurrent callers wait for the same load. Dropping the
+    /// future doesn't abort the load.
     ///
     /// # Errors
-    /// It can't be loaded, or not before the deadline.
+    /// The component can't be loaded.
     pub(crate) async fn get(
         self: &Arc<Self>,
         machine: &Arc<Machine>,
-        deadline: Instant,
     ) -> Result<Arc<Loaded>, Fault> {
         if let Some(loaded) = self.loaded.load_full() {
             self.used.store(machine.residents.now(), Ordering::Relaxed);
             return Ok(loaded);
         }
-        Box::pin(self.load(machine, deadline)).await
+        Box::pin(self.load(machine)).await
     }
 
-    async fn load(
-        self: &Arc<Self>,
-        machine: &Arc<Machine>,
-        deadline: Instant,
-    ) -> Result<Arc<Loaded>, Fault> {
-        let turn = timeout_at(deadline.into(), self.loading.clone().lock_owned());
-        let turn = turn.await.map_err(|_| late())?;
+    async fn load(self: &Arc<Self>, machine: &Arc<Machine>) -> Result<Arc<Loaded>, Fault> {
+        let turn = self.loading.clone().lock_owned().await;
         if let Some(loaded) = self.loaded.load_full() {
             return Ok(loaded);
         }
@@ -128,14 +121,13 @@ impl Resident {
         }
         let (resident, there) = (self.clone(), machine.clone());
         let loading = machine.guests().spawn(async move { resident.fetch(&there, turn).await });
-        match timeout_at(deadline.into(), loading).await {
-            Ok(Ok(loaded)) => loaded.map_err(|text| failed(&text)),
-            Ok(Err(error)) => Err(failed(&error.to_string())),
-            Err(_) => Err(late()),
+        match loading.await {
+            Ok(loaded) => loaded.map_err(|text| failed(&text)),
+            Err(error) => Err(failed(&error.to_string())),
         }
     }
 
-    /// Loads it as the only one that does.
+    /// Loads the component. `_turn` prevents concurrent loads.
     async fn fetch(
         self: &Arc<Self>,
         machine: &Arc<Machine>,
@@ -147,9 +139,9 @@ impl Resident {
         let handler = &self.spec.name;
         match &*problem {
             Some((_, problem)) => {
-                tracing::error!(handler, version = %self.digest, problem, "component can't be loaded");
+                tracing::error!(handler, version = %self.digest, problem, "component not loaded");
             }
-            None => tracing::debug!(handler, version = %self.digest, "component loaded again"),
+            None => tracing::debug!(handler, version = %self.digest, "component loaded"),
         }
         fetched
     }
@@ -177,7 +169,7 @@ impl Resident {
     /// Checks and links a component that was just loaded, and keeps it in memory.
     ///
     /// # Errors
-    /// It does not fit.
+    /// The component is incompatible.
     pub(crate) fn link(
         self: &Arc<Self>,
         machine: &Machine,
@@ -207,7 +199,7 @@ impl Resident {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether it could be loaded again.
+    /// Whether the component can be evicted, because the cache has its artifact.
     fn can_leave(&self) -> bool {
         self.loaded.load().as_ref().is_some_and(|loaded| loaded.found.kept)
     }
@@ -217,12 +209,6 @@ impl Resident {
     }
 }
 
-fn late() -> Fault {
-    let detail = "the deadline passed while the handler's component was loaded: it had not been called for so long \
-                  that others had its place in memory. The host is overloaded; see `host.resident_handlers`";
-    Fault::new(FaultKind::Starved, detail)
-}
-
 fn failed(text: &str) -> Fault {
     Fault::new(
         FaultKind::Host,
@@ -230,7 +216,7 @@ fn failed(text: &str) -> Fault {
     )
 }
 
-/// The components that are in memory.
+/// The components in memory.
 #[derive(Debug)]
 pub(crate) struct Residents {
     most: usize,
@@ -243,12 +229,11 @@ impl Residents {
         Self { most: most.max(1), began: Instant::now(), held: Mutex::new(Vec::new()) }
     }
 
-    /// Whether one more can be in memory without another's leaving.
+    /// Whether another component fits without evicting one.
     pub(crate) fn has_room(&self) -> bool {
         self.held.lock().unwrap_or_else(PoisonError::into_inner).len() < self.most
     }
 
-    /// How many there are.
     pub(crate) fn count(&self) -> usize {
         let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let here = held.iter().filter_map(Weak::upgrade);
@@ -259,8 +244,7 @@ impl Residents {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// One more is in memory. Where that is one too many, those that were used longest ago leave; calls that are in
-    /// them go on.
+    /// Adds a component. If there are too many, evicts the least recently used ones. Their running calls continue.
     fn admit(&self, resident: &Arc<Resident>) {
         let leaving = {
             let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,8 +1,8 @@
-//! Instances that handle more than one message, where a handler's policy says so.
+//! Reuses instances for several messages if the handler's policy allows it.
 //!
-//! An instance serves one version of one handler and nobody else. It is laid to rest after an answer and never after
-//! anything else: a fault, a deadline, a cancellation drop it, since they drop what holds it. While it rests it keeps
-//! its slot of the pool, and gives it up to a call that finds none free. See docs/adr/0014.
+//! An instance belongs to one version of one handler. It is kept only after a successful call: faults, deadlines and
+//! cancellations drop it. An idle instance keeps its slot in the pool until another call needs the slot. See
+//! docs/adr/0014.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,32 +17,32 @@ use crate::entry::{Entry, Instance};
 use crate::guest::Guest;
 use crate::journal::Speaker;
 use crate::pool::{Pool, Slot};
-use crate::settings::{Instances, Limits};
+use crate::settings::Instances;
 use crate::tenant::Owner;
 
-/// An instance with what it lives in. Dropping it frees its slot.
+/// An instance with its store. Dropping it releases its slot.
 pub(crate) struct Live {
     pub(crate) store: Store<Guest>,
-    /// None before the first call.
+    /// `None` before the first call.
     instance: Option<Instance>,
     made: Instant,
     served: u32,
-    /// After the store: a slot is free only when the instance is gone.
+    /// Declared after the store, so the slot is released after the instance is dropped.
     slot: Slot,
 }
 
 impl Live {
-    /// What an instance is going to be made in.
+    /// Prepares the store. The instance is created later, by [`Live::prepare`].
     pub(crate) fn new(store: Store<Guest>, slot: Slot) -> Self {
         Self { store, instance: None, made: Instant::now(), served: 0, slot }
     }
 
-    /// The number of the tenant whose it is.
+    /// The ID of the tenant.
     pub(crate) fn tenant(&self) -> usize {
         self.slot.tenant()
     }
 
-    /// Makes the instance, where there is none yet.
+    /// Creates the instance if there is none yet.
     pub(crate) async fn prepare(&mut self, entry: &Entry) -> wasmtime::Result<()> {
         if self.instance.is_none() {
             self.instance = Some(entry.instantiate(&mut self.store).await?);
@@ -50,14 +50,13 @@ impl Live {
         Ok(())
     }
 
-    /// Makes it ready for the next message: time, log and account begin anew. What the guest holds, memory and
-    /// handles, it goes on holding.
-    pub(crate) fn renew(&mut self, speaker: Speaker, deadline: Instant, limits: &Limits) {
-        self.store.data_mut().renew(speaker, deadline, limits);
+    /// Prepares it for the next message: resets its time, log and usage. The guest keeps its memory and handles.
+    pub(crate) fn renew(&mut self, speaker: Speaker, deadline: Instant) {
+        self.store.data_mut().renew(speaker, deadline);
         self.store.set_epoch_deadline(1);
     }
 
-    /// The guest's answer to one message.
+    /// Passes one message to the guest and returns its answer.
     pub(crate) async fn call(&mut self, invocation: &Invocation) -> wasmtime::Result<Outcome> {
         let Some(instance) = &self.instance else {
             return Err(wasmtime::Error::msg("the instance was not made"));
@@ -68,15 +67,14 @@ impl Live {
     }
 }
 
-/// What a call gets of the pool.
 pub(crate) enum Seat {
     /// A slot for a new instance.
     Free(Slot),
-    /// An instance with its slot.
+    /// An idle instance with its slot.
     Rested(Live),
 }
 
-/// Where the instances of one version rest. Dropping it drops them.
+/// Keeps the idle instances of one version. Dropping this drops them.
 #[derive(Debug)]
 pub(crate) struct Shelf {
     pub(crate) pool: Arc<Pool>,
@@ -86,7 +84,7 @@ pub(crate) struct Shelf {
 }
 
 impl Shelf {
-    /// Of a version whose handler has this policy, or none of its own.
+    /// Uses the handler's policy, or the profile's default.
     pub(crate) fn new(pool: Arc<Pool>, owner: Arc<Owner>, policy: Option<Instances>) -> Self {
         static IDS: AtomicU64 = AtomicU64::new(0);
         let default = match pool.profile {
@@ -96,12 +94,12 @@ impl Shelf {
         Self { pool, owner, id: IDS.fetch_add(1, Relaxed), policy: policy.unwrap_or(default) }
     }
 
-    /// What can be had at once.
+    /// Returns an idle instance or a free slot without waiting.
     pub(crate) fn try_seat(&self) -> Option<Seat> {
         self.wake().map(Seat::Rested).or_else(|| self.pool.try_slot(&self.owner).map(Seat::Free))
     }
 
-    /// An instance that rests, or a slot as soon as it is this tenant's turn.
+    /// Returns an idle instance, or waits for a slot.
     pub(crate) async fn seat(&self) -> Seat {
         match self.wake() {
             Some(live) => Seat::Rested(live),
@@ -109,7 +107,6 @@ impl Shelf {
         }
     }
 
-    /// An instance that rests, where the policy has any and one is there.
     fn wake(&self) -> Option<Live> {
         match self.policy {
             Instances::Fresh => None,
@@ -117,7 +114,7 @@ impl Shelf {
         }
     }
 
-    /// Keeps an instance that has just answered, as far as the policy goes.
+    /// Keeps an instance after a successful call if the policy allows it.
     pub(crate) fn rest(&self, live: Live) {
         let Instances::Reused { messages, age, idle } = self.policy else { return };
         if live.served < messages && live.made.elapsed() < age {
@@ -133,13 +130,13 @@ impl Drop for Shelf {
     }
 }
 
-/// The instances of a pool that rest, the one that was used last at the end. No more than the pool has slots.
+/// The idle instances of a pool, the most recently used last. There are never more than the pool has slots.
 #[derive(Default)]
 pub(crate) struct Resting(Mutex<Vec<Rested>>);
 
 struct Rested {
     shelf: u64,
-    /// None: no end that a clock could show.
+    /// `None` if the time is too far away for the clock.
     until: Option<Instant>,
     live: Live,
 }
@@ -150,9 +147,10 @@ impl Rested {
     }
 }
 
-// What is dropped is dropped outside the lock: to clear an instance's memory takes the kernel some microseconds.
+// These functions drop instances only after releasing the lock, because clearing an instance's memory takes the kernel
+// some microseconds.
 impl Resting {
-    /// The one of a shelf that was used last. It knows most, and the others may grow old.
+    /// Takes the most recently used instance, so that the others can expire.
     pub(crate) fn take(&self, shelf: u64, now: Instant) -> Option<Live> {
         let mut rested = self.rested();
         let at = rested.iter().rposition(|one| one.shelf == shelf && !one.is_over(now))?;
@@ -161,7 +159,8 @@ impl Resting {
         Some(taken.live)
     }
 
-    /// Adds one, unless its shelf is full or its slot is wanted, which is asked under the lock.
+    /// Adds an instance, unless its version has enough or another call needs the slot. Checks `wanted` under the lock,
+    /// so that a call that starts waiting later finds the instance.
     pub(crate) fn put(
         &self,
         live: Live,
@@ -180,7 +179,7 @@ impl Resting {
         drop(live);
     }
 
-    /// Drops the one that has rested longest, of some tenants. False where none of theirs rests.
+    /// Drops the instance that was idle longest, among the tenants that `of` selects. Returns false if there is none.
     pub(crate) fn drop_oldest(&self, of: impl Fn(usize) -> bool) -> bool {
         let mut rested = self.rested();
         let oldest = rested.iter().position(|one| of(one.live.tenant()));
@@ -189,12 +188,11 @@ impl Resting {
         oldest.is_some()
     }
 
-    /// Drops those whose time is over.
+    /// Drops expired instances.
     pub(crate) fn sweep(&self, now: Instant) {
         self.drop_where(|one| one.is_over(now));
     }
 
-    /// Drops those of some shelves.
     pub(crate) fn clear(&self, shelf: impl Fn(u64) -> bool) {
         self.drop_where(|one| shelf(one.shelf));
     }

@@ -1,28 +1,28 @@
-//! What the operating system has to give for so many handlers in memory.
+//! Checks whether the operating system's limits suffice for the handlers in memory.
 
 use std::fmt;
 use std::fs;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Its file stays open, since the first pages of a guest's memory are mapped from it.
+/// The artifact's file stays open, because the initial pages of a guest's memory are mapped from it.
 const FILES_EACH: u64 = 1;
-/// Its code, what is read-only, and what is neither.
+/// Code, read-only data and writable data have separate mappings.
 const MAPS_EACH: u64 = 4;
-/// For connections, folders, the compiler's pipes and what is loaded while others leave.
+/// For connections, folders, the compiler's pipes, and components that load while others are evicted.
 const FILES_SPARE: u64 = 256;
 const MAPS_SPARE: u64 = 4_096;
 
 /// A limit of the operating system that is too low.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shortage {
-    /// What there is too little of.
+    /// The limited resource.
     pub what: &'static str,
-    /// What the limit is.
+    /// The current limit.
     pub limit: u64,
-    /// What it must be.
+    /// The required limit.
     pub needed: u64,
-    /// How to raise it.
+    /// How to raise the limit.
     pub remedy: String,
 }
 
@@ -37,16 +37,16 @@ impl fmt::Display for Shortage {
     }
 }
 
-/// Raises the soft limit on open files to the hard one, which every process may do. What it is then; none where there
-/// is no limit.
+/// Raises the soft limit on open files to the hard limit, which needs no privileges. Returns the new limit, or `None`
+/// if there is none.
 pub fn raise_open_files() -> Option<u64> {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     if raised.is_ok() { maximum } else { getrlimit(Resource::Nofile).current }
 }
 
-/// Which limits of the operating system are too low for so many handlers in memory, beside what this process has open
-/// and mapped already: to be asked after the sandbox was made. Empty where they suffice.
+/// Returns the limits of the operating system that are too low for `resident` handlers in memory. Includes the files
+/// and mappings that this process already has, so call it after creating the sandbox.
 #[must_use]
 pub fn shortages(resident: usize) -> Vec<Shortage> {
     let resident = resident as u64;
@@ -67,7 +67,7 @@ pub fn shortages(resident: usize) -> Vec<Shortage> {
     of_files.into_iter().chain(of_maps).collect()
 }
 
-/// None where the system does not say: it has no such limit then, or is not Linux.
+/// Returns `None` if the system has no such limit.
 fn map_limit() -> Option<u64> {
     fs::read_to_string("/proc/sys/vm/max_map_count").ok()?.trim().parse().ok()
 }

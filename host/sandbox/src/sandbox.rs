@@ -1,4 +1,4 @@
-//! The sandbox: where handlers are loaded.
+//! Loads handlers and lists them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -6,16 +6,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use pumphouse_contract::ports::{HandlerStatus, Handlers, TenantStatus, Tenants};
 
 use crate::errors::{DeployError, SandboxError};
-use crate::handler::LoadedHandler;
+use crate::handler::{Fallback, LoadedHandler};
 use crate::machine::Machine;
-use crate::roster::{Entered, Roster};
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
 use crate::watch::Watcher;
 
-/// Where handlers run. Clones share everything.
+/// Loads and runs handlers. Clones share everything.
 ///
-/// It has threads of its own: guests run on a runtime of theirs, one thread ticks, one compiles, one watches
-/// files. They end with [`Sandbox::shutdown`], or when the last clone and the last handler are gone.
+/// The sandbox starts its own threads: a runtime for guests, a timer, a compiler and a file watcher. They end with
+/// [`Sandbox::shutdown`], or when the last clone and the last handler are dropped.
 #[derive(Debug, Clone)]
 pub struct Sandbox {
     shared: Arc<Shared>,
@@ -24,22 +23,20 @@ pub struct Sandbox {
 #[derive(Debug)]
 struct Shared {
     machine: Arc<Machine>,
-    /// In the order in which they were loaded. Whoever loaded one holds it.
+    /// In the order in which they were loaded. The caller of `load` owns the handler.
     handlers: Mutex<Vec<Weak<LoadedHandler>>>,
-    roster: Arc<Roster>,
     watcher: Mutex<Option<Watcher>>,
 }
 
 impl Sandbox {
-    /// Reserves the pool and starts the threads. Needs no runtime.
+    /// Reserves the instance pool and starts the threads. Needs no Tokio runtime.
     ///
     /// # Errors
-    /// The machine does not give what the settings ask for, or the cache can't be trusted.
+    /// The machine can't provide the resources that the settings require, or the cache can't be trusted.
     pub fn new(settings: SandboxSettings) -> Result<Self, SandboxError> {
         let shared = Arc::new(Shared {
             machine: Arc::new(Machine::new(&settings)?),
             handlers: Mutex::new(Vec::new()),
-            roster: Arc::default(),
             watcher: Mutex::new(None),
         });
         let watched = Arc::downgrade(&shared);
@@ -52,65 +49,70 @@ impl Sandbox {
         Ok(Self { shared })
     }
 
-    /// Loads a handler, and compiles its component where no compiled one is cached. One that was compiled and found to
-    /// fit before is in memory only after its first call.
+    /// Loads a handler. Compiles its component unless the cache has it. If the memory for components is full, a cached
+    /// component is loaded at its first call.
     ///
-    /// It is listed and watched as long as someone holds it, or until [`Sandbox::unload`]. Of several with one name
-    /// the last is listed, so that a configuration can be prepared beside the one in force, and dropped.
+    /// The handler is listed and watched until its last reference is dropped or [`Sandbox::unload`] is called. If
+    /// several handlers have the same name, only the last one is listed. This allows preparing a new configuration
+    /// while the current one is in use.
     ///
-    /// A dropped future stops waiting; what is being compiled is compiled.
+    /// Dropping the future stops the wait, but not the compilation.
     ///
     /// # Errors
-    /// The component can't be read, is none, or does not fit this host; a limit is beyond the host's own; or it is
-    /// more than the tenant may have.
+    /// The file can't be read, isn't a component, or is incompatible with this host; or a limit exceeds the host's own.
     pub async fn load(&self, spec: HandlerSpec) -> Result<Arc<LoadedHandler>, DeployError> {
-        let machine = self.shared.machine.clone();
-        let entered = self.enter(&spec)?;
-        let path = spec.component.clone();
-        let loading = machine.guests().clone();
-        let loaded =
-            loading.spawn(async move { LoadedHandler::load(&machine, spec, entered).await });
-        let stopped = |_| DeployError::Host { path, text: "the sandbox was shut down".to_owned() };
-        let handler = Arc::new(loaded.await.map_err(stopped)??);
+        self.load_with(spec, None).await
+    }
+
+    /// Like [`Sandbox::load`], but succeeds even if the component can't be used yet. Until then the handler has no
+    /// version, or uses the fallback's. It loads the file as soon as that is possible.
+    ///
+    /// # Errors
+    /// A limit exceeds the host's own.
+    pub async fn load_or_wait(
+        &self,
+        spec: HandlerSpec,
+        fallback: Fallback,
+    ) -> Result<Arc<LoadedHandler>, DeployError> {
+        self.load_with(spec, Some(fallback)).await
+    }
+
+    async fn load_with(
+        &self,
+        spec: HandlerSpec,
+        fallback: Option<Fallback>,
+    ) -> Result<Arc<LoadedHandler>, DeployError> {
+        let handler = Arc::new(LoadedHandler::new(&self.shared.machine, spec)?);
+        handler.load(fallback).await?;
         self.shared.handlers().push(Arc::downgrade(&handler));
         Ok(handler)
     }
 
-    fn enter(&self, spec: &HandlerSpec) -> Result<Entered, DeployError> {
-        let limits = self.shared.machine.tenants.of_handler(&spec.name).limits.load();
-        let limit = limits.handlers.unwrap_or(usize::MAX);
-        self.shared.roster.enter(&spec.name, limit).map_err(|asked| DeployError::TenantLimit {
-            handler: spec.name.clone(),
-            key: "limits.handlers",
-            asked,
-            limit,
-        })
-    }
-
-    /// Sets what all handlers of a tenant together may use, from now on.
+    /// Sets the limits that all handlers of a tenant share. Applies immediately.
     pub fn set_tenant(&self, name: &str, limits: TenantLimits) {
         self.shared.machine.tenants.set(name, limits);
     }
 
-    /// Every tenant that has limits or had handlers, by name, with what it and its handlers used.
+    /// Returns the usage of every tenant that has limits or had handlers, by name.
     #[must_use]
     pub fn tenants(&self) -> Vec<TenantStatus> {
         self.shared.machine.tenants.status()
     }
 
-    /// How many handlers' components are in memory.
+    /// Returns the number of components in memory.
     #[must_use]
     pub fn resident(&self) -> usize {
         self.shared.machine.residents.count()
     }
 
-    /// Forgets the handlers of that name: they are no longer listed or watched. Who holds one may go on calling it.
+    /// Stops listing and watching the handlers with this name. Callers that still have a reference can go on calling
+    /// them.
     pub fn unload(&self, name: &str) {
         let other = |handler: &Arc<LoadedHandler>| handler.name() != name;
         self.shared.handlers().retain(|handler| handler.upgrade().as_ref().is_some_and(other));
     }
 
-    /// Stops watching and cuts every call, each of which ends with a fault of the kind `host`. Does not wait.
+    /// Stops watching files and aborts all calls, which end with a fault of the kind `host`. Does not wait.
     pub fn shutdown(&self) {
         drop(self.shared.watcher.lock().unwrap_or_else(PoisonError::into_inner).take());
         self.shared.machine.stop();
@@ -137,7 +139,7 @@ impl Shared {
         self.handlers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The handlers that someone holds. The others are forgotten.
+    /// Returns the handlers that are still referenced and forgets the others.
     fn held(&self) -> Vec<Arc<LoadedHandler>> {
         let mut handlers = self.handlers();
         handlers.retain(|handler| handler.strong_count() > 0);
@@ -145,8 +147,8 @@ impl Shared {
     }
 }
 
-/// The handlers whose files are looked at next. Drops instances that have rested for too long. None where the sandbox is
-/// gone.
+/// Returns the handlers whose files to check next, and drops instances that were idle too long. Returns `None` after
+/// the sandbox was dropped.
 fn files(shared: &Weak<Shared>) -> Option<Vec<Weak<LoadedHandler>>> {
     let shared = shared.upgrade()?;
     shared.machine.sweep();
@@ -155,7 +157,6 @@ fn files(shared: &Weak<Shared>) -> Option<Vec<Weak<LoadedHandler>>> {
     Some(handlers.clone())
 }
 
-/// Looks at a handler's file, if it is still held.
 fn look(handler: &Weak<LoadedHandler>) {
     if let Some(handler) = handler.upgrade() {
         handler.scan();

@@ -1,7 +1,7 @@
-//! Places that calls wait for: those in which they compute, and those of their instances.
+//! Slots that calls wait for: to compute, and to create an instance.
 //!
-//! Who goes next is decided in [`crate::shares`]; here are the lock, the tasks and the promise that a call which is
-//! dropped gives back its place or its turn.
+//! [`crate::shares`] decides which call goes next. This module adds the lock and the wake-ups, and releases the slot or
+//! queue entry of a dropped call.
 
 use std::borrow::Borrow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,17 +11,17 @@ use std::time::Duration;
 use crate::settings::TenantLimits;
 use crate::shares::{Measure, Shares, Short, Terms};
 
-/// Places to compute in for each core, or for each thread where their number is set: enough that whichever has a call
-/// that pends has another one.
+/// Compute slots for each core, or for each guest thread if their number is configured. With several slots, a thread
+/// still has work while some of the calls are in host calls.
 const PLACES_PER_CORE: usize = 4;
-/// Without a limit of its own, a tenant may have this part of a pool's instances.
+/// By default, a tenant may use 1/`DEFAULT_PART` of a pool's instances.
 const DEFAULT_PART: usize = 4;
 
-/// How long a call computes before it makes room for another one of its own tenant. Long beside the cost of a change,
-/// short beside a deadline.
+/// How long a call computes before it gives way to another call of the same tenant. Long compared with the cost of a
+/// switch, short compared with a deadline.
 const QUANTUM: Duration = Duration::from_millis(5);
 
-/// So many places, shared by all tenants.
+/// A fixed number of slots, shared by all tenants.
 #[derive(Debug)]
 pub(crate) struct Gate {
     measure: Measure,
@@ -29,12 +29,12 @@ pub(crate) struct Gate {
     shares: Mutex<Shares<Waker>>,
 }
 
-/// The places in which calls compute, by the time that their tenants have used.
+/// Creates the slots for computing. Tenants with little processor time go first.
 pub(crate) fn places(cores: usize) -> Gate {
     Gate::new(Measure::Used, cores.saturating_mul(PLACES_PER_CORE))
 }
 
-/// The places of a pool's instances, by how many their tenants hold.
+/// Creates the slots for a pool's instances. Tenants with few instances go first.
 pub(crate) fn slots(size: usize) -> Gate {
     Gate::new(Measure::Held, size)
 }
@@ -45,10 +45,10 @@ impl Gate {
         Self { measure, capacity, shares }
     }
 
-    /// Adds a tenant, or changes its limits.
+    /// Adds a tenant or changes its limits.
     pub(crate) fn join(&self, tenant: usize, limits: &TenantLimits) {
         let most = match self.measure {
-            Measure::Used => limits.runnable,
+            Measure::Used => limits.max_running,
             Measure::Held => self.quota(limits),
         };
         self.change(|shares| shares.join(tenant, Terms { weight: limits.weight, most }));
@@ -58,23 +58,23 @@ impl Gate {
         limits.instances.unwrap_or(self.capacity / DEFAULT_PART)
     }
 
-    /// How many calls of a tenant have a place, and how many wait for one.
+    /// Returns how many of the tenant's calls hold a slot, and how many wait for one.
     pub(crate) fn count(&self, tenant: usize) -> (usize, usize) {
         let shares = self.shares();
         (shares.held(tenant), shares.waiting(tenant))
     }
 
-    /// What a tenant's calls wait for.
     pub(crate) fn short(&self, tenant: usize) -> Short {
         self.shares().short(tenant)
     }
 
-    /// Whether somebody waits for a place that this tenant could leave.
+    /// Whether a call waits that could use a slot of this tenant.
     pub(crate) fn wanted(&self, tenant: usize) -> bool {
         self.shares().wanted(tenant)
     }
 
-    /// Changes something, then wakes whoever got a place by it: outside the lock, for that runs the runtime's code.
+    /// Applies a change, then wakes the calls that got a slot. Wakes them after releasing the lock, because that runs
+    /// code of the runtime.
     fn change<R>(&self, change: impl FnOnce(&mut Shares<Waker>) -> R) -> R {
         let mut shares = self.shares();
         let result = change(&mut shares);
@@ -92,13 +92,13 @@ impl Gate {
     }
 }
 
-/// One call's claim to a place: it has none, waits for one, or holds one. Dropping it gives up either.
+/// One call's slot or its entry in the queue. Dropping it releases either.
 #[derive(Debug)]
 pub(crate) struct Claim<G: Borrow<Gate>> {
     gate: G,
     tenant: usize,
     state: State,
-    /// Used since the place was taken.
+    /// Time used since the call got its slot.
     ran: Duration,
     short: Option<Short>,
 }
@@ -115,17 +115,16 @@ impl<G: Borrow<Gate>> Claim<G> {
         Self { gate, tenant, state: State::Out, ran: Duration::ZERO, short: None }
     }
 
-    /// Whose place it is.
     pub(crate) fn tenant(&self) -> usize {
         self.tenant
     }
 
-    /// What was short when it had to wait last; none where it never had to.
+    /// Why the call last had to wait. `None` if it never did.
     pub(crate) fn short(&self) -> Option<Short> {
         self.short
     }
 
-    /// Takes a place if one is free.
+    /// Takes a slot if one is free.
     pub(crate) fn try_take(&mut self) -> bool {
         let took = self.state == State::Out && self.gate.borrow().shares().take(self.tenant);
         if took {
@@ -134,7 +133,7 @@ impl<G: Borrow<Gate>> Claim<G> {
         self.state == State::Holding
     }
 
-    /// Takes a place as soon as it is this call's turn. Once it is pending it waits until it is ready or dropped.
+    /// Waits for a slot. After returning `Pending`, the call stays in the queue until it gets a slot or is dropped.
     pub(crate) fn poll_take(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         match self.state {
             State::Holding => return Poll::Ready(()),
@@ -157,7 +156,7 @@ impl<G: Borrow<Gate>> Claim<G> {
         Poll::Ready(())
     }
 
-    /// Gives the place back after a turn that used so much.
+    /// Releases the slot and charges the time that the call used.
     pub(crate) fn give_back(&mut self, used: Duration) {
         if self.state != State::Holding {
             return;
@@ -169,7 +168,7 @@ impl<G: Borrow<Gate>> Claim<G> {
         });
     }
 
-    /// After a turn that ended with the tick: keeps the place, or gives it to one who should have it and waits.
+    /// Called when a tick ended the call's turn. Keeps the slot, or gives it to a waiting call that should have it.
     pub(crate) fn tick(&mut self, used: Duration, waker: &Waker) {
         if self.state != State::Holding {
             return;
@@ -182,7 +181,7 @@ impl<G: Borrow<Gate>> Claim<G> {
             if !its_own && !shares.owes(tenant) {
                 return None;
             }
-            // It queues before it gives the place back: it was not idle.
+            // Queue before releasing the slot, so that the tenant doesn't count as idle.
             let queued = (shares.wait(tenant, waker.clone()), shares.short(tenant));
             shares.give_back(tenant);
             Some(queued)
@@ -204,7 +203,7 @@ impl<G: Borrow<Gate>> Drop for Claim<G> {
             State::Out => {}
             State::Holding => self.gate.borrow().change(|shares| shares.give_back(tenant)),
             State::Waiting(number) => self.gate.borrow().change(|shares| {
-                // It may have been given a place that it never saw.
+                // The call may have been given a slot without noticing it yet.
                 if !shares.leave(tenant, number) {
                     shares.give_back(tenant);
                 }
@@ -221,9 +220,9 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
     use tokio::time::{sleep, timeout};
 
-    fn gate(tenants: usize, runnable: usize) -> Arc<Gate> {
+    fn gate(tenants: usize, max_running: usize) -> Arc<Gate> {
         let gate = places(1);
-        let limits = TenantLimits { runnable, ..TenantLimits::default() };
+        let limits = TenantLimits { max_running, ..TenantLimits::default() };
         (0..tenants).for_each(|tenant| gate.join(tenant, &limits));
         Arc::new(gate)
     }
@@ -247,7 +246,7 @@ mod tests {
             assert_eq!(waiting.short(), Some(Short::Tenant));
         }
         first.give_back(Duration::ZERO);
-        // It has the place and has not seen it.
+        // The second call was given the slot, but hasn't noticed it yet.
         assert_eq!(gate.count(0), (1, 1));
         drop(second);
         assert_eq!(gate.count(0), (1, 0));
@@ -271,14 +270,14 @@ mod tests {
         held[1].tick(Duration::from_millis(1), waker);
         assert!(!held[1].try_take(), "the other one had less");
         timeout(Duration::from_secs(10), take(&mut other)).await.expect("the place");
-        // Its own calls take turns only after a while.
+        // Calls of the same tenant take turns only after a whole quantum.
         held[2].tick(QUANTUM / 2, waker);
         assert!(held[2].try_take());
         held[2].tick(QUANTUM / 2, waker);
         assert!(!held[2].try_take());
     }
 
-    /// Someone computes as long as this lives.
+    /// Counts a computing call until dropped.
     struct Inside<'a>(&'a AtomicUsize);
 
     impl<'a> Inside<'a> {
@@ -294,7 +293,7 @@ mod tests {
         }
     }
 
-    /// Takes a place, computes and ticks or pends, fifty times.
+    /// Takes a slot fifty times, and computes until a tick or a host call.
     async fn live(
         call: usize,
         mut claim: Claim<Arc<Gate>>,
@@ -313,7 +312,7 @@ mod tests {
         }
     }
 
-    /// Calls that take, tick, pend and are dropped at any time: all others get their places, and none is left over.
+    /// All calls get a slot and release it, even if others are dropped at any time.
     #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
     async fn no_wake_up_is_lost() {
         let gate = gate(7, 3);

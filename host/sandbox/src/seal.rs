@@ -1,7 +1,7 @@
-//! The key that says which compiled components are this host's own.
+//! The key that authenticates this host's compiled components.
 //!
-//! It lies outside the folder that they are kept in: who can write that folder, and not read the key, can put nothing
-//! there that the host takes for its own.
+//! It is stored outside the cache folder. Someone who can write to that folder but can't read the key can't create an
+//! artifact that the host accepts.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -13,7 +13,7 @@ use sha2::Sha256;
 
 use crate::digest;
 
-/// A block of the hash: more would be hashed down to half of one.
+/// The block size of SHA-256. HMAC shortens longer keys to half of it.
 const LENGTH: usize = 64;
 const OTHERS: u32 = 0o077;
 
@@ -27,10 +27,10 @@ impl std::fmt::Debug for Seal {
 }
 
 impl Seal {
-    /// The key of that file, which is made where there is none. True where it is a new one.
+    /// Reads the key from a file, or creates it. Returns true if the key is new.
     ///
     /// # Errors
-    /// It can't be read or made, or is not this user's alone. The text says what to do.
+    /// The key can't be read or created, or other users can access it. The text says how to fix that.
     pub(crate) fn open(path: &Path) -> Result<(Self, bool), String> {
         let failed =
             |error: io::Error| format!("its key {} can't be used: {error}", path.display());
@@ -38,19 +38,19 @@ impl Seal {
             return Ok((Self(key), false));
         }
         make(path).map_err(failed)?;
-        // Another host may have been quicker: the key is the one that is there.
+        // Another host may have created the key first, so read it from the file.
         let key = read(path)?.ok_or_else(|| failed(io::Error::other("it was removed again")))?;
         Ok((Self(key), true))
     }
 
-    /// What only who has the key can make of these bytes.
+    /// Computes the authentication code of `bytes`.
     pub(crate) fn of(&self, bytes: &[u8]) -> String {
         let mut mac = self.mac();
         mac.update(bytes);
         digest::hex(&mac.finalize().into_bytes())
     }
 
-    /// Whether that was made of these bytes with this key. Takes as long where it was nearly so.
+    /// Checks an authentication code in constant time.
     pub(crate) fn fits(&self, bytes: &[u8], made: &str) -> bool {
         let mut mac = self.mac();
         mac.update(bytes);
@@ -62,7 +62,7 @@ impl Seal {
     }
 }
 
-/// None where there is no key, or half of one.
+/// Returns `None` if the key is missing or has the wrong length.
 fn read(path: &Path) -> Result<Option<[u8; LENGTH]>, String> {
     let failed = |error: io::Error| format!("its key {} can't be read: {error}", path.display());
     let file = match File::open(path) {
@@ -85,7 +85,7 @@ fn read(path: &Path) -> Result<Option<[u8; LENGTH]>, String> {
     Ok(key.try_into().ok())
 }
 
-/// Whole or not at all: others that start at the same time see no half of it.
+/// Creates the file atomically, so that other hosts that start at the same time never read half a key.
 fn make(path: &Path) -> io::Result<()> {
     let mut key = [0; LENGTH];
     File::open("/dev/urandom")?.read_exact(&mut key)?;

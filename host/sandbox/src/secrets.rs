@@ -1,4 +1,4 @@
-//! Secrets: values that a handler may read and nobody else.
+//! Secrets, and their removal from logs and answers.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -6,28 +6,17 @@ use std::sync::Arc;
 
 use pumphouse_contract::{Fault, Outcome, Rejection};
 
-pub(crate) use bindings::pumphouse::secrets::store;
-
-#[allow(missing_docs, unreachable_pub, reason = "generated")]
-mod bindings {
-    wasmtime::component::bindgen!({
-        path: "../../wit",
-        world: "pumphouse:secrets/client",
-        imports: { default: trappable },
-    });
-}
-
-/// A text that is not shown: neither `Debug` nor `Display` has it.
+/// A text that neither `Debug` nor `Display` shows.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretText(Arc<str>);
 
 impl SecretText {
-    /// Takes a value.
+    /// Wraps a secret value.
     pub fn new(value: impl Into<Arc<str>>) -> Self {
         Self(value.into())
     }
 
-    /// The value, for whoever has a right to it.
+    /// Returns the secret value. Don't log it.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
@@ -46,23 +35,22 @@ impl fmt::Display for SecretText {
     }
 }
 
-/// A value shorter than this, in bytes, is not looked for: half of all lines would have it by chance.
+/// Minimum length of a redacted value, in bytes. Shorter ones would match unrelated text.
 const SHORTEST: usize = 8;
 
-/// Takes secrets out of what the host writes on a guest's behalf.
+/// Removes secrets from the texts that the host writes for a guest.
 ///
-/// A secret is found where it stands as it is. Of one with several lines each line is looked for, since text is
-/// written line by line.
+/// It finds only exact copies. Secrets with several lines are matched line by line, because logs are written that way.
 #[derive(Default)]
 pub(crate) struct Redactor {
-    /// What is looked for, the longest first, and what takes its place.
+    /// The values with their replacements, the longest first.
     hidden: Vec<(SecretText, String)>,
-    /// The names of those that can't be looked for.
+    /// The names of secrets that are too short to redact.
     too_short: Vec<String>,
 }
 
 impl Redactor {
-    /// Of values by name.
+    /// Takes pairs of names and values.
     pub(crate) fn new<'a>(values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let mut redactor = Self::default();
         for (name, value) in values {
@@ -80,17 +68,16 @@ impl Redactor {
         redactor
     }
 
-    /// The names of the secrets that are too short to be found.
     pub(crate) fn too_short(&self) -> &[String] {
         &self.too_short
     }
 
-    /// The length of the longest value, in bytes; 0 where there is none.
+    /// The length of the longest value in bytes, or 0 if there is none.
     pub(crate) fn longest(&self) -> usize {
         self.hidden.first().map_or(0, |(value, _)| value.expose().len())
     }
 
-    /// The text without secrets.
+    /// Replaces all secrets in a text.
     pub(crate) fn apply<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(text);
         for (value, mark) in &self.hidden {
@@ -101,12 +88,12 @@ impl Redactor {
         text
     }
 
-    /// A fault without secrets. Its last lines are written without them from the start.
+    /// Redacts a fault. Its log lines were already redacted when they were written.
     pub(crate) fn clean(&self, fault: Fault) -> Fault {
         Fault { detail: self.apply(&fault.detail).into_owned(), ..fault }
     }
 
-    /// An answer without secrets: the description of a rejection travels with the message.
+    /// Redacts an answer, because the description of a rejection is stored with the message.
     pub(crate) fn clean_outcome(&self, outcome: Outcome) -> Outcome {
         match outcome {
             Outcome::Reject(Rejection { reason, description }) => {

@@ -1,4 +1,4 @@
-//! What one version of a handler may see and do beyond its message, made ready when it is deployed.
+//! The data and interfaces that a handler's grants allow, prepared when a version is deployed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,24 +8,24 @@ use crate::secrets::{Redactor, SecretText};
 use crate::settings::Grants;
 use crate::tenant::Tenant;
 
-/// The services of one version. Its calls share them.
+/// The services of one version, shared by its calls.
 #[derive(Debug, Default)]
 pub(crate) struct Services {
     pub(crate) logging: bool,
     pub(crate) config: Option<BTreeMap<String, String>>,
     pub(crate) secrets: BTreeMap<String, SecretText>,
     pub(crate) http: Option<Arc<Reach>>,
-    /// None where there is nothing to hide.
+    /// `None` if there are no secrets.
     pub(crate) redactor: Option<Redactor>,
-    /// Whose log rate its lines count for.
+    /// The tenant whose log rate applies.
     pub(crate) tenant: Option<Arc<Tenant>>,
 }
 
 impl Services {
-    /// What these grants give. May read files: the certificates that the machine trusts.
+    /// Prepares the granted services. May read files with trusted certificates.
     ///
     /// # Errors
-    /// TLS is granted and no certificate authority is trusted.
+    /// HTTPS is granted, but the system trusts no certificate authority.
     pub(crate) fn new(outside: &Outside, handler: &str, grants: &Grants) -> Result<Self, String> {
         let http = grants.http.as_ref().map(|grant| outside.reach(handler, grant)).transpose()?;
         let redactor = redactor(grants);
@@ -35,7 +35,7 @@ impl Services {
             tracing::warn!(
                 handler,
                 secrets = redactor.too_short().join(", "),
-                "secrets of fewer than 8 bytes can't be kept out of the log: use longer ones"
+                "secrets too short to be removed from logs: use at least 8 bytes"
             );
         }
         Ok(Self {
@@ -48,13 +48,13 @@ impl Services {
         })
     }
 
-    /// Of a tenant's handler.
+    /// Sets the tenant whose log rate applies.
     pub(crate) fn of(self, tenant: Arc<Tenant>) -> Self {
         Self { tenant: Some(tenant), ..self }
     }
 }
 
-/// Secrets, and the settings that came by reference as secrets do.
+/// Redacts secrets, and settings whose values came from references.
 fn redactor(grants: &Grants) -> Option<Redactor> {
     let secrets = grants.secrets.iter().map(|(name, value)| (name.as_str(), value.expose()));
     let config = grants.config.iter().flatten();

@@ -1,4 +1,4 @@
-//! What a sandbox is given: by the host for all handlers, by a tenant for one.
+//! Settings of the sandbox, of tenants and of handlers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -14,39 +14,34 @@ const MIB: u64 = 1024 * 1024;
 /// The settings that all handlers of a host share.
 #[derive(Debug, Clone)]
 pub struct SandboxSettings {
-    /// Where compiled components are kept from one start to the next. None: they are compiled at every start.
-    /// The folder is made if it is missing; one that others can write is refused.
+    /// The folder that keeps compiled components across restarts. Without it, the host compiles them at every start.
+    /// The host creates a missing folder and rejects one that others can write to.
     pub cache: Option<PathBuf>,
-    /// The file with the key that compiled components are sealed with. None: beside the folder, with the extension
-    /// `key`. It is made if it is missing; one that others can read is refused.
+    /// The file with the key that authenticates compiled components. By default it is next to the folder, with the
+    /// extension `key`. The host creates a missing file and rejects one that others can read.
     pub cache_key: Option<PathBuf>,
-    /// The most bytes of compiled components that are kept though no handler uses them. The oldest go first.
+    /// Maximum size of the compiled components that no handler uses, in bytes. The oldest are removed first.
     pub cache_unused: u64,
-    /// How components are compiled.
+    /// Where components are compiled.
     pub compiling: Compiling,
-    /// The most handlers whose components are in memory. The others are loaded from the cache when a message comes
-    /// for them, and those that were called longest ago make room. Without a cache all stay.
+    /// Maximum number of components in memory. The others are loaded from the cache when a message arrives for them,
+    /// and replace the least recently called ones. Without a cache, all stay in memory.
     pub resident: usize,
-    /// The threads that run guests. None: one for each core, and four.
+    /// Number of threads that run guests. The default is one for each core, plus four.
     pub guest_threads: Option<usize>,
-    /// The most instances that live at once, over all handlers. Calls beyond it wait.
+    /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub pool_slots: usize,
-    /// The same for handlers that bring an interpreter ([`Runtime::Heavy`]). Reserved when the first of them is
-    /// deployed.
+    /// The same for handlers that include an interpreter. This pool is reserved when the first of them is deployed.
     pub heavy_slots: usize,
-    /// The most linear memory of one instance, in bytes. No handler's [`Limits::memory`] may be above it.
+    /// Maximum linear memory of one instance, in bytes. [`Limits::memory`] can't exceed it.
     pub max_memory: u64,
-    /// The most elements of one table. No handler's [`Limits::table_elements`] may be above it.
-    pub max_table_elements: u64,
-    /// The stack of a guest's calls, in bytes. It is one for all, since the engine knows no other.
+    /// Stack size of a guest, in bytes. The engine supports only one size for all handlers.
     pub stack: usize,
-    /// The largest file that is read as a component, in bytes.
+    /// Maximum size of a component's file, in bytes.
     pub max_component: u64,
-    /// What the clocks step by that guests see. A fine clock is what guests measure each other with.
-    pub clock_resolution: Duration,
-    /// How often watched files are looked at.
+    /// How often the host checks watched files for changes.
     pub scan_interval: Duration,
-    /// Certificate authorities that handlers' outgoing HTTP trusts beside the machine's own: files in PEM.
+    /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the system's.
     pub http_trust: Vec<PathBuf>,
 }
 
@@ -62,46 +57,45 @@ impl Default for SandboxSettings {
             pool_slots: 512,
             heavy_slots: 64,
             max_memory: 64 * MIB,
-            max_table_elements: 20_000,
             stack: 512 * 1024,
             max_component: 128 * MIB,
-            clock_resolution: crate::clocks::STEP,
             scan_interval: Duration::from_secs(1),
             http_trust: Vec::new(),
         }
     }
 }
 
-/// How components are compiled: one at a time, and at a low priority as soon as messages are handled.
+/// Where components are compiled. This happens one at a time, and at low priority once the host handles messages.
 #[derive(Debug, Clone, Default)]
 pub enum Compiling {
-    /// On a thread of this process. What is too much for the compiler is too much for this process: for components
-    /// that are one's own.
+    /// On a thread of this process. A component that overloads the compiler can take the process down, so use this only
+    /// for components you trust.
     #[default]
     Here,
-    /// Each in a process of its own, which is limited and can be killed.
+    /// Each in a separate process, which has limits and can be killed.
     Worker(CompileWorker),
 }
 
-/// How a compile worker is started: a program that calls [`compile_worker`](crate::compile_worker) with the arguments
-/// that follow `arguments`. It must be built with the same engine as this one.
+/// How to start a compile worker: a program that passes the arguments after `arguments` to
+/// [`compile_worker`](crate::compile_worker). It must be built with the same engine as this program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompileWorker {
-    /// The program, by its whole path.
+    /// The absolute path of the program.
     pub program: PathBuf,
-    /// What comes first on its command line.
+    /// The first arguments on its command line.
     pub arguments: Vec<OsString>,
-    /// `host.compile.memory`: the address space, in bytes.
+    /// `host.compile.memory`: maximum address space, in bytes.
     pub memory: u64,
-    /// `host.compile.time`: the time on a processor, in whole seconds.
+    /// `host.compile.time`: maximum processor time, in whole seconds.
     pub time: Duration,
-    /// The time that passes until it is killed: a process of low priority on a busy machine needs much longer
-    /// than it computes.
+    /// Maximum wall-clock time, after which the worker is killed. It must be much longer than `time`, because a
+    /// low-priority process gets little processor time on a busy machine.
     pub patience: Duration,
 }
 
 impl CompileWorker {
-    /// This very program, with one argument before the sandbox's own: also where its file was replaced meanwhile.
+    /// Uses the running program, with one argument before the sandbox's own. Works even if the program's file was
+    /// replaced since the start.
     pub fn this_program(argument: impl Into<OsString>) -> Self {
         Self {
             program: "/proc/self/exe".into(),
@@ -112,34 +106,32 @@ impl CompileWorker {
         }
     }
 
-    /// The same with so much time on a processor, and ten times as much to pass.
+    /// Sets the maximum processor time, and ten times as much for the wall-clock time.
     #[must_use]
     pub fn within(self, time: Duration) -> Self {
         Self { time, patience: time.saturating_mul(10), ..self }
     }
 }
 
-/// A handler to be loaded.
+/// A handler to load.
 #[derive(Debug, Clone)]
 pub struct HandlerSpec {
-    /// `tenant/name`.
+    /// The name, as `tenant/name`.
     pub name: String,
-    /// The component's file.
+    /// The path of the component.
     pub component: PathBuf,
-    /// What one call may use.
+    /// Limits for each call.
     pub limits: Limits,
-    /// What the handler may see and do beyond its message.
+    /// What the handler can access in addition to its message.
     pub grants: Grants,
-    /// Whether the file is watched, and the handler swapped when it changes.
+    /// Whether to watch the file and replace the handler when it changes.
     pub watch: bool,
-    /// Which pool its instances come from.
-    pub runtime: Runtime,
-    /// Whether an instance handles more than one message. None: what the runtime has by default.
+    /// Whether an instance handles more than one message. By default, only instances that include an interpreter do.
     pub instances: Option<Instances>,
 }
 
 impl HandlerSpec {
-    /// A watched handler with the default limits and no grant.
+    /// Creates a watched handler with the default limits and without grants.
     pub fn new(name: impl Into<String>, component: impl Into<PathBuf>) -> Self {
         Self {
             name: name.into(),
@@ -147,135 +139,90 @@ impl HandlerSpec {
             limits: Limits::default(),
             grants: Grants::default(),
             watch: true,
-            runtime: Runtime::Auto,
             instances: None,
         }
     }
 }
 
-/// Which pool a handler's instances come from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Runtime {
-    /// The heavy one where the component needs it: more than 1 MiB of code and data, or more tables, core instances or
-    /// table elements than the lean one has.
-    #[default]
-    Auto,
-    /// Many small instances, for compiled guests.
-    Lean,
-    /// Fewer and larger ones, for guests that bring an interpreter.
-    Heavy,
-}
-
-/// Whether and how long an instance handles one message after another, each of the same handler and version.
+/// Whether an instance handles several messages, and for how long. It never changes its handler or version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Instances {
-    /// A fresh one for every message: nothing is left of one when the next comes.
+    /// A new instance for every message, so no state is left from the previous one.
     Fresh,
-    /// One is kept after an answer, until one of these is reached. After a fault none is.
+    /// An instance is reused after a successful call, until it reaches one of these limits. It is dropped after a
+    /// fault.
     Reused {
-        /// The messages that it handles.
+        /// Maximum number of messages.
         messages: u32,
-        /// The time since it was made.
+        /// Maximum time since the instance was created.
         age: Duration,
-        /// The instances of the handler that wait for a message.
+        /// Maximum number of idle instances of the handler.
         idle: usize,
     },
 }
 
 impl Instances {
-    /// Reused for 1,000 messages or 60 seconds, 8 of them waiting at most.
+    /// The default for reuse: 1,000 messages or 60 seconds, and at most 8 idle instances.
     pub const REUSED: Self =
         Self::Reused { messages: 1_000, age: Duration::from_secs(60), idle: 8 };
 }
 
-/// What one call of a handler may use. Each limit ends in a fault of its own.
+/// Limits for each call of a handler. Each one has its own kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// `limits.memory`: the linear memory of the instance, in bytes.
     pub memory: u64,
-    /// `limits.table`: the elements of one table.
-    pub table_elements: u64,
-    /// `limits.cpu`: the time on a processor. None: the deadline alone bounds it.
+    /// `limits.cpu`: processor time. Without it, only the deadline limits the call.
     pub cpu: Option<Duration>,
-    /// `limits.deadline`: from the call to its end, with host calls and the wait for a free instance.
+    /// `limits.deadline`: time from the guest's start to its answer, including host calls and waiting for a processor.
     pub deadline: Duration,
-    /// `limits.log`: the bytes that one call may log.
-    pub log_bytes: u64,
-    /// `limits.log_lines`: the lines that one call may log.
-    pub log_lines: u64,
-    /// `limits.result`: the bytes that the host copies from the guest in one step: an answer with its
-    /// description, or a line for the log.
-    pub result_bytes: u64,
-    /// `limits.concurrency`: the calls that run at once. Calls beyond it wait.
+    /// `limits.concurrency`: maximum number of concurrent calls. Further calls wait.
     pub concurrency: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self {
-            memory: 64 * MIB,
-            table_elements: 20_000,
-            cpu: None,
-            deadline: Duration::from_secs(30),
-            log_bytes: 64 * 1024,
-            log_lines: 1_000,
-            result_bytes: MIB,
-            concurrency: 32,
-        }
+        Self { memory: 64 * MIB, cpu: None, deadline: Duration::from_secs(30), concurrency: 32 }
     }
 }
 
-/// What all handlers of a tenant together may use. A tenant that was never named has the defaults.
+/// Limits that all handlers of a tenant share. Tenants without configuration have the defaults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TenantLimits {
-    /// `limits.weight`: the tenant's part of the processors, in proportion to the others'; at least 1.
+    /// `limits.weight`: the tenant's share of processor time, relative to other tenants. At least 1.
     pub weight: u32,
-    /// `limits.runnable`: the calls that compute at once; at least 1. Calls beyond it wait for their turn.
-    pub runnable: usize,
-    /// `limits.instances`: the instances that live at once in each pool; at least 1. None: a quarter of the pool.
-    /// Calls beyond it wait.
+    /// `limits.max_running`: maximum number of calls that compute concurrently. At least 1. Further calls wait.
+    pub max_running: usize,
+    /// `limits.instances`: maximum number of concurrent instances in each pool. At least 1; by default a quarter of the
+    /// pool. Further calls wait.
     pub instances: Option<usize>,
-    /// `limits.log_rate`: bytes that are logged in a second. None: each call's own budget alone.
-    pub log_bytes_per_second: Option<u64>,
-    /// `limits.log_lines_rate`: lines that are logged in a second. None: each call's own budget alone.
-    pub log_lines_per_second: Option<u64>,
-    /// `limits.component`: the largest component, in bytes. None: the host's own bound.
-    pub component_bytes: Option<u64>,
-    /// `limits.handlers`: how many handlers may be loaded. None: any number.
-    pub handlers: Option<usize>,
+    /// `limits.log_rate`: average log output per second, in bytes.
+    pub log_bytes_per_second: u64,
 }
 
 impl Default for TenantLimits {
     fn default() -> Self {
-        Self {
-            weight: 100,
-            runnable: 4,
-            instances: None,
-            log_bytes_per_second: None,
-            log_lines_per_second: None,
-            component_bytes: None,
-            handlers: None,
-        }
+        Self { weight: 100, max_running: 4, instances: None, log_bytes_per_second: 256 * 1024 }
     }
 }
 
-/// What a handler may see and do beyond its message. Nothing by default.
+/// What a handler can access in addition to its message. By default nothing.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Grants {
-    /// `grants.logging`: lines in the operator's log.
+    /// `grants.logging`: writing to the operator's log.
     pub logging: bool,
-    /// `grants.config`: settings, text by name.
+    /// `grants.config`: settings by name.
     pub config: Option<BTreeMap<String, String>>,
-    /// The names in `config` whose values came by reference. They are redacted like secrets.
+    /// The names in `config` whose values came from references. The host redacts them like secrets.
     pub config_references: BTreeSet<String>,
-    /// `grants.secrets`: secrets by name. An empty one grants nothing.
+    /// `grants.secrets`: secrets by name. An empty map grants nothing.
     pub secrets: BTreeMap<String, SecretText>,
-    /// `grants.http`: outgoing HTTP. Without it the interface is refused.
+    /// `grants.http`: outgoing HTTP. Without it, components that import the interface are rejected.
     pub http: Option<HttpGrant>,
 }
 
 impl fmt::Debug for Grants {
-    /// Without any value: some settings are secrets too.
+    /// Omits all values, because some settings are secrets too.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let config = self.config.as_ref().map(|config| config.keys().collect::<Vec<_>>());
         f.debug_struct("Grants")

@@ -1,62 +1,62 @@
-//! Who goes next where there are fewer places than calls. Pure: it knows no clock, no lock and no task.
+//! Decides which call gets the next free slot. Contains only logic: no clock, locks or tasks.
 //!
-//! Only the excess waits: while a place is free and the tenant is below its own bound, a call takes it. Among those
-//! that wait, the tenant goes first that had least in proportion to its weight; within a tenant, who came first.
+//! A call takes a free slot immediately, unless its tenant has reached its own limit. Otherwise it waits. The tenant
+//! with the lowest usage relative to its weight goes first, and the calls of one tenant go in order of arrival.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What one place, or one nanosecond, counts for a tenant of weight 1.
+/// The cost of one slot or one nanosecond for a tenant of weight 1.
 const ONE: u64 = 1 << 32;
 
-/// How far a tenant may be ahead or behind when it begins to wait: a tenth of a second at the default weight. What
-/// was used while nobody wanted for it is not held against anyone for longer, and what was not used is not saved up.
+/// Maximum credit or debt of a tenant when it starts to wait: a tenth of a second at the default weight. Usage is
+/// forgiven soon if nobody else needed the time, and unused time can't be saved up.
 const LEEWAY: u128 = 100_000_000 * (ONE as u128) / 100;
 
-/// What "least" is measured in.
+/// How a tenant's usage is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Measure {
-    /// The places that a tenant holds.
+    /// By the number of slots that the tenant holds.
     Held,
-    /// The time that its calls have used.
+    /// By the time that its calls have used.
     Used,
 }
 
-/// A tenant's part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Terms {
     pub(crate) weight: u32,
-    /// The most places that it holds at once.
+    /// Maximum number of slots that the tenant holds.
     pub(crate) most: usize,
 }
 
 /// Why a call waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Short {
-    /// Its tenant has as many places as it may have.
+    /// Its tenant has reached its own limit.
     Tenant,
-    /// All tenants together have taken all places.
+    /// All slots are taken.
     All,
 }
 
-/// The places, who holds them and who waits. `W` is what a waiting call leaves, to be told.
+/// Tracks which tenants hold slots and which calls wait. `W` identifies a waiting call to its caller.
 ///
-/// After each change [`Shares::next`] must be asked until it has none: then no place is free that anyone waits for.
+/// After each change, call [`Shares::next`] until it returns `None`. Otherwise a call may wait although there is a free
+/// slot.
 #[derive(Debug)]
 pub(crate) struct Shares<W> {
     measure: Measure,
     capacity: usize,
     taken: usize,
-    /// The virtual time at which a place was given last. It never goes back.
+    /// The virtual time when the last slot was given. It never decreases.
     now: u128,
-    /// The number of the next call that waits.
+    /// The number of the next waiting call.
     number: u64,
     parties: Vec<Party<W>>,
-    /// The tenants that would take a place if one were free.
+    /// Tenants with waiting calls that are below their own limit.
     ready: BTreeSet<Turn>,
 }
 
-/// Least first; among equals, the one whose call has waited longest.
+/// Sorts by usage, then by arrival of the oldest waiting call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Turn {
     had: u128,
@@ -66,14 +66,14 @@ struct Turn {
 
 #[derive(Debug)]
 struct Party<W> {
-    /// What one place or nanosecond counts for it.
+    /// The cost of one slot or nanosecond, which is lower for a higher weight.
     price: u64,
     most: usize,
     taken: usize,
-    /// Its virtual time.
+    /// The tenant's virtual time.
     used: u128,
     waiting: BTreeMap<u64, W>,
-    /// As it stands in `ready`.
+    /// The tenant's current entry in `ready`.
     turn: Option<Turn>,
 }
 
@@ -90,7 +90,7 @@ impl<W> Shares<W> {
         }
     }
 
-    /// Adds a tenant, or changes its terms. Tenants are numbered from 0 on.
+    /// Adds a tenant or changes its terms. Tenants are numbered from 0.
     pub(crate) fn join(&mut self, party: usize, terms: Terms) {
         while self.parties.len() <= party {
             self.parties.push(Party::new(self.now));
@@ -102,7 +102,7 @@ impl<W> Shares<W> {
         self.rank(party);
     }
 
-    /// Takes a place that is free. False where there is none, or none for this tenant.
+    /// Takes a free slot. Returns false if there is none for this tenant.
     pub(crate) fn take(&mut self, party: usize) -> bool {
         let free = self.taken < self.capacity;
         let Some(taker) = self.parties.get_mut(party) else { return false };
@@ -114,7 +114,7 @@ impl<W> Shares<W> {
         true
     }
 
-    /// Waits for a place, behind the calls of the same tenant that wait already. Gives the call's number.
+    /// Queues a call behind the waiting calls of the same tenant. Returns the call's number.
     pub(crate) fn wait(&mut self, party: usize, waiter: W) -> u64 {
         let number = self.number;
         self.number += 1;
@@ -126,12 +126,12 @@ impl<W> Shares<W> {
         number
     }
 
-    /// What a call left that still waits; none where it has been given a place.
+    /// Returns the data of a waiting call, or `None` if it was given a slot.
     pub(crate) fn waiter(&mut self, party: usize, number: u64) -> Option<&mut W> {
         self.parties.get_mut(party)?.waiting.get_mut(&number)
     }
 
-    /// Waits no longer. False where the call had been given a place, which it holds.
+    /// Removes a call from the queue. Returns false if it was already given a slot, which it still holds.
     pub(crate) fn leave(&mut self, party: usize, number: u64) -> bool {
         let waiting = self.parties.get_mut(party).map(|party| &mut party.waiting);
         let left = waiting.is_some_and(|waiting| waiting.remove(&number).is_some());
@@ -139,7 +139,6 @@ impl<W> Shares<W> {
         left
     }
 
-    /// Gives a place back.
     pub(crate) fn give_back(&mut self, party: usize) {
         self.taken = self.taken.saturating_sub(1);
         if let Some(giver) = self.parties.get_mut(party) {
@@ -148,7 +147,7 @@ impl<W> Shares<W> {
         self.rank(party);
     }
 
-    /// Charges what a call has used.
+    /// Adds the time that a call used to its tenant's usage.
     pub(crate) fn charge(&mut self, party: usize, used: Duration) {
         let nanos = u64::try_from(used.as_nanos()).unwrap_or(u64::MAX);
         if let Some(charged) = self.parties.get_mut(party) {
@@ -157,7 +156,7 @@ impl<W> Shares<W> {
         self.rank(party);
     }
 
-    /// The next who waits and gets a place now. It holds it from here on.
+    /// Gives a free slot to the next waiting call and returns the call's data.
     pub(crate) fn next(&mut self) -> Option<W> {
         if self.taken >= self.capacity {
             return None;
@@ -169,28 +168,26 @@ impl<W> Shares<W> {
         Some(waiter)
     }
 
-    /// Whether a tenant that had less waits for a place that this one holds.
+    /// Whether a tenant with lower usage waits for a slot that this tenant holds.
     pub(crate) fn owes(&self, party: usize) -> bool {
         let had = self.parties.get(party).map(|party| party.had(self.measure));
         self.ready.first().is_some_and(|first| had.is_some_and(|had| first.had < had))
     }
 
-    /// How many calls of the tenant wait.
     pub(crate) fn waiting(&self, party: usize) -> usize {
         self.parties.get(party).map_or(0, |party| party.waiting.len())
     }
 
-    /// How many places the tenant holds.
     pub(crate) fn held(&self, party: usize) -> usize {
         self.parties.get(party).map_or(0, |party| party.taken)
     }
 
-    /// Whether somebody waits for a place that this tenant may leave.
+    /// Whether a call waits that could use a slot of this tenant.
     pub(crate) fn wanted(&self, party: usize) -> bool {
         !self.ready.is_empty() || self.waiting(party) > 0
     }
 
-    /// What the tenant is short of, if its calls have to wait.
+    /// Why the tenant's calls must wait, if they do.
     pub(crate) fn short(&self, party: usize) -> Short {
         let full = self.parties.get(party).is_some_and(|party| party.taken >= party.most);
         if full && self.taken < self.capacity { Short::Tenant } else { Short::All }
@@ -203,7 +200,7 @@ impl<W> Shares<W> {
         self.now = self.now.max(taker.used);
     }
 
-    /// Puts the tenant where it belongs among those that are ready.
+    /// Updates the tenant's entry in `ready`.
     fn rank(&mut self, party: usize) {
         let Some(ranked) = self.parties.get_mut(party) else { return };
         let turn = ranked.turn_of(party, self.measure);
@@ -222,7 +219,7 @@ impl<W> Party<W> {
         Self { price: ONE, most: 1, taken: 0, used: now, waiting: BTreeMap::new(), turn: None }
     }
 
-    /// Who comes back from idleness has nothing saved up; who was there has little, and owes little.
+    /// Idle tenants earn no credit; active tenants' credit and debt are capped.
     fn settle(&mut self, now: u128) {
         let idle = self.taken == 0 && self.waiting.is_empty();
         let least = if idle { now } else { now.saturating_sub(LEEWAY) };

@@ -10,17 +10,18 @@ fn shares(measure: Measure, capacity: usize, terms: &[(u32, usize)]) -> Shares<u
     shares
 }
 
-/// All who get a place now.
+/// Gives slots to all calls that can have one now.
 fn given(shares: &mut Shares<usize>) -> Vec<usize> {
     std::iter::from_fn(|| shares.next()).collect()
 }
 
-/// Endless calls as the gate runs them: a call that computes for a tick is charged, and makes room where it owes it.
+/// Simulates endless calls. Each tick is charged to the call's tenant, and the call gives up its slot if another tenant
+/// should have it.
 struct World {
     shares: Shares<usize>,
-    /// Calls that hold a place, by tenant.
+    /// The tenants of the calls that hold a slot.
     running: Vec<usize>,
-    /// What each tenant used, in ticks.
+    /// Ticks used by each tenant.
     used: Vec<u64>,
 }
 
@@ -40,7 +41,7 @@ impl World {
         }
     }
 
-    /// So many ticks of one processor, which takes the calls that hold a place in turn.
+    /// Simulates one processor that runs the calls with a slot in turn.
     fn run(&mut self, ticks: usize) {
         for _ in 0..ticks {
             let tenant = self.running.remove(0);
@@ -90,14 +91,14 @@ fn of_instances_who_holds_fewer_by_weight_goes_first() {
     for (weights, expected) in [([100, 100], vec![1, 1]), ([400, 100], vec![0, 1])] {
         let terms = [(weights[0], 9), (weights[1], 9), (100, 9)];
         let mut shares = shares(Measure::Held, 4, &terms);
-        // The first holds two, the second none, the third two.
+        // The first tenant holds two slots, the second none, the third two.
         for party in [0, 0, 2, 2] {
             assert!(shares.take(party));
         }
         shares.wait(0, 0);
         shares.wait(1, 1);
         shares.wait(1, 1);
-        // By weight 400 the two of the first count as half a place.
+        // With weight 400, the first tenant's two slots count as half a slot.
         let mut order = Vec::new();
         for _ in 0..2 {
             shares.give_back(2);
@@ -128,9 +129,8 @@ fn among_equals_the_longest_wait_decides_so_that_no_number_is_favoured() {
     assert_eq!(turns, [2, 0, 1, 3, 2, 0, 1, 3]);
 }
 
-/// FR-20: two tenants that fill all places make room for a third one at their next tick.
 #[test]
-fn fr_20_a_call_that_computes_makes_room_for_a_tenant_that_had_less() {
+fn a_call_that_computes_makes_room_for_a_tenant_that_had_less() {
     let mut world = World::new(8, &[(100, 4); 3]);
     world.begin(0, 16);
     world.begin(1, 16);
@@ -147,7 +147,7 @@ fn fr_20_a_call_that_computes_makes_room_for_a_tenant_that_had_less() {
 
 #[test]
 fn endless_calls_share_by_weight_where_places_are_short() {
-    // Beyond its bound no weight helps.
+    // A higher weight doesn't help beyond the tenant's own limit, as the last case shows.
     for (weights, most, wanted) in [
         ([100, 100], 8, 1.0),
         ([200, 100], 8, 2.0),
@@ -177,7 +177,7 @@ fn who_comes_back_from_idleness_has_nothing_saved_up() {
 #[test]
 fn who_used_what_nobody_wanted_is_soon_even_again() {
     let mut world = World::new(8, &[(100, 8); 4]);
-    // The second holds one place all the time, and so has used little when the others come.
+    // The second tenant uses only one slot, so its usage is low when the others start.
     world.begin(1, 1);
     world.begin(0, 7);
     world.run(80_000);
@@ -203,7 +203,7 @@ fn a_change_of_terms_takes_effect_on_those_who_wait() {
     assert!(shares.wanted(0));
 }
 
-/// Whatever happens in whatever order: no place is lost, none is given twice, and none is free that someone waits for.
+/// After any sequence of operations, no slot is lost or given twice, and no call waits for a free slot.
 #[test]
 fn the_places_add_up_after_any_history() {
     let terms: Vec<(u32, usize)> = (0..50).map(|n| (1 + n * 7, 1 + n as usize % 5)).collect();

@@ -1,13 +1,12 @@
-//! What lies in the folder of compiled components, and what of it handlers use.
+//! Tracks the artifacts in the cache folder and how many handlers use each.
 
 use std::collections::HashMap;
 use std::time::SystemTime;
 
-/// The artefacts by key.
 #[derive(Debug, Default)]
 pub(crate) struct Stock {
     items: HashMap<Box<str>, Item>,
-    /// Bytes that no handler uses.
+    /// Total size of the unused artifacts, in bytes.
     unused: u64,
 }
 
@@ -19,7 +18,7 @@ struct Item {
 }
 
 impl Stock {
-    /// An artefact that was stored, or found.
+    /// Adds an artifact that was stored or found.
     pub(crate) fn put(&mut self, key: &str, size: u64, stored: SystemTime) {
         let users = self.remove(key);
         if users == 0 {
@@ -28,7 +27,7 @@ impl Stock {
         self.items.insert(key.into(), Item { size, stored, users });
     }
 
-    /// One more handler uses it.
+    /// Counts one more handler that uses the artifact.
     pub(crate) fn hold(&mut self, key: &str) {
         let new = || Item { size: 0, stored: SystemTime::UNIX_EPOCH, users: 0 };
         let item = self.items.entry(key.into()).or_insert_with(new);
@@ -38,7 +37,7 @@ impl Stock {
         item.users += 1;
     }
 
-    /// One handler less uses it.
+    /// Counts one handler less.
     pub(crate) fn release(&mut self, key: &str) {
         let Some(item) = self.items.get_mut(key) else { return };
         item.users = item.users.saturating_sub(1);
@@ -50,7 +49,7 @@ impl Stock {
         }
     }
 
-    /// Takes out what nobody uses, the oldest first, until no more than so many bytes of it are left.
+    /// Removes and returns the oldest unused artifacts until the others have at most `most` bytes.
     pub(crate) fn surplus(&mut self, most: u64) -> Vec<Box<str>> {
         if self.unused <= most {
             return Vec::new();
@@ -72,7 +71,7 @@ impl Stock {
         over
     }
 
-    /// Who used it.
+    /// Removes an artifact and returns its number of users.
     fn remove(&mut self, key: &str) -> usize {
         let Some(Item { size, users, .. }) = self.items.remove(key) else { return 0 };
         if users == 0 {

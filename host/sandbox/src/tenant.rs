@@ -1,29 +1,29 @@
-//! The tenants of a sandbox: what each may use, and what it uses.
+//! The tenants of a sandbox, with their limits and usage.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use arc_swap::ArcSwap;
-use pumphouse_contract::{HandlerAccount, TenantStatus};
+use pumphouse_contract::{HandlerUsage, TenantStatus};
 
 use crate::demand::Demand;
 use crate::ledger::Ledger;
-use crate::rate::LogRate;
+use crate::rate::{Author, LogLimiter};
 use crate::sched::Gate;
 use crate::settings::TenantLimits;
 
-/// One tenant. Its handlers share it.
+/// One tenant, shared by its handlers.
 #[derive(Debug)]
 pub(crate) struct Tenant {
-    /// Its number at the gates.
+    /// Identifies the tenant in each [`Gate`].
     pub(crate) id: usize,
     pub(crate) name: Arc<str>,
     pub(crate) limits: ArcSwap<TenantLimits>,
     pub(crate) ledger: Ledger,
     pub(crate) demand: Demand,
-    log_rate: LogRate,
-    /// The ledgers of its handlers. A handler's versions share one, from one load to the next.
+    log_limiter: LogLimiter,
+    /// The usage of its handlers. All versions of a handler share one ledger.
     handlers: Mutex<BTreeMap<Arc<str>, Weak<Ledger>>>,
 }
 
@@ -33,20 +33,20 @@ impl Tenant {
             id,
             name,
             ledger: Ledger::new(),
-            demand: Demand::new(limits.runnable),
+            demand: Demand::new(limits.max_running),
             limits: ArcSwap::from_pointee(limits),
-            log_rate: LogRate::default(),
+            log_limiter: LogLimiter::default(),
             handlers: Mutex::new(BTreeMap::new()),
         }
     }
 
-    /// The ledger of one of its handlers, which goes on as long as a handler of that name is held.
+    /// Returns the ledger of a handler. It is kept as long as a handler of that name exists.
     pub(crate) fn ledger_of(&self, handler: &str) -> Arc<Ledger> {
         let mut handlers = self.handlers();
         if let Some(ledger) = handlers.get(handler).and_then(Weak::upgrade) {
             return ledger;
         }
-        // Now and then, so that a tenant's thousandth handler costs no more than its first.
+        // Cleaning up only at powers of two keeps the average cost per handler constant.
         if handlers.len().is_power_of_two() {
             handlers.retain(|_, ledger| ledger.strong_count() > 0);
         }
@@ -55,29 +55,29 @@ impl Tenant {
         ledger
     }
 
-    /// Whether a line of so many bytes may be logged now.
-    pub(crate) fn may_log(&self, bytes: usize) -> bool {
-        self.log_rate.allows(&self.name, &self.limits.load(), bytes as u64)
+    /// Whether a line with this much text may be logged now.
+    pub(crate) fn may_log(&self, author: Author, text_bytes: usize) -> bool {
+        self.log_limiter.allows(&self.name, &self.limits.load(), author, text_bytes)
     }
 
-    /// A call has waited too long for its turn.
+    /// Limits the tenant's calls after one had to wait too long.
     pub(crate) fn late(&self) {
-        self.demand.late(self.limits.load().runnable);
+        self.demand.late(self.limits.load().max_running);
     }
 
-    /// Resolves when there is room for calls, and says for how many; none without a bound.
-    pub(crate) async fn welcome(&self) -> Option<NonZeroUsize> {
-        self.demand.welcome().await
+    /// Waits until the tenant may start more calls, and returns how many. `None` means that there is no limit.
+    pub(crate) async fn wait_for_room(&self) -> Option<NonZeroUsize> {
+        self.demand.wait_for_room().await
     }
 
-    fn accounts(&self) -> Vec<HandlerAccount> {
+    fn accounts(&self) -> Vec<HandlerUsage> {
         let handlers: Vec<_> = {
             let held = self.handlers();
             held.iter().filter_map(|(name, it)| Some((name.clone(), it.upgrade()?))).collect()
         };
-        let account = |(name, ledger): (Arc<str>, Arc<Ledger>)| HandlerAccount {
+        let account = |(name, ledger): (Arc<str>, Arc<Ledger>)| HandlerUsage {
             name: name.as_ref().to_owned(),
-            account: ledger.read(),
+            usage: ledger.read(),
         };
         handlers.into_iter().map(account).collect()
     }
@@ -87,25 +87,25 @@ impl Tenant {
     }
 }
 
-/// Whose an instance is.
+/// The tenant and handler that an instance's usage is recorded for.
 #[derive(Debug)]
 pub(crate) struct Owner {
     pub(crate) tenant: Arc<Tenant>,
-    /// Of the handler.
+    /// The handler's usage.
     pub(crate) ledger: Arc<Ledger>,
 }
 
 impl Owner {
-    /// The two ledgers in which everything is entered.
+    /// Everything is recorded for the handler and for the tenant.
     pub(crate) fn ledgers(&self) -> [&Ledger; 2] {
         [&self.ledger, &self.tenant.ledger]
     }
 }
 
-/// All tenants that were ever named, or have handlers.
+/// All tenants that have limits or had handlers.
 #[derive(Debug)]
 pub(crate) struct Tenants {
-    /// The places in which calls compute.
+    /// The slots for computing.
     pub(crate) places: Arc<Gate>,
     all: Mutex<All>,
 }
@@ -113,7 +113,7 @@ pub(crate) struct Tenants {
 #[derive(Debug, Default)]
 struct All {
     by_name: BTreeMap<Arc<str>, Arc<Tenant>>,
-    /// The pools' gates.
+    /// The slots of each instance pool.
     slots: Vec<Arc<Gate>>,
 }
 
@@ -122,26 +122,26 @@ impl Tenants {
         Self { places: Arc::new(places), all: Mutex::default() }
     }
 
-    /// Admits all tenants, from now on, to a pool.
+    /// Lets all current and future tenants use a pool.
     pub(crate) fn share(&self, slots: &Arc<Gate>) {
         let mut all = self.all();
         all.by_name.values().for_each(|tenant| slots.join(tenant.id, &tenant.limits.load()));
         all.slots.push(slots.clone());
     }
 
-    /// Who owns the instances of a handler, by its full name.
+    /// Returns the owner for a handler's full name.
     pub(crate) fn owner(&self, handler: &str) -> Arc<Owner> {
         let tenant = self.of_handler(handler);
         let ledger = tenant.ledger_of(handler);
         Arc::new(Owner { tenant, ledger })
     }
 
-    /// The tenant of a handler's full name, `tenant/name`.
+    /// Returns the tenant for a handler's full name, `tenant/name`.
     pub(crate) fn of_handler(&self, handler: &str) -> Arc<Tenant> {
         self.get(handler.split_once('/').map_or("", |(tenant, _)| tenant))
     }
 
-    /// The tenant of that name, with the default limits where it is new.
+    /// Returns a tenant by name. Creates it with the default limits if it is new.
     pub(crate) fn get(&self, name: &str) -> Arc<Tenant> {
         let mut all = self.all();
         if let Some(tenant) = all.by_name.get(name) {
@@ -154,16 +154,14 @@ impl Tenants {
         tenant
     }
 
-    /// Changes what a tenant may use.
     pub(crate) fn set(&self, name: &str, limits: TenantLimits) {
         let tenant = self.get(name);
         let all = self.all();
         tenant.limits.store(Arc::new(limits));
-        tenant.demand.resize(limits.runnable);
+        tenant.demand.resize(limits.max_running);
         self.join(&all, &tenant);
     }
 
-    /// What can be seen of them from outside.
     pub(crate) fn status(&self) -> Vec<TenantStatus> {
         let (tenants, slots): (Vec<_>, _) = {
             let all = self.all();
@@ -172,23 +170,23 @@ impl Tenants {
         tenants.iter().map(|tenant| self.status_of(tenant, &slots)).collect()
     }
 
-    /// Says which log lines were dropped and not told yet.
-    pub(crate) fn settle_logs(&self) {
+    /// Logs how many log lines were dropped since the last report.
+    pub(crate) fn report_dropped_logs(&self) {
         let tenants: Vec<_> = self.all().by_name.values().cloned().collect();
-        tenants.iter().for_each(|tenant| tenant.log_rate.settle(&tenant.name));
+        tenants.iter().for_each(|tenant| tenant.log_limiter.report(&tenant.name));
     }
 
     fn status_of(&self, tenant: &Tenant, slots: &[Arc<Gate>]) -> TenantStatus {
-        let (computing, waiting) = self.places.count(tenant.id);
+        let (running, waiting) = self.places.count(tenant.id);
         let for_instances = slots.iter().map(|slots| slots.count(tenant.id).1).sum::<usize>();
         TenantStatus {
             name: tenant.name.as_ref().to_owned(),
-            account: tenant.ledger.read(),
+            usage: tenant.ledger.read(),
             handlers: tenant.accounts(),
             weight: tenant.limits.load().weight,
-            computing,
+            running,
             waiting: waiting + for_instances,
-            slowed: tenant.demand.is_slowed(),
+            throttled: tenant.demand.is_slowed(),
         }
     }
 

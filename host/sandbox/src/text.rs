@@ -1,11 +1,11 @@
-//! Guests' text, made harmless before a person or a log reads it.
+//! Makes guests' texts safe for logs and terminals.
 
 use std::fmt::Write as _;
 
 use pumphouse_contract::copy::shorten;
 
-/// A text of a guest's in which nothing can be taken for a new line, a terminal's command or another order of
-/// reading: such characters are written as escapes. At most `most` bytes of the text are taken.
+/// Escapes characters that could start a new line, control a terminal or change the reading direction. Uses at most
+/// `most` bytes of the text.
 pub(crate) fn escaped(text: &str, most: usize) -> String {
     let short = shorten(text, most);
     if !short.chars().any(is_active) {
@@ -26,7 +26,7 @@ pub(crate) fn escaped(text: &str, most: usize) -> String {
     safe
 }
 
-/// Whether a character does something other than being shown.
+/// Whether a character has an effect other than being displayed.
 fn is_active(c: char) -> bool {
     c.is_control()
         || matches!(c,

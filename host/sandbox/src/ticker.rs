@@ -1,4 +1,4 @@
-//! The clock that interrupts guests: a thread that ticks while calls run, and rests while none does.
+//! Interrupts guests regularly. Its thread ticks while calls run, and sleeps otherwise.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
@@ -9,15 +9,15 @@ use wasmtime::{Engine, EngineWeak};
 
 use crate::errors::SandboxError;
 
-/// How long a guest runs before it gives its thread to others.
+/// How long a guest runs before it yields its thread.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
 
-/// Ticks without a call before the thread rests. To wake it costs a call some microseconds.
+/// Ticks without a call before the thread sleeps. Waking it costs a call some microseconds.
 const IDLE_TICKS: u32 = 200;
 
 const NAME: &str = "pumphouse-tick";
 
-/// The ticking thread. It ends when this is dropped.
+/// The ticking thread. Dropping this stops it.
 #[derive(Debug)]
 pub(crate) struct Ticker {
     pulse: Arc<Pulse>,
@@ -31,12 +31,11 @@ struct Pulse {
     stopped: AtomicBool,
 }
 
-/// A call that is running.
+/// Counts a running call until dropped.
 #[derive(Debug)]
 pub(crate) struct Running<'a>(&'a Pulse);
 
 impl Ticker {
-    /// Starts the thread.
     pub(crate) fn start(engine: &Engine) -> Result<Self, SandboxError> {
         let pulse = Arc::new(Pulse::default());
         let (shared, engine) = (pulse.clone(), engine.weak());
@@ -46,10 +45,11 @@ impl Ticker {
         Ok(Self { pulse, thread })
     }
 
-    /// Says that a call runs, as long as the answer lives.
+    /// Keeps the thread ticking until the returned guard is dropped.
     pub(crate) fn running(&self) -> Running<'_> {
         self.pulse.calls.fetch_add(1, SeqCst);
-        // The thread says that it rests before it looks at the calls once more, so one of the two sees the other.
+        // The thread sets `resting` before it checks `calls` again. So either this call sees `resting`, or the thread
+        // sees the call.
         if self.pulse.resting.load(SeqCst) {
             self.thread.unpark();
         }

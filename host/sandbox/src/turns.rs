@@ -1,24 +1,23 @@
-//! Whose turn it is: one job of each tenant after another, however many each has.
+//! A fair queue: takes one job of each tenant in turn, however many each has.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-/// Jobs by tenant.
 #[derive(Debug)]
 pub(crate) struct Turns<T> {
     most: usize,
     waiting: HashMap<Arc<str>, VecDeque<T>>,
-    /// The tenants that have jobs, in the order of their turns.
+    /// The tenants with waiting jobs, in the order of their turns.
     order: VecDeque<Arc<str>>,
 }
 
 impl<T> Turns<T> {
-    /// Without a job. Of one tenant at most `most` wait.
+    /// Creates an empty queue for at most `most` jobs per tenant.
     pub(crate) fn new(most: usize) -> Self {
         Self { most, waiting: HashMap::new(), order: VecDeque::new() }
     }
 
-    /// Queues a job behind its tenant's others; gives it back where too many wait already.
+    /// Queues a job. Returns it if too many jobs of the tenant are waiting.
     pub(crate) fn push(&mut self, tenant: &Arc<str>, job: T) -> Result<(), T> {
         let waiting = self.waiting.entry(tenant.clone()).or_default();
         if waiting.len() >= self.most {
@@ -31,7 +30,6 @@ impl<T> Turns<T> {
         Ok(())
     }
 
-    /// The job whose turn it is.
     pub(crate) fn pop(&mut self) -> Option<T> {
         let tenant = self.order.pop_front()?;
         let waiting = self.waiting.get_mut(&tenant)?;

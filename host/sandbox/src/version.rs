@@ -1,41 +1,45 @@
-//! One version of a handler: a component that is compiled, linked and ready to be instantiated.
+//! One version of a handler: a compiled and linked component.
 
+use std::collections::BTreeSet;
+use std::future::ready;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 
-use pumphouse_contract::ports::{BoxFuture, Invocation, Version};
-use pumphouse_contract::{Ended, Fault, FaultKind};
+use pumphouse_contract::ports::{self, BoxFuture, Invocation, Version};
+use pumphouse_contract::{CallReport, Fault, FaultKind};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinHandle};
-use tracing::{Instrument, Span};
 
 use crate::call::Call;
+use crate::ledger::Ledger;
 use crate::machine::Machine;
+use crate::rate::Author;
 use crate::resident::Resident;
 use crate::reuse::Shelf;
 use crate::services::Services;
 use crate::settings::Limits;
 use crate::tenant::Owner;
 
-/// What a version's calls need.
+/// Everything that calls of a version need.
 pub(crate) struct Code {
     pub(crate) machine: Arc<Machine>,
     pub(crate) name: Arc<str>,
     pub(crate) digest: Arc<str>,
     pub(crate) owner: Arc<Owner>,
     pub(crate) component: Arc<Resident>,
-    /// The pool that instances come from, and where they rest.
+    /// Creates instances and keeps idle ones.
     pub(crate) shelf: Shelf,
     pub(crate) limits: Limits,
     pub(crate) services: Arc<Services>,
-    /// The handler's own places, shared by its versions.
+    /// Limits the handler's concurrent calls. All its versions share it.
     pub(crate) places: Arc<Semaphore>,
 }
 
 /// A version that runs in the sandbox.
 pub struct LoadedVersion {
     code: Arc<Code>,
+    logged_faults: Mutex<BTreeSet<FaultKind>>,
 }
 
 impl std::fmt::Debug for LoadedVersion {
@@ -47,18 +51,29 @@ impl std::fmt::Debug for LoadedVersion {
 
 impl LoadedVersion {
     pub(crate) fn new(code: Code) -> Self {
-        Self { code: Arc::new(code) }
+        Self { code: Arc::new(code), logged_faults: Mutex::default() }
     }
 
-    /// The most instances that its pool has at once, for all handlers.
+    fn is_first(&self, kind: FaultKind) -> bool {
+        self.logged_faults.lock().unwrap_or_else(PoisonError::into_inner).insert(kind)
+    }
+
+    /// The size of the pool, which all handlers share.
     pub(crate) fn pool_size(&self) -> usize {
         self.code.shelf.pool.size
     }
 
-    /// Calls the handler on the caller's own task, which must be one of the guests' runtime or share it with
-    /// nothing that is in a hurry. What [`Version::call`] does, but for the way to the guests' threads.
-    pub async fn call_here(&self, invocation: Invocation) -> Ended {
-        Call::begin(self.code.clone()).run(invocation).await
+    pub(crate) fn component(&self) -> &Arc<Resident> {
+        &self.code.component
+    }
+
+    /// Calls the handler on the caller's own task, instead of moving the call to the guests' runtime as
+    /// [`Version::call`] does. Call it on that runtime, or on one without urgent tasks.
+    pub async fn call_here(&self, invocation: Invocation) -> CallReport {
+        match Call::begin(self.code.clone()).ready().await {
+            Ok(call) => call.run_here(invocation).await,
+            Err(fault) => CallReport::fault(fault),
+        }
     }
 }
 
@@ -71,21 +86,54 @@ impl Version for LoadedVersion {
         &self.code.digest
     }
 
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended> {
-        // Begun here and not on the guests' threads, which may be busy: who receives looks at what is under way.
-        let call = Call::begin(self.code.clone()).run(invocation);
-        let task = self.code.machine.guests().spawn(call.instrument(Span::current()));
-        Box::pin(GuestTask(task))
+    fn may_log_fault(&self, kind: FaultKind, text_bytes: usize) -> bool {
+        let owner = &self.code.owner;
+        let allowed = self.is_first(kind) || owner.tenant.may_log(Author::Host, text_bytes);
+        if !allowed {
+            owner.ledgers().into_iter().for_each(Ledger::enter_log_dropped);
+        }
+        allowed
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        // Outside the future, so that the call counts before the first poll: receives take all pending calls into
+        // account.
+        let call = Call::begin(self.code.clone());
+        Box::pin(async { Ok(Box::new(call.ready().await?) as Box<dyn ports::Call>) })
     }
 }
 
-/// A call on the guests' runtime. Dropping this ends it.
-struct GuestTask(JoinHandle<Ended>);
+/// The version of a handler that has no usable component yet. It is never called, because its subscriptions wait.
+pub(crate) struct NoVersion(pub(crate) String);
+
+impl Version for NoVersion {
+    fn name(&self) -> &str {
+        &self.0
+    }
+
+    fn digest(&self) -> &str {
+        ""
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        let fault = Fault::new(FaultKind::Host, "the handler has no component that can be used");
+        Box::pin(ready(Err(fault)))
+    }
+}
+
+/// A call on the guests' runtime. Dropping it aborts the call.
+pub(crate) struct GuestTask(JoinHandle<CallReport>);
+
+impl GuestTask {
+    pub(crate) fn new(task: JoinHandle<CallReport>) -> Self {
+        Self(task)
+    }
+}
 
 impl Future for GuestTask {
-    type Output = Ended;
+    type Output = CallReport;
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Ended> {
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<CallReport> {
         Pin::new(&mut self.0).poll(cx).map(|ended| ended.unwrap_or_else(|error| lost(&error)))
     }
 }
@@ -96,12 +144,12 @@ impl Drop for GuestTask {
     }
 }
 
-fn lost(error: &JoinError) -> Ended {
+fn lost(error: &JoinError) -> CallReport {
     let detail = if error.is_cancelled() {
         "the sandbox was shut down during the call".to_owned()
     } else {
-        tracing::error!(%error, "the sandbox failed during a call");
+        tracing::error!(%error, "sandbox failed");
         "the sandbox failed during the call; the host's log says more".to_owned()
     };
-    Ended::fault(Fault::new(FaultKind::Host, detail))
+    CallReport::fault(Fault::new(FaultKind::Host, detail))
 }

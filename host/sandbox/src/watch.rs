@@ -1,4 +1,4 @@
-//! The scan of the handlers' files: one thread for all of them, which takes its time.
+//! Checks all handlers' files for changes, on one thread that uses little processor time.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread;
@@ -9,23 +9,23 @@ use crate::meter::thread_time;
 
 const NAME: &str = "pumphouse-watch";
 
-/// Files that are looked at in one go.
+/// Number of files to check without a pause.
 const SLICE: usize = 128;
 
-/// A round takes so many times as long as it computes: with what waking costs, less than a hundredth of a core, however
-/// many files there are.
+/// A scan of all files takes at least this many times its processor time. Including wake-ups, the thread uses less than
+/// 1% of a core, however many files there are.
 const ROUND_PER_CPU: u32 = 192;
 
-/// The scanning thread. It ends when this is dropped.
+/// The scanning thread. Dropping this stops it.
 #[derive(Debug)]
 pub(crate) struct Watcher {
-    /// Only ever dropped: that is what wakes the thread to end.
+    /// Dropping this wakes the thread, which then ends.
     _stop: SyncSender<()>,
 }
 
 impl Watcher {
-    /// Looks at all that `list` gives, round after round, until it gives none. A round takes `interval`, or longer
-    /// where there is much to look at.
+    /// Calls `look` for everything that `list` returns, again and again, until `list` returns `None`. A scan takes
+    /// `interval`, or longer if there are many files.
     pub(crate) fn start<T: Send + 'static>(
         interval: Duration,
         list: impl Fn() -> Option<Vec<T>> + Send + 'static,
@@ -60,7 +60,7 @@ fn watch<T>(
     }
 }
 
-/// The time from slice to slice.
+/// The pause between two slices.
 fn step_of(interval: Duration, computed: Duration, files: usize) -> Duration {
     let round = interval.max(computed.saturating_mul(ROUND_PER_CPU));
     round / u32::try_from(files.div_ceil(SLICE).max(1)).unwrap_or(u32::MAX)
@@ -96,7 +96,7 @@ mod tests {
         assert_eq!(step_of(second, Duration::ZERO, 0), second);
         assert_eq!(step_of(second, Duration::from_millis(1), 128), second);
         assert_eq!(step_of(second, Duration::from_millis(1), 1_280), second / 10);
-        // 10,000 files, 20 ms to look at them: 3.84 s, in 79 steps.
+        // 10,000 files that take 20 ms to check: 3.84 s, in 79 steps.
         let step = step_of(second, Duration::from_millis(20), 10_000);
         assert_eq!(step, Duration::from_millis(3_840) / 79);
     }

@@ -1,36 +1,36 @@
-//! How many calls of a tenant may be under way before its subscriptions receive no more (C-18). Pure.
+//! Limits the number of unfinished calls of a tenant. At the limit, its subscriptions receive no more messages (C-18).
+//! Contains only logic.
 //!
-//! It opens as calls end in time, and closes when one has waited too long: a tenant whose calls compute without end
-//! receives few messages beyond those that run, and one whose calls are short soon has no bound at all.
+//! The limit grows while calls end in time, and shrinks when one has to wait too long. A tenant whose calls compute
+//! endlessly therefore receives few messages in advance, and one with short calls soon has no limit.
 
-/// Calls that may be under way for each that may compute, at least.
+/// The minimum limit, for each call that may compute.
 const LEAST: usize = 2;
-/// Where the window opens beyond this, there is none.
+/// A limit that would exceed this is lifted.
 const OPEN: usize = 64;
 
-/// The bound on a tenant's calls, while it has one.
 #[derive(Debug)]
 pub(crate) struct Window {
-    /// None: no bound.
+    /// `None` means that there is no limit.
     size: Option<usize>,
-    /// Calls that ended in time since the size changed.
+    /// Calls that ended in time since the limit changed.
     in_time: usize,
-    /// It is bounded because a call was late, and not because nothing has been called yet.
+    /// Whether the limit was set because a call had to wait too long, and not because the tenant is new.
     slowed: bool,
 }
 
 impl Window {
-    /// Of a tenant that has not called anything yet.
-    pub(crate) fn new(runnable: usize) -> Self {
-        Self { size: Some(least(runnable)), in_time: 0, slowed: false }
+    /// Creates the limit for a tenant without calls.
+    pub(crate) fn new(max_running: usize) -> Self {
+        Self { size: Some(least(max_running)), in_time: 0, slowed: false }
     }
 
-    /// The calls that may be under way; none where there is no bound.
+    /// The maximum number of unfinished calls. `None` if there is no limit.
     pub(crate) fn size(&self) -> Option<usize> {
         self.size
     }
 
-    /// A call ended in time. Each full window of them doubles it.
+    /// Counts a call that ended in time. The limit doubles after as many of them as it allows calls.
     pub(crate) fn in_time(&mut self) {
         let Some(size) = self.size else { return };
         self.in_time += 1;
@@ -41,26 +41,26 @@ impl Window {
         }
     }
 
-    /// So many calls may compute from now on. Where calls have shown what there is room for, that stands.
-    pub(crate) fn resize(&mut self, runnable: usize) {
+    /// Adapts to a new maximum number of computing calls. Keeps a limit that was set after a late call, because that
+    /// reflects the real load.
+    pub(crate) fn resize(&mut self, max_running: usize) {
         if self.size.is_some() && !self.slowed {
-            *self = Self::new(runnable);
+            *self = Self::new(max_running);
         }
     }
 
-    /// A call has waited too long.
-    pub(crate) fn late(&mut self, runnable: usize) {
-        *self = Self { slowed: true, ..Self::new(runnable) };
+    /// Resets the limit to its minimum, because a call had to wait too long.
+    pub(crate) fn late(&mut self, max_running: usize) {
+        *self = Self { slowed: true, ..Self::new(max_running) };
     }
 
-    /// Whether it has a bound because a call was late.
     pub(crate) fn is_slowed(&self) -> bool {
         self.slowed && self.size.is_some()
     }
 }
 
-fn least(runnable: usize) -> usize {
-    runnable.max(1).saturating_mul(LEAST)
+fn least(max_running: usize) -> usize {
+    max_running.max(1).saturating_mul(LEAST)
 }
 
 #[cfg(test)]
@@ -87,9 +87,9 @@ mod tests {
 
     #[test]
     fn it_is_never_smaller_than_what_may_compute_nor_closed_for_good() {
-        for runnable in [0, 1, 4, 100, usize::MAX] {
-            let window = Window::new(runnable);
-            assert!(window.size() >= Some(runnable.max(1)), "{runnable}");
+        for max_running in [0, 1, 4, 100, usize::MAX] {
+            let window = Window::new(max_running);
+            assert!(window.size() >= Some(max_running.max(1)), "{max_running}");
         }
         assert_eq!(after(Window::new(100), 200).size(), None);
     }

@@ -1,7 +1,7 @@
-//! The compile worker: what runs in the process that compiles one component.
+//! The compile worker: the process that compiles one component.
 //!
-//! It limits itself before it reads: the component is a stranger's, and a compiler is a large program. It gets the
-//! component on standard input and answers on standard output; [`frame`](crate::frame) says how.
+//! It limits itself before it reads anything, because the component is untrusted and a compiler is a large program. It
+//! reads the component from standard input and answers on standard output, in the format of [`frame`](crate::frame).
 
 use std::ffi::OsString;
 use std::fs;
@@ -16,28 +16,28 @@ use rustix::process::{
 use crate::engine;
 use crate::frame::{self, Answer};
 
-/// A tenth of what others have on a full processor. With the lowest of all, a start on a machine that is busy with
-/// something else would wait for minutes.
+/// Gives the compiler about a tenth of a normal process's share on a busy processor. With the lowest priority, starting
+/// a host on a busy machine would take minutes.
 pub(crate) const LOW_PRIORITY: i32 = 10;
 
-/// Standard input, output and error, and what the engine looks up in `/proc` and `/sys`.
+/// Standard input, output and error, and the files in `/proc` and `/sys` that the engine reads.
 const OPEN_FILES: u64 = 16;
 
-/// The exit status of a worker that was started wrongly, or whose host is gone.
+/// The exit status if the worker was started wrongly or its host is gone.
 const UNUSABLE: u8 = 64;
 
-/// What the host says on the worker's command line.
+/// The arguments that the host passes to the worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Orders {
-    /// The host's process.
+    /// The host's process ID.
     pub(crate) host: i32,
-    /// Bytes of address space.
+    /// Maximum address space, in bytes.
     pub(crate) memory: u64,
-    /// Seconds on a processor.
+    /// Maximum processor time, in seconds.
     pub(crate) seconds: u64,
-    /// The largest component, in bytes.
+    /// Maximum size of the component, in bytes.
     pub(crate) component: u64,
-    /// Whether it gives way to everything else.
+    /// Whether to run at low priority.
     pub(crate) gives_way: bool,
 }
 
@@ -61,11 +61,11 @@ impl Orders {
     }
 }
 
-/// Compiles one component and ends: what a process does that [`CompileWorker`](crate::CompileWorker) started. The
-/// arguments are those that the sandbox added.
+/// Compiles one component: the main function of a process that [`CompileWorker`](crate::CompileWorker) started. Expects
+/// the arguments that the sandbox added.
 ///
-/// The process must have one thread and be of no other use: it gives up its priority, its session and most of its
-/// limits.
+/// The process must have only one thread and do nothing else, because this lowers its priority and most of its limits
+/// and starts a new session.
 #[must_use]
 pub fn compile_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
@@ -75,7 +75,7 @@ pub fn compile_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // The host reads it; who else started this does, too.
+            // The host reads this, and so does anyone who starts the worker by hand.
             let _ = writeln!(io::stderr(), "compile worker: {error}");
             ExitCode::from(UNUSABLE)
         }
@@ -84,19 +84,20 @@ pub fn compile_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode
 
 fn confine(orders: Orders) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    // The host may have died before that was set.
+    // The host may have died before the signal was set.
     if getppid() != Pid::from_raw(orders.host) {
         return Err(io::Error::other("the host that started this is gone"));
     }
-    // A session of its own: no terminal's signals. It has one already where it leads a group.
+    // A new session receives no signals from a terminal. This fails only if the process already leads a group.
     let _ = setsid();
     if orders.gives_way {
         setpriority_process(None, LOW_PRIORITY)?;
-        // Where each session is scheduled as one, a priority counts only within it; this is the session's own.
+        // If the kernel schedules each session as a group, a priority counts only within the session. This sets the
+        // session's own priority.
         let _ = fs::write("/proc/self/autogroup", LOW_PRIORITY.to_string());
     }
     limit(Resource::As, orders.memory, orders.memory)?;
-    // The first is a signal of its own, so that the host sees which limit it was.
+    // The soft limit sends a distinct signal, so the host knows which limit was exceeded.
     limit(Resource::Cpu, orders.seconds, orders.seconds.saturating_add(1))?;
     limit(Resource::Nofile, OPEN_FILES, OPEN_FILES)?;
     limit(Resource::Fsize, 0, 0)?;
@@ -104,7 +105,7 @@ fn confine(orders: Orders) -> io::Result<()> {
 }
 
 fn limit(resource: Resource, soft: u64, hard: u64) -> io::Result<()> {
-    // What the host itself may not have can't be had here.
+    // A process can't raise a limit above the one it inherited.
     let most = rustix::process::getrlimit(resource).maximum.unwrap_or(u64::MAX);
     let limits = Rlimit { current: Some(soft.min(most)), maximum: Some(hard.min(most)) };
     Ok(setrlimit(resource, limits)?)

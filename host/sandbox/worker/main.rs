@@ -1,4 +1,4 @@
-//! The compile worker of the tests.
+//! The compile worker for the tests.
 
 use std::process::ExitCode;
 

@@ -1,14 +1,14 @@
-//! The host's own store: which messages were handled (S-5).
+//! Remembers which messages were handled, for deduplication (S-5).
 //!
-//! [`SqliteState`] outlives the host; [`MemoryState`] does not. Both answer behind
-//! [`State`](pumphouse_contract::ports::State), and neither says that a message was handled before its mark was
-//! stored.
+//! [`SqliteState`] survives a restart, [`MemoryState`] doesn't. Both implement
+//! [`State`](pumphouse_contract::ports::State), and report a message as handled only after its mark was stored.
 
+mod database;
 mod memory;
 mod sqlite;
 mod store;
 mod writer;
 
+pub use database::{FILE, StateOpenError};
 pub use memory::MemoryState;
 pub use sqlite::SqliteState;
-pub use store::{FILE, StateOpenError};

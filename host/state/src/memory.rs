@@ -1,21 +1,27 @@
-//! The store that ends with the host.
+//! Deduplication state in memory. It is lost when the host stops.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
+use tokio::time::Instant;
 
-/// How many marks are kept at most, unless said otherwise.
+/// Default maximum number of marks.
 const MOST: usize = 1_000_000;
 
-/// How many expired marks one commit removes at most.
+/// Maximum number of expired marks that one commit removes.
 const PURGE: usize = 8;
 
-/// Marks in memory, for hosts whose broker is in memory too.
+/// How long to remember calls that began but never ended.
+const UNFINISHED_CALLS_TTL: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+
+/// Stores marks in memory, for hosts whose broker is in memory too.
 ///
-/// Bounded twice: by the time-to-live, and by a number. Past the number the marks that would expire next are
-/// forgotten, with one warning, and a duplicate of theirs is handled again, as at-least-once allows.
+/// Marks expire after their time-to-live, and their number is limited. Beyond the limit, the store logs one warning
+/// and drops the marks that would expire next. Duplicates of those messages are handled again, which at-least-once
+/// delivery allows.
 #[derive(Debug)]
 pub struct MemoryState {
     marks: Mutex<Marks>,
@@ -30,9 +36,11 @@ struct Marks {
     now: Option<Timestamp>,
     next: u64,
     warned: bool,
+    /// The number of unfinished calls, and when the last one began.
+    unfinished_calls: HashMap<MarkKey, (u32, Instant)>,
 }
 
-/// Where a mark stands in the order of expiry; the number keeps marks of one time apart.
+/// A mark's position in the order of expiry. The number distinguishes marks that expire at the same time.
 type Place = (Timestamp, u64);
 
 impl Default for MemoryState {
@@ -42,25 +50,25 @@ impl Default for MemoryState {
 }
 
 impl MemoryState {
-    /// An empty store for a million marks.
+    /// Creates an empty store for up to a million marks.
     #[must_use]
     pub fn new() -> Self {
         Self::holding(MOST)
     }
 
-    /// An empty store that holds at most so many marks, and one at least.
+    /// Creates an empty store for up to `most` marks, but at least one.
     #[must_use]
     pub fn holding(most: usize) -> Self {
         Self { marks: Mutex::default(), most: most.max(1) }
     }
 
-    /// How many marks are held, those that are expired but not yet removed included.
+    /// The number of marks, including expired ones that aren't removed yet.
     #[must_use]
     pub fn len(&self) -> usize {
         self.lock().by_key.len()
     }
 
-    /// Whether no mark is held.
+    /// Whether the store has no marks.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -89,7 +97,7 @@ impl Marks {
         self.fit(most);
     }
 
-    /// More go than come, so what has expired never piles up.
+    /// Removes more marks than a commit adds, so expired ones can't accumulate.
     fn purge(&mut self) {
         let Some(now) = self.now else { return };
         for _ in 0..PURGE {
@@ -104,9 +112,14 @@ impl Marks {
         while self.by_key.len() > most {
             self.forget_first();
             if !std::mem::replace(&mut self.warned, true) {
-                tracing::warn!(most, "marks in memory are forgotten before their time");
+                tracing::warn!(most, "deduplication memory full: oldest entries dropped");
             }
         }
+    }
+
+    fn unfinished_calls(&mut self, key: &MarkKey) -> u32 {
+        self.unfinished_calls.retain(|_, (_, began)| began.elapsed() < UNFINISHED_CALLS_TTL);
+        self.unfinished_calls.get(key).map_or(0, |(count, _)| *count)
     }
 
     fn forget_first(&mut self) {
@@ -130,6 +143,27 @@ impl State for MemoryState {
         self.lock().store(commit, self.most);
         Box::pin(std::future::ready(Ok(())))
     }
+
+    fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
+        let calls = self.lock().unfinished_calls(key);
+        Box::pin(std::future::ready(Ok(calls)))
+    }
+
+    fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
+        let mut marks = self.lock();
+        let calls = marks.unfinished_calls(key).saturating_add(1);
+        marks.unfinished_calls.insert(key.clone(), (calls, Instant::now()));
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
+        self.lock().unfinished_calls.remove(key);
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 #[cfg(test)]
@@ -141,7 +175,7 @@ mod tests {
         Commit { mark, until: Timestamp(until) }
     }
 
-    /// S-5: a TTL bounds the store.
+    /// S-5: the time-to-live limits the size of the store.
     #[tokio::test]
     async fn s_5_expired_marks_are_removed_as_new_ones_come() {
         let state = MemoryState::new();
@@ -162,6 +196,17 @@ mod tests {
         assert_eq!(state.len(), 10);
         assert!(!state.seen(&commit(89, 0).mark, Timestamp(1)).await.unwrap());
         assert!(state.seen(&commit(90, 0).mark, Timestamp(1)).await.unwrap());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unfinished_calls_are_forgotten_after_14_days() {
+        let state = MemoryState::new();
+        let key = commit(1, 0).mark;
+        state.call_began(&key).await.unwrap();
+        tokio::time::advance(UNFINISHED_CALLS_TTL - Duration::from_secs(1)).await;
+        assert_eq!(state.unfinished_calls(&key).await.unwrap(), 1);
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert_eq!(state.unfinished_calls(&key).await.unwrap(), 0);
     }
 
     #[tokio::test]

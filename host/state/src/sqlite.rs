@@ -1,4 +1,4 @@
-//! The store that outlives the host.
+//! Deduplication state that survives a restart.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,26 +8,27 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::store::{StateOpenError, Store};
+use crate::database::StateOpenError;
+use crate::store::{Store, Write};
 use crate::writer::{self, Request};
 
-/// How many requests wait for the thread; whoever has one more waits to hand it over.
-const QUEUE: usize = 1024;
+/// Maximum number of requests that wait for the thread. Further callers wait until there is space.
+pub(crate) const QUEUE: usize = 1024;
 
-/// How long an answer may take before the store counts as failed.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time for an answer. After that, the request fails.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Marks in a SQLite database, `state.db` in the state directory.
+/// Stores marks in a SQLite database, `state.db` in the state directory.
 ///
-/// A thread of its own owns the database, so nothing here blocks the runtime. What is asked for while it syncs is
-/// stored by one transaction. A commit has ended only when it is on the disk. Calls wait at most 30 s; a call
-/// that gave up may still have stored its mark, which then makes the redelivery a duplicate of a message that
-/// was handled.
+/// A dedicated thread uses the database, so no call blocks the runtime. Requests that arrive during a sync share the
+/// next transaction. A commit completes only after it is on the disk. A call fails after 10 s without an answer, but
+/// its mark may still be stored. The redelivery then counts as a duplicate, which is correct because the message was
+/// handled.
 ///
-/// Expired marks are removed with each transaction, and once a second while marks are only read; the time that
-/// counts is the one that callers pass.
+/// Each transaction removes some expired marks. If marks are only read, this happens once a second. The time that
+/// callers pass decides which marks have expired.
 ///
-/// Dropping it ends the thread once what was asked for is done; [`close`](Self::close) waits for that.
+/// Dropping the store ends the thread after the pending requests. [`close`](Self::close) waits for that.
 #[derive(Debug)]
 pub struct SqliteState {
     requests: mpsc::Sender<Request>,
@@ -35,11 +36,12 @@ pub struct SqliteState {
 }
 
 impl SqliteState {
-    /// Opens the store in `directory`, which is made where it is missing. Blocks: it belongs to the start.
+    /// Opens the store in `directory`, which is created if it doesn't exist. Blocks, so call it during startup. If
+    /// the file is locked or damaged, or the disk is full, requests fail until the problem is solved.
     ///
     /// # Errors
-    /// The directory can't be made; the file can't be opened, is damaged, belongs to another program or was
-    /// written by a later version.
+    /// Fails if the directory can't be created, or if the file can't be opened, belongs to another program or was
+    /// written by a newer version.
     pub fn open(directory: &Path) -> Result<Self, StateOpenError> {
         let store = Store::open(directory)?;
         let file = store.path().to_owned();
@@ -51,7 +53,7 @@ impl SqliteState {
         Ok(Self { requests: sender, path: file.display().to_string().into() })
     }
 
-    /// Does what was asked for, closes the database and ends the thread. Later calls fail. Waits at most 30 s.
+    /// Completes the pending requests, closes the database and ends the thread. Later calls fail. Waits at most 10 s.
     pub async fn close(&self) {
         let (sender, closed) = oneshot::channel();
         let asked = async {
@@ -60,7 +62,7 @@ impl SqliteState {
             }
         };
         if tokio::time::timeout(ANSWER_TIMEOUT, asked).await.is_err() {
-            tracing::warn!(path = %self.path, "state store did not close in time");
+            tracing::warn!(path = %self.path, "state store not closed in time");
         }
     }
 
@@ -75,7 +77,7 @@ impl SqliteState {
         };
         tokio::time::timeout(ANSWER_TIMEOUT, asked)
             .await
-            .unwrap_or_else(|_| Err(self.error("no answer within 30 s")))
+            .unwrap_or_else(|_| Err(self.error("no answer within 10 s")))
     }
 
     fn error(&self, text: &str) -> StateError {
@@ -93,6 +95,22 @@ impl State for SqliteState {
     }
 
     fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(self.ask(move |reply| Request::Commit(commit, reply)))
+        Box::pin(self.ask(move |reply| Request::Write(Write::Mark(commit), reply)))
+    }
+
+    fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
+        Box::pin(self.ask(move |reply| Request::UnfinishedCalls(key.clone(), reply)))
+    }
+
+    fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
+        Box::pin(self.ask(move |reply| Request::Write(Write::CallBegan(key.clone()), reply)))
+    }
+
+    fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
+        Box::pin(self.ask(move |reply| Request::Write(Write::CallEnded(key.clone()), reply)))
+    }
+
+    fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
+        Box::pin(self.ask(Request::Check))
     }
 }

@@ -1,44 +1,48 @@
-//! The thread that owns the database. What came while it was syncing is stored by its next transaction.
+//! The thread that uses the database. Changes that arrive during a sync share the next transaction.
 
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{Commit, MarkKey, StateError};
+use pumphouse_contract::ports::{MarkKey, StateError};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::store::Store;
+use crate::sqlite::QUEUE;
+use crate::store::{Store, Write};
 
-/// The most requests of one round, and so the most marks of one transaction.
-const ROUND: usize = 256;
+/// Maximum number of requests in one round. It includes all that wait, so that each is answered within one round.
+const ROUND: usize = QUEUE;
 
-/// How often expired marks are removed while nothing is stored.
+/// How often to remove expired marks if nothing is written.
 const PURGE_EVERY: Duration = Duration::from_secs(1);
 
-/// Where an answer goes.
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, StateError>>;
 
-/// What the thread can be asked for.
+/// A request to the thread.
 #[derive(Debug)]
 pub(crate) enum Request {
-    /// Whether a message is remembered.
+    /// Whether a message was handled.
     Seen(MarkKey, Timestamp, Reply<bool>),
-    /// That a message is remembered from now on.
-    Commit(Commit, Reply<()>),
-    /// That the database is closed; told once it is.
+    /// The number of calls for a message that never ended.
+    UnfinishedCalls(MarkKey, Reply<u32>),
+    Write(Write, Reply<()>),
+    /// Checks that marks can be stored.
+    Check(Reply<()>),
+    /// Closes the database, then answers.
     Close(oneshot::Sender<()>),
 }
 
-/// Answers until it is told to close, or nobody can ask any more.
+/// Answers requests until one closes the store or all senders are dropped.
 pub(crate) fn run(mut store: Store, mut requests: mpsc::Receiver<Request>) {
     let mut round = Vec::with_capacity(ROUND);
     let mut closing = Vec::new();
     let mut purged = Instant::now();
     while closing.is_empty() && requests.blocking_recv_many(&mut round, ROUND) > 0 {
-        let commits = answer_reads(&mut store, round.drain(..), &mut closing);
-        if !commits.is_empty() {
-            answer_commits(&mut store, commits);
+        store.begin_round();
+        let writes = answer_reads(&mut store, round.drain(..), &mut closing);
+        if !writes.is_empty() {
+            answer_writes(&mut store, writes);
             purged = Instant::now();
-        } else if purged.elapsed() >= PURGE_EVERY {
+        } else if purged.elapsed() >= PURGE_EVERY && !store.has_failed() {
             purge(&mut store);
             purged = Instant::now();
         }
@@ -50,29 +54,35 @@ pub(crate) fn run(mut store: Store, mut requests: mpsc::Receiver<Request>) {
     }
 }
 
-/// Reads come first: nobody may take a mark for stored that is only about to be.
+/// Answers reads before the writes of the same round, so that no caller relies on a mark that isn't stored yet.
 fn answer_reads(
     store: &mut Store,
     round: impl Iterator<Item = Request>,
     closing: &mut Vec<oneshot::Sender<()>>,
-) -> Vec<(Commit, Reply<()>)> {
-    let mut commits = Vec::new();
+) -> Vec<(Write, Reply<()>)> {
+    let mut writes = Vec::new();
     for request in round {
         match request {
             Request::Seen(key, now, reply) => {
                 let _ = reply.send(store.seen(&key, now));
             }
-            Request::Commit(commit, reply) => commits.push((commit, reply)),
+            Request::UnfinishedCalls(key, reply) => {
+                let _ = reply.send(store.unfinished_calls(&key));
+            }
+            Request::Write(write, reply) => writes.push((write, reply)),
+            Request::Check(reply) => {
+                let _ = reply.send(store.check());
+            }
             Request::Close(closed) => closing.push(closed),
         }
     }
-    commits
+    writes
 }
 
-/// A caller that is gone is no reason not to store: its message was handled.
-fn answer_commits(store: &mut Store, commits: Vec<(Commit, Reply<()>)>) {
-    let (commits, replies): (Vec<_>, Vec<_>) = commits.into_iter().unzip();
-    let stored = store.commit(&commits);
+/// Writes even if a caller has stopped waiting, because its message was handled.
+fn answer_writes(store: &mut Store, writes: Vec<(Write, Reply<()>)>) {
+    let (writes, replies): (Vec<_>, Vec<_>) = writes.into_iter().unzip();
+    let stored = store.write(&writes);
     for reply in replies {
         let _ = reply.send(stored.clone());
     }
@@ -80,6 +90,6 @@ fn answer_commits(store: &mut Store, commits: Vec<(Commit, Reply<()>)>) {
 
 fn purge(store: &mut Store) {
     if let Err(error) = store.purge() {
-        tracing::warn!(%error, "expired marks could not be removed");
+        tracing::debug!(%error, "expired entries not removed");
     }
 }

@@ -1,6 +1,6 @@
-//! What every store promises (S-5), and what the durable one promises beyond that.
+//! What every store guarantees (S-5), and what the durable one adds.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot set itself up should say so at once")]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ async fn seen(state: &dyn State, mark: &MarkKey, now: u64) -> bool {
     state.seen(mark, Timestamp(now)).await.unwrap()
 }
 
-/// The stores under test; the directory lives as long as they do.
+/// All stores. The directory must live as long as they do.
 fn every_store() -> (tempfile::TempDir, Vec<Arc<dyn State>>) {
     let directory = tempfile::tempdir().unwrap();
     let durable = SqliteState::open(directory.path()).unwrap();
@@ -36,7 +36,7 @@ fn other_program(directory: &Path) -> Connection {
     Connection::open(directory.join(FILE)).unwrap()
 }
 
-/// S-5, FR-14: only a commit makes a message a duplicate, and only for its time.
+/// S-5: a message becomes a duplicate only with its commit, and only until its mark expires.
 #[tokio::test]
 async fn s_5_a_message_is_a_duplicate_from_its_commit_until_its_time_is_over() {
     let (_directory, stores) = every_store();
@@ -50,7 +50,7 @@ async fn s_5_a_message_is_a_duplicate_from_its_commit_until_its_time_is_over() {
     }
 }
 
-/// S-5: a redelivery that is handled again after its time is remembered anew; a shorter time shortens nothing.
+/// S-5: committing a message again can extend its mark, but never shortens it.
 #[tokio::test]
 async fn s_5_the_longest_time_counts() {
     let (_directory, stores) = every_store();
@@ -63,9 +63,9 @@ async fn s_5_the_longest_time_counts() {
     }
 }
 
-/// FR-16: what one consumer handled says nothing about another.
+/// A message that one consumer handled is new to every other consumer.
 #[tokio::test]
-async fn fr_16_a_mark_counts_for_its_tenant_subscription_and_leg_alone() {
+async fn a_mark_counts_for_its_tenant_subscription_and_leg_alone() {
     let (_directory, stores) = every_store();
     for state in stores {
         state.commit(commit(&mark(ORDERS, "m-1"), 5000)).await.unwrap();
@@ -77,6 +77,49 @@ async fn fr_16_a_mark_counts_for_its_tenant_subscription_and_leg_alone() {
         assert!(!seen(&*state, &mark(ORDERS, "m-2"), 1).await);
         assert!(seen(&*state, &mark(ORDERS, "m-1"), 1).await);
     }
+}
+
+/// C-17: only calls that never ended count, each for its own message and handler.
+#[tokio::test]
+async fn c_17_calls_that_never_ended_are_counted() {
+    let (_directory, stores) = every_store();
+    for state in stores {
+        let one = mark(ORDERS, "m-1");
+        for begun in 0..3 {
+            assert_eq!(state.unfinished_calls(&one).await.unwrap(), begun);
+            state.call_began(&one).await.unwrap();
+        }
+        let others = [mark(ORDERS, "m-2"), mark("umbra/orders/acme/orders", "m-1")];
+        for other in &others {
+            assert_eq!(state.unfinished_calls(other).await.unwrap(), 0);
+        }
+        state.call_ended(&one).await.unwrap();
+        assert_eq!(state.unfinished_calls(&one).await.unwrap(), 0);
+        state.check().await.unwrap();
+    }
+}
+
+/// C-17: copies the files as a killed host would leave them.
+#[tokio::test]
+async fn c_17_an_unfinished_call_outlives_a_killed_host_for_14_days() {
+    let (directory, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let state = SqliteState::open(directory.path()).unwrap();
+    let one = mark(ORDERS, "m-1");
+    state.call_began(&one).await.unwrap();
+    for file in [FILE.to_owned(), format!("{FILE}-wal")] {
+        std::fs::copy(directory.path().join(&file), copy.path().join(&file)).unwrap();
+    }
+    let again = SqliteState::open(copy.path()).unwrap();
+    let age = |seconds: i64| {
+        let update = "UPDATE unfinished_calls SET last_began = last_began - ?1";
+        assert_eq!(other_program(copy.path()).execute(update, [seconds]).unwrap(), 1);
+    };
+    age(14 * 86_400 - 60);
+    assert_eq!(again.unfinished_calls(&one).await.unwrap(), 1);
+    age(120);
+    assert_eq!(again.unfinished_calls(&one).await.unwrap(), 0);
+    again.call_began(&one).await.unwrap();
+    assert_eq!(again.unfinished_calls(&one).await.unwrap(), 1);
 }
 
 #[tokio::test]
@@ -93,7 +136,7 @@ async fn keys_are_compared_byte_for_byte() {
     }
 }
 
-/// S-5: a crash before the acknowledgement makes the redelivery a no-op.
+/// S-5: if the host crashes before the acknowledgement, the redelivery isn't handled again.
 #[tokio::test]
 async fn s_5_marks_outlive_the_host() {
     let directory = tempfile::tempdir().unwrap();
@@ -131,7 +174,7 @@ async fn commits_at_the_same_time_are_all_stored() {
     }
 }
 
-/// S-5: a store that fails never acknowledges. Another program holds the database; it passes.
+/// S-5: a store that fails never acknowledges. Here another program locks the database for a while.
 #[tokio::test]
 async fn s_5_a_locked_store_is_an_error_that_passes() {
     let directory = tempfile::tempdir().unwrap();
@@ -147,7 +190,7 @@ async fn s_5_a_locked_store_is_an_error_that_passes() {
     assert!(seen(&state, &one, 1).await);
 }
 
-/// The one thread of this runtime lets go of the lock that the store waits for.
+/// The store waits for a lock that this runtime's only thread releases.
 #[tokio::test(flavor = "current_thread")]
 async fn a_store_that_waits_does_not_block_the_runtime() {
     let directory = tempfile::tempdir().unwrap();
@@ -163,7 +206,7 @@ async fn a_store_that_waits_does_not_block_the_runtime() {
     stored.unwrap();
 }
 
-/// S-5: a store that fails never acknowledges, whatever broke it.
+/// S-5: a store that fails never acknowledges, whatever the cause.
 #[tokio::test]
 async fn s_5_a_broken_store_is_an_error_for_reading_and_writing() {
     let directory = tempfile::tempdir().unwrap();
@@ -179,26 +222,6 @@ async fn s_5_a_broken_store_is_an_error_for_reading_and_writing() {
 }
 
 #[tokio::test]
-async fn a_damaged_file_is_an_error_and_stays_one() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join(FILE);
-    let state = SqliteState::open(directory.path()).unwrap();
-    for n in 0..500 {
-        state.commit(commit(&mark(ORDERS, format!("m-{n}")), 5000)).await.unwrap();
-    }
-    state.close().await;
-    let mut bytes = std::fs::read(&path).unwrap();
-    assert!(bytes.len() > 8192, "{}", bytes.len());
-    bytes[4096..].fill(0xa5);
-    std::fs::write(&path, bytes).unwrap();
-    let state = SqliteState::open(directory.path()).unwrap();
-    let first = state.seen(&mark(ORDERS, "m-1"), Timestamp(1)).await.unwrap_err();
-    assert!(first.text.contains("malformed"), "{first}");
-    let second = state.commit(commit(&mark(ORDERS, "new"), 5000)).await.unwrap_err();
-    assert!(second.text.contains("stopped after an earlier error"), "{second}");
-}
-
-#[tokio::test]
 async fn a_closed_store_answers_with_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let state = SqliteState::open(directory.path()).unwrap();
@@ -209,6 +232,33 @@ async fn a_closed_store_answers_with_an_error() {
     assert!(!directory.path().join(format!("{FILE}-wal")).exists(), "the log of writes was left");
 }
 
+#[tokio::test]
+async fn a_store_of_the_first_version_is_migrated() {
+    let directory = tempfile::tempdir().unwrap();
+    other_program(directory.path())
+        .execute_batch(
+            "CREATE TABLE marks (
+                scope TEXT NOT NULL,
+                key TEXT NOT NULL,
+                until INTEGER NOT NULL,
+                PRIMARY KEY (scope, key)
+            ) STRICT, WITHOUT ROWID;
+            CREATE INDEX marks_by_until ON marks (until);
+            INSERT INTO marks VALUES ('acme/orders/acme/orders', 'm-1', 5000);
+            PRAGMA application_id = 0x50554d50;
+            PRAGMA user_version = 1;",
+        )
+        .unwrap();
+    for calls in [0, 1] {
+        let state = SqliteState::open(directory.path()).unwrap();
+        let one = mark(ORDERS, "m-1");
+        assert!(seen(&state, &one, 1000).await);
+        assert_eq!(state.unfinished_calls(&one).await.unwrap(), calls);
+        state.call_began(&one).await.unwrap();
+        state.close().await;
+    }
+}
+
 #[test]
 fn a_store_of_a_later_version_is_refused_and_left_alone() {
     let directory = tempfile::tempdir().unwrap();
@@ -216,7 +266,7 @@ fn a_store_of_a_later_version_is_refused_and_left_alone() {
     other_program(directory.path()).pragma_update(None, "user_version", 7).unwrap();
     let error = SqliteState::open(directory.path()).unwrap_err();
     let text = error.to_string();
-    assert!(matches!(error, StateOpenError::Newer { found: 7, known: 1, .. }), "{text}");
+    assert!(matches!(error, StateOpenError::Newer { found: 7, known: 2, .. }), "{text}");
     assert!(text.contains("schema version 7") && text.contains(FILE), "{text}");
     let version: i64 = other_program(directory.path())
         .pragma_query_value(None, "user_version", |row| row.get(0))
@@ -230,15 +280,6 @@ fn what_is_not_a_store_is_refused() {
     other_program(foreign.path()).execute_batch("CREATE TABLE notes (text)").unwrap();
     let error = SqliteState::open(foreign.path()).unwrap_err();
     assert!(matches!(error, StateOpenError::Foreign { .. }), "{error}");
-
-    let text = tempfile::tempdir().unwrap();
-    std::fs::write(
-        text.path().join(FILE),
-        "not a database, but long enough to be read as one ".repeat(40),
-    )
-    .unwrap();
-    let error = SqliteState::open(text.path()).unwrap_err();
-    assert!(matches!(error, StateOpenError::Database { .. }), "{error}");
 
     let file = tempfile::NamedTempFile::new().unwrap();
     let error = SqliteState::open(&file.path().join("below")).unwrap_err();

@@ -1,7 +1,7 @@
-//! What can be seen of a running host: metrics, and the format of its logs.
+//! Metrics and logs of a running host.
 //!
-//! The names of metrics are in [`names`] alone. The trace context of messages is
-//! [`pumphouse_contract::trace`], since the pump reads it.
+//! [`names`] defines the names of all metrics. The trace context of messages is in [`pumphouse_contract::trace`],
+//! because the pump reads it.
 
 mod logs;
 mod metrics;

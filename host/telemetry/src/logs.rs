@@ -1,4 +1,4 @@
-//! Where log lines go and how they look.
+//! Sets up logging.
 
 mod json;
 mod text;
@@ -12,28 +12,29 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
 
-/// How lines look.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LogFormat {
-    /// Text on a terminal, JSON elsewhere.
+    /// Text if standard error is a terminal, else JSON.
     #[default]
     Auto,
-    /// One line of text an event, for people.
+    /// One line of text for each event.
     Text,
-    /// One line of JSON an event, for programs.
+    /// One line of JSON for each event.
     Json,
 }
 
-/// What is logged, and how.
+/// What to log, and in which format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSettings {
-    /// How lines look.
+    /// The format of log lines.
     pub format: LogFormat,
-    /// Directives such as `info` or `warn,pumphouse_pump=debug`. The variable `RUST_LOG` takes their place where
-    /// it is set and not empty.
+    /// Directives such as `info` or `warn,pumphouse_pump=debug`. The variable `RUST_LOG` replaces them if it is set
+    /// and not empty.
     pub filter: String,
-    /// Directives beneath those, for libraries that say more than their user can act on, such as `client=error`. They
-    /// hold until `filter` or `RUST_LOG` names the same target or a closer one: `info` alone leaves them in force.
+    /// Default directives for libraries that log more than users can act on, such as `client=error`. They apply until
+    /// `filter` or `RUST_LOG` names the same target or a more specific one. A general level such as `info` doesn't
+    /// replace them.
     pub beneath: String,
 }
 
@@ -43,31 +44,31 @@ impl Default for LogSettings {
     }
 }
 
-/// Why nothing can be logged.
+/// Why logging couldn't be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The directives can't be read.
+    /// The directives are invalid.
     #[error("log filter {filter:?} from {origin} is not valid")]
     Filter {
         /// The directives.
         filter: String,
         /// Where they came from.
         origin: &'static str,
-        /// What is wrong with them.
+        /// The parser's error.
         source: ParseError,
     },
-    /// This process logs already.
+    /// Logging is already set up.
     #[error("logs are set up already")]
     SetUpAlready(#[source] tracing_subscriber::util::TryInitError),
 }
 
-/// Sends what this process logs to standard error, for the rest of its life.
+/// Sends the log of this process to standard error until it ends.
 ///
-/// A line is written by the thread that logs it, as a whole: a line that was logged survives a crash, and whoever
-/// reads standard error must keep up. No value can end a line or start another, in either format.
+/// The thread that logs an event also writes its line, in one call. The line therefore survives a crash, but a slow
+/// reader of standard error slows the host down. In both formats, a value can't end a line or forge another one.
 ///
 /// # Errors
-/// The directives are not valid, or this was called before.
+/// Fails if the directives are invalid or logging is already set up.
 pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
     let from_variable = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
     let (text, origin) = from_variable

@@ -28,7 +28,7 @@ pub use accounts::OTHER;
 /// The media type of [`Metrics::encode`].
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// What names a subscription in the labels of its metrics.
+/// The labels of a subscription's metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subscription<'a> {
     /// Its name.
@@ -37,13 +37,13 @@ pub struct Subscription<'a> {
     pub tenant: &'a str,
     /// Its handler: `tenant/name`.
     pub handler: &'a str,
-    /// The `messaging.system` of its source.
+    /// OpenTelemetry's `messaging.system` for its source.
     pub system: &'a str,
-    /// Its source as configured.
+    /// Its source, as configured.
     pub source: &'a str,
 }
 
-/// Every metric of one host. Clones are handles of the same.
+/// All metrics of a host. Clones share the same values.
 #[derive(Debug, Clone)]
 pub struct Metrics(Arc<Inner>);
 
@@ -55,7 +55,7 @@ struct Inner {
     accounts: Arc<Accounts>,
 }
 
-/// How many handlers have series of their own, where nothing else is said.
+/// Default maximum number of handlers with separate series.
 const DEFAULT_HANDLERS: usize = 1_000;
 
 impl Default for Metrics {
@@ -65,14 +65,14 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Metrics in which nothing was seen yet, with series of their own for at most a thousand handlers.
+    /// Creates empty metrics with separate series for up to a thousand handlers.
     #[must_use]
     pub fn new() -> Self {
         Self::with_handlers(DEFAULT_HANDLERS)
     }
 
-    /// Metrics in which nothing was seen yet. At most so many handlers, and as many tenants, have series of their own
-    /// in what is counted by [`Metrics::accounts`]; the others are summed as [`OTHER`].
+    /// Creates empty metrics. In the usage from [`Metrics::accounts`], at most `most` handlers and as many tenants
+    /// have separate series. The others are summed as [`OTHER`].
     #[must_use]
     pub fn with_handlers(most: usize) -> Self {
         let mut registry = Registry::default();
@@ -84,19 +84,19 @@ impl Metrics {
         Self(Arc::new(Inner { registry, families, sampled, accounts }))
     }
 
-    /// What records a subscription's events: a few atomic additions each, without a lock or an allocation. (The
-    /// first failure of its kind makes its histogram, and that takes both.)
+    /// Returns an observer that records a subscription's events. Recording takes a few atomic additions, without
+    /// locks or allocations. Only the first failure of each kind needs both, to create its histogram.
     ///
-    /// Its counters exist from now on at 0, so that an alert sees the first event. The same labels give the same
-    /// counters, also after a reload.
+    /// The counters start at 0 immediately, so that alerts notice the first event. The same labels return the same
+    /// counters, even after a reload.
     #[must_use]
     pub fn subscription(&self, subscription: Subscription<'_>) -> Arc<dyn Observer> {
         Arc::new(Recorder::new(&self.0.families, subscription))
     }
 
-    /// Replaces what is sampled rather than counted: deliveries in progress, readiness, versions of handlers,
-    /// whether the configuration on disk is refused. What is no longer listed is no longer shown. To be called
-    /// before each [`encode`](Self::encode).
+    /// Replaces the sampled values: deliveries in progress, readiness, handler versions, and whether the
+    /// configuration file was rejected. Subscriptions and handlers that aren't listed disappear. Call this before
+    /// each [`encode`](Self::encode).
     pub fn refresh(
         &self,
         subscriptions: &[SubscriptionStatus],
@@ -106,36 +106,36 @@ impl Metrics {
         self.0.sampled.refresh(subscriptions, handlers, configuration_rejected);
     }
 
-    /// Takes note of what tenants and handlers have used so far. To be called before each
-    /// [`encode`](Self::encode), and before [`refresh`](Self::refresh).
+    /// Updates the usage of tenants and handlers. Call this before each [`encode`](Self::encode), and before
+    /// [`refresh`](Self::refresh).
     pub fn accounts(&self, tenants: &[TenantStatus]) {
         self.0.accounts.look(tenants);
     }
 
-    /// Notes how full a rejection destination is. What is not known is not shown; a
-    /// [`refresh`](Self::refresh) without the subscription forgets it.
+    /// Sets the depth of a rejection destination. Unknown values aren't shown. A [`refresh`](Self::refresh) without
+    /// the subscription removes it.
     pub fn depth(&self, subscription: &str, destination: Destination, depth: Depth) {
         self.0.sampled.depth(subscription, destination, depth);
     }
 
-    /// Notes how many messages a subscription's source holds ahead of the handlers; a
-    /// [`refresh`](Self::refresh) without the subscription forgets it.
+    /// Sets the number of messages that a subscription's source has buffered. A [`refresh`](Self::refresh) without
+    /// the subscription removes it.
     pub fn held(&self, subscription: &str, messages: usize) {
         self.0.sampled.held(subscription, messages);
     }
 
-    /// Notes how many messages a subscription's source has got again, so far, while they were handled; a
-    /// [`refresh`](Self::refresh) without the subscription forgets it.
+    /// Sets the total number of messages that the broker delivered again while a handler was working on them. A
+    /// [`refresh`](Self::refresh) without the subscription removes it.
     pub fn delivered_again(&self, subscription: &str, messages: u64) {
         self.0.sampled.delivered_again(subscription, messages);
     }
 
-    /// Every metric as OpenMetrics text.
+    /// Returns all metrics as OpenMetrics text.
     #[must_use]
     pub fn encode(&self) -> String {
         let mut text = String::new();
         if let Err(error) = text::encode(&mut text, &self.0.registry) {
-            tracing::error!(%error, "metrics could not be encoded");
+            tracing::error!(%error, "metrics not encoded");
         }
         text
     }

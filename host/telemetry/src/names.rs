@@ -1,17 +1,16 @@
-//! The name of every metric, as Prometheus shows it.
+//! The names of all metrics, as Prometheus shows them.
 //!
-//! `messaging_…` are OpenTelemetry's messaging conventions (still in development there: read them again before
-//! changing one), `pumphouse_…` are ours. No label ever holds a message's id, key or text: only what the
-//! configuration names, and words from lists in the code.
+//! Names with `messaging_` follow OpenTelemetry's messaging conventions, which are still in development. Labels
+//! contain only names from the configuration or fixed words, never a message's id, key or text.
 
 use prometheus_client::registry::Unit;
 
-/// One metric.
+/// The name and description of a metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Name {
-    /// As it is shown and queried, unit and `_total` included.
+    /// The full name, including the unit and `_total`.
     pub full: &'static str,
-    /// What it says, for people.
+    /// The help text.
     pub help: &'static str,
 }
 
@@ -20,14 +19,14 @@ impl Name {
         Self { full, help }
     }
 
-    /// The name without what its type and its unit append.
+    /// The name without the suffixes for its type and unit.
     pub(crate) fn base(&self) -> &'static str {
         ["_total", "_seconds", "_bytes", "_info"]
             .iter()
             .fold(self.full, |name, suffix| name.strip_suffix(suffix).unwrap_or(name))
     }
 
-    /// The unit, where the name ends in one.
+    /// The unit in the name, if any.
     pub(crate) fn unit(&self) -> Option<Unit> {
         let name = self.full.strip_suffix("_total").unwrap_or(self.full);
         if name.ends_with("_seconds") {
@@ -40,7 +39,7 @@ impl Name {
     }
 }
 
-/// The labels.
+/// The names of all labels.
 pub mod labels {
     /// The subscription, as configured.
     pub const SUBSCRIPTION: &str = "subscription";
@@ -52,232 +51,217 @@ pub mod labels {
     pub const VERSION: &str = "version";
     /// `dead_letter` or `invalid_message`.
     pub const DESTINATION: &str = "destination";
-    /// What became of a delivery.
+    /// The outcome of a delivery.
     pub const OUTCOME: &str = "outcome";
     /// Why a message was rejected.
     pub const REASON: &str = "reason";
-    /// `true` where the message was delivered before; absent where no call was made.
+    /// `true` if the message was delivered before; missing if the handler wasn't called.
     pub const REDELIVERED: &str = "redelivered";
-    /// Which of the ways to fail.
+    /// The kind of fault or error.
     pub const KIND: &str = "kind";
-    /// How a delivery was to be settled: `ack` or `release`.
+    /// The kind of settlement: `ack` or `release`.
     pub const ACTION: &str = "action";
-    /// OpenTelemetry's name of the broker.
+    /// OpenTelemetry's name for the broker.
     pub const SYSTEM: &str = "messaging_system";
     /// The source, as configured.
     pub const SOURCE: &str = "messaging_destination_name";
     /// `receive`, `process`, `settle` or `send`.
     pub const OPERATION: &str = "messaging_operation_name";
-    /// How an operation failed; absent where it did not.
+    /// How an operation failed; missing if it succeeded.
     pub const ERROR: &str = "error_type";
-    /// The key below `limits` of a limit.
+    /// The limit's key in the `limits` section.
     pub const LIMIT: &str = "limit";
 }
 
-/// Seconds of calls.
+/// Duration of handler calls.
 pub const PROCESS_DURATION: Name =
-    Name::new("messaging_process_duration_seconds", "How long calls of the handler took");
-/// Seconds of requests to the broker.
+    Name::new("messaging_process_duration_seconds", "Duration of handler calls");
+/// Duration of requests to the broker, including the time spent waiting for messages.
 pub const OPERATION_DURATION: Name = Name::new(
     "messaging_client_operation_duration_seconds",
-    "How long requests to the broker took, waiting for messages and for a batch included",
+    "Duration of requests to the broker, including the time spent waiting for messages",
 );
-/// Messages received.
+/// Messages received, including redeliveries.
 pub const CONSUMED_MESSAGES: Name = Name::new(
     "messaging_client_consumed_messages_total",
-    "Messages received, redeliveries included",
+    "Messages received, including redeliveries",
 );
-/// Messages published.
+/// Messages published and confirmed.
 pub const SENT_MESSAGES: Name =
     Name::new("messaging_client_sent_messages_total", "Messages published and confirmed");
 
-/// Deliveries by what became of them.
-pub const DELIVERIES: Name =
-    Name::new("pumphouse_deliveries_total", "Deliveries by what became of them");
-/// Earlier deliveries.
+/// Deliveries by outcome.
+pub const DELIVERIES: Name = Name::new("pumphouse_deliveries_total", "Deliveries by outcome");
+/// Number of earlier deliveries of each handled message, 0 for the first.
 pub const DELIVERY_COUNT: Name = Name::new(
     "pumphouse_delivery_count",
-    "How many deliveries came before the one that was handled, 0 for the first",
+    "Number of earlier deliveries of each handled message, 0 for the first",
 );
-/// Faults.
+/// Handler calls that failed, by kind of fault.
 pub const FAULTS: Name =
-    Name::new("pumphouse_faults_total", "Calls that ended without an answer, by kind of fault");
+    Name::new("pumphouse_faults_total", "Handler calls that failed, by kind of fault");
 /// Deliveries in progress.
 pub const INFLIGHT: Name = Name::new("pumphouse_inflight", "Deliveries in progress");
-/// The age of the oldest delivery in progress.
+/// Age of the oldest delivery in progress, 0 if there is none.
 pub const OLDEST_IN_PROGRESS: Name = Name::new(
     "pumphouse_oldest_in_progress_age_seconds",
-    "How long the oldest delivery in progress has been so, 0 where there is none",
+    "Age of the oldest delivery in progress, 0 if there is none",
 );
-/// Messages pushed ahead of the handlers.
-pub const HELD: Name = Name::new(
-    "pumphouse_held",
-    "Messages that the broker has pushed and no handler has been asked to take yet",
+/// Messages that the broker has pushed and that wait for a handler.
+pub const BUFFERED_MESSAGES: Name = Name::new(
+    "pumphouse_buffered_messages",
+    "Messages that the broker has pushed and that wait for a handler",
 );
-/// Messages that came again while they were handled.
+/// Messages that the broker pushed again while a handler was still working on them.
 pub const DELIVERED_AGAIN: Name = Name::new(
-    "pumphouse_delivered_again_total",
-    "Messages that the broker pushed again while their delivery before was still handled",
+    "pumphouse_early_redeliveries_total",
+    "Messages that the broker pushed again while a handler was still working on them",
 );
-/// Leases lost.
+/// Deliveries whose lease ended before they were settled. The message may be handled twice.
 pub const LEASE_LOST: Name = Name::new(
     "pumphouse_lease_lost_total",
-    "Deliveries whose lease was lost before they were settled, so that they may be handled twice",
+    "Deliveries whose lease ended before they were settled. The message may be handled twice.",
 );
-/// Duplicates.
+/// Duplicates acknowledged without calling the handler.
 pub const DEDUP_HITS: Name =
-    Name::new("pumphouse_dedup_hits_total", "Duplicates acknowledged without a call");
-/// Deliveries given back.
+    Name::new("pumphouse_dedup_hits_total", "Duplicates acknowledged without calling the handler");
+/// Deliveries released without calling the handler. The broker still counts them.
 pub const GIVEN_BACK: Name = Name::new(
-    "pumphouse_given_back_total",
-    "Deliveries given back without a call, each of which the broker counts",
+    "pumphouse_released_total",
+    "Deliveries released without calling the handler. The broker still counts them.",
 );
-/// Delays shortened.
+/// Deferrals whose delay was longer than the broker allows.
 pub const DELAYS_SHORTENED: Name = Name::new(
     "pumphouse_delays_shortened_total",
-    "Deferrals for longer than the broker could hold the message back",
+    "Deferrals whose delay was longer than the broker allows",
 );
-/// Messages discarded.
+/// Rejected messages discarded because no destination is configured.
 pub const DISCARDED: Name = Name::new(
     "pumphouse_discarded_messages_total",
-    "Rejected messages removed without a copy because no destination is configured",
+    "Rejected messages discarded because no destination is configured",
 );
-/// Receives that failed.
+/// Failed receive requests, by kind.
 pub const RECEIVE_ERRORS: Name =
-    Name::new("pumphouse_receive_errors_total", "Receives that failed, by kind");
-/// Receives that never came back.
-pub const RECEIVE_STALLS: Name = Name::new(
-    "pumphouse_receive_stalls_total",
-    "Receives that did not come back within their bound and were given up",
-);
-/// Settlements that failed.
-pub const SETTLE_FAILURES: Name = Name::new(
-    "pumphouse_settle_failures_total",
-    "Acknowledgements and releases that failed, by kind",
-);
-/// Whether a subscription receives.
+    Name::new("pumphouse_receive_errors_total", "Failed receive requests, by kind");
+/// Receive requests without an answer in time.
+pub const RECEIVE_STALLS: Name =
+    Name::new("pumphouse_receive_timeouts_total", "Receive requests without an answer in time");
+/// Failed acknowledgements and releases, by kind.
+pub const SETTLE_FAILURES: Name =
+    Name::new("pumphouse_settle_failures_total", "Failed acknowledgements and releases, by kind");
+/// 1 if the last receive request of the subscription succeeded, else 0.
 pub const READY: Name = Name::new(
     "pumphouse_subscription_ready",
-    "1 where the last receive of the subscription was answered, else 0",
+    "1 if the last receive request of the subscription succeeded, else 0",
 );
 
-/// Rejected copies.
+/// Messages published to a dead-letter or invalid-message destination.
 pub const DEAD_LETTER_MESSAGES: Name = Name::new(
     "pumphouse_dead_letter_messages_total",
-    "Rejected copies published to a rejection destination and confirmed",
+    "Messages published to a dead-letter or invalid-message destination",
 );
-/// Rejected copies that could not be published.
+/// Rejected messages that could not be published. They were released.
 pub const DEAD_LETTER_PUBLISH_FAILURES: Name = Name::new(
     "pumphouse_dead_letter_publish_failures_total",
-    "Rejected copies that could not be published; their messages were given back",
+    "Rejected messages that could not be published. They were released.",
 );
-/// Messages in a rejection destination.
+/// Messages in a dead-letter or invalid-message destination; missing if the broker can't tell.
 pub const DEAD_LETTER_DEPTH: Name = Name::new(
     "pumphouse_dead_letter_depth",
-    "Messages in a rejection destination; absent where the broker can't tell",
+    "Messages in a dead-letter or invalid-message destination; missing if the broker can't tell",
 );
-/// The age of the oldest message in a rejection destination.
+/// Age of the oldest message in such a destination; missing if the broker can't tell.
 pub const DEAD_LETTER_OLDEST_AGE: Name = Name::new(
     "pumphouse_dead_letter_oldest_age_seconds",
-    "The age of the oldest message in a rejection destination; absent where the broker can't tell",
+    "Age of the oldest message in such a destination; missing if the broker can't tell",
 );
 
-/// Processor time of calls.
+/// Processor time of handler calls.
 pub const GUEST_CPU_TIME: Name =
-    Name::new("pumphouse_guest_cpu_time_seconds", "Processor time of calls of the handler");
-/// Memory of calls.
-pub const GUEST_MEMORY_PEAK: Name = Name::new(
-    "pumphouse_guest_memory_peak_bytes",
-    "The largest linear memory of calls of the handler",
-);
-/// Time to make instances.
+    Name::new("pumphouse_guest_cpu_time_seconds", "Processor time of handler calls");
+/// Peak memory of handler calls.
+pub const GUEST_MEMORY_PEAK: Name =
+    Name::new("pumphouse_guest_memory_peak_bytes", "Peak memory of handler calls");
+/// Time to create a handler instance.
 pub const GUEST_INSTANTIATION: Name = Name::new(
     "pumphouse_guest_instantiation_duration_seconds",
-    "How long making the handler's instance took",
+    "Time to create a handler instance",
 );
-/// Calls, by tenant and handler.
+/// Handler calls by outcome. Handlers without their own series are counted as _other.
 pub const GUEST_CALLS: Name = Name::new(
     "pumphouse_guest_calls_total",
-    "Calls by how they ended, by tenant and handler; those without series of their own as _other",
+    "Handler calls by outcome. Handlers without their own series are counted as _other.",
 );
-/// Faults, by tenant and handler.
-pub const GUEST_FAULTS: Name = Name::new(
-    "pumphouse_guest_faults_total",
-    "Calls that ended without an answer, by kind of fault, tenant and handler",
-);
-/// Faults that are limits.
-pub const GUEST_LIMIT_TRIPS: Name = Name::new(
-    "pumphouse_guest_limit_trips_total",
-    "Calls that ended at a limit, by its key below limits, tenant and handler",
-);
-/// Processor time, by tenant and handler.
-pub const GUEST_CPU: Name = Name::new(
-    "pumphouse_guest_cpu_seconds_total",
-    "Processor time of calls, by tenant and handler",
-);
-/// Waiting, by tenant and handler.
+/// Handler calls that failed, by kind of fault.
+pub const GUEST_FAULTS: Name =
+    Name::new("pumphouse_guest_faults_total", "Handler calls that failed, by kind of fault");
+/// Handler calls that exceeded a limit.
+pub const GUEST_LIMIT_TRIPS: Name =
+    Name::new("pumphouse_guest_limit_trips_total", "Handler calls that exceeded a limit");
+/// Processor time of handler calls.
+pub const GUEST_CPU: Name =
+    Name::new("pumphouse_guest_cpu_seconds_total", "Processor time of handler calls");
+/// Time that handler calls waited for an instance or a processor.
 pub const GUEST_WAITED: Name = Name::new(
-    "pumphouse_guest_waited_seconds_total",
-    "How long calls waited for an instance, for their turn and for a processor, by tenant and handler",
+    "pumphouse_guest_wait_seconds_total",
+    "Time that handler calls waited for an instance or a processor",
 );
-/// The latest peak of memory, by tenant and handler.
-pub const GUEST_MEMORY_LATELY: Name = Name::new(
-    "pumphouse_guest_memory_lately_bytes",
-    "The largest linear memory of one call in the last minute or two, by tenant and handler",
+/// Peak memory of a handler call in the last one to two minutes.
+pub const GUEST_MEMORY_RECENT_PEAK: Name = Name::new(
+    "pumphouse_guest_memory_recent_peak_bytes",
+    "Peak memory of a handler call in the last one to two minutes",
 );
-/// Host calls, by tenant and handler.
-pub const GUEST_HOST_CALLS: Name = Name::new(
-    "pumphouse_guest_host_calls_total",
-    "Calls of handlers to the host, by tenant and handler",
-);
-/// Bytes given to guests, by tenant and handler.
+/// Calls from handlers to the host.
+pub const GUEST_HOST_CALLS: Name =
+    Name::new("pumphouse_guest_host_calls_total", "Calls from handlers to the host");
+/// Data passed to handlers: messages and responses.
 pub const GUEST_RECEIVED: Name = Name::new(
     "pumphouse_guest_received_bytes_total",
-    "What handlers were given, messages and answers of the host's services, by tenant and handler",
+    "Data passed to handlers: messages and responses",
 );
-/// Bytes given by guests, by tenant and handler.
+/// Data passed by handlers: answers, log lines and requests.
 pub const GUEST_SENT: Name = Name::new(
     "pumphouse_guest_sent_bytes_total",
-    "What handlers gave, answers, log and what they sent through the host, by tenant and handler",
+    "Data passed by handlers: answers, log lines and requests",
 );
-/// Lines dropped, by tenant and handler.
+/// Log lines dropped because a tenant exceeded its log_rate.
 pub const GUEST_LOG_DROPPED: Name = Name::new(
     "pumphouse_guest_log_dropped_total",
-    "Lines of handlers that were dropped because their tenant logged more than its rate",
+    "Log lines dropped because a tenant exceeded its log_rate",
 );
-/// Live instances of a tenant.
+/// Handler instances of the tenant.
 pub const TENANT_INSTANCES: Name =
-    Name::new("pumphouse_tenant_instances", "Instances of the tenant's handlers that live now");
-/// Calls of a tenant that compute.
+    Name::new("pumphouse_tenant_instances", "Handler instances of the tenant");
+/// Calls of the tenant that can use a processor.
 pub const TENANT_COMPUTING: Name =
-    Name::new("pumphouse_tenant_computing", "Calls of the tenant that compute now, or could");
-/// Calls of a tenant that wait.
+    Name::new("pumphouse_tenant_running_calls", "Calls of the tenant that can use a processor");
+/// Calls of the tenant that wait for an instance or a processor.
 pub const TENANT_WAITING: Name = Name::new(
-    "pumphouse_tenant_waiting",
-    "Calls of the tenant that wait for an instance or for their turn to compute",
+    "pumphouse_tenant_waiting_calls",
+    "Calls of the tenant that wait for an instance or a processor",
 );
-/// Whether a tenant receives less.
-pub const TENANT_SLOWED: Name = Name::new(
-    "pumphouse_tenant_slowed",
-    "1 where the tenant's subscriptions receive less because its calls wait too long, else 0",
+/// 1 if the tenant receives fewer messages because its calls wait too long, else 0.
+pub const TENANT_THROTTLED: Name = Name::new(
+    "pumphouse_tenant_throttled",
+    "1 if the tenant receives fewer messages because its calls wait too long, else 0",
 );
-/// Versions in use.
+/// 1 for the version of each handler in use, with its digest as a label.
 pub const HANDLER_VERSION: Name = Name::new(
     "pumphouse_handler_version_info",
-    "1 for the version of each handler that is in use, its digest as a label",
+    "1 for the version of each handler in use, with its digest as a label",
 );
-/// Handlers whose new file is not in use.
+/// 1 if the handler's file can't be used and an earlier version runs, else 0.
 pub const HANDLER_UPDATE_REJECTED: Name = Name::new(
     "pumphouse_handler_update_rejected",
-    "1 where the handler's file on disk is not the version in use, else 0",
+    "1 if the handler's file can't be used and an earlier version runs, else 0",
 );
-/// Whether the configuration on disk is refused.
+/// 1 if the configuration file has errors and an earlier one is in use, else 0.
 pub const CONFIG_REJECTED: Name = Name::new(
     "pumphouse_config_rejected",
-    "1 where the configuration on disk was rejected and an earlier one is in force, else 0",
+    "1 if the configuration file has errors and an earlier one is in use, else 0",
 );
 
-/// Every metric.
+/// All metrics.
 pub const ALL: [Name; 44] = [
     PROCESS_DURATION,
     OPERATION_DURATION,
@@ -288,7 +272,7 @@ pub const ALL: [Name; 44] = [
     FAULTS,
     INFLIGHT,
     OLDEST_IN_PROGRESS,
-    HELD,
+    BUFFERED_MESSAGES,
     DELIVERED_AGAIN,
     LEASE_LOST,
     DEDUP_HITS,
@@ -311,7 +295,7 @@ pub const ALL: [Name; 44] = [
     GUEST_LIMIT_TRIPS,
     GUEST_CPU,
     GUEST_WAITED,
-    GUEST_MEMORY_LATELY,
+    GUEST_MEMORY_RECENT_PEAK,
     GUEST_HOST_CALLS,
     GUEST_RECEIVED,
     GUEST_SENT,
@@ -319,7 +303,7 @@ pub const ALL: [Name; 44] = [
     TENANT_INSTANCES,
     TENANT_COMPUTING,
     TENANT_WAITING,
-    TENANT_SLOWED,
+    TENANT_THROTTLED,
     HANDLER_VERSION,
     HANDLER_UPDATE_REJECTED,
     CONFIG_REJECTED,

@@ -1,15 +1,15 @@
-//! Logs of a whole process, as its standard error has them.
+//! Tests the log of a whole process on its standard error.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot set itself up should say so at once")]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::process::{Command, Output};
 
 use pumphouse_telemetry::{LogError, LogFormat, LogSettings, init_logs};
 
-/// Set in the process that logs: the filter of its settings.
+/// Passes the log filter to the child process.
 const CHILD: &str = "PUMPHOUSE_TEST_LOGS";
 
-/// Runs the named test of this file as a process of its own.
+/// Runs a test of this file in a separate process.
 fn child(test: &str, filter: &str, variable: Option<&str>) -> Output {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args([test, "--exact", "--nocapture"]).env(CHILD, filter).env_remove("RUST_LOG");
@@ -19,7 +19,7 @@ fn child(test: &str, filter: &str, variable: Option<&str>) -> Output {
     command.output().unwrap()
 }
 
-/// What the process with its settings does.
+/// Runs in the child process.
 fn log(filter: String) -> Result<(), LogError> {
     let settings = LogSettings { format: LogFormat::Auto, filter, ..LogSettings::default() };
     init_logs(&settings)?;
@@ -29,7 +29,7 @@ fn log(filter: String) -> Result<(), LogError> {
     Ok(())
 }
 
-/// The messages of a child's lines, each of which is JSON because nobody sits at a terminal.
+/// The messages of a child's log lines. They are JSON because standard error isn't a terminal.
 fn messages(output: &Output) -> Vec<String> {
     let text = String::from_utf8(output.stderr.clone()).unwrap();
     let lines = text.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());

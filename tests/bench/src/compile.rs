@@ -1,4 +1,4 @@
-//! A neighbour's calls while ten components are compiled, beside the same calls without.
+//! Measures how much a neighbour's calls slow down while the sandbox compiles ten components.
 
 use std::fs;
 use std::path::Path;
@@ -23,7 +23,7 @@ const ROUNDS: usize = 8;
 const COMPONENTS: usize = 10;
 const MOST: f64 = 2.0;
 
-/// The argument with which this program is a compile worker.
+/// The argument that makes this program a compile worker.
 pub(crate) const WORKER: &str = "compile-worker";
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
@@ -43,7 +43,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// How long each call took.
+/// The duration of the neighbour's calls, and the time spent compiling.
 #[derive(Default)]
 struct Measured {
     quiet: Vec<Duration>,
@@ -56,7 +56,8 @@ async fn measure(sandbox: Sandbox, rounds: usize) -> Result<Measured> {
     let home = tempfile::tempdir().context("making a folder")?;
     let component = Guest::Wasip2.component()?;
     let neighbour = sandbox.load(HandlerSpec::new("neighbour/handler", &component)).await?;
-    let (version, mut measured) = (neighbour.current(), Measured::default());
+    let version = neighbour.current().context("no version")?;
+    let mut measured = Measured::default();
     for round in 0..rounds {
         let began = Instant::now();
         let deploys = deploys(&sandbox, home.path(), round)?;
@@ -64,7 +65,7 @@ async fn measure(sandbox: Sandbox, rounds: usize) -> Result<Measured> {
         measured.compiled += deploys.await??;
         let took = began.elapsed();
         measured.compiling += took;
-        // As long without, right after: what slows both is in neither.
+        // Measure the same time without compiling immediately afterwards, so that other load affects both alike.
         let quiet = Instant::now();
         measured.quiet.extend(calls(&version, || quiet.elapsed() >= took).await?);
     }
@@ -94,7 +95,7 @@ fn deploys(
     }))
 }
 
-/// One call after another, until it is enough.
+/// Makes one call after another until `enough` returns true.
 async fn calls(
     version: &Arc<LoadedVersion>,
     mut enough: impl FnMut() -> bool,
@@ -128,7 +129,7 @@ impl Measured {
     }
 }
 
-/// In microseconds.
+/// Returns a percentile in microseconds.
 pub(crate) fn percentile(took: &mut [Duration], rank: f64) -> f64 {
     took.sort_unstable();
     #[expect(

@@ -1,19 +1,19 @@
-//! A core for the server and the others for what is measured: where both run on the same ones, what the one takes is
-//! missing to the other, which is so on no machine but this one.
+//! Runs the servers on one core and the benchmark on the others. Otherwise they compete for processor time, which a
+//! consumer and its broker don't do on separate machines.
 
 use std::fs;
 
 use rustix::process::{Pid, getpid};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
-/// This thread, and all that it starts while this lives, runs on every core but the first.
+/// While this exists, the current thread and the threads that it starts run on all cores except the first.
 pub(crate) struct Cores {
     whole: CpuSet,
     server: CpuSet,
 }
 
 impl Cores {
-    /// None on a machine with one core, or one that does not let itself be told: then all share all.
+    /// Returns `None` if there is only one core, or if the system doesn't allow it. Then everything shares all cores.
     pub(crate) fn part() -> Option<Self> {
         let whole = sched_getaffinity(None).ok()?;
         let first = (0..CpuSet::MAX_CPU).find(|core| whole.is_set(*core))?;
@@ -26,12 +26,12 @@ impl Cores {
         Some(Self { whole, server })
     }
 
-    /// Moves the servers that were started meanwhile, with all their threads, to the first core.
+    /// Moves all child processes with all their threads to the first core.
     pub(crate) fn move_servers(&self) {
         let own = getpid().as_raw_nonzero().get();
         for process in numbers("/proc").filter(|process| descends(*process, own)) {
             for thread in numbers(&format!("/proc/{process}/task")).filter_map(Pid::from_raw) {
-                // One that has ended meanwhile needs no core.
+                // The thread may have ended.
                 let _ = sched_setaffinity(Some(thread), &self.server);
             }
         }
@@ -49,14 +49,14 @@ fn numbers(folder: &str) -> impl Iterator<Item = i32> + use<> {
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
-/// Whether a process was started by another, or by one that was.
+/// Whether a process is a direct or indirect child of another.
 fn descends(process: i32, from: i32) -> bool {
     std::iter::successors(parent(process), |above| parent(*above)).any(|above| above == from)
 }
 
 fn parent(process: i32) -> Option<i32> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // Behind the name, which may hold anything: the state, then the parent.
+    // The name in parentheses can contain anything. After it come the state and the parent.
     let (_, behind) = stat.rsplit_once(')')?;
     behind.split_whitespace().nth(1)?.parse().ok().filter(|above| *above > 0)
 }

@@ -1,12 +1,13 @@
-//! A source that counts its requests: on a broker that is paid by the request, they are what a batch saves.
+//! A source that counts its requests. Some brokers charge per request, so this shows the savings of batches.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
-use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{
-    Ask, BoxFuture, Capabilities, ReceiveError, Settlement, Source, Unsettled,
+    BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, Settlement, Source,
 };
+use pumphouse_contract::{Delivery, Receipt};
 
 pub(crate) struct Counted {
     inner: Arc<dyn Source>,
@@ -21,12 +22,12 @@ impl Counted {
         Arc::new(Self { inner, receives, settlements, settled })
     }
 
-    /// Receives and settlements so far.
+    /// The number of receives and settlement batches.
     pub(crate) fn requests(&self) -> usize {
         self.receives() + self.settlements()
     }
 
-    /// The same where each entry of a settlement is a request of its own.
+    /// The number of requests if the broker needs a request for each settled message.
     pub(crate) fn single_requests(&self) -> usize {
         self.receives() + self.settled.load(Ordering::Relaxed)
     }
@@ -35,7 +36,7 @@ impl Counted {
         self.receives.load(Ordering::Relaxed)
     }
 
-    /// Settlements so far: all that a source asks for that is pushed to.
+    /// The number of settlement batches. A streaming source makes no other requests.
     pub(crate) fn settlements(&self) -> usize {
         self.settlements.load(Ordering::Relaxed)
     }
@@ -46,12 +47,16 @@ impl Source for Counted {
         self.inner.capabilities()
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         self.receives.fetch_add(1, Ordering::Relaxed);
         self.inner.receive(ask)
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        self.inner.extend(receipt, lease)
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         self.settlements.fetch_add(1, Ordering::Relaxed);
         self.settled.fetch_add(batch.len(), Ordering::Relaxed);
         self.inner.settle(batch)

@@ -1,5 +1,4 @@
-//! What an honest neighbour waits for beside endless guests, compared with the same beside honest ones that are as
-//! busy.
+//! Compares the latency of an honest tenant next to endless guests with its latency next to equally busy honest guests.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,20 +17,19 @@ use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
 
-/// Computes as many turns as its message says, and acknowledges.
-const BUSY: &str = "hostile_busy.wasm";
-const ENDLESS: &str = "hostile_loop.wasm";
-/// How many calls the neighbour makes at once.
+/// Computes for the number of steps in the message and acknowledges. The message `loop` makes it run forever.
+const GUEST: &str = "hostile.wasm";
+/// Numbers of concurrent calls of the neighbour.
 const NEIGHBOURS: [usize; 4] = [1, 8, 32, 128];
 const ROUNDS: usize = 10;
-/// Calls of a round.
+/// Number of calls per round.
 const CALLS: usize = 400;
-/// What an honest call computes, where nobody else does.
+/// The processor time of an honest call.
 const HONEST: Duration = Duration::from_millis(1);
-/// Until neighbours compute, and until they have left.
+/// Time for the neighbour's calls to start.
 const SETTLING: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The most that the median and the 99th percentile may be beside those next to honest neighbours.
+/// The maximum ratios of the median and the 99th percentile.
 const MOST_AT_MEDIAN: f64 = 1.5;
 const MOST_AT_TAIL: f64 = 2.0;
 
@@ -46,72 +44,71 @@ async fn measure(sandbox: &Sandbox, options: &Options) -> Result<Vec<Line>> {
     let bench = Bench::load(sandbox).await?;
     let mut lines = Vec::new();
     for neighbours in NEIGHBOURS {
-        lines.extend(bench.beside(neighbours, options).await?);
+        lines.extend(bench.versus(neighbours, options).await?);
     }
     Ok(lines)
 }
 
-/// Handlers of three tenants.
 struct Bench<'a> {
     sandbox: &'a Sandbox,
     honest: Arc<LoadedHandler>,
-    endless: Arc<LoadedHandler>,
-    busy: Arc<LoadedHandler>,
-    /// A message that takes [`HONEST`].
+    neighbour: Arc<LoadedHandler>,
+    /// A message that takes [`HONEST`] to handle.
     work: Invocation,
 }
 
 impl<'a> Bench<'a> {
     async fn load(sandbox: &'a Sandbox) -> Result<Self> {
-        let load = async |name: &str, guest: &str| {
-            let mut spec = HandlerSpec::new(name, component(guest)?);
+        let load = async |name: &str| {
+            let mut spec = HandlerSpec::new(name, component(GUEST)?);
+            spec.grants.logging = true;
             spec.limits.concurrency = SandboxSettings::default().pool_slots;
             spec.limits.deadline = Duration::from_secs(600);
             anyhow::Ok(sandbox.load(spec).await?)
         };
-        let honest = load("honest/busy", BUSY).await?;
+        let honest = load("honest/busy").await?;
         let work = calibrate(&honest).await?;
-        let endless = load("hostile/loop", ENDLESS).await?;
-        let busy = load("neighbour/busy", BUSY).await?;
-        Ok(Self { sandbox, honest, endless, busy, work })
+        let neighbour = load("neighbour/busy").await?;
+        Ok(Self { sandbox, honest, neighbour, work })
     }
 
-    /// The honest tenant's calls, in turns beside the one neighbour and beside the other.
-    async fn beside(&self, neighbours: usize, options: &Options) -> Result<Vec<Line>> {
+    /// Measures the honest tenant's calls, alternating between endless and honest neighbours.
+    async fn versus(&self, neighbours: usize, options: &Options) -> Result<Vec<Line>> {
         let (mut hostile, mut honest) = (Latencies::default(), Latencies::default());
+        let endless = message::with_body("loop");
         let calls = options.scaled(CALLS);
         for round in 0..options.scaled(ROUNDS) {
-            // A B, B A: neither is always the one that comes first.
+            // Alternate the order (A B, B A), so that neither side always runs first.
             for turn in 0..2 {
                 if (round + turn) % 2 == 0 {
-                    hostile.add(self.round(&self.endless, neighbours, calls).await?);
+                    hostile.add(self.round(&endless, neighbours, calls).await?);
                 } else {
-                    honest.add(self.round(&self.busy, neighbours, calls).await?);
+                    honest.add(self.round(&self.work, neighbours, calls).await?);
                 }
             }
         }
-        let name = |what: &str| format!("fairness, beside {neighbours} endless: {what} of 1 ms");
+        let name = |what: &str| format!("fairness vs {neighbours} endless: {what} of 1 ms");
         let pair = |of: fn(&Latencies) -> &Series| (of(&hostile), of(&honest));
         let (middle, tail) = (pair(|it| &it.median), pair(|it| &it.tail));
         Ok(vec![
-            Line::beside(name("p50"), "µs", middle, WALL)
+            Line::versus(name("p50"), "µs", middle, WALL)
                 .target(Target::RatioAtMost(MOST_AT_MEDIAN)),
-            Line::beside(name("p99"), "µs", tail, WALL).target(Target::RatioAtMost(MOST_AT_TAIL)),
+            Line::versus(name("p99"), "µs", tail, WALL).target(Target::RatioAtMost(MOST_AT_TAIL)),
         ])
     }
 
     async fn round(
         &self,
-        neighbour: &Arc<LoadedHandler>,
+        neighbours_work: &Invocation,
         neighbours: usize,
         calls: usize,
     ) -> Result<Vec<Duration>> {
         let mut running = JoinSet::new();
         for _ in 0..neighbours {
-            let (neighbour, work) = (neighbour.clone(), self.work.clone());
+            let (neighbour, work) = (self.neighbour.clone(), neighbours_work.clone());
             running.spawn(async move {
                 loop {
-                    neighbour.begin().call(work.clone()).await;
+                    neighbour.version().call(work.clone()).await;
                 }
             });
         }
@@ -126,7 +123,7 @@ impl<'a> Bench<'a> {
     }
 
     async fn idle(&self) {
-        while self.sandbox.tenants().iter().any(|tenant| tenant.account.instances > 0) {
+        while self.sandbox.tenants().iter().any(|tenant| tenant.usage.instances > 0) {
             sleep(Duration::from_millis(1)).await;
         }
     }
@@ -134,12 +131,12 @@ impl<'a> Bench<'a> {
 
 async fn call(handler: &LoadedHandler, work: &Invocation) -> Result<Duration> {
     let began = Instant::now();
-    let ended = handler.begin().call(work.clone()).await;
+    let ended = handler.version().call(work.clone()).await;
     ensure!(ended.result == Ok(Outcome::Ack), "the busy guest did not acknowledge");
     Ok(began.elapsed())
 }
 
-/// A message whose call computes for [`HONEST`] on this machine.
+/// Finds the message that takes [`HONEST`] on this machine.
 async fn calibrate(handler: &LoadedHandler) -> Result<Invocation> {
     const TURNS: u32 = 1_000_000;
     let mut least = Duration::MAX;
@@ -150,7 +147,6 @@ async fn calibrate(handler: &LoadedHandler) -> Result<Invocation> {
     Ok(message::with_body(&format!("{turns:.0}")))
 }
 
-/// The median and the 99th percentile of each round.
 #[derive(Debug, Default)]
 struct Latencies {
     median: Series,

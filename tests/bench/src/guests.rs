@@ -4,12 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-/// What is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Guest {
-    /// A handler of the SDK, with the standard library and so with WASI.
+    /// A handler that uses the SDK and Rust's standard library, which needs WASI.
     Wasip2,
-    /// A handler that imports nothing.
+    /// A handler without imports.
     WithoutWasi,
 }
 
@@ -32,19 +31,19 @@ impl Guest {
     }
 }
 
-/// The component with a number in a section of its own: the same code, and another component.
+/// Returns the component with a number in a custom section. The code stays the same, but the digest changes.
 pub(crate) fn numbered(guest: Guest, number: usize) -> Result<Vec<u8>> {
     let path = guest.component()?;
     let mut bytes = std::fs::read(&path).with_context(|| path.display().to_string())?;
     let number = format!("{number:08}");
-    // A custom section: its id, its length, the length of its name, its name, and what it holds.
+    // A custom section: its id, its length, the length of its name, its name, and its content.
     bytes.extend([0, 15, 6]);
     bytes.extend(b"serial");
     bytes.extend(number.as_bytes());
     Ok(bytes)
 }
 
-/// One of the guests' workspace.
+/// The path of a component that `cargo xtask guests` built.
 pub(crate) fn component(file: &str) -> Result<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     let path = folder.join("../../guests/target/wasm32-wasip2/release").join(file);

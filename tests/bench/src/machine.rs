@@ -1,4 +1,4 @@
-//! Where and when it was measured: figures of one machine say nothing about another.
+//! Describes the machine and the time of a run, because results of different machines can't be compared.
 
 use std::fmt;
 use std::thread::available_parallelism;
@@ -47,7 +47,8 @@ impl fmt::Display for Machine {
     }
 }
 
-/// The load of the last minute: above the benchmark's own it says that others were measured, too.
+/// The average load of the last minute. If it is higher than the benchmark's own load, other programs disturbed the
+/// results.
 pub(crate) fn load() -> String {
     read("/proc/loadavg").split(' ').next().unwrap_or_default().to_owned()
 }
@@ -58,7 +59,7 @@ fn processor() -> Option<String> {
     line.split_once(':').map(|(_, name)| name.trim().to_owned())
 }
 
-/// Empty where there is no such file: other systems have no `/proc`.
+/// Returns an empty string if the file doesn't exist, because only Linux has these files.
 fn read(path: &str) -> String {
     std::fs::read_to_string(path).unwrap_or_default().trim().to_owned()
 }

@@ -1,6 +1,6 @@
-//! The benchmarks: what the product costs beside the least that the same work can cost, in one run.
+//! The benchmarks. Each compares the product with a minimal implementation of the same work, within one run.
 //!
-//! Run it by `cargo xtask bench [NAME]`; `docs/benchmarks.md` says what is measured and what came out.
+//! Run them with `cargo xtask bench [NAME]`. `docs/benchmarks.md` describes the measurements and the results.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
 
 mod compile;
@@ -64,7 +64,7 @@ fn ended(run: Result<()>) -> ExitCode {
     }
 }
 
-/// Measures under the logs that a host has: a span for each message is a part of what it costs.
+/// Initializes the same logging as a host, because the span of each message is part of the cost.
 fn run(options: &Options) -> Result<Report> {
     init_logs(&LogSettings { format: LogFormat::Json, ..LogSettings::default() })?;
     let mut report = Report::new(Machine::now());

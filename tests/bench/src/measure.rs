@@ -1,15 +1,15 @@
-//! Time and processor time per message, and what is made of many rounds.
+//! Measures wall time and processor time per message, and compares many rounds.
 
 use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// What one message cost, in microseconds: the mean of a round.
+/// The mean cost of a message in one round, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Sample {
-    /// Time that passed.
+    /// Wall time.
     pub(crate) wall: f64,
-    /// Processor time of this process, all its threads together.
+    /// Processor time of all threads of this process.
     pub(crate) cpu: f64,
 }
 
@@ -30,7 +30,7 @@ impl Stopwatch {
     }
 }
 
-/// What `getrusage` gives, user and system together, in nanoseconds.
+/// The user and system time of this process.
 fn processor_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
@@ -40,11 +40,11 @@ fn micros(time: Duration, messages: usize) -> f64 {
     time.as_secs_f64() * 1e6 / messages.max(1) as f64
 }
 
-/// One thing measured over rounds that others took turns with: the n-th samples of two of them are neighbours.
+/// The samples of one side. The sides take turns, so samples with the same index ran next to each other.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Series(Vec<Sample>);
 
-/// Which of a sample's figures.
+/// Selects a value of a sample.
 pub(crate) type Figure = fn(&Sample) -> f64;
 
 pub(crate) const WALL: Figure = |sample| sample.wall;
@@ -61,13 +61,13 @@ impl Series {
         median(self.0.iter().map(figure).collect())
     }
 
-    /// The median of the ratios of neighbours: what slows both of them is not seen.
+    /// The median of the ratios of paired samples. Load that slows both samples of a pair cancels out.
     pub(crate) fn ratio(&self, baseline: &Self, figure: Figure) -> f64 {
         median(self.ratios(baseline, figure))
     }
 
-    /// Where that median lies in 95 of 100 runs, whatever the ratios' distribution: between two of them, whose ranks
-    /// are those of a fair coin's throws. Of a few neighbours, the least and the greatest ratio.
+    /// The 95 % confidence interval of that median, for any distribution of the ratios. It uses the ranks of the sign
+    /// test. With few samples it is the minimum and the maximum.
     pub(crate) fn interval(&self, baseline: &Self, figure: Figure) -> (f64, f64) {
         let mut ratios = self.ratios(baseline, figure);
         ratios.sort_unstable_by(f64::total_cmp);
@@ -81,23 +81,23 @@ impl Series {
         pairs.map(|(ours, theirs)| figure(ours) / figure(theirs)).collect()
     }
 
-    /// The median of what neighbours differ by.
+    /// The median of the differences between paired samples.
     pub(crate) fn over(&self, baseline: &Self, figure: Figure) -> f64 {
         let pairs = self.0.iter().zip(&baseline.0);
         median(pairs.map(|(ours, theirs)| figure(ours) - figure(theirs)).collect())
     }
 }
 
-/// The middle one, or the mean of the two in the middle: the upper of them would favour who is to be high. Not a number
-/// where there is none.
+/// Uses the mean of the two middle values if their number is even, so that neither side has an advantage. Returns NaN
+/// if there are no values.
 fn median(mut values: Vec<f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let at = |rank: usize| values.get(rank).copied().unwrap_or(f64::NAN);
     f64::midpoint(at(values.len().saturating_sub(1) / 2), at(values.len() / 2))
 }
 
-/// How many of so many sorted values lie below the interval: the most with which the median is below it, too, in at
-/// most 2.5 of 100 cases.
+/// Returns the number of sorted values below the interval: the largest number for which the median is also below it in
+/// at most 2.5 % of cases.
 fn below_interval(many: usize) -> usize {
     let (mut below, mut chance, mut passed) = (0, 0.5_f64.powf(float(many)), 0.0);
     loop {
@@ -137,7 +137,7 @@ mod tests {
         assert!((ours.ratio(&theirs, WALL) - 3.0).abs() < 1e-9);
     }
 
-    /// Tables of the sign test: the ranks of the 95 % interval, from 1 on, are 2 of 9, 6 of 20 and 14 of 40.
+    /// From tables of the sign test: the ranks of the 95 % interval, counted from 1, are 2 of 9, 6 of 20 and 14 of 40.
     #[test]
     fn an_interval_has_the_ranks_of_the_sign_test() {
         for (many, rank) in [(1, 1), (5, 1), (9, 2), (20, 6), (40, 14)] {

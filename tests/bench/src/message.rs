@@ -1,4 +1,4 @@
-//! The message that everything is measured with: 256 bytes and one header.
+//! The message of all benchmarks: 256 bytes and one header.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ pub(crate) const HEADER: (&str, &str) = ("type", "bench.message");
 
 const BODY: &[u8; 256] = &[b'x'; 256];
 
-/// The body as text, for brokers that take nothing else.
+/// The body as text, for brokers that accept only text.
 pub(crate) fn text() -> String {
     "x".repeat(BODY.len())
 }
@@ -29,7 +29,7 @@ pub(crate) fn invocation() -> Invocation {
     of(headers, body)
 }
 
-/// With another body.
+/// The same message with another body.
 pub(crate) fn with_body(body: &str) -> Invocation {
     of(outgoing().headers, body.to_owned().into())
 }

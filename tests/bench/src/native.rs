@@ -1,21 +1,22 @@
-//! A handler without a sandbox: what is left is what everything around it costs.
+//! A handler without a sandbox, to measure the cost of everything else.
 
+use std::future::ready;
 use std::hint::black_box;
 use std::sync::Arc;
 
-use pumphouse_contract::ports::{BoxFuture, Handler, Invocation, Version};
-use pumphouse_contract::{Ended, Outcome, Usage};
+use pumphouse_contract::ports::{BoxFuture, Call, Handler, Invocation, Version};
+use pumphouse_contract::{CallReport, CallUsage, Fault, Outcome};
 
-/// Acknowledges everything, as the guests do.
+/// Acknowledges every message, like the guests.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Native;
 
 impl Handler for Native {
-    fn begin(&self) -> Arc<dyn Version> {
+    fn version(&self) -> Arc<dyn Version> {
         Arc::new(Self)
     }
 
-    fn slots(&self) -> Option<usize> {
+    fn max_calls(&self) -> Option<usize> {
         None
     }
 }
@@ -29,12 +30,15 @@ impl Version for Native {
         "0000000000000000000000000000000000000000000000000000000000000000"
     }
 
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended> {
-        Box::pin(async move { Ended { result: Ok(handle(&invocation)), usage: Usage::default() } })
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        let call = |invocation: Invocation| async move {
+            CallReport { result: Ok(handle(&invocation)), usage: CallUsage::default() }
+        };
+        Box::pin(ready(Ok(Box::new(call) as Box<dyn Call>)))
     }
 }
 
-/// With copies of its own, as a guest has them.
+/// Copies the message, because a guest gets a copy too.
 pub(crate) fn handle(invocation: &Invocation) -> Outcome {
     let message = &invocation.message;
     black_box((message.id.clone(), message.headers.clone(), message.body.to_vec()));

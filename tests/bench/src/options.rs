@@ -1,16 +1,14 @@
-//! The command line.
-
 pub(crate) const USAGE: &str =
     "usage: pumphouse-bench [sandbox|fairness|compile|many|pump|sqs|pubsub|rocketmq] [--quick] [--json] [--strict]
 
-  Without a name: all but `many`, which takes minutes and gigabytes.
+  Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
-  --quick    a tenth of the work: whether it runs, not how fast
-  --json     one JSON document instead of a table
-  --strict   exit status 1 where a target is missed
+  --quick    do a tenth of the work: shows that it runs, not how fast
+  --json     print JSON instead of a table
+  --strict   exit with 1 if a target is missed
 ";
 
-/// What is measured together.
+/// A group of benchmarks that run together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Group {
     Sandbox,
@@ -58,7 +56,7 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// None where the arguments mean nothing.
+    /// Returns `None` if an argument is invalid.
     pub(crate) fn parse(arguments: impl Iterator<Item = String>) -> Option<Self> {
         let mut options = Self::default();
         for argument in arguments {
@@ -80,7 +78,7 @@ impl Options {
         self.only.map_or_else(all, |only| vec![only])
     }
 
-    /// So much of the work as was asked for; at least 1.
+    /// Reduces the amount of work for `--quick`, to at least 1.
     pub(crate) fn scaled(&self, work: usize) -> usize {
         if self.quick { work.div_ceil(10) } else { work }
     }

@@ -1,4 +1,4 @@
-//! The pump on the embedded broker.
+//! Measures the pump with the embedded broker.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,13 +24,13 @@ const QUEUE: &str = "bench";
 const ROUNDS: usize = 10;
 const IN_MEMORY: usize = 200_000;
 const DURABLE: usize = 50_000;
-/// Publishing at once: how many share a commit.
+/// Number of concurrent publishes, which share commits.
 const PUBLISHERS: usize = 256;
-/// Calls at once.
+/// Maximum number of concurrent calls.
 const CONCURRENCY: usize = 256;
-/// Messages per second in memory with a fresh sandbox for each, on two cores.
+/// Minimum number of messages per second in memory, with a fresh instance for each, on two cores.
 const LEAST_RATE: f64 = 50_000.0;
-/// The same as processor time, in microseconds, which holds on a machine that others use too.
+/// Maximum processor time per message in microseconds. Unlike the rate, it is reliable on a busy machine.
 const MOST_CPU: f64 = 40.0;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
@@ -69,12 +69,12 @@ async fn in_memory(
     Ok(vec![
         Line::alone("pump, memory, native: messages", "/s", &native, RATE),
         Line::alone("pump, memory, native: CPU per message", "µs", &native, CPU),
-        Line::beside("pump, memory, wasip2: messages", "/s", (&fresh, &native), RATE)
+        Line::versus("pump, memory, wasip2: messages", "/s", (&fresh, &native), RATE)
             .target(Target::AtLeast(LEAST_RATE)),
-        Line::beside("pump, memory, wasip2: CPU per message", "µs", (&fresh, &native), CPU)
+        Line::versus("pump, memory, wasip2: CPU per message", "µs", (&fresh, &native), CPU)
             .target(Target::AtMost(MOST_CPU)),
-        Line::beside("pump, memory, without WASI: messages", "/s", (&bare, &native), RATE),
-        Line::beside("pump, memory, without WASI: CPU per message", "µs", (&bare, &native), CPU),
+        Line::versus("pump, memory, without WASI: messages", "/s", (&bare, &native), RATE),
+        Line::versus("pump, memory, without WASI: CPU per message", "µs", (&bare, &native), CPU),
     ])
 }
 
@@ -88,12 +88,12 @@ async fn durable(options: &Options, wasip2: Arc<LoadedHandler>) -> Result<Vec<Li
     Ok(vec![
         Line::alone("pump, durable, native: messages", "/s", &native, RATE),
         Line::alone("pump, durable, native: CPU per message", "µs", &native, CPU),
-        Line::beside("pump, durable, wasip2: messages", "/s", (&fresh, &native), RATE),
-        Line::beside("pump, durable, wasip2: CPU per message", "µs", (&fresh, &native), CPU),
+        Line::versus("pump, durable, wasip2: messages", "/s", (&fresh, &native), RATE),
+        Line::versus("pump, durable, wasip2: CPU per message", "µs", (&fresh, &native), CPU),
     ])
 }
 
-/// On the disk that holds this repository's build: a temporary folder may be memory.
+/// Uses the disk of the build directory, because a temporary folder may be in memory.
 async fn drain_durable(handler: Arc<dyn Handler>, messages: usize) -> Result<Sample> {
     let built = std::env::current_exe()?;
     let disk = built.parent().unwrap_or(Path::new("."));
@@ -101,7 +101,7 @@ async fn drain_durable(handler: Arc<dyn Handler>, messages: usize) -> Result<Sam
     drain(Broker::open(folder.path(), clock()).await?, handler, messages).await
 }
 
-/// Publishes, then pumps until nothing is left; the second is measured.
+/// Publishes all messages, then measures how long the pump takes to handle them.
 async fn drain(broker: Broker, handler: Arc<dyn Handler>, messages: usize) -> Result<Sample> {
     broker.create(QUEUE).await?;
     let sink = broker.sink(QUEUE)?;

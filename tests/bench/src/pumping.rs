@@ -1,4 +1,4 @@
-//! A pump as a host starts it, run until it has settled so many messages.
+//! Runs a pump like a host does, until it has settled a number of messages.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,40 +7,37 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Event, Handler, Observer, Source};
 use pumphouse_contract::{Clock, LeaseBudget, Policy};
-use pumphouse_pump::{Dispatch, Pump, Settings, Sinks, Subscription};
+use pumphouse_pump::{Pump, Settings, Sinks, Subscription};
 use pumphouse_telemetry::Metrics;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::measure::{Sample, Stopwatch};
 
-/// Nothing that is measured takes as long.
+/// Longer than any measurement takes.
 const PATIENCE: Duration = Duration::from_secs(120);
 const GRACE: Duration = Duration::from_secs(10);
 
 const LEASE: LeaseBudget = LeaseBudget {
-    queue_wait: Duration::from_secs(5),
     deadline: Duration::from_secs(30),
-    linger: Duration::from_millis(5),
+    margin: Duration::from_secs(20),
     settle_timeout: Duration::from_secs(5),
     settle_tries: 3,
-    publish_timeout: None,
-    skew: Duration::from_secs(2),
 };
 
-/// What is pumped.
+/// The source, handler and settings of a pump.
 pub(crate) struct Pumping {
     pub(crate) source: Arc<dyn Source>,
     pub(crate) handler: Arc<dyn Handler>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// Calls at once.
+    /// Maximum number of concurrent calls.
     pub(crate) concurrency: usize,
-    /// How many messages wait in the source.
+    /// Number of messages in the source.
     pub(crate) messages: usize,
 }
 
 impl Pumping {
-    /// Handles and removes every message; gives what each cost.
+    /// Handles and removes all messages. Returns the cost per message.
     pub(crate) async fn run(self) -> Result<Sample> {
         let finish = Finish::after(self.messages, &*self.source);
         let messages = self.messages;
@@ -53,7 +50,7 @@ impl Pumping {
         Ok(sample)
     }
 
-    /// A subscription that waits for messages, so long at a time.
+    /// Prepares a subscription without messages. Each receive waits for `receive_wait`.
     pub(crate) fn idle(self, receive_wait: Duration) -> Subscription {
         let observer = Finish::after(1, &*self.source);
         let mut subscription = self.subscription(observer);
@@ -69,14 +66,15 @@ impl Pumping {
             handler: self.handler,
             sinks: Sinks::default(),
             deduplicate: None,
-            tenant: None,
-            pace: None,
+            crash_guard: None,
+            limits: Vec::new(),
+            rate_limiter: None,
             observer,
             clock: self.clock,
             settings: Settings {
-                dispatch: Dispatch::Concurrent(self.concurrency),
+                concurrency: self.concurrency,
                 policy: Policy::default(),
-                honours_copies: false,
+                reads_dead_letters: false,
                 lease: LEASE,
                 receive_wait: Duration::from_secs(1),
                 receive_margin: Duration::from_secs(10),
@@ -85,7 +83,7 @@ impl Pumping {
     }
 }
 
-/// Counts the settlements on their way to the host's metrics.
+/// Counts the removed messages, and passes all events to the host's metrics.
 struct Finish {
     metrics: Arc<dyn Observer>,
     left: AtomicUsize,

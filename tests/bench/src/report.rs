@@ -1,4 +1,4 @@
-//! What is printed: a line for each figure, its baseline and its target.
+//! Prints a line for each result, with its baseline and its target.
 
 use std::fmt;
 
@@ -7,25 +7,24 @@ use serde_json::{Value, json};
 use crate::machine::{self, Machine};
 use crate::measure::{Figure, Series, WALL};
 
-/// How far a figure may be from a target that says "about".
+/// Tolerance for targets that say "about".
 const ABOUT: f64 = 1.1;
 
-/// What a figure is held to.
+/// The target of a result.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Target {
-    /// The ratio to the baseline.
+    /// Maximum ratio to the baseline.
     RatioAtMost(f64),
     RatioAtLeast(f64),
-    /// The figure itself.
+    /// Minimum of the result itself.
     AtLeast(f64),
     AtMost(f64),
-    /// What it is above the baseline, give or take a tenth.
+    /// Expected difference from the baseline. It may be exceeded by a tenth.
     AboutOver(f64),
-    /// What it is above the baseline.
+    /// Maximum difference from the baseline.
     OverAtMost(f64),
 }
 
-/// One figure.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Line {
     name: String,
@@ -39,7 +38,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// A figure by itself.
+    /// A result without a baseline.
     pub(crate) fn alone(
         name: impl Into<String>,
         unit: &'static str,
@@ -58,19 +57,19 @@ impl Line {
         }
     }
 
-    /// How many of something there are for each message.
+    /// The number of things per message.
     #[expect(clippy::cast_precision_loss, reason = "a count is far below 2^52")]
     pub(crate) fn counted(name: impl Into<String>, things: usize, messages: usize) -> Self {
         let measured = things as f64 / messages as f64;
         Self { measured, ..Self::alone(name, "", &Series::default(), WALL) }
     }
 
-    /// A figure that was measured once.
+    /// A result that was measured once.
     pub(crate) fn figure(name: impl Into<String>, unit: &'static str, measured: f64) -> Self {
         Self { measured, ..Self::alone(name, unit, &Series::default(), WALL) }
     }
 
-    /// The same beside another that was measured once.
+    /// Adds a baseline that was measured once.
     pub(crate) fn against(self, baseline: f64) -> Self {
         Self {
             baseline: Some(baseline),
@@ -80,8 +79,8 @@ impl Line {
         }
     }
 
-    /// A figure beside what it is compared with.
-    pub(crate) fn beside(
+    /// A result with its baseline.
+    pub(crate) fn versus(
         name: impl Into<String>,
         unit: &'static str,
         (series, baseline): (&Series, &Series),
@@ -100,7 +99,7 @@ impl Line {
         Self { target: Some(target), ..self }
     }
 
-    /// Whether the target is met; none where there is no target.
+    /// Whether the target is met, or `None` if there is no target.
     fn met(&self) -> Option<bool> {
         Some(match self.target? {
             Target::RatioAtMost(most) => self.ratio.is_some_and(|ratio| ratio <= most),
@@ -178,7 +177,7 @@ fn row(name: &str, measured: &str, baseline: &str, ratio: &str, target: &str, me
     format!("{name:<56} | {measured:>12} | {baseline:>12} | {ratio:<16} | {target:<28} | {met}")
 }
 
-/// A whole run.
+/// The results of a run.
 #[derive(Debug)]
 pub(crate) struct Report {
     machine: Machine,
@@ -203,7 +202,7 @@ impl Report {
         self.load_after = machine::load();
     }
 
-    /// Whether a target is missed.
+    /// Whether any target is missed.
     pub(crate) fn missed(&self) -> bool {
         self.lines.iter().any(|line| line.met() == Some(false))
     }
@@ -234,7 +233,7 @@ mod tests {
             series.add(Sample { wall, cpu: wall });
             series
         };
-        Line::beside("x", "µs", (&series(ours), &series(theirs)), WALL).target(target)
+        Line::versus("x", "µs", (&series(ours), &series(theirs)), WALL).target(target)
     }
 
     #[test]

@@ -1,14 +1,14 @@
-//! A pump and what it is compared with, in turns.
+//! Alternates between the pump and its baseline.
 
 use std::fmt;
 
 use crate::measure::{CPU, RATE, Sample, Series};
 use crate::report::{Line, Target};
 
-/// Messages per second beside those of the baseline.
+/// The minimum ratio of the rates.
 const LEAST_RATE: f64 = 0.95;
 
-/// Rounds before those that count. An even number, so that the order begins anew.
+/// Number of warm-up rounds. It must be even, because the order of the turns repeats every two rounds.
 const WARMING: usize = 2;
 
 /// One side's part of a round.
@@ -16,12 +16,12 @@ const WARMING: usize = 2;
 pub(crate) struct Turn(usize);
 
 impl Turn {
-    /// A B, B A: neither is always the one that comes first.
+    /// Alternates the order (A B, B A), so that neither side always runs first.
     pub(crate) fn is_pump(self) -> bool {
         matches!(self.0 % 4, 1 | 2)
     }
 
-    /// Whether it is measured: servers in Java get faster for the first few.
+    /// Whether the turn counts. The first rounds don't, because Java servers are still getting faster.
     pub(crate) fn counts(self) -> bool {
         self.0 >= WARMING * 2
     }
@@ -33,12 +33,12 @@ impl fmt::Display for Turn {
     }
 }
 
-/// So many rounds of two turns, after a few that are not counted.
+/// Returns the turns of all rounds, two per round, including the warm-up.
 pub(crate) fn turns(rounds: usize) -> impl Iterator<Item = Turn> {
     (0..(WARMING + rounds) * 2).map(Turn)
 }
 
-/// What came of one side's turns.
+/// The results of one side.
 #[derive(Debug, Default)]
 pub(crate) struct Side {
     series: Series,
@@ -56,18 +56,18 @@ impl Side {
         self.messages += messages;
     }
 
-    /// The pump's lines beside another's; `than` names that.
+    /// Compares the pump with a baseline. `than` is the baseline's name.
     pub(crate) fn lines(&self, who: &str, than: &str, baseline: &Self) -> Vec<Line> {
         let pair = (&self.series, &baseline.series);
         vec![
-            Line::beside(format!("{who}: messages, beside {than}"), "/s", pair, RATE)
+            Line::versus(format!("{who}: messages vs {than}"), "/s", pair, RATE)
                 .target(Target::RatioAtLeast(LEAST_RATE)),
-            Line::beside(format!("{who}: CPU per message, beside {than}"), "µs", pair, CPU),
+            Line::versus(format!("{who}: CPU per message vs {than}"), "µs", pair, CPU),
             self.asked(who),
         ]
     }
 
-    /// How many requests a message took.
+    /// The number of requests per message.
     pub(crate) fn asked(&self, who: &str) -> Line {
         Line::counted(format!("{who}: requests per message"), self.requests, self.messages)
     }

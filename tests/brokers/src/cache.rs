@@ -1,4 +1,4 @@
-//! Where installed servers and the files of running ones are kept.
+//! The folders of installed servers and of running ones.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -6,20 +6,20 @@ use std::time::{Duration, SystemTime};
 
 use crate::Error;
 
-/// Names the folder for installed servers; a relative path starts at the workspace.
+/// The environment variable for the folder of installed servers. A relative path starts at the workspace.
 const CACHE_VARIABLE: &str = "PUMPHOUSE_TEST_CACHE";
 
-/// Files of servers that ended without cleaning up are removed after this long.
+/// The age at which the files of servers that didn't clean up are removed.
 const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A file system in memory, where there is one.
+/// A file system in memory. Doesn't exist on every system.
 const SHARED_MEMORY: &str = "/dev/shm";
-/// What a disk may be full, in percent. RocketMQ takes no messages at 90 and looks every ten seconds.
+/// The maximum use of a disk, in percent. RocketMQ checks the disk every ten seconds and rejects messages at 90 %.
 const FULLEST: u64 = 80;
-/// What the servers of a few tests write, in bytes.
+/// Enough for what the servers of a few tests write, in bytes.
 const LEAST_ROOM: u64 = 2 << 30;
 
-/// The folder for everything that is fetched.
+/// The folder for everything that is downloaded.
 pub(crate) fn root() -> PathBuf {
     if let Some(named) = env::var_os(CACHE_VARIABLE) {
         return workspace().join(named);
@@ -33,15 +33,16 @@ fn workspace() -> PathBuf {
     own.ancestors().nth(2).unwrap_or(own).to_path_buf()
 }
 
-/// A folder for one running server, removed with its handle.
+/// Creates a folder for one running server. It is removed with its handle.
 pub(crate) fn run_directory(server: &'static str) -> Result<tempfile::TempDir, Error> {
     directory_in(&root().join("run"), server)
 }
 
-/// The same for a server that takes nothing more on a full disk: in memory where the disk has little room.
+/// Does the same for a server that rejects messages if the disk is nearly full. Uses memory if the disk has little
+/// space.
 ///
 /// # Errors
-/// When there is little room in both.
+/// Both the disk and the memory have too little space.
 pub(crate) fn roomy_directory(server: &'static str) -> Result<tempfile::TempDir, Error> {
     let disk = root().join("run");
     let memory = Path::new(SHARED_MEMORY).join("pumphouse-test-servers");
@@ -58,7 +59,7 @@ pub(crate) fn roomy_directory(server: &'static str) -> Result<tempfile::TempDir,
     Err(Error::Start { server, detail })
 }
 
-/// Also false where it can't be made or asked.
+/// Also false if the folder can't be created or checked.
 fn has_room(folder: &Path) -> bool {
     let disk = std::fs::create_dir_all(folder).and_then(|()| Ok(rustix::fs::statvfs(folder)?));
     let Ok(disk) = disk else { return false };
@@ -76,7 +77,7 @@ fn directory_in(runs: &Path, server: &'static str) -> Result<tempfile::TempDir, 
         .map_err(Error::path("creating a folder in", runs))
 }
 
-/// Best effort: what can't be read or removed now is tried again by the next start.
+/// Ignores errors, because the next start tries again.
 fn sweep(runs: &Path) {
     let Ok(entries) = std::fs::read_dir(runs) else { return };
     for entry in entries.flatten().filter(|entry| is_stale(&entry.path())) {

@@ -3,20 +3,20 @@ use std::path::Path;
 
 use crate::Error;
 
-/// A certificate for servers on loopback, which is its own authority, in files.
+/// A self-signed certificate for servers on loopback, stored in files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// The path of the certificate, as PEM.
+    /// The path of the certificate, in PEM format.
     pub certificate: String,
-    /// The path of its key, as PEM.
+    /// The path of the private key, in PEM format.
     pub key: String,
 }
 
 impl Certificate {
-    /// Makes one, as `<name>.pem` and `<name>.key` in this folder.
+    /// Creates a certificate in the files `<name>.pem` and `<name>.key` of this folder.
     ///
     /// # Errors
-    /// When no key can be made, or a file can't be written.
+    /// The key can't be generated, or a file can't be written.
     pub fn make(folder: &Path, name: &str) -> Result<Self, Error> {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
         let made = made.map_err(|error| Error::Io {

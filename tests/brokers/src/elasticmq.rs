@@ -8,32 +8,32 @@ const NAME: &str = "elasticmq";
 const CONFIGURATION: &str = include_str!("../elasticmq/server.conf");
 const DURABLE: &str = include_str!("../elasticmq/durable.conf");
 
-/// Little memory, and the quick compiler alone: a test's server lives for seconds.
+// Little memory and only the fast compiler, because a test's server runs for seconds.
 const JVM: [&str; 4] = ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
-/// What becomes of messages when the server is killed.
+/// Where messages are stored.
 #[derive(Debug, Clone)]
 pub enum Storage {
-    /// They are lost.
+    /// In memory. A kill loses them.
     Memory,
-    /// They are in this folder, each on disk before its sending is confirmed.
+    /// In this folder. Each message is on disk before the server confirms it.
     Durable(PathBuf),
 }
 
-/// A running ElasticMQ: SQS alone, killed when dropped.
+/// A running ElasticMQ server, which supports only SQS. Killed when dropped.
 ///
-/// Queue URLs are `http://127.0.0.1:PORT/000000000000/NAME`; the region in ARNs is `us-east-1`.
+/// Queue URLs are `http://127.0.0.1:PORT/000000000000/NAME`. The region in ARNs is `us-east-1`.
 #[derive(Debug)]
 pub struct ElasticMq {
     server: Server,
 }
 
 impl ElasticMq {
-    /// Installs it if need be, starts it, and returns when it answers.
+    /// Installs the server if necessary, starts it, and returns when it answers.
     ///
     /// # Errors
-    /// When something to install or run it with is missing, or it does not come up; the error
-    /// says which, and shows the end of the server's output.
+    /// A program that it needs is missing, or the server doesn't start. The error names the program or shows the end
+    /// of the server's output.
     pub async fn start(storage: Storage) -> Result<Self, Error> {
         let jars = install::elasticmq().await?.join("lib").join("*");
         let java = install::java(NAME)?;
@@ -46,27 +46,27 @@ impl ElasticMq {
         Ok(Self { server })
     }
 
-    /// `http://127.0.0.1:PORT`, the same over restarts.
+    /// `http://127.0.0.1:PORT`. Stays the same after a restart.
     #[must_use]
     pub fn endpoint(&self) -> String {
         self.server.endpoint()
     }
 
-    /// The process id while it runs.
+    /// The process id, while the server runs.
     #[must_use]
     pub fn id(&self) -> Option<u32> {
         self.server.id()
     }
 
-    /// Kills it with SIGKILL and returns when it is gone.
+    /// Kills the server with SIGKILL and waits until it has ended.
     pub fn kill(&mut self) {
         self.server.kill();
     }
 
-    /// Starts it again on the same port with the same storage; kills it first if it still runs.
+    /// Starts the server again with the same port and storage. Kills it first if it still runs.
     ///
     /// # Errors
-    /// When it does not come up.
+    /// The server doesn't start.
     pub async fn restart(&mut self) -> Result<(), Error> {
         self.server.start().await
     }

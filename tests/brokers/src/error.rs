@@ -1,66 +1,66 @@
 use std::io;
 use std::path::Path;
 
-/// Why a server could not be had.
+/// Why a server can't be installed, started or called.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A program that the server needs is not on the search path.
+    /// A program that the server needs isn't on the search path.
     #[error("{program} is not on the search path and {server} needs it; install {package}")]
     MissingProgram {
-        /// What was looked for.
+        /// The missing program.
         program: &'static str,
         /// The server that needs it.
         server: &'static str,
-        /// What brings it.
+        /// The package that contains it.
         package: &'static str,
     },
-    /// The Pub/Sub emulator is not on this machine.
+    /// The Pub/Sub emulator isn't installed.
     #[error(
         "no Pub/Sub emulator in {place}; install the Debian package \
          google-cloud-cli-pubsub-emulator, or run `gcloud components install pubsub-emulator`, \
          or let PUMPHOUSE_PUBSUB_EMULATOR name its script cloud-pubsub-emulator"
     )]
     MissingEmulator {
-        /// Where it was looked for.
+        /// The place that was searched.
         place: String,
     },
-    /// Fetching the server failed.
+    /// The server can't be installed.
     #[error("installing {server} failed: {detail}")]
     Install {
         /// The server.
         server: &'static str,
-        /// The end of what the installer printed.
+        /// The end of the installer's output.
         detail: String,
     },
-    /// The server did not come up.
+    /// The server didn't start.
     #[error("{server} did not start: {detail}")]
     Start {
         /// The server.
         server: &'static str,
-        /// What went wrong, with the end of the server's output.
+        /// The cause, with the end of the server's output.
         detail: String,
     },
-    /// A call by plain HTTP got no answer.
+    /// A call to a server failed.
     #[error("calling {endpoint} failed: {detail}")]
     Call {
-        /// Where the call went.
+        /// The server's address.
         endpoint: String,
-        /// What went wrong.
+        /// The cause.
         detail: String,
     },
-    /// The operating system refused something.
+    /// An operation of the operating system failed.
     #[error("{doing}")]
     Io {
-        /// What was tried, with its operand.
+        /// The operation and its path or address.
         doing: String,
-        /// The refusal.
+        /// The cause.
         source: io::Error,
     },
 }
 
 impl Error {
-    /// A converter for `map_err` that says what was tried on which path.
+    /// Returns a converter for `map_err` that adds the operation and its path.
     pub(crate) fn path(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let doing = format!("{doing} {} failed", path.display());
         move |source| Self::Io { doing, source }

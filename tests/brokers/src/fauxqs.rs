@@ -8,21 +8,21 @@ use crate::{Error, install};
 const NAME: &str = "fauxqs";
 const NODE_PACKAGE: &str = "Node.js 22.5 or later";
 
-/// A running fauxqs: SQS and SNS on one endpoint, in memory, killed when dropped.
+/// A running fauxqs server: SQS and SNS on one endpoint, in memory. Killed when dropped.
 ///
-/// Queue URLs are `http://127.0.0.1:PORT/000000000000/NAME`. The region of a queue or topic is
-/// the one that the request was signed for, else `us-east-1`; signatures are not checked.
+/// Queue URLs are `http://127.0.0.1:PORT/000000000000/NAME`. The region of a queue or topic is that of the request's
+/// signature, or else `us-east-1`. Signatures aren't checked.
 #[derive(Debug)]
 pub struct Fauxqs {
     server: Server,
 }
 
 impl Fauxqs {
-    /// Installs it if need be, starts it, and returns when it answers.
+    /// Installs the server if necessary, starts it, and returns when it answers.
     ///
     /// # Errors
-    /// When something to install it with is missing, or it does not come up; the error says
-    /// which, and shows the end of the server's output.
+    /// A program that it needs is missing, or the server doesn't start. The error names the program or shows the end
+    /// of the server's output.
     pub async fn start() -> Result<Self, Error> {
         let installed = install::fauxqs().await?;
         let node = node(&installed)?;
@@ -40,33 +40,33 @@ impl Fauxqs {
         Ok(Self { server })
     }
 
-    /// `http://127.0.0.1:PORT`, for SQS and for SNS, the same over restarts.
+    /// `http://127.0.0.1:PORT`, for SQS and SNS. Stays the same after a restart.
     #[must_use]
     pub fn endpoint(&self) -> String {
         self.server.endpoint()
     }
 
-    /// The process id while it runs.
+    /// The process id, while the server runs.
     #[must_use]
     pub fn id(&self) -> Option<u32> {
         self.server.id()
     }
 
-    /// Kills it with SIGKILL and returns when it is gone. All its queues and messages are lost.
+    /// Kills the server with SIGKILL and waits until it has ended. All queues and messages are lost.
     pub fn kill(&mut self) {
         self.server.kill();
     }
 
-    /// Starts it again on the same port, empty; kills it first if it still runs.
+    /// Starts the server again on the same port, without any data. Kills it first if it still runs.
     ///
     /// # Errors
-    /// When it does not come up.
+    /// The server doesn't start.
     pub async fn restart(&mut self) -> Result<(), Error> {
         self.server.start().await
     }
 }
 
-/// The Node that was installed with it, or, where no package has one for this machine, ours.
+/// The Node.js that was installed with fauxqs. If there is none for this machine, the one on the search path.
 fn node(installed: &Path) -> Result<PathBuf, Error> {
     let own = installed.join("node_modules/.bin/node");
     if own.exists() {

@@ -1,8 +1,8 @@
-//! Fetches the servers, once, into a folder that all tests share.
+//! Installs the servers once, into a folder that all tests share.
 //!
-//! The folder is `test-servers` in the workspace's target folder, or the one that the
-//! environment variable `PUMPHOUSE_TEST_CACHE` names. Versions are pinned by the files beside
-//! this crate's `Cargo.toml`; when those change, the server is fetched anew.
+//! The folder is `test-servers` in the workspace's target folder, or the value of the environment variable
+//! `PUMPHOUSE_TEST_CACHE`. The files next to this crate's `Cargo.toml` pin the versions. If they change, the server is
+//! installed again.
 
 use std::ffi::OsString;
 use std::fs::{File, TryLockError};
@@ -14,14 +14,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::{Error, cache};
 
-/// A fetch that takes longer is given up.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Another process may be fetching the same server; a bit longer than its own bound.
+/// Longer than `FETCH_TIMEOUT`, because another process may be installing the same server.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(11 * 60);
 const LOCK_POLL: Duration = Duration::from_millis(200);
 
-/// How much of an installer's output an error shows, in bytes.
 const OUTPUT_TAIL: usize = 2_000;
 
 struct Recipe {
@@ -36,7 +34,7 @@ struct Step {
     arguments: &'static [&'static str],
 }
 
-/// Fetches what a `pom.xml` names.
+/// Downloads the dependencies in a `pom.xml`.
 const MAVEN: Step = Step {
     program: "mvn",
     package: "maven",
@@ -49,7 +47,7 @@ const MAVEN: Step = Step {
     ],
 };
 
-/// Compiles the programs that go with RocketMQ.
+/// Compiles our Java programs for RocketMQ.
 const JAVAC: Step = Step {
     program: "javac",
     package: "openjdk-17-jdk-headless",
@@ -66,7 +64,7 @@ const FAUXQS: Recipe = Recipe {
     steps: &[Step {
         program: "npm",
         package: "npm (it comes with Node.js)",
-        // Node itself is a package with a binary: no script has to run.
+        // Node.js itself is a package with a binary, so no install script has to run.
         arguments: &["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
     }],
 };
@@ -92,34 +90,34 @@ const ROCKETMQ: Recipe = Recipe {
     steps: &[MAVEN, JAVAC],
 };
 
-/// Fetches fauxqs and Node unless they are there, and returns their folder.
+/// Installs fauxqs and Node.js if necessary, and returns their folder.
 ///
 /// # Errors
-/// When npm is missing or fails, or the folder can't be written.
+/// npm is missing or fails, or the folder can't be written.
 pub async fn fauxqs() -> Result<PathBuf, Error> {
     ensure(&FAUXQS).await
 }
 
-/// Fetches ElasticMQ unless it is there, and returns its folder.
+/// Installs ElasticMQ if necessary, and returns its folder.
 ///
 /// # Errors
-/// When Maven or Java is missing or Maven fails, or the folder can't be written.
+/// Maven or Java is missing, Maven fails, or the folder can't be written.
 pub async fn elasticmq() -> Result<PathBuf, Error> {
     java(ELASTICMQ.server)?;
     ensure(&ELASTICMQ).await
 }
 
-/// Fetches RocketMQ and its Java client unless they are there, and returns their folder.
+/// Installs RocketMQ and its Java client if necessary, and returns their folder.
 ///
 /// # Errors
-/// When Maven, Java or its compiler is missing or fails, or the folder can't be written.
+/// Maven, Java or its compiler is missing or fails, or the folder can't be written.
 pub async fn rocketmq() -> Result<PathBuf, Error> {
-    // Before Maven: whoever has no Java at all installs this one, which brings the rest.
+    // Check this before Maven: the compiler's package also contains Java.
     find(JAVAC.program, ROCKETMQ.server, JAVAC.package)?;
     ensure(&ROCKETMQ).await
 }
 
-/// Where Java finds the programs of a folder with jars and classes.
+/// The Java class path of an installed server.
 pub(crate) fn class_path(folder: &Path) -> OsString {
     let mut path = folder.join("classes").into_os_string();
     path.push(":");
@@ -127,12 +125,10 @@ pub(crate) fn class_path(folder: &Path) -> OsString {
     path
 }
 
-/// The Java that runs a server.
 pub(crate) fn java(server: &'static str) -> Result<PathBuf, Error> {
     find("java", server, "openjdk-17-jre-headless")
 }
 
-/// Looks a program up on the search path.
 pub(crate) fn find(
     program: &'static str,
     server: &'static str,
@@ -161,7 +157,7 @@ async fn ensure(recipe: &Recipe) -> Result<PathBuf, Error> {
     Ok(folder)
 }
 
-/// What is written last, and only after all else succeeded.
+/// The content of `.installed`, which is written last. It changes with the files of the recipe.
 fn stamp(recipe: &Recipe) -> String {
     recipe.files.iter().map(|(_, content)| *content).collect()
 }

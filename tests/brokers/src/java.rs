@@ -1,4 +1,4 @@
-//! RocketMQ's own client, for what other programs send and receive.
+//! RocketMQ's official Java client, to send and receive as other programs do.
 
 mod message;
 
@@ -15,17 +15,16 @@ pub use message::{JavaMessage, Received, Sent};
 
 const JVM: [&str; 4] = ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
-/// What a run may take beyond what it is asked to wait; a busy machine starts Java slowly.
+/// The limit of a run, in addition to the time that it waits for messages. Java starts slowly on a busy machine.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How much of the program's words an error shows, in bytes.
 const ERROR_TAIL: usize = 2_000;
 
-/// A user and the key that requests are signed with.
+/// The access key and the secret key.
 pub(crate) type Login = (String, String);
 
-/// RocketMQ's own Java client. Each call is a Java program that takes about a second to start,
-/// so one call should do many messages.
+/// RocketMQ's official Java client. Each call starts a Java program, which takes about a second. Send many messages in
+/// one call.
 #[derive(Debug, Clone)]
 pub struct JavaClient {
     namesrv: String,
@@ -33,24 +32,24 @@ pub struct JavaClient {
 }
 
 impl JavaClient {
-    /// A client of this name server, `HOST:PORT`, which may be a proxy's.
+    /// A client of this name server, `HOST:PORT`. It may be the address of a proxy.
     #[must_use]
     pub fn new(namesrv: &str) -> Self {
         Self { namesrv: namesrv.to_owned(), login: None }
     }
 
-    /// Signs its requests.
+    /// Signs the requests.
     #[must_use]
     pub fn login(mut self, access_key: &str, secret_key: &str) -> Self {
         self.login = Some((access_key.to_owned(), secret_key.to_owned()));
         self
     }
 
-    /// Sends messages one after the other; each is confirmed when this returns. Those of a group
-    /// go to one queue.
+    /// Sends messages one after the other, and returns when all are confirmed. Messages of the same group go to the
+    /// same queue.
     ///
     /// # Errors
-    /// When one is not confirmed: those before it may be sent.
+    /// A message isn't confirmed. The earlier ones may have been sent.
     pub async fn send(&self, topic: &str, messages: &[JavaMessage]) -> Result<Vec<Sent>, Error> {
         let messages: Vec<Value> = messages.iter().map(JavaMessage::to_json).collect();
         let input = json!({ "do": "send", "topic": topic, "messages": messages });
@@ -61,12 +60,11 @@ impl JavaClient {
             .collect()
     }
 
-    /// Receives for a group that is there, until it has this many or the time is over; they
-    /// count as consumed. A second call goes on behind them. It is a push consumer, not POP: a
-    /// group is read in one of the two ways.
+    /// Receives messages for an existing group until there are `count` or the time is over. They count as consumed, and
+    /// the next call continues after them. This is a push consumer: the group must not also use POP.
     ///
     /// # Errors
-    /// When the client can't start.
+    /// The client can't start.
     pub async fn receive(
         &self,
         topic: &str,
@@ -82,7 +80,7 @@ impl JavaClient {
         lines.iter().map(|line| self.read(Received::read(line))).collect()
     }
 
-    /// Does what prints nothing.
+    /// Runs a command that has no output.
     pub(crate) async fn manage(&self, input: Value) -> Result<(), Error> {
         self.lines(input, RUN_TIMEOUT).await.map(|_| ())
     }
@@ -136,7 +134,7 @@ async fn spawn() -> Result<Child, Error> {
         .map_err(Error::path("starting", &java))
 }
 
-/// The program writes nothing before its input has ended.
+/// The program prints nothing until it has read all its input.
 async fn run(mut child: Child, input: String) -> std::io::Result<std::process::Output> {
     if let Some(mut pipe) = child.stdin.take() {
         pipe.write_all(input.as_bytes()).await?;

@@ -1,18 +1,18 @@
-//! Starts and stops the real servers that tests talk to, and puts faults between them and a client.
+//! Starts and stops real servers for tests, and simulates network faults between them and a client.
 //!
-//! Every server is a local process on loopback with a free port. It ends when its handle is
-//! dropped, and also when the test process ends in any other way, a SIGKILL included.
-//! Nothing here depends on a crate of the product.
+//! Every server is a local process on a free port of the loopback interface. It ends when its handle is dropped, and
+//! also when the test process ends in any other way, even by SIGKILL. This crate doesn't depend on the product's
+//! crates.
 //!
 //! - [`Fauxqs`]: SQS and SNS, in memory.
-//! - [`ElasticMq`]: SQS, in memory or durable over a kill.
+//! - [`ElasticMq`]: SQS, in memory or on disk.
 //! - [`PubsubEmulator`]: Google Pub/Sub, in memory.
-//! - [`RocketMq`]: Apache RocketMQ, durable over a kill.
-//! - [`JavaClient`]: RocketMQ's own client, as other programs use it.
-//! - [`proxy::Proxy`]: counts, cuts, slows, holds and rewrites what passes.
+//! - [`RocketMq`]: Apache RocketMQ, on disk.
+//! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
+//! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections, delays and changes answers.
 //! - [`grpc::GrpcProxy`]: the same for gRPC.
 //! - [`remoting::RemotingProxy`]: the same for RocketMQ.
-//! - [`raw`]: calls by plain HTTP, as a program that is not ours makes them.
+//! - [`raw`]: plain HTTP calls, to send and receive as other programs do.
 
 mod cache;
 mod certificate;

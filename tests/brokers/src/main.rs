@@ -1,4 +1,4 @@
-//! Installs the test servers, or runs one until its standard input closes or a signal comes.
+//! Installs the test servers, or runs one until its standard input closes or it gets a signal.
 
 use std::error::Error;
 use std::io::{Write, stderr, stdout};
@@ -87,14 +87,13 @@ async fn start_pubsub() -> Outcome {
     serve(&server.endpoint()).await
 }
 
-/// Its endpoint is the name server's.
 async fn start_rocketmq() -> Outcome {
     let setup = Setup::default().auto_create_topics().auto_create_groups();
     let server = RocketMq::start(setup).await?;
     serve(&server.namesrv()).await
 }
 
-/// Prints the endpoint as the one line of standard output and waits for the end.
+/// Prints the endpoint as the only line of standard output, and waits for the end.
 async fn serve(endpoint: &str) -> Outcome {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -108,7 +107,7 @@ async fn serve(endpoint: &str) -> Outcome {
     Ok(())
 }
 
-/// On a thread of its own: a read through the runtime would keep the process from ending.
+/// Uses a separate thread, because a read on the runtime would keep the process alive.
 async fn end_of_input() {
     let (ended, wait) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {

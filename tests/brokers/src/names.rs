@@ -1,8 +1,8 @@
-//! Names on servers that several tests share.
+//! Unique names, for tests that share a server.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A name that no other test of this process uses. What ends in `.fifo` still does, as SQS wants it.
+/// A name that no other test of this process uses. Keeps the suffix `.fifo`, which SQS requires.
 #[must_use]
 pub fn unique(stem: &str) -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);

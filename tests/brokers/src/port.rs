@@ -1,4 +1,4 @@
-//! Free ports on loopback that stay ours while a server is down.
+//! Free ports on loopback that stay reserved while a server is down.
 
 use std::collections::hash_map::RandomState;
 use std::fs::File;
@@ -8,12 +8,12 @@ use std::path::Path;
 
 use crate::Error;
 
-/// Below the range that the system gives to outgoing connections: a client that keeps trying
-/// a dead port within that range may end up connected to itself.
+// Below the ports for outgoing connections. A client that keeps trying a closed port in that range may end up connected
+// to itself.
 const FIRST: u16 = 17_000;
 const COUNT: u16 = 15_000;
 
-/// A port that no other test process takes while this is held.
+/// A port that no other test process uses until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Port {
     pub(crate) number: u16,
@@ -21,12 +21,12 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Reserves a port that nothing listens on.
+    /// Reserves a port on which nothing listens.
     pub(crate) fn reserve() -> Result<Self, Error> {
         Self::find(&[0])
     }
 
-    /// Reserves a port, and with it the one so far below.
+    /// Reserves a port, and also the port that is lower by `below`.
     pub(crate) fn reserve_with(below: u16) -> Result<Self, Error> {
         Self::find(&[0, below])
     }

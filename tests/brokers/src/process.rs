@@ -1,4 +1,4 @@
-//! One server process that never outlives the test process.
+//! A server process that always ends with the test process.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -12,17 +12,16 @@ use tokio::time::{Instant, sleep};
 
 use crate::Error;
 
-/// Becomes the server, beside a watchdog that waits for the end of our standard input and then
-/// kills. The end comes with our process, however that ends. A signal tied to the parent would
-/// come when the thread that started the server ends, which for a test is too early.
+/// Replaces the shell by the server and starts a watchdog. The watchdog kills the server when its standard input ends,
+/// which happens however our process ends. A parent-death signal would come too early: when the thread that started the
+/// server ends.
 const GUARDED: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
 
 const END_POLL: Duration = Duration::from_millis(50);
 
-/// How much of a server's output an error shows, in bytes.
 const LOG_TAIL: usize = 2_000;
 
-/// How a server is started, kept so that it can be started again.
+/// The command of a server, kept for restarts.
 #[derive(Debug)]
 pub(crate) struct Launch {
     pub(crate) server: &'static str,
@@ -32,7 +31,7 @@ pub(crate) struct Launch {
     pub(crate) log: PathBuf,
 }
 
-/// A running server; killed when dropped.
+/// A running server. Killed when dropped.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
@@ -57,7 +56,7 @@ impl Process {
         Ok(Self { child })
     }
 
-    /// The process id of the server itself.
+    /// The process id of the server, not of a shell.
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }
@@ -66,19 +65,19 @@ impl Process {
         !matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// Asks the server to end, and returns when it did or the time is over.
+    /// Sends SIGTERM, and returns when the server has ended or the time is over.
     pub(crate) async fn terminate(&mut self, limit: Duration) {
         let deadline = Instant::now() + limit;
-        // Fails only when it has ended.
+        // Fails only if the server has already ended.
         let _ = kill_process(Pid::from_child(&self.child), Signal::TERM);
         while !self.has_ended() && Instant::now() < deadline {
             sleep(END_POLL).await;
         }
     }
 
-    /// Kills without warning, and returns when the process is gone with its ports and locks.
+    /// Sends SIGKILL, and returns when the process has ended and released its ports and locks.
     pub(crate) fn kill(&mut self) {
-        // Both fail only when there is nothing left to kill.
+        // Both fail only if nothing is left to kill.
         let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
         let _ = self.child.wait();
     }
@@ -90,7 +89,6 @@ impl Drop for Process {
     }
 }
 
-/// The end of a server's output, for errors.
 pub(crate) fn log_tail(path: &Path) -> String {
     let text = std::fs::read(path).unwrap_or_default();
     let tail = text.get(text.len().saturating_sub(LOG_TAIL)..).unwrap_or(&text);

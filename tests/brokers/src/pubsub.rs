@@ -7,35 +7,35 @@ use crate::{Error, install, sdk};
 
 const NAME: &str = "pubsub";
 
-/// As little as it needs, and the quick compiler alone: a test's server lives for seconds.
+// Little memory and only the fast compiler, because a test's server runs for seconds.
 const JVM: [&str; 4] = ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
-/// A running emulator of Google Pub/Sub, in memory, killed when dropped.
+/// A running emulator of Google Pub/Sub, in memory. Killed when dropped.
 ///
-/// One port serves gRPC and the REST interface. It takes every project name, and no credentials.
+/// One port serves gRPC and REST. The emulator accepts every project name and needs no credentials.
 #[derive(Debug)]
 pub struct PubsubEmulator {
     server: Server,
 }
 
 impl PubsubEmulator {
-    /// Finds it, starts it, and returns when it answers.
+    /// Finds the emulator, starts it, and returns when it answers.
     ///
-    /// It is the script that the environment variable `PUMPHOUSE_PUBSUB_EMULATOR` names, else
-    /// the one in an SDK in a usual place or beside the `gcloud` on the search path.
+    /// The environment variable `PUMPHOUSE_PUBSUB_EMULATOR` can name its script. Otherwise this searches the usual
+    /// folders of Google's SDK, and the SDK of the `gcloud` on the search path.
     ///
     /// # Errors
-    /// When the emulator or Java is missing, or it does not come up; the error says what brings
-    /// it, or shows the end of its output.
+    /// The emulator or Java is missing, or the emulator doesn't start. The error says what to install, or shows the end
+    /// of the output.
     pub async fn start() -> Result<Self, Error> {
         Self::with(&JVM).await
     }
 
-    /// Like [`PubsubEmulator::start`], with the memory and the compiler that Google's own script leaves to it: with
-    /// little of both it mostly collects garbage, and the more so the more messages are out at once.
+    /// Like [`PubsubEmulator::start`], but with Java's default memory and compiler, as in Google's script. Use this if
+    /// many messages are leased at the same time: with little memory, the emulator mostly collects garbage.
     ///
     /// # Errors
-    /// As [`PubsubEmulator::start`].
+    /// The same as for [`PubsubEmulator::start`].
     pub async fn start_as_shipped() -> Result<Self, Error> {
         Self::with(&[]).await
     }
@@ -50,40 +50,39 @@ impl PubsubEmulator {
         Ok(Self { server })
     }
 
-    /// `http://127.0.0.1:PORT`, the same over restarts.
+    /// `http://127.0.0.1:PORT`. Stays the same after a restart.
     #[must_use]
     pub fn endpoint(&self) -> String {
         self.server.endpoint()
     }
 
-    /// `127.0.0.1:PORT`, as `PUBSUB_EMULATOR_HOST` takes it.
+    /// `127.0.0.1:PORT`, the format of `PUBSUB_EMULATOR_HOST`.
     #[must_use]
     pub fn host(&self) -> String {
         self.server.host()
     }
 
-    /// The process id while it runs.
+    /// The process id, while the emulator runs.
     #[must_use]
     pub fn id(&self) -> Option<u32> {
         self.server.id()
     }
 
-    /// Kills it with SIGKILL and returns when it is gone. Topics, subscriptions and messages are
-    /// lost.
+    /// Kills the emulator with SIGKILL and waits until it has ended. Topics, subscriptions and messages are lost.
     pub fn kill(&mut self) {
         self.server.kill();
     }
 
-    /// Starts it again on the same port, empty; kills it first if it still runs.
+    /// Starts the emulator again on the same port, without any data. Kills it first if it still runs.
     ///
     /// # Errors
-    /// When it does not come up.
+    /// The emulator doesn't start.
     pub async fn restart(&mut self) -> Result<(), Error> {
         self.server.start().await
     }
 }
 
-/// Java itself where its program is found, else the script, which becomes Java.
+/// Starts Java directly if the emulator's jar is found. Otherwise runs the script, which replaces itself by Java.
 fn launch(script: PathBuf, java: PathBuf, jvm: &[&str], folder: PathBuf, port: u16) -> Launch {
     let log = folder.join("output.log");
     let address = ["--host=127.0.0.1".into(), format!("--port={port}").into()];

@@ -1,6 +1,6 @@
 //! Calls to SQS, SNS and Pub/Sub by plain HTTP, without a signature.
 //!
-//! For what other programs do to a queue or topic: sending what they send, and looking at what is there.
+//! Tests use them to act as other programs, and to inspect queues and topics.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -16,22 +16,22 @@ use tokio::time::timeout;
 
 use crate::Error;
 
-/// Longer than the longest long poll, which is 20 s.
+// Longer than the maximum wait of a receive, which is 20 s.
 const CALL_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Ten messages of the largest size, escaped.
+// Ten messages of the largest size, with escapes.
 const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
 
-/// The answer of SQS or Pub/Sub.
+/// An answer of SQS or Pub/Sub.
 #[derive(Debug, Clone)]
 pub struct Answer {
     /// The HTTP status.
     pub status: u16,
-    /// The JSON body; `Null` when there was none.
+    /// The JSON body. `Null` if it is empty.
     pub body: Value,
 }
 
-/// The answer of SNS.
+/// An answer of SNS.
 #[derive(Debug, Clone)]
 pub struct XmlAnswer {
     /// The HTTP status.
@@ -49,11 +49,11 @@ impl XmlAnswer {
     }
 }
 
-/// Calls an SQS operation such as `SendMessage` by the JSON protocol. An error status is an
-/// answer. Takes at most 40 s.
+/// Calls an SQS operation, such as `SendMessage`, with the JSON protocol. Takes at most 40 s. An error status isn't an
+/// `Err`.
 ///
 /// # Errors
-/// When there is no answer, or it is not JSON.
+/// There is no answer, or it isn't JSON.
 pub async fn sqs(endpoint: &str, operation: &str, input: &Value) -> Result<Answer, Error> {
     let request = Request::post(format!("{endpoint}/"))
         .header(CONTENT_TYPE, "application/x-amz-json-1.0")
@@ -63,12 +63,13 @@ pub async fn sqs(endpoint: &str, operation: &str, input: &Value) -> Result<Answe
     answer(endpoint, request).await
 }
 
-/// Calls Pub/Sub's REST interface: a method such as `PUT` or `POST`, and a path below `/v1/`
-/// such as `projects/P/topics/T` or `projects/P/subscriptions/S:pull`. Message data is base64;
-/// an input that is `Null` is sent as no body. An error status is an answer. Takes at most 40 s.
+/// Calls the REST API of Pub/Sub. Takes at most 40 s. An error status isn't an `Err`.
+///
+/// `method` is an HTTP method. `path` starts after `/v1/`, for example `projects/P/topics/T` or
+/// `projects/P/subscriptions/S:pull`. Message data is base64. If `input` is `Null`, the request has no body.
 ///
 /// # Errors
-/// When there is no answer, it is not JSON, or method or path can't be sent.
+/// There is no answer, the answer isn't JSON, or `method` or `path` is invalid.
 pub async fn pubsub(
     endpoint: &str,
     method: &str,
@@ -95,11 +96,10 @@ async fn answer(endpoint: &str, request: Request<Full<Bytes>>) -> Result<Answer,
     Ok(Answer { status, body })
 }
 
-/// Calls an SNS action such as `Publish` by the query protocol with these parameters. An error
-/// status is an answer. Takes at most 40 s.
+/// Calls an SNS action, such as `Publish`, with the query protocol. Takes at most 40 s. An error status isn't an `Err`.
 ///
 /// # Errors
-/// When there is no answer.
+/// There is no answer.
 pub async fn sns(
     endpoint: &str,
     action: &str,
@@ -117,7 +117,7 @@ pub async fn sns(
     Ok(XmlAnswer { status, body: String::from_utf8_lossy(&body).into_owned() })
 }
 
-/// The status of the page at the top, which servers show that have nothing else to ask for.
+/// The status of the path `/`. Shows whether a server answers that has no better request for this.
 pub(crate) async fn root(endpoint: &str) -> Result<u16, Error> {
     let request = Request::get(format!("{endpoint}/")).body(Full::default());
     let (status, _) = call(endpoint, request.map_err(failed(endpoint))?).await?;
@@ -145,7 +145,7 @@ fn encoded(text: &str) -> String {
         if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
             out.push(char::from(byte));
         } else {
-            // Writing to a string does not fail.
+            // Writing to a string can't fail.
             let _ = write!(out, "%{byte:02X}");
         }
         out

@@ -1,17 +1,16 @@
-//! Finds the Pub/Sub emulator, which is a part of Google's SDK and is not fetched by us.
+//! Finds the Pub/Sub emulator. It is part of Google's SDK, and we don't install it.
 
 use std::env;
 use std::path::{Path, PathBuf};
 
 use crate::Error;
 
-/// Names the emulator's start script where it is in no usual place.
+/// The environment variable for the emulator's script, if it isn't in a usual folder.
 const SCRIPT_VARIABLE: &str = "PUMPHOUSE_PUBSUB_EMULATOR";
 
-/// The script within an SDK.
 const SCRIPT: &str = "platform/pubsub-emulator/bin/cloud-pubsub-emulator";
 
-/// Where packages and installers put the SDK; a relative one is in the home folder.
+/// The usual folders of the SDK. A relative path starts at the home folder.
 const PLACES: [&str; 6] = [
     "/usr/lib/google-cloud-sdk",
     "google-cloud-sdk",
@@ -24,7 +23,6 @@ const PLACES: [&str; 6] = [
 const JAR_PREFIX: &str = "cloud-pubsub-emulator-";
 const JAR_SUFFIX: &str = "-all.jar";
 
-/// The start script of the emulator.
 pub(crate) fn pubsub_script() -> Result<PathBuf, Error> {
     if let Some(named) = env::var_os(SCRIPT_VARIABLE) {
         return existing(PathBuf::from(named));
@@ -35,8 +33,7 @@ pub(crate) fn pubsub_script() -> Result<PathBuf, Error> {
         .ok_or_else(|| Error::MissingEmulator { place: "any usual place".to_owned() })
 }
 
-/// The program beside the script. The script only builds a command line around it, without our
-/// bounds on memory.
+/// The emulator's jar, which is next to the script's folder. The script only starts it, without our memory limits.
 pub(crate) fn pubsub_jar(script: &Path) -> Option<PathBuf> {
     let script = script.canonicalize().ok()?;
     let folder = script.ancestors().nth(2)?.join("lib");
@@ -49,7 +46,7 @@ fn is_jar(path: &Path) -> bool {
     name.starts_with(JAR_PREFIX) && name.ends_with(JAR_SUFFIX)
 }
 
-/// A name that leads nowhere is not replaced by a guess: a test would run on another version.
+/// Fails if the configured script doesn't exist. Another emulator might have another version.
 fn existing(named: PathBuf) -> Result<PathBuf, Error> {
     if named.is_file() {
         return Ok(named);

@@ -1,4 +1,4 @@
-//! What all servers have in common: a port, a folder, a process, and waiting until it answers.
+//! The common parts of the HTTP servers: a port, a folder, a process, and the wait for the first answer.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use crate::port::Port;
 use crate::process::{Launch, Process, log_tail};
 use crate::{Error, cache, raw};
 
-/// A Java server on a busy machine takes some seconds; this is far beyond.
+// Far longer than a Java server needs on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 const START_POLL: Duration = Duration::from_millis(30);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The question that a server answers once it is up.
+/// The request that shows whether a server is ready.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Probe {
     ListQueues,
@@ -27,13 +27,13 @@ pub(crate) struct Server {
     launch: Launch,
     probe: Probe,
     port: Port,
-    // Before the folder: the process ends before its files go.
+    // Declared before the folder, so that the process ends before its files are removed.
     process: Option<Process>,
     _folder: TempDir,
 }
 
 impl Server {
-    /// A server that is not started yet. `launch` gets the folder for its files and its port.
+    /// Prepares a server without starting it. `launch` gets the folder for its files and its port.
     pub(crate) fn prepare(
         name: &'static str,
         probe: Probe,
@@ -61,7 +61,7 @@ impl Server {
         self.process = None;
     }
 
-    /// Starts it, after a kill if it still runs, and waits until it answers.
+    /// Starts the server and waits until it answers. Kills it first if it still runs.
     pub(crate) async fn start(&mut self) -> Result<(), Error> {
         self.kill();
         let mut process = Process::spawn(&self.launch)?;

@@ -1,6 +1,6 @@
-//! The gRPC proxy in front of the real emulator: it counts, and each fault is what it says.
+//! Tests the gRPC proxy with the real emulator: its counts and each of its faults.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 mod common;
@@ -13,7 +13,7 @@ use pumphouse_test_brokers::{PubsubEmulator, raw};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-/// How long a test waits for what must not come.
+/// How long a test waits before it concludes that nothing comes.
 const SILENCE: Duration = Duration::from_millis(700);
 
 struct Setting {
@@ -24,7 +24,7 @@ struct Setting {
 }
 
 impl Setting {
-    /// A project of this name with a topic and a subscription, without the proxy's knowledge.
+    /// Creates a project with a topic and a subscription, without using the proxy.
     async fn new(project: &str) -> Self {
         Self::before(common::emulator().await, project).await
     }
@@ -45,7 +45,7 @@ impl Setting {
         self.rest("PUT", "subscriptions/sub", input).await;
     }
 
-    /// Asks the server without the proxy.
+    /// Calls the server without the proxy.
     async fn rest(&self, method: &str, path: &str, input: Value) -> Value {
         let path = format!("projects/{}/{path}", self.project);
         let answer = raw::pubsub(&self.upstream, method, &path, &input).await.unwrap();
@@ -53,7 +53,7 @@ impl Setting {
         answer.body
     }
 
-    /// How many messages the server has to give now; they are given.
+    /// Pulls all available messages from the server and returns their number.
     async fn available(&self) -> usize {
         let input = json!({ "maxMessages": 100, "returnImmediately": true });
         let answer = self.rest("POST", "subscriptions/sub:pull", input).await;
@@ -88,7 +88,7 @@ impl Setting {
     }
 }
 
-/// Acknowledgement ids and data of a `PullResponse` or `StreamingPullResponse`.
+/// The acknowledgement ids and data in a `PullResponse` or `StreamingPullResponse`.
 fn received(message: &[u8]) -> Vec<(Vec<u8>, String)> {
     let one = |received: &[u8]| {
         let id = values(received, 1)[0].to_vec();
@@ -203,7 +203,7 @@ async fn it_delays_and_hangs() {
 #[tokio::test]
 async fn it_rewrites_the_messages_of_an_answer() {
     let mut setting = Setting::new("rewriting").await;
-    // The last field again: a message that comes twice.
+    // Repeating the encoded field adds a copy of the message.
     let twice = |_: &[u8], message: Vec<u8>| message.repeat(2);
     setting.publish("one").await.unwrap();
     setting.proxy.on("Pull").times(1).rewrite(twice);
@@ -268,7 +268,7 @@ async fn it_ends_open_streams_with_a_status() {
     assert_eq!(data(&message(&mut next).await), ["two"], "none of them still takes messages");
 }
 
-/// What a client gives up, the server must see given up: it is asked through a second proxy.
+/// If a client cancels a call, the proxy must cancel it at the server. A second proxy shows that.
 #[tokio::test]
 async fn a_call_that_is_given_up_ends_at_the_server_too() {
     let mut setting = Setting::new("leaving").await;
@@ -328,7 +328,7 @@ async fn half_open_connections_fall_silent_and_new_ones_work() {
     assert!(old.call("Pull", &setting.subscription()).await.is_err());
 }
 
-/// Flow control and cutting into frames must not change what passes.
+/// Flow control and the split into frames must not change the data.
 #[tokio::test]
 async fn large_messages_pass_whole() {
     let mut setting = Setting::new("large").await;

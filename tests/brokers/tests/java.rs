@@ -1,7 +1,7 @@
-//! RocketMQ's own client against RocketMQ: what other programs send is what they receive, over
-//! one broker or two, signed or not, directly or through the proxy.
+//! Tests RocketMQ's Java client with RocketMQ: with one and two brokers, with and without a login, directly and through
+//! the proxy.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 use std::collections::BTreeSet;
@@ -11,10 +11,10 @@ use pumphouse_test_brokers::remoting::{RemotingProxy, Server, call, code};
 use pumphouse_test_brokers::{JavaClient, JavaMessage, Received, RocketMq, Setup, TopicKind};
 use tokio::sync::OnceCell;
 
-/// Far longer than anything here takes.
+// Far longer than any step of these tests takes.
 const PLENTY: Duration = Duration::from_secs(30);
 
-/// One for all tests that change nothing about it; it ends with their process.
+/// One server for all tests that don't change its state. It ends with their process.
 static SHARED: OnceCell<RocketMq> = OnceCell::const_new();
 
 async fn servers() -> &'static RocketMq {
@@ -113,7 +113,7 @@ async fn it_works_through_the_proxy() {
     assert_eq!(topic(code::GET_ROUTEINFO_BY_TOPIC, "topic"), Some("proxied"));
 }
 
-/// A topic over two brokers goes on with one of them while the other is down.
+/// While one broker is down, the topic still works with the other.
 #[tokio::test]
 async fn a_topic_has_queues_on_two_brokers() {
     let mut servers = RocketMq::start(Setup::default().two_brokers()).await.unwrap();
@@ -150,7 +150,7 @@ async fn a_topic_has_queues_on_two_brokers() {
     assert_eq!(places.len(), 12, "nothing is lost: {places:?} {:?}", proxy.counts());
 }
 
-/// A broker with a login takes its own key alone, also after a restart.
+/// The broker accepts only its own keys, also after a restart.
 #[tokio::test]
 async fn a_login_is_asked_for() {
     let setup = Setup::default().login("tester", "secret12");

@@ -1,6 +1,6 @@
-//! The proxy in front of a real server: it counts, and each fault is what it says.
+//! Tests the SQS proxy with a real server: its counts and each of its faults.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long a test waits for an answer that must not come.
+/// How long a test waits before it concludes that no answer comes.
 const SILENCE: Duration = Duration::from_millis(700);
 const PLENTY: Duration = Duration::from_secs(10);
 
@@ -49,7 +49,7 @@ impl Setting {
         answer.body["Messages"].as_array().cloned().unwrap_or_default()
     }
 
-    /// What the server has to give now, asked without the proxy.
+    /// The number of visible messages. Asks the server without the proxy.
     async fn visible(&self) -> usize {
         let input = json!({ "QueueUrl": self.queue, "AttributeNames": ["All"] });
         let answer = raw::sqs(&self.server.endpoint(), "GetQueueAttributes", &input).await.unwrap();
@@ -58,7 +58,7 @@ impl Setting {
     }
 }
 
-/// One kept connection, written by hand: what a client sees that keeps it open.
+/// A raw connection, to see exactly what a client with a persistent connection gets.
 struct Line(TcpStream);
 
 impl Line {
@@ -73,7 +73,7 @@ impl Line {
         self.0.write_all(request.as_bytes()).await.unwrap();
     }
 
-    /// What has come until it is silent for a while or ends; `None` is the end.
+    /// The received text, until nothing more comes for a while. `None` if the connection has ended.
     async fn heard(&mut self) -> Option<String> {
         let mut text = String::new();
         let mut buffer = [0; 4096];
@@ -269,7 +269,7 @@ async fn it_rewrites_answers() {
     assert_eq!(setting.call("ChangeMessageVisibility", input).await.unwrap().status, 400);
 }
 
-/// For FR-34: what is reported as failed did fail, and the rest was done.
+/// The server gets exactly the entries that aren't reported as failed.
 #[tokio::test]
 async fn it_fails_entries_of_a_batch() {
     let setting = Setting::new().await;

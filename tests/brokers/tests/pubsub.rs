@@ -1,7 +1,7 @@
-//! The Pub/Sub emulator as it is: it starts, does what tests rely on, and where it differs from
-//! Google Pub/Sub, a test says so, so that a new version is noticed.
+//! Tests the behaviour of the Pub/Sub emulator that other tests need. Also tests its differences from Google Pub/Sub,
+//! so that we notice if a new version removes them.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 mod common;
@@ -15,10 +15,10 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
-/// A lease of one second has lapsed after this.
+/// Longer than a lease of one second.
 const LAPSE: Duration = Duration::from_millis(1_500);
 
-/// A project of its own at the emulator.
+/// A separate project on the emulator.
 struct Project {
     endpoint: String,
     name: String,
@@ -29,7 +29,7 @@ impl Project {
         Self { endpoint: server.endpoint(), name: name.to_owned() }
     }
 
-    /// With a topic `orders` and a subscription `work` that has these settings besides.
+    /// Creates a project with the topic `orders` and the subscription `work`, which also gets these settings.
     async fn with(name: &str, settings: Value) -> Self {
         let project = Self::new(common::emulator().await, name);
         project.create(settings).await;
@@ -56,7 +56,7 @@ impl Project {
         answer.body
     }
 
-    /// The HTTP status and the name of gRPC's; the name is empty when it is done.
+    /// The HTTP status, and the name of the gRPC status. The name is empty after a success.
     async fn status(&self, method: &str, path: &str, input: Value) -> (u16, String) {
         let answer = self.ask(method, path, input).await;
         let name = answer.body["error"]["status"].as_str().unwrap_or_default();
@@ -97,7 +97,6 @@ fn refused() -> (u16, String) {
     (400, "INVALID_ARGUMENT".to_owned())
 }
 
-/// A message whose data is `hello`.
 fn hello() -> Value {
     json!({ "data": "aGVsbG8=" })
 }
@@ -144,7 +143,7 @@ async fn it_loses_everything_when_killed_and_keeps_its_endpoint() {
     assert_eq!(project.ask("GET", "topics/orders", Value::Null).await.status, 404);
 }
 
-/// The process must be the server itself: a kill of a wrapper would leave it running.
+/// Otherwise the process could be a wrapper, and killing it would leave the server running.
 #[tokio::test]
 async fn its_process_is_java() {
     let server = PubsubEmulator::start().await.unwrap();
@@ -172,7 +171,7 @@ async fn the_command_line_starts_it() {
     assert!(raw::pubsub(endpoint.trim(), "GET", &topic, &Value::Null).await.is_err());
 }
 
-/// The error must name what to install, and a name that leads nowhere is not replaced by a guess.
+/// The error says what to install. A wrong path isn't replaced by another emulator.
 #[tokio::test]
 async fn a_missing_emulator_is_named_with_what_brings_it() {
     let nothing = tempfile::tempdir().unwrap();
@@ -192,7 +191,7 @@ async fn a_missing_emulator_is_named_with_what_brings_it() {
     }
 }
 
-/// C-1: the broker counts, by releases and by lapses, and an extension is no delivery.
+/// C-1: releases and expired leases count as deliveries. Extensions don't.
 #[tokio::test]
 async fn with_a_dead_letter_policy_it_counts_deliveries_and_not_extensions() {
     let project = Project::new(common::emulator().await, "counting");
@@ -223,7 +222,7 @@ async fn without_a_policy_it_does_not_count() {
     }
 }
 
-/// Google counts with a dead-letter policy alone.
+/// Google counts deliveries only if there is a dead-letter policy.
 #[tokio::test]
 async fn with_a_retry_policy_alone_it_counts_too_and_the_first_release_is_at_once() {
     let policy = json!({ "minimumBackoff": "2s", "maximumBackoff": "2s" });
@@ -237,7 +236,7 @@ async fn with_a_retry_policy_alone_it_counts_too_and_the_first_release_is_at_onc
     assert!(project.pull(10).await.is_empty(), "from the second on, the back-off holds");
 }
 
-/// C-15: after the last attempt the broker forwards by itself.
+/// C-15: the broker itself forwards the message.
 #[tokio::test]
 async fn after_the_last_attempt_it_forwards_a_copy() {
     let project = Project::new(common::emulator().await, "forwarding");
@@ -322,13 +321,13 @@ async fn a_pull_gets_many_of_a_key_and_their_order_depends_on_the_release() {
     assert_eq!(numbers(&alone), ["1"], "a delay keeps the order");
     project.modify(0, &[&alone[0]["ackId"]]).await;
     let follower = project.pull(1).await;
-    assert_eq!(numbers(&follower), ["2"], "released at once it goes behind its followers");
+    assert_eq!(numbers(&follower), ["2"], "released immediately, it goes behind its followers");
     project.modify(0, &[&follower[0]["ackId"]]).await;
 
     let batch = project.pull(10).await;
     let mut found = numbers(&batch);
     found.sort_unstable();
-    assert_eq!(found, ["1", "2", "3"], "many of a key at once");
+    assert_eq!(found, ["1", "2", "3"], "many messages of a key together");
     let ids: Vec<_> = batch.iter().map(|message| &message["ackId"]).collect();
     project.modify(0, &ids).await;
     let released = numbers(&batch);
@@ -379,7 +378,7 @@ async fn it_does_not_enforce_most_limits() {
     assert_eq!(few, (400, "OUT_OF_RANGE".to_owned()));
 }
 
-/// The data plane by gRPC: what REST can't show.
+/// A gRPC client for what REST doesn't support.
 struct Calls {
     client: Client,
     subscription: Vec<u8>,
@@ -435,7 +434,7 @@ async fn a_stream_says_its_lease_within_bounds() {
     }
 }
 
-/// Whoever reads a stream must hold back the followers by itself.
+/// The reader of a stream must therefore hold back later messages of the same key.
 #[tokio::test]
 async fn a_stream_is_given_the_next_of_a_key_while_one_is_out() {
     let project = Project::with("followed", json!({ "enableMessageOrdering": true })).await;

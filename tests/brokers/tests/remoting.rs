@@ -1,6 +1,6 @@
-//! The remoting proxy in front of a real RocketMQ: it counts, and each fault is what it says.
+//! Tests the remoting proxy with a real RocketMQ: its counts and each of its faults.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 use std::collections::BTreeMap;
@@ -16,13 +16,13 @@ use tokio::time::timeout;
 
 const GET_MAX_OFFSET: i32 = 30;
 
-/// Far longer than anything here takes.
+// Far longer than any step of these tests takes.
 const PLENTY: Duration = Duration::from_secs(20);
 
-/// How long a test waits for what must not come.
+/// How long a test waits before it concludes that nothing comes.
 const SILENCE: Duration = Duration::from_millis(700);
 
-/// One for all tests; it ends with their process.
+/// One server for all tests. It ends with their process.
 static SHARED: OnceCell<RocketMq> = OnceCell::const_new();
 
 async fn servers() -> &'static RocketMq {
@@ -37,7 +37,7 @@ struct Setting {
 }
 
 impl Setting {
-    /// A topic of this name, without the proxy's knowledge.
+    /// Creates a topic without using the proxy.
     async fn new(topic: &str) -> Self {
         Self::before(servers().await, topic).await
     }
@@ -66,7 +66,7 @@ impl Setting {
         Some(reply)
     }
 
-    /// How many messages the broker got, asked without the proxy.
+    /// The number of messages that the broker has stored. Asks it without the proxy.
     async fn stored(&self) -> u64 {
         let fields = [("topic", self.topic.as_str()), ("queueId", "0")];
         let answer = call(&self.upstream, GET_MAX_OFFSET, &fields, &[]).await.unwrap();
@@ -104,7 +104,7 @@ struct Reply {
     body: Vec<u8>,
 }
 
-/// One connection, its frames written and read by hand.
+/// A connection that encodes and decodes frames without the library.
 struct Client {
     stream: TcpStream,
     last: i32,
@@ -136,11 +136,11 @@ impl Client {
         let mut head = u32::try_from(header.len()).unwrap().to_be_bytes();
         head[0] = encoding;
         let frame = [&length[..], &head[..], header, body].concat();
-        // A connection that is closed is seen by the next read.
+        // If the connection is closed, the next read notices it.
         let _ = self.stream.write_all(&frame).await;
     }
 
-    /// The next answer; `None` when the connection ended.
+    /// The next answer. `None` if the connection has ended.
     async fn reply(&mut self) -> Option<Reply> {
         timeout(PLENTY, self.next()).await.unwrap()
     }
@@ -310,7 +310,7 @@ async fn it_forwards_twice_and_rewrites() {
     assert_eq!(setting.stored().await, 3);
 }
 
-/// The other encoding of headers, in which clients may speak.
+/// Clients may use this encoding instead of JSON.
 #[tokio::test]
 async fn it_reads_binary_headers() {
     let mut setting = Setting::new("binary").await;
@@ -324,7 +324,7 @@ async fn it_reads_binary_headers() {
         texts.extend(value.as_bytes());
     }
     let code = i16::try_from(code::SEND_MESSAGE).unwrap().to_be_bytes();
-    // Language, version, number, flag, an empty remark.
+    // The language, version, number and flag, and an empty remark.
     let rest = [0, 1, 219, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0, 0];
     let length = u32::try_from(texts.len()).unwrap().to_be_bytes();
     let header = [&code[..], &rest[..], &length[..], &texts].concat();

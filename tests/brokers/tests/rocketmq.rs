@@ -1,6 +1,6 @@
-//! RocketMQ as it is: it starts, does what tests rely on, and keeps what it should.
+//! Tests the behaviour of RocketMQ that other tests need.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ async fn send(broker: &str, topic: &str, body: &str) -> Answer {
     call(broker, code::SEND_MESSAGE, &fields, body.as_bytes()).await.unwrap()
 }
 
-/// How many messages a queue ever had.
+/// The number of messages that were ever stored in the queue.
 async fn offset(broker: &str, topic: &str) -> String {
     const GET_MAX_OFFSET: i32 = 30;
     let fields = [("topic", topic), ("queueId", "0")];
@@ -54,7 +54,7 @@ async fn pop(broker: &str, topic: &str, group: &str) -> Answer {
     call(broker, code::POP_MESSAGE, &fields, &[]).await.unwrap()
 }
 
-/// Whether the address of something that listens is on loopback, and whose it is, from `ss`.
+/// The local address and the process of each listening socket, from `ss`.
 fn listening() -> Vec<(String, String)> {
     let output = std::process::Command::new("ss").args(["-ltnpH"]).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
@@ -65,7 +65,7 @@ fn listening() -> Vec<(String, String)> {
     text.lines().map(line).collect()
 }
 
-/// Messages that a broker confirmed are there after a SIGKILL: the page cache outlives it.
+/// Confirmed messages survive a SIGKILL, because the page cache does.
 #[tokio::test]
 async fn it_listens_on_loopback_and_keeps_messages_over_a_kill() {
     let mut server = RocketMq::start(Setup::default()).await.unwrap();
@@ -97,7 +97,7 @@ async fn it_listens_on_loopback_and_keeps_messages_over_a_kill() {
     assert_eq!(send(&broker, "top", "after").await.code, code::SUCCESS);
 }
 
-/// Neither process must outlive a test process that could not clean up.
+/// Neither process may outlive a test process that couldn't clean up.
 #[tokio::test]
 async fn both_die_with_a_process_that_was_killed() {
     let mut starter = tokio::process::Command::new(env!("CARGO_BIN_EXE_pumphouse-test-brokers"))
@@ -126,7 +126,6 @@ async fn both_die_with_a_process_that_was_killed() {
     }
 }
 
-/// The error must show what the server itself says.
 #[tokio::test]
 async fn a_broker_that_does_not_start_says_why() {
     let setup = Setup::default().setting("brokerRole", "SLAVE").setting("brokerId", "0");

@@ -1,7 +1,7 @@
-//! The servers as they are: each starts, does what tests rely on, and keeps what it should.
-//! Where a server differs from Amazon SQS, a test says so, so that a new version is noticed.
+//! Tests the behaviour of fauxqs and ElasticMQ that other tests need. Also tests their differences from Amazon SQS, so
+//! that we notice if a new version removes them.
 
-// The lints' exception for tests does not reach the helpers of an integration test.
+// Clippy allows these in test functions, but not in the helpers of an integration test.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 use std::time::Duration;
@@ -58,7 +58,7 @@ fn count(message: &Value) -> &str {
     message["Attributes"]["ApproximateReceiveCount"].as_str().unwrap()
 }
 
-/// What every SQS server must do for the rest to make sense: C-1 (the broker counts) and release.
+/// C-1: the broker counts deliveries. A released message is available again.
 async fn counts_and_releases(endpoint: &str) {
     let queue = create(endpoint, "plain").await;
     assert!(queue.starts_with(endpoint), "{queue} is not on {endpoint}");
@@ -71,7 +71,7 @@ async fn counts_and_releases(endpoint: &str) {
     }
 }
 
-/// A redrive policy is kept as it was set, and acts: after two receives the third finds nothing.
+/// The redrive policy is stored unchanged and applied: after two receives, the queue is empty.
 async fn redrives(endpoint: &str) {
     let dead = create(endpoint, "dead").await;
     let arn = json!({ "QueueUrl": dead, "AttributeNames": ["QueueArn"] });
@@ -95,7 +95,7 @@ async fn redrives(endpoint: &str) {
     assert_eq!(bodies(&receive(endpoint, &dead).await), ["poison"]);
 }
 
-/// A handle whose lease was lost and given to another receive.
+/// Uses the old handle of a message that was released and received again.
 async fn stale_handle(endpoint: &str) -> (u16, u16) {
     let queue = create(endpoint, "stale").await;
     send(endpoint, &queue, "moved on").await;
@@ -203,7 +203,7 @@ async fn durable_elasticmq_keeps_every_confirmed_message_over_a_kill() {
     }
 }
 
-/// Three subscribers of SNS: raw, in an envelope, and from a FIFO topic to a FIFO queue.
+/// Three SNS subscriptions: raw, with an envelope, and from a FIFO topic to a FIFO queue.
 #[tokio::test]
 async fn fauxqs_delivers_from_sns_raw_enveloped_and_in_order() {
     let server = Fauxqs::start().await.unwrap();
@@ -278,7 +278,7 @@ async fn publish(endpoint: &str, topic: &str, more: &[(&str, &str)]) {
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-/// A server must not outlive a test process that could not clean up.
+/// A server may not outlive a test process that couldn't clean up.
 #[tokio::test]
 async fn a_server_dies_with_a_process_that_was_killed() {
     let mut starter = tokio::process::Command::new(env!("CARGO_BIN_EXE_pumphouse-test-brokers"))
@@ -302,7 +302,7 @@ async fn a_server_dies_with_a_process_that_was_killed() {
     panic!("{endpoint} still answers");
 }
 
-/// The error must name what to install.
+/// The error says what to install.
 #[tokio::test]
 async fn a_missing_program_is_named_with_what_brings_it() {
     let nothing = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Counts what a piece of code allocates on its own thread (C-6).
+//! Counts the allocations of a piece of code on its own thread (C-6).
 #![expect(unsafe_code, reason = "an allocator can't be written without; it only counts")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -14,15 +14,15 @@ thread_local! {
 }
 
 fn note() {
-    // A thread that is ending has no count any more, and nobody asks for it.
+    // The counter no longer exists while a thread exits. Nobody reads it then.
     let _ = COUNT.try_with(|count| count.set(count.get() + 1));
 }
 
-// SAFETY: every call goes to the system's allocator with the arguments as they came.
+// SAFETY: every call passes its arguments unchanged to the system's allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         note();
-        // SAFETY: the caller keeps to what `GlobalAlloc` asks of it.
+        // SAFETY: the caller fulfils the contract of `GlobalAlloc`, which is also the contract of `System`.
         unsafe { System.alloc(layout) }
     }
 
@@ -44,7 +44,7 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// How often `work` allocates on this thread.
+/// Runs `work` and counts its allocations on this thread.
 pub(crate) fn of<T>(work: impl FnOnce() -> T) -> (T, u64) {
     let before = COUNT.get();
     let done = work();

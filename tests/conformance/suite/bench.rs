@@ -1,4 +1,4 @@
-//! What one trial works with: channels of its own, and hosts that read them.
+//! The tools of one trial: its own channels, and hosts that read them.
 
 use std::fmt::{Debug, Write};
 use std::future::Future;
@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_contract::ports::{Action, Ask, Ordering as Order, Settlement, Sink, Source};
+use pumphouse_contract::ports::{
+    Action, MarkKey, Ordering as Order, ReceiveRequest, Settlement, Sink, Source,
+};
 use pumphouse_contract::{Delivery, Outgoing};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -17,14 +19,13 @@ use crate::host::{Host, Setup};
 use crate::rows::{Names, Place, QueueFacts, Rig, Wants};
 use crate::world::World;
 
-/// How long anything may take that is sure to happen.
+/// Time limit for events that must happen.
 const PATIENCE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(15);
 
-/// The lease under which a case itself looks at messages.
+/// The lease of messages that the case itself receives.
 const LOOKING: Duration = Duration::from_secs(60);
 
-/// One trial.
 #[derive(Clone)]
 pub(crate) struct Bench(Arc<Inner>);
 
@@ -67,12 +68,12 @@ impl Bench {
         &self.0.rig
     }
 
-    /// A channel with a source and both destinations.
+    /// Creates a channel with a source and both destinations.
     pub(crate) async fn channel(&self) -> Result<Channel> {
         self.channel_with(Wants::default()).await
     }
 
-    /// A channel whose source can be read with a short lease, for cases that wait until one lapses.
+    /// Creates a channel whose source allows a short lease, for cases that wait until one expires.
     pub(crate) async fn brief_channel(&self) -> Result<Channel> {
         self.channel_with(Wants { brief: true, ..Wants::default() }).await
     }
@@ -95,7 +96,7 @@ impl Bench {
         hosts.len()
     }
 
-    /// Ends what is left, whatever came of the trial.
+    /// Stops the remaining hosts, also after a failure.
     pub(crate) async fn close(&self) {
         let hosts = self.hosts().clone();
         for host in hosts {
@@ -104,18 +105,17 @@ impl Bench {
         self.rig().close().await;
     }
 
-    /// What the hosts saw, for the message of a trial that failed.
+    /// Describes what the hosts saw, for the error message of a failed trial.
     pub(crate) fn story(&self) -> String {
         let mut story = String::new();
         for host in self.hosts().iter() {
-            // Writing to a string does not fail.
+            // Writing to a string can't fail.
             let _ = write!(story, "\n{}", host.story());
         }
         story
     }
 }
 
-/// The queues of one subscription.
 #[derive(Clone)]
 pub(crate) struct Channel {
     pub(crate) bench: Bench,
@@ -131,13 +131,13 @@ impl Channel {
         self.bench.rig()
     }
 
-    /// Starts a host with transport objects of its own.
+    /// Starts a host with its own source and sinks.
     pub(crate) async fn host(&self, setup: Setup) -> Result<Arc<Host>> {
         Host::start(self, setup).await
     }
 
-    /// Sends a command for the guest. The tag names the message, and is its key: messages of a case don't wait
-    /// for each other, whatever order the row keeps.
+    /// Sends a command for the guest. The tag names the message and is also its ordering key, so messages of a case
+    /// don't wait for each other on ordered rows.
     pub(crate) async fn send(&self, tag: &str, command: Value) -> Result<()> {
         self.send_keyed(tag, tag, command).await
     }
@@ -152,7 +152,7 @@ impl Channel {
         self.send_message(message).await
     }
 
-    /// As [`send`](Self::send), the message having no key.
+    /// Like [`send`](Self::send), but without an ordering key.
     pub(crate) async fn send_without_key(&self, tag: &str, mut command: Value) -> Result<()> {
         name(&mut command, tag);
         let message = Outgoing { body: command.to_string().into(), ..Outgoing::default() };
@@ -163,7 +163,8 @@ impl Channel {
         self.rig().send(&self.names, message).await.context("sending to the source")
     }
 
-    /// Sends a message whose body is not what its sender says of it. Where nobody looks at that, it is any other.
+    /// Sends a message whose body doesn't match its declared encoding. Rows without encodings treat it as an ordinary
+    /// message.
     pub(crate) async fn send_undecodable(&self, key: &str) -> Result<()> {
         let message = Outgoing {
             ordering_key: Some(key.to_owned()),
@@ -185,7 +186,7 @@ impl Channel {
         self.rig().sink(&self.queue(place)).await.context("opening a destination")
     }
 
-    /// A queue as the case itself sees it.
+    /// Opens a queue for the case itself, without the proxy.
     pub(crate) async fn look(&self, place: Place) -> Result<Arc<dyn Source>> {
         self.rig().look(&self.queue(place)).await.context("looking at a queue")
     }
@@ -198,13 +199,12 @@ impl Channel {
         self.rig().facts(&self.names).await
     }
 
-    /// How many messages there are in a queue.
     pub(crate) async fn depth(&self, place: Place) -> Result<u64> {
         let depth = self.gauge(place).await?.depth().await?;
         depth.messages.context("the broker gives no depth")
     }
 
-    /// Waits until a queue holds so many messages.
+    /// Waits until a queue has exactly `messages` messages.
     pub(crate) async fn holds(&self, place: Place, messages: u64) -> Result<()> {
         let sink = self.gauge(place).await?;
         let began = Instant::now();
@@ -222,7 +222,7 @@ impl Channel {
         }
     }
 
-    /// Takes so many messages from a destination, and shows that there is no other.
+    /// Removes `number` messages from a destination, and checks that no others are left.
     pub(crate) async fn copies(&self, place: Place, number: usize) -> Result<Vec<Delivery>> {
         let source = self.look(place).await?;
         let began = Instant::now();
@@ -240,50 +240,57 @@ impl Channel {
         Ok(copies)
     }
 
-    /// The one copy that a destination gets.
+    /// Removes the only copy from a destination.
     pub(crate) async fn copy(&self, place: Place) -> Result<Delivery> {
         self.copies(place, 1).await?.pop().context("no copy")
     }
 
-    /// Receives and releases the one message of the source so often: what hosts do that die while handling.
-    pub(crate) async fn deliver_in_vain(&self, place: Place, times: usize) -> Result<()> {
+    /// The key under which this channel's hosts store a message's state.
+    pub(crate) fn mark(&self, message_id: &str) -> MarkKey {
+        let scope = format!("test/{}/leg", self.queue(Place::Source)).into();
+        MarkKey { scope, key: message_id.to_owned() }
+    }
+
+    /// Receives and releases the only message of a queue `times` times without handling it. Returns its id.
+    pub(crate) async fn deliver_in_vain(&self, place: Place, times: usize) -> Result<String> {
         let source = self.look(place).await?;
         let began = Instant::now();
-        let mut done = 0;
+        let (mut done, mut id) = (0, String::new());
         while done < times {
             ensure!(began.elapsed() < PATIENCE, "only {done} of {times} deliveries");
-            for delivery in source.receive(ask(1, Duration::from_secs(1))).await? {
+            for delivery in source.receive(request(1, Duration::from_secs(1))).await? {
                 done += 1;
                 settle(&*source, &delivery, Action::Release(Duration::ZERO)).await?;
+                id.clone_from(&delivery.message.id);
             }
         }
-        Ok(())
+        Ok(id)
     }
 }
 
-/// Names the message in its command.
+/// Adds the message's tag to its command.
 fn name(command: &mut Value, tag: &str) {
     if let Some(command) = command.as_object_mut() {
         command.insert("tag".to_owned(), tag.into());
     }
 }
 
-pub(crate) fn ask(max: usize, wait: Duration) -> Ask {
-    Ask { max, wait, lease: LOOKING }
+pub(crate) fn request(max: usize, wait: Duration) -> ReceiveRequest {
+    ReceiveRequest { max, wait, lease: LOOKING }
 }
 
-/// Receives what there is and removes it.
+/// Receives the available messages and removes them.
 async fn take(source: &dyn Source, wait: Duration) -> Result<Vec<Delivery>> {
     let capabilities = *source.capabilities();
     let max = if capabilities.ordering == Order::Key { 1 } else { capabilities.receive_batch };
-    let received = source.receive(ask(max, wait)).await?;
+    let received = source.receive(request(max, wait)).await?;
     for delivery in &received {
         settle(source, delivery, Action::Ack).await?;
     }
     Ok(received)
 }
 
-/// Settles one delivery and expects it to be done.
+/// Settles one delivery, and fails if the broker doesn't confirm it.
 pub(crate) async fn settle(source: &dyn Source, delivery: &Delivery, action: Action) -> Result<()> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
     for answer in source.settle(vec![settlement]).await {
@@ -294,12 +301,10 @@ pub(crate) async fn settle(source: &dyn Source, delivery: &Delivery, action: Act
     Ok(())
 }
 
-/// Waits until something is so.
 pub(crate) async fn until(what: &str, so: impl FnMut() -> bool) -> Result<()> {
     within(PATIENCE, what, so).await
 }
 
-/// Waits until something is so, for so long at most.
 pub(crate) async fn within(
     patience: Duration,
     what: &str,
@@ -313,13 +318,12 @@ pub(crate) async fn within(
     Ok(())
 }
 
-/// What was seen must be what is expected.
 pub(crate) fn same<T: PartialEq + Debug>(what: &str, seen: T, expected: T) -> Result<()> {
     ensure!(seen == expected, "{what}: expected {expected:?}, saw {seen:?}");
     Ok(())
 }
 
-/// Runs both and gives the first error.
+/// Runs both concurrently and returns the first error.
 pub(crate) async fn both<A, B>(
     one: impl Future<Output = Result<A>>,
     other: impl Future<Output = Result<B>>,

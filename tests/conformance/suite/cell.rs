@@ -1,11 +1,9 @@
-//! What the table has cells for: a configuration, a variant, and the servers that stand behind a cell.
+//! The cells of the conformance table: a configuration, a variant, and the servers that a cell is tested against.
 
 use std::fmt;
 use std::time::Duration;
 
-use pumphouse_contract::ports::LeaseSetting;
-
-/// One row of the conformance matrix.
+/// One configuration of the conformance table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Configuration {
     SqsStandard,
@@ -88,7 +86,7 @@ impl Configuration {
         matches!(self, Self::RocketmqNormal | Self::RocketmqFifo)
     }
 
-    /// Whether this build has what the row needs.
+    /// Whether this build has the features that the configuration needs.
     pub(crate) fn is_built(self) -> bool {
         match self {
             Self::Memory | Self::Durable => true,
@@ -98,7 +96,7 @@ impl Configuration {
         }
     }
 
-    /// The servers that it is shown against. ElasticMQ has no SNS.
+    /// The servers that the configuration is tested against. ElasticMQ has no SNS.
     pub(crate) fn servers(self) -> &'static [Server] {
         match self {
             Self::SqsStandard | Self::SqsFifo => &[Server::Fauxqs, Server::ElasticMq],
@@ -113,31 +111,25 @@ impl Configuration {
     }
 }
 
-/// What the cases have to know of a row.
+/// Differences between the configurations that the cases need to know.
 impl Configuration {
-    /// Whether C-17 holds. Of an ordered stream the service sends a key's followers again with their head, so that
-    /// a count says little about its own message.
-    pub(crate) fn has_guard(self) -> bool {
-        self != Self::PubsubStreamOrdered
-    }
-
-    /// Whether a destination knows a copy again that it has already.
+    /// Whether a destination drops a second copy of the same message.
     pub(crate) fn deduplicates(self) -> bool {
         self.is_embedded() || self.is_fifo()
     }
 
-    /// Whether every body can be handed over as it is.
+    /// Whether the configuration has no body encoding that could be invalid.
     pub(crate) fn decodes_everything(self) -> bool {
         self.is_embedded() || self.is_pubsub()
     }
 
-    /// Whether headers are more than text.
+    /// Whether headers can be numbers or bytes as well as text.
     pub(crate) fn has_typed_headers(self) -> bool {
         !self.is_pubsub() && !self.is_rocketmq()
     }
 
-    /// As many headers as a message of the broker may have, where there is a limit. RocketMQ's is 32 KiB for all of
-    /// them together.
+    /// The number of headers to test: the broker's maximum if it has one. RocketMQ limits only their total size, to 32
+    /// KiB.
     pub(crate) fn most_headers(self) -> usize {
         if self.is_embedded() {
             40
@@ -150,24 +142,23 @@ impl Configuration {
         }
     }
 
-    /// The broker's own limit nearest to the one that is wished for. Pub/Sub takes five at least.
+    /// The native delivery limit closest to `wished`. The minimum of Pub/Sub is five.
     pub(crate) fn native_limit(self, wished: u32) -> u32 {
         if self.is_pubsub() { wished.max(5) } else { wished }
     }
 
-    /// Whether the broker moves a message by itself that was delivered too often.
+    /// Whether the broker itself moves messages that exceed a delivery limit.
     pub(crate) fn has_native_limit(self) -> bool {
         !self.is_embedded() && !self.is_rocketmq()
     }
 
-    /// Whether the servers move what is beyond the broker's own limit. The emulator of Pub/Sub fails at it where a
-    /// subscription is ordered: it has an error of its own at every pull from then on, and the message stays.
+    /// Whether the test server moves messages that exceed the native limit. On ordered subscriptions the Pub/Sub
+    /// emulator fails instead: every later pull returns an internal error, and the message stays.
     pub(crate) fn native_moves(self) -> bool {
         self.has_native_limit() && !self.is_pubsub_ordered()
     }
 
-    /// The shortest lease that there is. A stream's is its own, and longer than what was asked for by the half
-    /// minute that a pushed message may be held.
+    /// The shortest possible lease. A stream may hold a pushed message for 30 s, and adds this time to the lease.
     pub(crate) fn shortest_lease(self) -> Duration {
         Duration::from_secs(match self {
             Self::PubsubPull | Self::PubsubPullOrdered => 10,
@@ -176,38 +167,31 @@ impl Configuration {
         })
     }
 
-    pub(crate) fn lease_setting(self) -> LeaseSetting {
-        match self {
-            Self::PubsubPull | Self::PubsubPullOrdered => LeaseSetting::OnSource,
-            _ => LeaseSetting::OnReceive,
-        }
-    }
-
-    /// Whether order keeps a message back whose lease lapsed. Such a lapse is shown with one that has no key.
+    /// Whether an ordered source withholds a message after its lease expired. Cases about expired leases then send a
+    /// message without an ordering key.
     pub(crate) fn withholds_lapsed(self) -> bool {
         self.is_pubsub_ordered()
     }
 
-    /// Whether a destination tells its depth.
+    /// Whether a destination reports its depth.
     pub(crate) fn tells_depth(self) -> bool {
         !self.is_pubsub() && !self.is_rocketmq()
     }
 }
 
-/// What a trial talks to.
+/// The server that a trial uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Server {
     /// The broker is part of the host.
     None,
     Fauxqs,
     ElasticMq,
-    /// Google's emulator of Pub/Sub.
+    /// Google's Pub/Sub emulator.
     Emulator,
-    /// Apache RocketMQ itself.
     RocketMq,
 }
 
-/// The two dispatch modes.
+/// Whether a host handles one message at a time or several.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Variant {
     Sequential,
@@ -225,7 +209,7 @@ impl Variant {
     }
 }
 
-/// What one trial runs against.
+/// The configuration, variant and server of one trial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Cell {
     pub(crate) configuration: Configuration,

@@ -1,4 +1,4 @@
-//! A host as a trial runs it: the real pump over the row's real source and sinks, with a guest in the sandbox.
+//! The host that a trial runs: the real pump with the row's real source and sinks, and a guest in the sandbox.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -8,7 +8,9 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{Capabilities, Sink, Source, State};
 use pumphouse_contract::{Backoff, Budget, Jitter, LeaseBudget, OnFault, Policy};
-use pumphouse_pump::{Deduplicate, Dispatch, KeySource, Pump, Settings, Sinks, Subscription};
+use pumphouse_pump::{
+    CrashGuard, Deduplicate, KeySource, Pump, Settings, SharedLimit, Sinks, Subscription,
+};
 use tracing::Level;
 
 use crate::bench::{Channel, until};
@@ -18,70 +20,64 @@ use crate::recorder::{Calls, Notes, Recorded};
 use crate::rows::{Fault, Place};
 use crate::tap::{Leak, Tap};
 
-/// Deliveries at once in the concurrent variant.
+/// Number of concurrent deliveries in the concurrent variant.
 const CONCURRENCY: usize = 4;
 
-/// How long a host may take to stop.
+/// Maximum time that a host may take to stop.
 const GRACE: Duration = Duration::from_secs(20);
 
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// The lease of most cases: longer than anything takes on a busy machine.
+/// The lease of most cases, longer than any step takes on a busy machine.
 const LONG: LeaseBudget = LeaseBudget {
-    queue_wait: ms(1_000),
     deadline: ms(10_000),
-    linger: ms(5),
+    margin: ms(20_000),
     settle_timeout: ms(5_000),
     settle_tries: 3,
-    publish_timeout: Some(ms(5_000)),
-    skew: ms(1_000),
 };
 
-/// A lease of two seconds, for cases that wait until it lapses.
-const SHORT: LeaseBudget = LeaseBudget {
-    queue_wait: ms(100),
-    deadline: ms(300),
-    linger: Duration::ZERO,
-    settle_timeout: ms(400),
-    settle_tries: 2,
-    publish_timeout: Some(ms(500)),
-    skew: ms(300),
-};
+/// A lease of two seconds, for cases that wait until it expires.
+const SHORT: LeaseBudget =
+    LeaseBudget { deadline: ms(300), margin: ms(1_700), settle_timeout: ms(800), settle_tries: 2 };
 
-/// Which guest handles the messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Guest {
-    /// Does what the message says.
+    /// Does what the message's body says.
     Steered,
-    /// Rejects what is no text.
+    /// Rejects a body that isn't text.
     TextOnly,
 }
 
-/// What a case configures.
+/// The host settings that a case can change.
 #[derive(Clone)]
 pub(crate) struct Setup {
-    /// `max_deliveries`.
+    /// `max_deliveries`; -1 means no limit.
     pub(crate) budget: i64,
     pub(crate) backoff: Backoff,
     pub(crate) window: Option<Duration>,
     pub(crate) on_fault: OnFault,
     pub(crate) dead_letter: Option<Place>,
     pub(crate) invalid_message: Option<Place>,
-    /// What is read: the source, or a destination, whose copies keep their count then.
+    /// The queue to receive from. A destination is read as a source of rejected copies, which keep their delivery
+    /// counts (C-7).
     pub(crate) reads: Place,
     pub(crate) short_lease: bool,
-    /// The first answer with messages never arrives.
+    /// Whether the first response with messages is lost.
     pub(crate) loses_an_answer: bool,
     pub(crate) deduplicate: Option<(Arc<dyn State>, KeySource)>,
+    /// The store that records calls in progress, to detect messages that kill the host (C-17).
+    pub(crate) state: Option<Arc<dyn State>>,
+    /// Limits shared with other hosts.
+    pub(crate) limits: Vec<Arc<SharedLimit>>,
     pub(crate) guest: Guest,
-    /// Where calls are noted; those of several hosts in one place, where a case says so.
+    /// Records the calls. Several hosts can share one recorder.
     pub(crate) calls: Arc<Calls>,
 }
 
 impl Default for Setup {
-    /// No budget, no backoff, both destinations.
+    /// No delivery limit, no backoff, both destinations.
     fn default() -> Self {
         Self {
             budget: -1,
@@ -94,6 +90,8 @@ impl Default for Setup {
             short_lease: false,
             loses_an_answer: false,
             deduplicate: None,
+            state: None,
+            limits: Vec::new(),
             guest: Guest::Steered,
             calls: Arc::default(),
         }
@@ -112,18 +110,17 @@ impl Setup {
 
     fn settings(&self, cell: Cell) -> Settings {
         Settings {
-            dispatch: match cell.variant {
-                Variant::Sequential => Dispatch::Sequential,
-                Variant::Concurrent => Dispatch::Concurrent(CONCURRENCY),
+            concurrency: match cell.variant {
+                Variant::Sequential => 1,
+                Variant::Concurrent => CONCURRENCY,
             },
             policy: Policy {
                 budget: Budget::from_configured(self.budget),
                 backoff: self.backoff,
                 window: self.window,
                 on_fault: self.on_fault,
-                guard: cell.configuration.has_guard(),
             },
-            honours_copies: self.reads != Place::Source,
+            reads_dead_letters: self.reads != Place::Source,
             lease: if self.short_lease { SHORT } else { LONG },
             receive_wait: ms(1_000),
             receive_margin: ms(10_000),
@@ -131,9 +128,8 @@ impl Setup {
     }
 }
 
-/// A running host.
 pub(crate) struct Host {
-    /// The subscription.
+    /// The name of the subscription.
     pub(crate) name: String,
     pub(crate) calls: Arc<Calls>,
     pub(crate) notes: Arc<Notes>,
@@ -152,7 +148,7 @@ impl Host {
         };
         let tap = Tap::new(source);
         if setup.loses_an_answer {
-            // Now, since of a stream's answers those rules decide that it is opened under.
+            // The rule must exist before the stream opens: the proxy picks a stream's rules at that moment.
             spoil(channel, Fault::Answer, Place::Source, 1, Some(&tap.script.lose));
         }
         let dead_letter = leak(channel, setup.dead_letter).await?;
@@ -176,12 +172,17 @@ impl Host {
             },
             deduplicate: setup.deduplicate.map(|(state, key)| Deduplicate {
                 state,
-                scope: format!("test/{}/leg", channel.queue(Place::Source)).into(),
+                scope: channel.mark("").scope,
                 key,
                 ttl: Duration::from_secs(3_600),
             }),
-            tenant: None,
-            pace: None,
+            crash_guard: setup.state.map(|state| CrashGuard {
+                state,
+                scope: channel.mark("").scope,
+                suspect_lock: Arc::default(),
+            }),
+            limits: setup.limits,
+            rate_limiter: None,
             observer: notes.clone(),
             clock: world.clock.clone(),
             settings,
@@ -198,16 +199,16 @@ impl Host {
         *self.tap.capabilities()
     }
 
-    /// Stops within its grace, having settled everything.
+    /// Stops the pump, and fails if it can't settle everything within the grace period.
     pub(crate) async fn stop(&self) -> Result<()> {
         ensure!(self.pump.stop(GRACE).await.clean, "{} did not stop cleanly", self.name);
         Ok(())
     }
 
-    /// Stops without waiting for what it holds.
+    /// Stops without waiting for messages in progress.
     pub(crate) async fn abandon(&self) {
         self.tap.script.hold.store(false, Ordering::SeqCst);
-        self.pump.cut();
+        self.pump.abort();
         self.pump.stop(Duration::from_secs(4)).await;
     }
 
@@ -219,20 +220,19 @@ impl Host {
         logs::of(&self.name)
     }
 
-    /// Its lines of that level and text.
+    /// The log lines with this level and message.
     pub(crate) fn lines(&self, level: Level, message: &str) -> Vec<Line> {
         let mut lines = self.logs();
         lines.retain(|line| line.level == level && line.message == message);
         lines
     }
 
-    /// Waits until a message was handled so often.
+    /// Waits until the handler was called `times` times for a message.
     pub(crate) async fn called(&self, tag: &str, times: usize) -> Result<()> {
         let what = format!("{times} calls for {tag}");
         until(&what, || self.calls.counts(tag).len() >= times).await
     }
 
-    /// Waits until the handler acknowledged a message.
     pub(crate) async fn acked(&self, tag: &str) -> Result<()> {
         let acked = |call: &crate::recorder::Call| {
             call.ended.as_ref().is_some_and(|(_, how)| how == "Ok(Ack)")
@@ -240,31 +240,29 @@ impl Host {
         until(&format!("{tag} is acknowledged"), || self.calls.of(tag).iter().any(acked)).await
     }
 
-    /// Waits until the pump noted so many events that begin so.
+    /// Waits until the pump reported `times` events whose text starts with `begins`.
     pub(crate) async fn noted(&self, begins: &str, times: usize) -> Result<()> {
         let what = format!("{times} events {begins}");
         until(&what, || self.notes.count(begins) >= times).await
     }
 
-    /// The next publishes to a destination fail without having reached it.
+    /// Makes the next publishes to a destination fail before they reach it.
     pub(crate) fn publishes_fail(&self, place: Place, times: usize) {
         let port = self.leak(place).map(|leak| &leak.refuse);
         spoil(&self.channel, Fault::Publish, place, times, port);
     }
 
-    /// The next publishes to a destination reach it, and nobody hears of it.
+    /// Makes the next publishes to a destination succeed without a confirmation.
     pub(crate) fn publishes_unconfirmed(&self, place: Place, times: usize) {
         let port = self.leak(place).map(|leak| &leak.unconfirmed);
         spoil(&self.channel, Fault::Confirmation, place, times, port);
     }
 
-    /// The next acknowledgements fail.
     pub(crate) fn acks_fail(&self, times: usize) {
         let port = Some(&self.tap.script.fail_acks);
         spoil(&self.channel, Fault::Ack, Place::Source, times, port);
     }
 
-    /// The next releases fail.
     pub(crate) fn releases_fail(&self, times: usize) {
         let port = Some(&self.tap.script.fail_releases);
         spoil(&self.channel, Fault::Release, Place::Source, times, port);
@@ -278,12 +276,12 @@ impl Host {
         }
     }
 
-    /// What happened, for the message of a trial that failed.
+    /// Describes what happened, for the error message of a failed trial.
     pub(crate) fn story(&self) -> String {
         let mut story = format!("host {}: calls", self.name);
         for call in self.calls.all() {
             let ended = call.ended.map_or_else(|| "goes on".to_owned(), |(_, how)| how);
-            // Writing to a string does not fail.
+            // Writing to a string can't fail.
             let _ = write!(story, " [{} count {} {ended:.60}]", call.tag, call.count);
         }
         story.push_str("\n  settled");
@@ -297,7 +295,7 @@ impl Host {
     }
 }
 
-/// The next calls of a kind go wrong: between the host and its server, or at the port where there is none.
+/// Makes the next calls of a kind fail: in the proxy, or at the port if the row has no proxy.
 fn spoil(channel: &Channel, fault: Fault, place: Place, times: usize, port: Option<&AtomicUsize>) {
     let spoiled = channel.bench.rig().spoil(fault, &channel.queue(place), times);
     if let Some(port) = port.filter(|_| !spoiled) {
@@ -312,7 +310,7 @@ async fn leak(channel: &Channel, place: Option<Place>) -> Result<Option<Arc<Leak
     }
 }
 
-/// A name that no other host has, so that its lines in the log are its own.
+/// Returns a unique name, so that a host's log lines can be told apart.
 fn subscription(channel: &Channel, reads: Place) -> String {
     static NEXT: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
     let number = NEXT.fetch_add(1, Ordering::SeqCst);

@@ -1,6 +1,6 @@
-//! The ledger: what the trials showed, as the table in `docs/conformance.md`.
+//! Collects the results of the trials and writes them as the table in `docs/conformance.md`.
 //!
-//! Nothing in it depends on when or in which order trials ran, so two runs write the same bytes.
+//! The table doesn't depend on the time or order of the trials, so two runs write the same bytes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -16,21 +16,21 @@ const HEAD: &str = include_str!("texts/head.md");
 const CALLS: &str = include_str!("texts/calls.md");
 const TAIL: &str = include_str!("texts/tail.md");
 
-/// What the cells hold by the title of their case. A trial that failed is there as none.
+/// Results by case title and cell. `None` is a failed trial.
 type Pages = BTreeMap<(String, Cell), Option<Shown>>;
 
 static PAGES: Mutex<Pages> = Mutex::new(BTreeMap::new());
 
-/// Calls of one operation of a configuration.
+/// The measured calls by operation and configuration.
 static CALLED: Mutex<BTreeMap<(&'static str, Configuration), String>> = Mutex::new(BTreeMap::new());
 
-/// Takes note of a trial's end.
+/// Records the result of a trial.
 pub(crate) fn note(case: &Case, cell: Cell, shown: Option<Shown>) {
     let mut pages = PAGES.lock().unwrap_or_else(PoisonError::into_inner);
     pages.insert((case.title(), cell), shown);
 }
 
-/// Takes note of the calls that an operation made. Both variants and all servers must agree.
+/// Records the calls that an operation made. Both variants and all servers must agree.
 pub(crate) fn measured(
     configuration: Configuration,
     operation: &'static str,
@@ -42,7 +42,7 @@ pub(crate) fn measured(
     Ok(())
 }
 
-/// The table of everything that ran.
+/// Formats the results of all trials.
 pub(crate) fn table(cases: &[Case]) -> String {
     let pages = PAGES.lock().unwrap_or_else(PoisonError::into_inner);
     let mut text = HEAD.to_owned();
@@ -59,16 +59,15 @@ pub(crate) fn table(cases: &[Case]) -> String {
 }
 
 fn line<const N: usize>(text: &mut String, rule: &str, says: &str, cells: [String; N]) {
-    // Writing to a string does not fail.
+    // Writing to a string can't fail.
     let _ = writeln!(text, "| {rule} | {says} | {} |", cells.join(" | "));
 }
 
-/// One mark for each variant.
 fn marks(pages: &Pages, case: &Case, configuration: Configuration) -> String {
     Variant::BOTH.map(|variant| mark(pages, case, configuration, variant)).join(" ")
 }
 
-/// The mark of all servers together: the worst of them.
+/// Returns the worst result of all servers.
 fn mark(
     pages: &Pages,
     case: &Case,
@@ -107,17 +106,18 @@ fn calls() -> String {
     text
 }
 
-/// The committed table.
+/// The path of the committed table.
 pub(crate) fn committed() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/conformance.md")
 }
 
-/// Where a run leaves its own.
+/// The path where each run writes its table.
 pub(crate) fn left() -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("../conformance.md")
 }
 
-/// Compares a run's table with the committed one: all of it, or the embedded columns alone.
+/// Compares a run's table with the committed one. With `embedded_only`, compares only the columns of the embedded
+/// broker.
 pub(crate) fn compare(table: &str, embedded_only: bool) -> Result<()> {
     let path = committed();
     let known =
@@ -130,11 +130,11 @@ pub(crate) fn compare(table: &str, embedded_only: bool) -> Result<()> {
     let differs = seen.lines().zip(known.lines()).find(|(seen, known)| seen != known);
     let (seen, known) = differs.unwrap_or(("more or fewer lines", "than are committed"));
     bail!(
-        "docs/conformance.md is not what this run showed; write it anew with PUMPHOUSE_WRITE_CONFORMANCE=1\n  committed: {known}\n  this run:  {seen}"
+        "docs/conformance.md is not what this run showed; update it with PUMPHOUSE_WRITE_CONFORMANCE=1\n  committed: {known}\n  this run:  {seen}"
     )
 }
 
-/// The lines of the matrix, with the columns of the embedded broker alone.
+/// Returns the rows of the matrix with only the columns of the embedded broker.
 fn embedded(table: &str) -> String {
     let matrix = table
         .lines()

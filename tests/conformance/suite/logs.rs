@@ -1,4 +1,4 @@
-//! What the host logs, by subscription: each trial has subscriptions of its own.
+//! Captures what hosts log, by subscription. Each trial has its own subscriptions.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -9,7 +9,6 @@ use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::registry;
 
-/// One line of the log.
 #[derive(Debug, Clone)]
 pub(crate) struct Line {
     pub(crate) level: Level,
@@ -18,7 +17,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// A field as it is shown; empty where there is none of that name.
+    /// The text of a field, or an empty string if the line has no such field.
     pub(crate) fn field(&self, name: &str) -> &str {
         self.fields.get(name).map_or("", String::as_str)
     }
@@ -40,12 +39,12 @@ fn book() -> std::sync::MutexGuard<'static, BTreeMap<String, Vec<Line>>> {
     BOOK.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Listens from now on.
+/// Starts capturing.
 pub(crate) fn listen() -> anyhow::Result<()> {
     Ok(tracing::subscriber::set_global_default(registry().with(Capture))?)
 }
 
-/// Every line about a subscription so far.
+/// Returns all lines about a subscription so far.
 pub(crate) fn of(subscription: &str) -> Vec<Line> {
     book().get(subscription).cloned().unwrap_or_default()
 }

@@ -1,15 +1,15 @@
-//! The conformance suite: every case, for every configuration, in both variants, against each of its servers.
+//! The conformance suite. Each case runs for every configuration, in both variants, against each of its servers.
 //!
 //! A trial is named `rule/configuration/variant[/server]`, such as `C-4/SQS FIFO/sequential/elasticmq`. It runs the
-//! real pump with a guest in a real sandbox over the configuration's real source and sinks. A full run writes the
-//! table of what it showed and fails where `docs/conformance.md` says something else.
+//! real pump and a guest in a real sandbox with the configuration's real source and sinks. A full run writes a table of
+//! the results and fails if it differs from `docs/conformance.md`.
 //!
-//! | variable | |
+//! | variable | effect |
 //! |---|---|
-//! | `PUMPHOUSE_ONLY=embedded` | the rows of the embedded broker alone, which need no server |
+//! | `PUMPHOUSE_ONLY=embedded` | runs only the rows of the embedded broker, which need no server |
 //! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/conformance.md` |
 
-// The types of RocketMQ's client are deep, and the compiler looks through all of them to see that they can be sent.
+// The compiler exceeds its default limit when it checks that the deeply nested futures of RocketMQ's client are `Send`.
 #![recursion_limit = "512"]
 
 mod allocations;
@@ -40,14 +40,14 @@ use crate::cases::{Case, Shown};
 use crate::cell::{Cell, Configuration, Variant};
 use crate::world::World;
 
-/// The case that waits longest begins first. What a stream did not acknowledge, the emulator of Pub/Sub gives out again
-/// after some 40 s while it has few subscriptions, and after more than two minutes with all that a run leaves in it.
+/// The slowest case starts first. The Pub/Sub emulator redelivers the unacknowledged messages of a stream after about
+/// 40 s while it has few subscriptions, and after more than two minutes when it has those of a whole run.
 const FIRST: &str = "at least once";
 
-/// Trials at once: most of their time they wait.
+/// Number of concurrent trials. They spend most of their time waiting.
 const AT_ONCE: usize = 30;
 
-/// A trial that takes longer hangs.
+/// A trial that takes longer is stuck.
 const LONGEST_TRIAL: Duration = Duration::from_secs(180);
 
 struct Suite {
@@ -81,7 +81,6 @@ fn run(arguments: &Arguments) -> Result<bool> {
     Ok(!conclusion.has_failed())
 }
 
-/// Whether the rows of the embedded broker run alone.
 fn embedded_only() -> Result<bool> {
     match std::env::var("PUMPHOUSE_ONLY").as_deref() {
         Ok("embedded") => Ok(true),
@@ -92,7 +91,7 @@ fn embedded_only() -> Result<bool> {
     }
 }
 
-/// Leaves the run's table, and holds the committed one to it where all went well.
+/// Writes the run's table. If all trials passed, also compares it with the committed table.
 fn conclude(cases: &[Case], passed: bool) -> Result<()> {
     let table = ledger::table(cases);
     let left = ledger::left();

@@ -1,25 +1,24 @@
-//! Takes note of what the real parts do, and changes nothing of it: the handler's calls, and the pump's events.
+//! Records the handler's calls and the pump's events without changing them.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use pumphouse_contract::ports::{BoxFuture, Event, Handler, Invocation, Observer, Version};
-use pumphouse_contract::{Ended, Message};
+use pumphouse_contract::ports::{self, BoxFuture, Event, Handler, Invocation, Observer, Version};
+use pumphouse_contract::{CallReport, Fault, Message};
 
-/// One call of the handler.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
-    /// What the message's sender called it.
+    /// The name that the sender gave the message.
     pub(crate) tag: String,
-    /// What the handler was told.
+    /// The delivery count that the handler received.
     pub(crate) count: u32,
     pub(crate) message: Arc<Message>,
     pub(crate) began: Instant,
-    /// Where the call ended: when and how.
+    /// When the call ended, and its result.
     pub(crate) ended: Option<(Instant, String)>,
 }
 
-/// The calls of one or more hosts, in the order of their beginning.
+/// The calls of one or more hosts, in the order in which they started.
 #[derive(Debug, Default)]
 pub(crate) struct Calls(Mutex<Vec<Call>>);
 
@@ -40,7 +39,7 @@ impl Calls {
         self.calls().iter().filter(|call| call.tag == tag).cloned().collect()
     }
 
-    /// The counts that a message presented, in order.
+    /// The delivery counts of a message's calls, in order.
     pub(crate) fn counts(&self, tag: &str) -> Vec<u32> {
         self.calls().iter().filter(|call| call.tag == tag).map(|call| call.count).collect()
     }
@@ -57,32 +56,32 @@ impl Calls {
         calls.len() - 1
     }
 
-    fn end(&self, at: usize, ended: &Ended) {
+    fn end(&self, at: usize, ended: &CallReport) {
         if let Some(call) = self.calls().get_mut(at) {
             call.ended = Some((Instant::now(), format!("{:?}", ended.result)));
         }
     }
 }
 
-/// The name that a steered message carries beside its command.
+/// Returns the name in the body of a test message.
 pub(crate) fn tag(body: &[u8]) -> String {
     let body: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
     body.get("tag").and_then(|tag| tag.as_str()).unwrap_or_default().to_owned()
 }
 
-/// A handler whose calls are noted. What runs is what it holds.
+/// A handler that records its calls and passes them to `inner`.
 pub(crate) struct Recorded {
     pub(crate) inner: Arc<dyn Handler>,
     pub(crate) calls: Arc<Calls>,
 }
 
 impl Handler for Recorded {
-    fn begin(&self) -> Arc<dyn Version> {
-        Arc::new(RecordedVersion { inner: self.inner.begin(), calls: self.calls.clone() })
+    fn version(&self) -> Arc<dyn Version> {
+        Arc::new(RecordedVersion { inner: self.inner.version(), calls: self.calls.clone() })
     }
 
-    fn slots(&self) -> Option<usize> {
-        self.inner.slots()
+    fn max_calls(&self) -> Option<usize> {
+        self.inner.max_calls()
     }
 }
 
@@ -100,12 +99,17 @@ impl Version for RecordedVersion {
         self.inner.digest()
     }
 
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended> {
-        let at = self.calls.begin(&invocation);
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        let calls = self.calls.clone();
         Box::pin(async move {
-            let ended = self.inner.call(invocation).await;
-            self.calls.end(at, &ended);
-            ended
+            let inner = self.inner.ready().await?;
+            let call = move |invocation: Invocation| async move {
+                let at = calls.begin(&invocation);
+                let ended = inner.run(invocation).await;
+                calls.end(at, &ended);
+                ended
+            };
+            Ok(Box::new(call) as Box<dyn ports::Call>)
         })
     }
 }

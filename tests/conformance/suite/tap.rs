@@ -1,6 +1,6 @@
-//! A source or a sink with a tap: what passes is noted, and a case may let some of it be lost.
+//! Wrappers of a source and a sink that record calls and can lose some of them.
 //!
-//! What a tap loses, it loses where the port meets the pump. On rows with sockets a proxy does it there instead.
+//! They lose calls between the pump and the port. Rows with a server use a proxy for that instead.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -8,46 +8,46 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Action, Ask, BoxFuture, Capabilities, Depth, Failure, PublishError, ReceiveError, Settlement,
-    Sink, Source, Unsettled,
+    Action, BoxFuture, Capabilities, Depth, PublishError, ReceiveError, ReceiveRequest,
+    SettleError, SettleFailure, Settlement, Sink, Source,
 };
 use pumphouse_contract::{Delivery, Outgoing, Receipt};
 use tokio::time::sleep;
 
 use crate::recorder::tag;
 
-/// One settlement as the source answered it.
+/// One settlement and the source's answer.
 #[derive(Debug, Clone)]
 pub(crate) struct Settled {
     pub(crate) tag: String,
     pub(crate) action: Action,
     pub(crate) receipt: Receipt,
-    pub(crate) failed: Option<Failure>,
+    pub(crate) failed: Option<SettleFailure>,
 }
 
 #[derive(Debug, Default)]
 struct Pages {
-    asks: Vec<Ask>,
+    asks: Vec<ReceiveRequest>,
     deliveries: Vec<Delivery>,
     batches: Vec<usize>,
     tags: HashMap<Receipt, String>,
     settled: Vec<Settled>,
 }
 
-/// What is to go wrong. Each number counts down.
+/// The failures to simulate. Each number counts down to zero.
 #[derive(Debug, Default)]
 pub(crate) struct Script {
-    /// Settlements that are answered as done and never passed on: no call is made.
+    /// Settlements that report success without calling the source.
     pub(crate) swallow: AtomicUsize,
-    /// Acknowledgements that fail, not passed on.
+    /// Acknowledgements that fail without calling the source.
     pub(crate) fail_acks: AtomicUsize,
-    /// Releases that fail, not passed on.
+    /// Releases that fail without calling the source.
     pub(crate) fail_releases: AtomicUsize,
-    /// Answers with messages that never arrive.
+    /// Responses whose messages are dropped.
     pub(crate) lose: AtomicUsize,
-    /// While set, what was received is not handed over.
+    /// While true, received messages don't reach the pump.
     pub(crate) hold: AtomicBool,
-    /// How many messages were kept so.
+    /// Number of messages that `hold` delayed.
     pub(crate) held: AtomicUsize,
 }
 
@@ -55,7 +55,7 @@ fn take(number: &AtomicUsize) -> bool {
     number.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_ok()
 }
 
-/// A source that notes what passes.
+/// A source that records its calls.
 pub(crate) struct Tap {
     inner: Arc<dyn Source>,
     pages: Mutex<Pages>,
@@ -71,7 +71,7 @@ impl Tap {
         self.pages.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn asks(&self) -> Vec<Ask> {
+    pub(crate) fn asks(&self) -> Vec<ReceiveRequest> {
         self.pages().asks.clone()
     }
 
@@ -79,7 +79,7 @@ impl Tap {
         self.pages().deliveries.clone()
     }
 
-    /// How many messages each receive brought, of those that brought any.
+    /// The number of messages of each receive, without empty ones.
     pub(crate) fn batches(&self) -> Vec<usize> {
         self.pages().batches.clone()
     }
@@ -88,7 +88,7 @@ impl Tap {
         self.pages().settled.clone()
     }
 
-    /// The releases of a message that were done, by their delays.
+    /// The delays of a message's successful releases.
     pub(crate) fn releases(&self, tag: &str) -> Vec<Duration> {
         let done = |one: &Settled| match one.action {
             Action::Release(after) if one.tag == tag && one.failed.is_none() => Some(after),
@@ -97,9 +97,12 @@ impl Tap {
         self.pages().settled.iter().filter_map(done).collect()
     }
 
-    async fn receive_and_note(&self, ask: Ask) -> Result<Vec<Delivery>, ReceiveError> {
-        self.pages().asks.push(ask);
-        let received = self.inner.receive(ask).await?;
+    async fn receive_and_note(
+        &self,
+        request: ReceiveRequest,
+    ) -> Result<Vec<Delivery>, ReceiveError> {
+        self.pages().asks.push(request);
+        let received = self.inner.receive(request).await?;
         if received.is_empty() || take(&self.script.lose) {
             return Ok(Vec::new());
         }
@@ -118,8 +121,8 @@ impl Tap {
         Ok(received)
     }
 
-    async fn settle_and_note(&self, batch: Vec<Settlement>) -> Vec<Result<(), Unsettled>> {
-        let mut answers: Vec<Option<Result<(), Unsettled>>> = Vec::new();
+    async fn settle_and_note(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
+        let mut answers: Vec<Option<Result<(), SettleError>>> = Vec::new();
         let mut passed = Vec::new();
         for settlement in batch.clone() {
             let answer = self.spoiled(&settlement);
@@ -138,8 +141,8 @@ impl Tap {
         answers
     }
 
-    /// The answer to a settlement that is not passed on.
-    fn spoiled(&self, settlement: &Settlement) -> Option<Result<(), Unsettled>> {
+    /// The simulated answer, or `None` if the settlement goes to the source.
+    fn spoiled(&self, settlement: &Settlement) -> Option<Result<(), SettleError>> {
         if take(&self.script.swallow) {
             return Some(Ok(()));
         }
@@ -148,15 +151,15 @@ impl Tap {
             Action::Release(_) => take(&self.script.fail_releases),
         };
         fails.then(|| {
-            Err(Unsettled {
+            Err(SettleError {
                 settlement: settlement.clone(),
-                failure: Failure::Retry,
+                failure: SettleFailure::Retry,
                 text: "lost on the way".to_owned(),
             })
         })
     }
 
-    fn note(&self, settlement: &Settlement, answer: &Result<(), Unsettled>) {
+    fn note(&self, settlement: &Settlement, answer: &Result<(), SettleError>) {
         let mut pages = self.pages();
         let tag = pages.tags.get(&settlement.receipt).cloned().unwrap_or_default();
         let failed = answer.as_ref().err().map(|unsettled| unsettled.failure);
@@ -170,11 +173,18 @@ impl Source for Tap {
         self.inner.capabilities()
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
-        Box::pin(self.receive_and_note(ask))
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(self.receive_and_note(request))
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        self.inner.extend(receipt, lease)
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(self.settle_and_note(batch))
     }
 
@@ -187,12 +197,12 @@ impl Source for Tap {
     }
 }
 
-/// A sink that fails as often as it is told to.
+/// A sink whose publishes can fail.
 pub(crate) struct Leak {
     inner: Arc<dyn Sink>,
-    /// Publishes that fail, not passed on.
+    /// Publishes that fail without calling the sink.
     pub(crate) refuse: AtomicUsize,
-    /// Publishes that are passed on and never confirmed.
+    /// Publishes that reach the sink but report a failure.
     pub(crate) unconfirmed: AtomicUsize,
 }
 

@@ -1,4 +1,4 @@
-//! What all trials share: the clock, the sandbox with its guests, and the servers.
+//! The parts that all trials share: the clock, the sandbox with its guests, and the servers.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,15 +21,15 @@ use tokio::sync::OnceCell;
 #[cfg(feature = "rocketmq")]
 use crate::rows::rocketmq::Service;
 
-/// Calls of all trials at once; each subscription has its own limit below it.
+/// Maximum number of concurrent calls of all trials. Each subscription has a lower limit.
 const GUESTS: usize = 256;
 
-/// One for the whole run.
+/// Exists once per run.
 pub(crate) struct World {
     pub(crate) clock: Arc<dyn Clock>,
     /// Does what the message's body says.
     pub(crate) steered: Arc<dyn Handler>,
-    /// Rejects a body that is no text as unacceptable.
+    /// Rejects a body that isn't text as unacceptable.
     pub(crate) text_only: Arc<dyn Handler>,
     runs: TempDir,
     _sandbox: Sandbox,
@@ -47,7 +47,8 @@ impl World {
     pub(crate) async fn new() -> Result<Arc<Self>> {
         let settings = SandboxSettings { pool_slots: GUESTS, ..SandboxSettings::default() };
         let sandbox = Sandbox::new(settings)?;
-        let steered = sandbox.load(spec("conformance", false)).await?;
+        let steered = sandbox.load(spec("conformance", false)).await;
+        let steered = steered.context("build the guests first: cargo xtask guests")?;
         let text_only = sandbox.load(spec("greeter", true)).await?;
         let runs = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
         Ok(Arc::new(Self {
@@ -67,31 +68,31 @@ impl World {
         }))
     }
 
-    /// A new directory, removed with what it is given to.
+    /// Creates a directory that is deleted when the returned value is dropped.
     pub(crate) fn directory(&self) -> Result<TempDir> {
         tempfile::tempdir_in(self.runs.path()).context("making a directory for a trial")
     }
 
-    /// The endpoint of fauxqs, which is started for the first who asks.
+    /// Returns the endpoint of fauxqs. The first call starts the server.
     #[cfg(feature = "sqs")]
     pub(crate) async fn fauxqs(&self) -> Result<String> {
         Ok(self.fauxqs.get_or_try_init(Fauxqs::start).await?.endpoint())
     }
 
-    /// The endpoint of ElasticMQ, which is started for the first who asks.
+    /// Returns the endpoint of ElasticMQ. The first call starts the server.
     #[cfg(feature = "sqs")]
     pub(crate) async fn elasticmq(&self) -> Result<String> {
         let start = || ElasticMq::start(Storage::Memory);
         Ok(self.elasticmq.get_or_try_init(start).await?.endpoint())
     }
 
-    /// The endpoint of Google's emulator, which is started for the first who asks.
+    /// Returns the endpoint of Google's emulator. The first call starts it.
     #[cfg(feature = "pubsub")]
     pub(crate) async fn emulator(&self) -> Result<String> {
         Ok(self.emulator.get_or_try_init(PubsubEmulator::start).await?.endpoint())
     }
 
-    /// RocketMQ, which is started for the first who asks.
+    /// Returns the RocketMQ service. The first call starts it.
     #[cfg(feature = "rocketmq")]
     pub(crate) async fn rocketmq(&self) -> Result<Arc<Service>> {
         let start = || Service::start(self.clock.clone());
@@ -116,13 +117,8 @@ fn spec(guest: &str, configured: bool) -> HandlerSpec {
     }
 }
 
-/// The guest as it was built last; where none was, the one that is frozen beside the tests.
+/// The path where `cargo xtask guests` builds a guest.
 fn component(guest: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let built = root.join("guests/target/wasm32-wasip2/release").join(guest);
-    let built = built.with_extension("wasm");
-    if built.exists() {
-        return built;
-    }
-    root.join("tests/frozen/handler-1.0.0").join(guest).with_extension("wasm")
+    root.join("guests/target/wasm32-wasip2/release").join(guest).with_extension("wasm")
 }

@@ -1,4 +1,4 @@
-//! What a running host answers over HTTP.
+//! Accesses the admin API of a running host.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-/// The longest that one answer may take.
+/// Timeout for one request.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug, Clone)]
 pub struct Answer {
     /// The HTTP status.
@@ -19,7 +19,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The body as JSON; `Null` where it is none.
+    /// The body as JSON, or `Null` if it isn't JSON.
     #[must_use]
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_default()
@@ -35,7 +35,7 @@ fn agent() -> ureq::Agent {
     config.into()
 }
 
-/// Asks once. None: nobody answers.
+/// Sends a GET request. Returns `None` if nothing answers.
 #[must_use]
 pub fn get(url: &str) -> Option<Answer> {
     let mut answer = agent().get(url).call().ok()?;
@@ -43,10 +43,11 @@ pub fn get(url: &str) -> Option<Answer> {
     Some(Answer { status: answer.status().as_u16(), text })
 }
 
-/// Publishes to an embedded queue over HTTP, without the command and the configuration that it reads; the id.
+/// Publishes to an embedded queue over HTTP and returns the message's id. Doesn't need the configuration file, which
+/// the command `publish` reads.
 ///
 /// # Panics
-/// When it is refused.
+/// Panics if the host refuses the message.
 #[must_use]
 pub fn publish_to(base: &str, queue: &str, body: &Value) -> String {
     let text = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
@@ -58,12 +59,12 @@ pub fn publish_to(base: &str, queue: &str, body: &Value) -> String {
     answer["id"].as_str().unwrap_or_else(|| panic!("{text}")).to_owned()
 }
 
-/// A scrape.
+/// The text of `/metrics`.
 #[derive(Debug, Clone)]
 pub struct Metrics(pub String);
 
 impl Metrics {
-    /// The sum of all series of this name that have these labels; 0 where there is none.
+    /// The sum of all series with this name and these labels, or 0 if there are none.
     #[must_use]
     pub fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
         let values = self.0.lines().filter_map(|line| {
@@ -76,13 +77,13 @@ impl Metrics {
         values.fold(0.0, |sum, value| sum + value)
     }
 
-    /// Whether there is a series of this name with these labels.
+    /// Whether there is a series with this name.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.0.lines().any(|line| line.split(['{', ' ']).next() == Some(name))
     }
 
-    /// A series without labels.
+    /// The value of a series without labels.
     #[must_use]
     pub fn plain(&self, name: &str) -> Option<f64> {
         self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())

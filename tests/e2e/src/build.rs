@@ -1,4 +1,4 @@
-//! The binary and the guests, built where they are not there yet.
+//! Builds the binary and the guests for the tests.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -7,23 +7,24 @@ use std::sync::OnceLock;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// Names a binary that is built already, with the transports that this crate was built with.
+/// Environment variable with the path of a prebuilt binary. It needs the same transports as this crate.
 const BUILT: &str = "PUMPHOUSE_BINARY";
 
-/// What a test process calls its own name of the binary, before its id.
+/// Name of this test process's link to the binary, without the process id at its end.
 const OWN: &str = "pumphouse-for-tests-";
 
 static BINARY: OnceLock<PathBuf> = OnceLock::new();
 
-/// The repository.
+/// The root folder of the repository.
 #[must_use]
 pub fn root() -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     root.canonicalize().expect("the repository")
 }
 
-/// `pumphouse`: the one that is named, else built with the transports that this crate was built with. A name of its own,
-/// so that a build with others doesn't replace it under the tests.
+/// The `pumphouse` binary from `PUMPHOUSE_BINARY`, or one built with the same transports as this crate.
+///
+/// Returns a hard link that only this test process uses. Another build can't replace the binary during the tests.
 #[must_use]
 pub fn binary() -> &'static Path {
     BINARY.get_or_init(|| {
@@ -35,14 +36,14 @@ pub fn binary() -> &'static Path {
     })
 }
 
-/// Removes the second name of this test process.
+/// Removes this test process's link to the binary.
 pub(crate) fn forget_own() {
     if let Some(own) = BINARY.get() {
         let _ = std::fs::remove_file(own);
     }
 }
 
-/// A folder beside the built binary, kept from one run to the next.
+/// A folder in the target folder, kept from one test run to the next.
 pub(crate) fn shared_folder(binary: &Path) -> PathBuf {
     let folder = binary.parent().and_then(Path::parent).expect("a target folder").join("e2e");
     std::fs::create_dir_all(&folder).expect("a folder in the target folder");
@@ -50,7 +51,7 @@ pub(crate) fn shared_folder(binary: &Path) -> PathBuf {
     folder
 }
 
-/// Removes the second names that earlier test processes left.
+/// Removes the links of test processes that have ended.
 fn forget_ended(folder: &Path) {
     let entries = std::fs::read_dir(folder).expect("a folder").filter_map(Result::ok);
     for entry in entries {
@@ -77,7 +78,8 @@ fn build() -> PathBuf {
             }
         }
     }
-    // Build scripts look at what is said of this package, and what depends on them would be compiled anew.
+    // Cargo sets these variables for this package. Build scripts that read them would run again, and Cargo would
+    // recompile everything that depends on them.
     for (name, _) in std::env::vars_os() {
         let bytes = name.as_encoded_bytes();
         if bytes.starts_with(b"CARGO_PKG_") || bytes.starts_with(b"CARGO_MANIFEST_") {
@@ -94,7 +96,7 @@ fn build() -> PathBuf {
     executable.expect("cargo names the executable")
 }
 
-/// The folder of the built guests.
+/// The folder of the built guests. Builds them if one is missing.
 #[must_use]
 pub fn guests() -> PathBuf {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
@@ -108,13 +110,12 @@ pub fn guests() -> PathBuf {
             "greeter",
             "secrets",
             "http",
-            "hostile_probe",
-            "hostile_loop",
+            "hostile",
         ];
         if needed.iter().any(|name| !folder.join(name).with_extension("wasm").exists()) {
             let mut cargo = Command::new(env!("CARGO"));
             cargo.args(["build", "--release", "--target", "wasm32-wasip2"]);
-            // Where they go is the guests' own matter.
+            // The path above is in the default target folder.
             cargo.env_remove("CARGO_TARGET_DIR").current_dir(root().join("guests"));
             assert!(cargo.status().expect("cargo runs").success(), "the guests do not build");
         }
@@ -123,7 +124,7 @@ pub fn guests() -> PathBuf {
     folder.clone()
 }
 
-/// A built guest by its name.
+/// The path of a built guest.
 #[must_use]
 pub fn guest(name: &str) -> PathBuf {
     let path = guests().join(name).with_extension("wasm");
@@ -131,8 +132,7 @@ pub fn guest(name: &str) -> PathBuf {
     path
 }
 
-/// A component in text: a file of `guests/hostile/wat`, put into the frame of a handler where it is one of
-/// `handlers/`.
+/// The text of a component in `guests/hostile/wat`. Files in `handlers/` are inserted into `handler.wat`.
 #[must_use]
 pub fn component_text(name: &str) -> String {
     let folder = root().join("guests/hostile/wat");
@@ -145,13 +145,13 @@ pub fn component_text(name: &str) -> String {
     text
 }
 
-/// A component of text.
+/// Converts a component from text to binary.
 #[must_use]
 pub fn assembled(text: &str) -> Vec<u8> {
     wat::parse_str(text).expect("a component")
 }
 
-/// What a version is known by: the SHA-256 of the file.
+/// The SHA-256 of a component, which identifies the handler's version.
 #[must_use]
 pub fn digest(path: &Path) -> String {
     let bytes = std::fs::read(path).expect("a component");

@@ -1,4 +1,4 @@
-//! Commands that end by themselves.
+//! Runs a command to its end and collects its output.
 
 use std::io::{Read, Write};
 use std::os::unix::process::CommandExt;
@@ -10,25 +10,25 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::wait::poll;
 
-/// What a command of the binary may take.
+/// Default timeout.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A command that has ended.
+/// The result of a command.
 #[derive(Debug, Clone)]
 pub struct Ran {
-    /// Its exit code.
+    /// The exit code, or 128 plus the number of the signal that ended the command.
     pub code: i32,
-    /// Its standard output.
+    /// The standard output.
     pub stdout: String,
-    /// Its standard error.
+    /// The standard error.
     pub stderr: String,
 }
 
 impl Ran {
-    /// Itself, where it ended with 0.
+    /// Returns itself if the command succeeded.
     ///
     /// # Panics
-    /// When it did not.
+    /// Panics if the exit code isn't 0.
     #[must_use]
     pub fn ok(self) -> Self {
         assert_eq!(self.code, 0, "{self:#?}");
@@ -39,16 +39,16 @@ impl Ran {
 /// Runs a command to its end, for at most a minute.
 ///
 /// # Panics
-/// When it can't be started, or does not end in time.
+/// Panics if the command can't be started or doesn't end in time.
 #[must_use]
 pub fn run(command: &mut Command, input: &str) -> Ran {
     run_within(PATIENCE, command, input)
 }
 
-/// Runs a command to its end.
+/// Runs a command to its end, for at most `limit`.
 ///
 /// # Panics
-/// When it can't be started, or does not end in time.
+/// Panics if the command can't be started or doesn't end in time.
 #[must_use]
 pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Ran {
     let mut child = command
@@ -62,7 +62,7 @@ pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Ran {
     let stderr = reading(child.stderr.take().expect("a pipe"));
     let mut stdin = child.stdin.take().expect("a pipe");
     let input = input.to_owned();
-    // A command that does not read its input ends without it.
+    // Ignores errors, because a command may end without reading its input.
     let writing = std::thread::spawn(move || drop(stdin.write_all(input.as_bytes())));
     let code = ended(&mut child, limit);
     writing.join().expect("the input is written");
@@ -75,7 +75,7 @@ pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Ran {
     ran
 }
 
-/// The exit code; a signal's number beyond 128, as a shell has it. None, and killed, where it did not end in time.
+/// The exit code, or 128 plus the signal's number, as in a shell. Kills the command and returns `None` after `limit`.
 fn ended(child: &mut Child, limit: Duration) -> Option<i32> {
     use std::os::unix::process::ExitStatusExt;
     let every = Duration::from_millis(10);

@@ -1,4 +1,4 @@
-//! Queues of real SQS servers, as another program sees them.
+//! Accesses the queues of SQS test servers directly, without a host.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -10,14 +10,14 @@ use crate::scene::Scene;
 use crate::servers::block_on;
 use crate::wait::{LONG, poll, until};
 
-/// The fauxqs that many tests share.
+/// The endpoint of a fauxqs that many tests share.
 #[must_use]
 pub fn fauxqs() -> String {
     static SERVER: OnceLock<Fauxqs> = OnceLock::new();
     SERVER.get_or_init(|| block_on(Fauxqs::start()).expect("fauxqs")).endpoint()
 }
 
-/// The ElasticMQ that many tests share.
+/// The endpoint of an ElasticMQ that many tests share.
 #[must_use]
 pub fn elasticmq() -> String {
     static SERVER: OnceLock<ElasticMq> = OnceLock::new();
@@ -25,10 +25,10 @@ pub fn elasticmq() -> String {
     SERVER.get_or_init(start).endpoint()
 }
 
-/// A scene whose hosts find this server, and credentials that it does not look at.
+/// A scene whose hosts use this server, with credentials that it doesn't check.
 ///
 /// # Panics
-/// When there is no room for it.
+/// Panics if the scene can't be created.
 #[must_use]
 pub fn scene(endpoint: &str, host: &str, text: &str) -> Scene {
     let table = format!(
@@ -40,34 +40,34 @@ pub fn scene(endpoint: &str, host: &str, text: &str) -> Scene {
     scene
 }
 
-/// A queue of a server.
+/// A queue of an SQS server.
 #[derive(Debug, Clone)]
 pub struct Queue {
     endpoint: String,
-    /// Its name.
+    /// The queue's name.
     pub name: String,
     url: String,
 }
 
-/// How many messages a queue holds, by what becomes of them.
+/// The number of messages in a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Depth {
-    /// To be received.
+    /// Messages that can be received.
     pub visible: u64,
-    /// Received or deferred.
+    /// Messages that are in flight or delayed.
     pub hidden: u64,
 }
 
 impl Depth {
-    /// Nothing at all.
+    /// The depth of an empty queue.
     pub const NONE: Self = Self { visible: 0, hidden: 0 };
 }
 
 impl Queue {
-    /// Makes it.
+    /// Creates a queue.
     ///
     /// # Panics
-    /// When the server refuses.
+    /// Panics if the server refuses.
     #[must_use]
     pub fn create(endpoint: &str, name: &str, attributes: &Value) -> Self {
         let mut queue = Self::at(endpoint, name);
@@ -77,7 +77,7 @@ impl Queue {
         queue
     }
 
-    /// One that the host makes, or has made.
+    /// A queue that already exists or that the host creates.
     #[must_use]
     pub fn at(endpoint: &str, name: &str) -> Self {
         let url = format!("{endpoint}/000000000000/{name}");
@@ -96,19 +96,19 @@ impl Queue {
         Value::Object(input)
     }
 
-    /// Sends a body; the id.
+    /// Sends a message and returns its id.
     ///
     /// # Panics
-    /// When the server refuses.
+    /// Panics if the server refuses.
     #[must_use]
     pub fn send(&self, body: &Value) -> String {
         self.send_with(body, &Map::new())
     }
 
-    /// Sends a body with further parameters of `SendMessage`; the id.
+    /// Sends a message with additional `SendMessage` parameters and returns its id.
     ///
     /// # Panics
-    /// When the server refuses.
+    /// Panics if the server refuses.
     #[must_use]
     pub fn send_with(&self, body: &Value, more: &Map<String, Value>) -> String {
         let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
@@ -118,19 +118,19 @@ impl Queue {
         sent["MessageId"].as_str().expect("an id").to_owned()
     }
 
-    /// Sends a body so often; the ids.
+    /// Sends the same body `times` times and returns the ids.
     ///
     /// # Panics
-    /// When the server refuses.
+    /// Panics if the server refuses.
     #[must_use]
     pub fn send_all(&self, body: &Value, times: usize) -> Vec<String> {
         (0..times).map(|_| self.send(body)).collect()
     }
 
-    /// How many messages it holds.
+    /// The number of messages in the queue.
     ///
     /// # Panics
-    /// When the server refuses.
+    /// Panics if the server refuses.
     #[must_use]
     pub fn depth(&self) -> Depth {
         let input = self.with_url(json!({ "AttributeNames": ["All"] }));
@@ -146,10 +146,10 @@ impl Queue {
         }
     }
 
-    /// Waits until it holds so much.
+    /// Waits until the queue has this depth.
     ///
     /// # Panics
-    /// When it does not in time.
+    /// Panics if the depth is still different after `limit`.
     pub fn until(&self, limit: Duration, wanted: Depth) {
         let mut seen = None;
         let came = poll(limit, Duration::from_millis(100), || {
@@ -159,10 +159,10 @@ impl Queue {
         assert!(came.is_some(), "{} holds {seen:?} and not {wanted:?}", self.name);
     }
 
-    /// Receives and removes this many messages, and sees that there are no more.
+    /// Receives and deletes this many messages, and checks that there are no more.
     ///
     /// # Panics
-    /// When there are others.
+    /// Panics if there are fewer or more messages.
     #[must_use]
     pub fn take(&self, wanted: usize) -> Vec<Value> {
         let mut taken = Vec::new();
@@ -192,11 +192,11 @@ impl Queue {
     }
 }
 
-/// The rejection metadata of a copy that was received, and its own attributes: those that stand for themselves and
-/// those that were packed, as text.
+/// The rejection metadata of a received copy, and the original message's attributes. The copy carries some of them as
+/// attributes and the others inside the metadata.
 ///
 /// # Panics
-/// When it carries none.
+/// Panics if the copy has no metadata.
 #[must_use]
 pub fn unpacked(copy: &Value) -> (Value, Map<String, Value>) {
     let attributes = copy["MessageAttributes"].as_object().expect("attributes");

@@ -1,4 +1,4 @@
-//! A running host.
+//! Runs a host process.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -15,26 +15,26 @@ use crate::wait::{LONG, poll};
 
 pub use rustix::process::Signal;
 
-/// Becomes the host, beside a watchdog that kills it when our end of its standard input is closed: when the test
-/// process has ended, however it ended.
+/// Starts a watchdog and then replaces the shell with the host. The watchdog kills the host when the pipe from the test
+/// process closes, however the test process ends.
 const GUARDED: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// How much of a log is shown with a failure, in bytes.
+/// How many bytes of the log a failure shows.
 const TAIL: usize = 6_000;
 
-/// A process of the host; killed when dropped.
+/// A host process. It is killed on drop.
 #[derive(Debug)]
 pub struct Host {
     child: Child,
-    /// What the signals go to: the process itself, or the one within a namespace that it made.
+    /// Receives the signals instead of `child`, if the host runs in a PID namespace.
     target: Option<Pid>,
-    /// What it logs.
+    /// The host's log.
     pub log: Log,
     base: String,
 }
 
 impl Host {
-    /// Starts `command`, which runs a host that logs there and answers there.
+    /// Starts `command`, which runs a host that logs to `log` and has its admin API at `base`.
     pub(crate) fn start(command: &Command, log: Log, base: String) -> Self {
         let file = File::create(log.path()).expect("a log");
         let mut guarded = Command::new("sh");
@@ -59,24 +59,24 @@ impl Host {
         Self { child, target: None, log, base }
     }
 
-    /// The process id.
+    /// The process id of the host.
     #[must_use]
     pub fn id(&self) -> u32 {
         let own = Pid::from_child(&self.child);
         u32::try_from(self.target.unwrap_or(own).as_raw_nonzero().get()).expect("a process id")
     }
 
-    /// From now on, signals go to the only child of the process: what is process 1 in its namespace.
+    /// Sends later signals to the child that is process 1 in a PID namespace.
     ///
     /// # Panics
-    /// When there is no child in time.
+    /// Panics if there is no such child in time.
     pub fn aim_at_child(&mut self) {
         let id = self.child.id();
         let path = format!("/proc/{id}/task/{id}/children");
         let own = std::process::id();
         let child = self.until_some(LONG, "a child", || {
             let text = std::fs::read_to_string(&path).ok()?;
-            // The watchdog is a child too, of the shell that it was before.
+            // The watchdog is a child too, because it started before the shell became this process.
             let ids = text.split_whitespace().filter_map(|id| id.parse::<i32>().ok());
             ids.filter(|id| *id != own as i32).find(|id| is_first(*id))
         });
@@ -89,54 +89,54 @@ impl Host {
         kill_process(target, signal).expect("the host runs");
     }
 
-    /// Ends it without warning, and returns when it is gone.
+    /// Kills the host and waits until it has ended.
     pub fn kill(mut self) -> Log {
         self.end();
         self.log.clone()
     }
 
     fn end(&mut self) {
-        // Both fail only when there is nothing left to kill.
+        // Both fail only if the process has already ended.
         let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
         let _ = self.child.wait();
     }
 
-    /// Waits for its end, and gives its exit code; a signal's number beyond 128, as a shell has it.
+    /// Waits until the host ends. Returns the exit code, or 128 plus the signal's number, as in a shell.
     ///
     /// # Panics
-    /// When it does not end in time.
+    /// Panics if the host doesn't end in time.
     pub fn wait_exit(&mut self, limit: Duration) -> i32 {
         let status = poll(limit, LOOK_EVERY, || self.child.try_wait().expect("a child"));
         let Some(status) = status else { self.fail(limit, "the end of the host") };
         status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(-1)
     }
 
-    /// SIGTERM, and the exit code.
+    /// Sends SIGTERM and returns the exit code.
     ///
     /// # Panics
-    /// When it does not end within a minute.
+    /// Panics if the host doesn't end within a minute.
     pub fn stop(mut self) -> i32 {
         self.signal(Signal::TERM);
         self.wait_exit(Duration::from_secs(60))
     }
 
-    /// Whether it has not ended.
+    /// Whether the host is still running.
     pub fn runs(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// The status of `/readyz`; 0 where nobody answers.
+    /// The status code of `/readyz`, or 0 if nothing answers.
     #[must_use]
     pub fn readiness(&self) -> u16 {
         get(&format!("{}/readyz", self.base)).map_or(0, |answer| answer.status)
     }
 
-    /// Waits until it is ready.
+    /// Waits until the host is ready.
     ///
     /// # Panics
-    /// When it is not in time, or ends before.
+    /// Panics if the host ends or isn't ready in time.
     pub fn wait_ready(&mut self) {
-        // Components that were not compiled before are, at the lowest priority of a busy machine.
+        // The host may have to compile components first. It does so at low priority, which is slow on a busy machine.
         let limit = Duration::from_secs(180);
         let ready = poll(limit, LOOK_EVERY, || {
             if !self.runs() {
@@ -147,13 +147,13 @@ impl Host {
         assert_eq!(ready, Some(true), "the host did not come up; its log ends:\n{}", self.tail());
     }
 
-    /// What `/status` says; `Null` where nobody answers.
+    /// The response of `/status`, or `Null` if nothing answers.
     #[must_use]
     pub fn status(&self) -> Value {
         get(&format!("{}/status", self.base)).map(|answer| answer.json()).unwrap_or_default()
     }
 
-    /// One of the subscriptions or handlers in the status.
+    /// One entry of a list in the status, for example of `subscriptions` or `handlers`.
     #[must_use]
     pub fn status_of(&self, list: &str, name: &str) -> Value {
         let status = self.status();
@@ -161,24 +161,24 @@ impl Host {
         list.find(|one| one["name"] == name).cloned().unwrap_or_default()
     }
 
-    /// What `/metrics` says; empty where nobody answers.
+    /// The response of `/metrics`, empty if nothing answers.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         Metrics(get(&format!("{}/metrics", self.base)).map(|a| a.text).unwrap_or_default())
     }
 
-    /// Waits until it is so.
+    /// Waits until `so` returns true.
     ///
     /// # Panics
-    /// When it is not in time; the end of the log is shown.
+    /// Panics after `limit` and shows the end of the log.
     pub fn until(&self, limit: Duration, what: &str, mut so: impl FnMut() -> bool) {
         self.until_some(limit, what, || so().then_some(()));
     }
 
-    /// Waits until no subscription has a message in progress: all that was handled is settled, or given up.
+    /// Waits until no subscription has a message in flight.
     ///
     /// # Panics
-    /// As [`until`](Self::until).
+    /// Panics like [`until`](Self::until).
     pub fn until_settled(&self, limit: Duration) {
         self.until(limit, "all settled", || {
             let status = self.status();
@@ -187,10 +187,10 @@ impl Host {
         });
     }
 
-    /// Waits until there is one.
+    /// Waits until `look` returns a value.
     ///
     /// # Panics
-    /// When there is none in time; the end of the log is shown.
+    /// Panics after `limit` and shows the end of the log.
     pub fn until_some<T>(&self, limit: Duration, what: &str, look: impl FnMut() -> Option<T>) -> T {
         poll(limit, LOOK_EVERY, look).unwrap_or_else(|| self.fail(limit, what))
     }
@@ -218,7 +218,7 @@ impl Drop for Host {
     }
 }
 
-/// Whether it is process 1 in a namespace of its own.
+/// Whether a process is process 1 in a nested PID namespace.
 fn is_first(id: i32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
     let inner = status.lines().find_map(|line| line.strip_prefix("NSpid:"));
@@ -227,10 +227,10 @@ fn is_first(id: i32) -> bool {
     })
 }
 
-/// The memory that a process has in use, in bytes.
+/// The resident memory of a process, in bytes.
 ///
 /// # Panics
-/// When there is no such process.
+/// Panics if there is no such process.
 #[must_use]
 pub fn resident(process: u32) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("a process");

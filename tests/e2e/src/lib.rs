@@ -1,8 +1,8 @@
-//! The binary as a process, for tests: built once, started in a folder of its own, asked, signalled, killed.
+//! Runs the `pumphouse` binary as a process, for end-to-end tests.
 //!
-//! A [`Scene`] is a folder with a configuration, a state directory and a free port. A [`Host`] is a process that
-//! runs in it, ended when dropped, and also when the test process ends in any other way. Every wait is bounded; one
-//! that fails shows the end of the host's log.
+//! A [`Scene`] is a folder with a configuration, a state directory and a free port. A [`Host`] is a process that runs
+//! in it. The process ends when the `Host` is dropped or the test process ends. Every wait has a time limit. If a wait
+//! for a host fails, the panic shows the end of its log.
 #![allow(
     clippy::expect_used,
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! What a host logged, line by line.
+//! Reads the log of a host.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -6,26 +6,26 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-/// The log of one process.
+/// The log of one host process.
 #[derive(Debug, Clone)]
 pub struct Log(PathBuf);
 
-/// One line: a JSON object, or what is none, as text.
+/// One line of a log: a JSON object or plain text.
 #[derive(Debug, Clone)]
 pub struct Line {
-    /// As it stands in the file.
+    /// The line as the host wrote it.
     pub text: String,
     value: Value,
 }
 
-/// What the conformance guest said when it was called.
+/// A call that the conformance guest logged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// The message.
+    /// The message's id.
     pub id: String,
-    /// The count that it saw.
+    /// The delivery count that the guest received.
     pub count: u32,
-    /// When.
+    /// The time of the log line.
     pub at: Timestamp,
 }
 
@@ -38,13 +38,13 @@ impl Log {
         &self.0
     }
 
-    /// As it stands in the file. What is no text is shown as such.
+    /// The whole log, with invalid UTF-8 replaced.
     #[must_use]
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.0).unwrap_or_default()).into_owned()
     }
 
-    /// The lines that were ended.
+    /// All complete lines. The host may still be writing the last one.
     #[must_use]
     pub fn lines(&self) -> Vec<Line> {
         let text = self.text();
@@ -52,19 +52,19 @@ impl Log {
         ended.split('\n').filter(|line| !line.is_empty()).map(Line::of).collect()
     }
 
-    /// The lines with this constant message.
+    /// The lines with this message.
     #[must_use]
     pub fn saying(&self, message: &str) -> Vec<Line> {
         self.lines().into_iter().filter(|line| line.field("message") == message).collect()
     }
 
-    /// The calls that the conformance guest told of.
+    /// The calls that the conformance guest logged.
     #[must_use]
     pub fn calls(&self) -> Vec<Call> {
         self.lines().iter().filter_map(Line::call).collect()
     }
 
-    /// The messages of which a guest logged exactly this text, in that order.
+    /// The ids of the messages for which a guest logged exactly this text, in the order of the log.
     #[must_use]
     pub fn guest_said(&self, text: &str) -> Vec<String> {
         let lines = self.lines().into_iter();
@@ -78,34 +78,34 @@ impl Line {
         Self { text: text.to_owned(), value: serde_json::from_str(text).unwrap_or_default() }
     }
 
-    /// Whether it is a JSON object.
+    /// Whether the line is a JSON object.
     #[must_use]
     pub fn is_json(&self) -> bool {
         self.value.is_object()
     }
 
-    /// A field that is text; empty where it is not there.
+    /// A text field, or an empty string if the field is missing.
     #[must_use]
     pub fn field(&self, name: &str) -> &str {
         self.value[name].as_str().unwrap_or_default()
     }
 
-    /// A field that is a number.
+    /// A number field.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<u64> {
         self.value[name].as_u64()
     }
 
-    /// When it was logged.
+    /// The time of the line.
     ///
     /// # Panics
-    /// When the line has no time.
+    /// Panics if the line has no timestamp.
     #[must_use]
     pub fn at(&self) -> Timestamp {
         self.field("timestamp").parse().expect("a timestamp")
     }
 
-    /// Whether a guest logged it.
+    /// Whether a guest logged the line.
     #[must_use]
     pub fn is_guests(&self) -> bool {
         self.field("target") == "pumphouse::guest"
@@ -123,7 +123,7 @@ impl Line {
 }
 
 impl Call {
-    /// The time from another call to this one; nothing where that came later.
+    /// The time from `other` to this call, or zero if `other` came later.
     #[must_use]
     pub fn since(&self, other: &Self) -> Duration {
         Duration::try_from(self.at.duration_since(other.at)).unwrap_or_default()

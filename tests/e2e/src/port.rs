@@ -1,11 +1,11 @@
-//! A free port on loopback that stays ours while no host listens on it.
+//! Reserves a free port on loopback, even while no host listens on it.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 
-/// Below the range that the system gives to outgoing connections, so that none of them takes it meanwhile. The
-/// servers for tests take theirs in the same way, from the same folder.
+/// Below the range for outgoing connections, so that none of them takes a reserved port. The test brokers use the same
+/// range and the same lock files.
 const PORTS: std::ops::Range<u16> = 17_000..32_000;
 
 #[derive(Debug)]

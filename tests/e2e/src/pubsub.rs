@@ -1,4 +1,4 @@
-//! Topics and subscriptions of the real Pub/Sub emulator, as another program sees them.
+//! Accesses the topics and subscriptions of the Pub/Sub emulator directly, without a host.
 
 mod requests;
 mod tap;
@@ -18,36 +18,36 @@ use crate::scene::Scene;
 use crate::servers::{block_on, unique};
 use crate::wait::{LONG, poll, until};
 
-/// A pull that finds nothing so often finds nothing.
+/// A subscription counts as empty after this many empty pulls in a row.
 const LOOKS: usize = 3;
 
-/// The emulator that many tests share.
+/// The endpoint of an emulator that many tests share.
 #[must_use]
 pub fn emulator() -> String {
     static SERVER: OnceLock<PubsubEmulator> = OnceLock::new();
     SERVER.get_or_init(|| block_on(PubsubEmulator::start()).expect("the emulator")).endpoint()
 }
 
-/// A project of an emulator, which takes every name for one: what is in it is this test's alone.
+/// A project of an emulator. The emulator accepts any name, so each test has a separate project.
 #[derive(Debug, Clone)]
 pub struct Project {
     endpoint: String,
-    /// Its id.
+    /// The project's id.
     pub name: String,
 }
 
-/// A message as a pull shows it.
+/// A message that a pull returned.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Received {
-    /// Its id.
+    /// The message's id.
     pub id: String,
-    /// Its body.
+    /// The body.
     pub body: String,
-    /// Its attributes.
+    /// The attributes.
     pub attributes: Map<String, Value>,
-    /// Its ordering key; empty where it has none.
+    /// The ordering key, or an empty string.
     pub key: String,
-    /// How often it was delivered; 0 where that is not counted.
+    /// The delivery attempt, or 0 if the subscription doesn't count attempts.
     pub attempt: u64,
     ack_id: String,
 }
@@ -67,10 +67,10 @@ impl Received {
         }
     }
 
-    /// An attribute as text.
+    /// The text of an attribute.
     ///
     /// # Panics
-    /// When it has none of this name.
+    /// Panics if there is no attribute with this name.
     #[must_use]
     pub fn attribute(&self, name: &str) -> &str {
         self.attributes
@@ -81,29 +81,29 @@ impl Received {
 }
 
 impl Project {
-    /// One of the shared emulator.
+    /// A new project of the shared emulator.
     #[must_use]
     pub fn new(name: &str) -> Self {
         Self::at(&emulator(), name)
     }
 
-    /// One of this emulator.
+    /// A new project of the emulator at this endpoint.
     #[must_use]
     pub fn at(endpoint: &str, name: &str) -> Self {
         Self { endpoint: endpoint.to_owned(), name: unique(name) }
     }
 
-    /// A scene whose hosts find this project at an endpoint: the emulator's own, or a proxy's. They make what is
-    /// missing.
+    /// A scene whose hosts use this project and create missing topics and subscriptions. The endpoint is the emulator's
+    /// or a proxy's.
     ///
     /// # Panics
-    /// When there is no room for it.
+    /// Panics if the scene can't be created.
     #[must_use]
     pub fn scene(&self, endpoint: &str, host: &str, text: &str) -> Scene {
         Scene::with_host(host, &(self.table(endpoint) + text))
     }
 
-    /// The table `[pubsub]` of such a scene.
+    /// The `[pubsub]` table of such a scene.
     #[must_use]
     pub fn table(&self, endpoint: &str) -> String {
         format!(
@@ -112,10 +112,10 @@ impl Project {
         )
     }
 
-    /// Asks for what is below the project, whatever the answer's status.
+    /// Sends a request for a path below the project. Accepts any status.
     ///
     /// # Panics
-    /// When there is no answer.
+    /// Panics if there is no response.
     #[must_use]
     pub fn ask(&self, method: &str, path: &str, input: &Value) -> raw::Answer {
         let path = format!("projects/{}/{path}", self.name);
@@ -128,10 +128,10 @@ impl Project {
         answer.body
     }
 
-    /// Makes a topic, where it is not there yet, and a subscription to it with these settings.
+    /// Creates a subscription with these settings, and its topic if necessary.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     pub fn create(&self, topic: &str, subscription: &str, settings: &Value) {
         let made = self.ask("PUT", &format!("topics/{topic}"), &Value::Null);
         assert!([200, 409].contains(&made.status), "{topic}: {}", made.body);
@@ -140,28 +140,28 @@ impl Project {
         self.call("PUT", &format!("subscriptions/{subscription}"), &settings);
     }
 
-    /// A subscription as it is.
+    /// The settings of a subscription.
     ///
     /// # Panics
-    /// When it is not there.
+    /// Panics if the subscription doesn't exist.
     #[must_use]
     pub fn subscription(&self, name: &str) -> Value {
         self.call("GET", &format!("subscriptions/{name}"), &Value::Null)
     }
 
-    /// Publishes a body; the id.
+    /// Publishes a message and returns its id.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     #[must_use]
     pub fn publish(&self, topic: &str, body: &Value) -> String {
         self.publish_all(topic, std::slice::from_ref(body)).pop().expect("an id")
     }
 
-    /// Publishes bodies in one request; their ids.
+    /// Publishes messages in one request and returns their ids.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     #[must_use]
     pub fn publish_all(&self, topic: &str, bodies: &[Value]) -> Vec<String> {
         let messages: Vec<Value> =
@@ -169,10 +169,10 @@ impl Project {
         self.publish_messages(topic, &messages)
     }
 
-    /// Publishes bodies of one ordering key in one request; their ids.
+    /// Publishes messages with the same ordering key in one request and returns their ids.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     #[must_use]
     pub fn publish_keyed(&self, topic: &str, key: &str, bodies: &[Value]) -> Vec<String> {
         let messages: Vec<Value> =
@@ -180,10 +180,10 @@ impl Project {
         self.publish_messages(topic, &messages)
     }
 
-    /// Publishes what [`message`] made in one request; the ids.
+    /// Publishes messages that [`message`] created in one request and returns their ids.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     #[must_use]
     pub fn publish_messages(&self, topic: &str, messages: &[Value]) -> Vec<String> {
         let answer =
@@ -194,10 +194,10 @@ impl Project {
         ids
     }
 
-    /// What a subscription has to give now, without waiting. It is leased, not removed.
+    /// Receives every available message without waiting. The messages stay leased and aren't acknowledged.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     #[must_use]
     pub fn visible(&self, subscription: &str) -> Vec<Received> {
         let mut found = Vec::new();
@@ -212,44 +212,44 @@ impl Project {
         found
     }
 
-    /// What nobody has acknowledged, leased or not: the subscription is set to a snapshot of itself. Counts begin anew. To be asked
-    /// when nobody else reads it.
+    /// Receives every message that isn't acknowledged, even if it is leased. Resets the delivery attempts. Call it only
+    /// if nothing else receives from the subscription.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     #[must_use]
     pub fn left(&self, subscription: &str) -> Vec<Received> {
         let snapshot = unique("left");
         let own = format!("projects/{}/subscriptions/{subscription}", self.name);
         self.call("PUT", &format!("snapshots/{snapshot}"), &json!({ "subscription": own }));
-        // What the snapshot holds is nobody's after it.
+        // Seeking to the snapshot ends all leases.
         let to = json!({ "snapshot": format!("projects/{}/snapshots/{snapshot}", self.name) });
         self.call("POST", &format!("subscriptions/{subscription}:seek"), &to);
         self.visible(subscription)
     }
 
-    /// Asserts that everything was acknowledged. To be asked when nobody else reads it.
+    /// Checks that every message was acknowledged. Call it only if nothing else receives from the subscription.
     ///
     /// # Panics
-    /// When something is left.
+    /// Panics if there is a message.
     pub fn assert_empty(&self, subscription: &str) {
         let left = self.left(subscription);
         assert!(left.is_empty(), "{subscription} still has {left:#?}");
     }
 
-    /// Receives and removes this many messages, and sees that there are no more.
+    /// Receives and acknowledges this many messages, and checks that there are no more.
     ///
     /// # Panics
-    /// When there are others.
+    /// Panics if there are fewer or more messages.
     #[must_use]
     pub fn take(&self, subscription: &str, wanted: usize) -> Vec<Received> {
         self.take_within(LONG, subscription, wanted)
     }
 
-    /// As [`Project::take`], within this time.
+    /// Like [`Project::take`], with another time limit.
     ///
     /// # Panics
-    /// When there are others.
+    /// Panics if there are fewer or more messages.
     #[must_use]
     pub fn take_within(&self, limit: Duration, subscription: &str, wanted: usize) -> Vec<Received> {
         let mut taken: Vec<Received> = Vec::new();
@@ -268,19 +268,19 @@ impl Project {
         taken
     }
 
-    /// Ends leases that somebody else has.
+    /// Ends the leases of another subscriber.
     ///
     /// # Panics
-    /// When the emulator refuses.
+    /// Panics if the emulator refuses.
     pub fn end_leases(&self, subscription: &str, ack_ids: &[String]) {
         let input = json!({ "ackIds": ack_ids, "ackDeadlineSeconds": 0 });
         self.call("POST", &format!("subscriptions/{subscription}:modifyAckDeadline"), &input);
     }
 
-    /// Waits until a subscription is there.
+    /// Waits until a subscription exists.
     ///
     /// # Panics
-    /// When it is not in time.
+    /// Panics if the subscription doesn't exist in time.
     pub fn wait_for(&self, limit: Duration, subscription: &str) {
         let path = format!("subscriptions/{subscription}");
         let there = poll(limit, Duration::from_millis(100), || {
@@ -290,7 +290,7 @@ impl Project {
     }
 }
 
-/// A message to be published.
+/// A message for [`Project::publish_messages`].
 #[must_use]
 pub fn message(body: &Value, key: &str, attributes: &Value) -> Value {
     let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);

@@ -1,4 +1,4 @@
-//! Google's own client for Pub/Sub, which is in Python: fetched once, into a folder that all tests share.
+//! Runs Google's Python client for Pub/Sub. All tests share one installation.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -10,14 +10,14 @@ use crate::build::root;
 use crate::cli::{Ran, run_within};
 
 const REQUIREMENTS: &str = include_str!("../python/requirements.txt");
-/// Names the folder for what tests fetch; a relative path starts at the repository.
+/// Environment variable with the folder for downloads. A relative path starts at the repository.
 const CACHE_VARIABLE: &str = "PUMPHOUSE_TEST_CACHE";
 const FETCHING: Duration = Duration::from_secs(300);
 
-/// Runs a script with the client, for at most so long. It finds the emulator as Google's clients do.
+/// Runs a script that can import the client. `PUBSUB_EMULATOR_HOST` is set to `emulator`.
 ///
 /// # Panics
-/// When Python, its module `venv` or the client is not to be had, or the script does not end with 0.
+/// Panics if Python, its module `venv` or the client isn't available, or if the script fails.
 #[must_use]
 pub fn run(limit: Duration, emulator: &str, script: &str, arguments: &[&str]) -> Ran {
     let mut python = Command::new(interpreter());
@@ -34,7 +34,7 @@ fn ensure() -> PathBuf {
     let cache = cache();
     fs::create_dir_all(&cache).expect("a folder");
     let folder = cache.join("google-pubsub-python");
-    // Another process may be fetching it. The lock ends with this file's handle.
+    // Another process may be installing the client. Closing the file releases the lock.
     let lock = File::create(folder.with_extension("lock")).expect("a lock file");
     lock.lock().expect("a lock");
     let stamp = folder.join(".installed");

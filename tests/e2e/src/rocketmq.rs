@@ -1,4 +1,4 @@
-//! Topics and consumer groups of the real Apache RocketMQ, as another program sees them.
+//! Accesses the topics and consumer groups of Apache RocketMQ directly, without a host.
 
 mod message;
 mod space;
@@ -15,21 +15,21 @@ pub use traffic::{delay_of, group_of, is_publish, proxy_of, topic_of};
 
 use crate::servers::block_on;
 
-/// The group that tests read topics with, without taking anything from them.
+/// The consumer group for reading topics without consuming their messages.
 const READER: &str = "reader";
 
 static SHARED: OnceLock<RocketMq> = OnceLock::new();
 
-/// The RocketMQ that many tests share. It makes nothing by itself.
+/// A RocketMQ that many tests share. It doesn't create topics automatically.
 #[must_use]
 pub fn rocketmq() -> Where {
     Where::of(shared())
 }
 
-/// A proxy in front of it.
+/// A proxy in front of the shared RocketMQ.
 ///
 /// # Panics
-/// When there is no port for it.
+/// Panics if no port is free.
 #[must_use]
 pub fn proxy() -> RemotingProxy {
     proxy_of(shared())
@@ -39,10 +39,10 @@ fn shared() -> &'static RocketMq {
     SHARED.get_or_init(|| started(Setup::default()))
 }
 
-/// One of a test's own, which it may kill.
+/// Starts a separate RocketMQ, which the test may kill.
 ///
 /// # Panics
-/// When it does not come up.
+/// Panics if RocketMQ doesn't start.
 #[must_use]
 pub fn started(setup: Setup) -> RocketMq {
     let server = block_on(RocketMq::start(setup)).expect("RocketMQ");

@@ -1,4 +1,4 @@
-//! A small disk that only some processes see, so that it can be full.
+//! A small disk that only some processes see, so that tests can fill it.
 
 use std::fs;
 use std::io::Write;
@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use crate::wait::until;
 
-/// A mount namespace with a small file system in memory at one place. It lasts until dropped, whatever becomes of
-/// the hosts in it.
+/// A mount namespace with a small tmpfs. It exists until this value is dropped, even if the hosts in it have ended.
 #[derive(Debug)]
 pub struct Room {
     holder: Child,
@@ -17,10 +16,10 @@ pub struct Room {
 }
 
 impl Room {
-    /// A disk of this size, as `mount` takes it, at this place.
+    /// Mounts a disk at `place`. `size` has the format that `mount` expects.
     ///
     /// # Panics
-    /// When the system does not let this user make one.
+    /// Panics if this user can't create namespaces.
     #[must_use]
     pub fn at(place: &Path, size: &str) -> Self {
         fs::create_dir_all(place).expect("a folder");
@@ -45,7 +44,7 @@ impl Room {
         room
     }
 
-    /// What runs a program in it.
+    /// The command that runs a program inside the namespace.
     #[must_use]
     pub fn enter(&self) -> Vec<String> {
         let target = self.holder.id().to_string();
@@ -56,17 +55,17 @@ impl Room {
         words.into_iter().map(str::to_owned).collect()
     }
 
-    /// The place as it is in there, seen from outside.
+    /// The path of the disk from outside the namespace.
     #[must_use]
     pub fn inside(&self) -> PathBuf {
         let root = PathBuf::from(format!("/proc/{}/root", self.holder.id()));
         root.join(self.place.strip_prefix("/").expect("a whole path"))
     }
 
-    /// Fills it to the last byte.
+    /// Fills the disk to the last byte.
     ///
     /// # Panics
-    /// When it does not become full.
+    /// Panics if the filling file can't be created.
     pub fn fill(&self) {
         let mut file = fs::File::options()
             .create(true)
@@ -79,18 +78,18 @@ impl Room {
         }
     }
 
-    /// Makes room again.
+    /// Removes the file that filled the disk.
     ///
     /// # Panics
-    /// When it was not full.
+    /// Panics if there is no such file.
     pub fn empty(&self) {
         fs::remove_file(self.inside().join("filler")).expect("a file that filled");
     }
 
-    /// Lets nobody write any more.
+    /// Makes the disk read-only.
     ///
     /// # Panics
-    /// When somebody has a file open there.
+    /// Panics if a process has a file on the disk open for writing.
     pub fn seal(&self) {
         let mut words = self.enter();
         words.extend(["mount", "-o", "remount,ro"].map(str::to_owned));
@@ -99,7 +98,7 @@ impl Room {
     }
 }
 
-/// Whether namespaces can be made without one for users around them.
+/// Whether the tests run as root. Other users need a user namespace to create the other namespaces.
 #[must_use]
 pub fn is_root() -> bool {
     rustix::process::getuid().is_root()
@@ -107,7 +106,7 @@ pub fn is_root() -> bool {
 
 impl Drop for Room {
     fn drop(&mut self) {
-        // Its disk goes with it.
+        // The kernel removes the disk together with the namespace.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }

@@ -1,4 +1,4 @@
-//! A folder with a configuration, and what is done with it.
+//! Runs hosts and commands in a folder with a configuration.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -15,7 +15,7 @@ use crate::host::Host;
 use crate::log::{Call, Line, Log};
 use crate::port::Port;
 
-/// Where a host runs: a folder with `pumphouse.toml`, the state directory `state`, and a port for its admin side.
+/// A folder with `pumphouse.toml` and the state directory `state`, and a port for the admin API.
 #[derive(Debug)]
 pub struct Scene {
     folder: TempDir,
@@ -26,20 +26,20 @@ pub struct Scene {
 }
 
 impl Scene {
-    /// With this configuration, which begins after the table `[host]`. `{guests}` stands for the folder of the built
-    /// guests, `{here}` for the scene's own.
+    /// Creates a scene with this configuration, which follows the table `[host]`. `{guests}` stands for the folder of
+    /// the built guests, `{here}` for the scene's folder.
     ///
     /// # Panics
-    /// When there is no room for it.
+    /// Panics if the scene can't be created.
     #[must_use]
     pub fn new(text: &str) -> Self {
-        Self::with_host("grace = \"10s\"", text)
+        Self::with_host("shutdown_timeout = \"10s\"", text)
     }
 
-    /// As [`Scene::new`], with these lines in the table `[host]`.
+    /// Like [`Scene::new`], with these lines in the table `[host]`.
     ///
     /// # Panics
-    /// When there is no room for it.
+    /// Panics if the scene can't be created.
     #[must_use]
     pub fn with_host(host: &str, text: &str) -> Self {
         let folder = tempfile::Builder::new().prefix("pumphouse-e2e-").tempdir().expect("a folder");
@@ -55,7 +55,7 @@ impl Scene {
         scene
     }
 
-    /// Compiled guests are kept from one test to the next: compiling is not what is tested here.
+    /// Shares compiled guests between tests, because compiling takes long.
     fn keep_compiled(&self) {
         let state = self.path("state");
         let compiled = shared_folder(binary()).join("compiled");
@@ -64,27 +64,27 @@ impl Scene {
             fs::set_permissions(folder, fs::Permissions::from_mode(0o700)).expect("ours alone");
         }
         symlink(compiled, state.join("cache")).expect("a link");
-        // One key for all: what one test's host has sealed is good for the next one's.
+        // A host rejects artifacts that were compiled under another key.
         let key = state.join("cache.key");
         fs::write(&key, [7; 64]).expect("a key");
         fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("ours alone");
     }
 
-    /// Writes the configuration, in one step.
+    /// Replaces the configuration atomically.
     ///
     /// # Panics
-    /// When it can't be written.
+    /// Panics if the file can't be written.
     pub fn configure(&self, text: &str) {
         let new = self.path("pumphouse.toml.new");
         fs::write(&new, self.text(text)).expect("a configuration");
         fs::rename(new, self.config()).expect("a configuration");
     }
 
-    /// The whole text of a configuration.
+    /// The complete configuration: adds the table `[host]` and replaces the placeholders.
     #[must_use]
     pub fn text(&self, text: &str) -> String {
         let head = format!(
-            "[host]\nstate = \"{{here}}/state\"\nadmin.listen = \"127.0.0.1:{}\"\npool_slots = 64\n{}\n\n",
+            "[host]\nstate = \"{{here}}/state\"\nadmin.listen = \"127.0.0.1:{}\"\nmax_instances = 64\n{}\n\n",
             self.port.number, self.host
         );
         (head + text)
@@ -92,36 +92,36 @@ impl Scene {
             .replace("{here}", &self.folder.path().display().to_string())
     }
 
-    /// Sets a variable for all that is run from now on.
+    /// Sets an environment variable for later commands and hosts.
     pub fn set(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
     }
 
-    /// A path in the folder.
+    /// A path in the scene's folder.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// The configuration file.
+    /// The path of the configuration.
     #[must_use]
     pub fn config(&self) -> PathBuf {
         self.path("pumphouse.toml")
     }
 
-    /// Where the host answers.
+    /// The URL of the admin API.
     #[must_use]
     pub fn admin(&self) -> String {
         format!("http://127.0.0.1:{}", self.port.number)
     }
 
-    /// The port of the admin side.
+    /// The port of the admin API.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.port.number
     }
 
-    /// A command of the binary, with nothing of the tests' own environment that could change what it does.
+    /// A `pumphouse` command. It doesn't inherit `RUST_LOG` or any variable that configures a broker's client.
     #[must_use]
     pub fn pumphouse<S: AsRef<std::ffi::OsStr>>(&self, arguments: &[S]) -> Command {
         let mut command = Command::new(binary());
@@ -142,10 +142,10 @@ impl Scene {
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
     }
 
-    /// `pumphouse COMMAND CONFIG …`, to its end.
+    /// Runs `pumphouse COMMAND CONFIG …` to its end.
     ///
     /// # Panics
-    /// When it does not end.
+    /// Panics if the command doesn't end in time.
     #[must_use]
     pub fn command(&self, name: &str, rest: &[&str]) -> Ran {
         let config = self.config();
@@ -157,7 +157,7 @@ impl Scene {
     /// Starts a host and waits until it is ready.
     ///
     /// # Panics
-    /// When it does not come up.
+    /// Panics if the host isn't ready in time.
     #[must_use]
     pub fn start(&self) -> Host {
         let mut host = self.spawn();
@@ -165,7 +165,7 @@ impl Scene {
         host
     }
 
-    /// Starts a host.
+    /// Starts a host without waiting until it is ready.
     #[must_use]
     pub fn spawn(&self) -> Host {
         self.spawn_through::<&str>(&[])
@@ -183,7 +183,7 @@ impl Scene {
         self.spawn_as(&command)
     }
 
-    /// Starts this command as a host of the scene.
+    /// Starts a command that runs a host.
     #[must_use]
     pub fn spawn_as(&self, command: &Command) -> Host {
         let mut logs = self.logs.lock().expect("the logs");
@@ -192,51 +192,51 @@ impl Scene {
         Host::start(command, log, self.admin())
     }
 
-    /// The logs of all hosts so far, in the order of their starts.
+    /// The logs of all hosts, in the order in which they started.
     #[must_use]
     pub fn logs(&self) -> Vec<Log> {
         self.logs.lock().expect("the logs").clone()
     }
 
-    /// All their lines.
+    /// The log lines of all hosts.
     #[must_use]
     pub fn lines(&self) -> Vec<Line> {
         self.logs().iter().flat_map(Log::lines).collect()
     }
 
-    /// All calls of the conformance guest.
+    /// The calls that the conformance guest logged, on all hosts.
     #[must_use]
     pub fn calls(&self) -> Vec<Call> {
         self.logs().iter().flat_map(Log::calls).collect()
     }
 
-    /// The messages of which a guest of any of them logged exactly this text.
+    /// The ids of the messages for which a guest logged exactly this text, on all hosts.
     #[must_use]
     pub fn guest_said(&self, text: &str) -> Vec<String> {
         self.logs().iter().flat_map(|log| log.guest_said(text)).collect()
     }
 
-    /// Publishes one message; its id.
+    /// Publishes a message and returns its id.
     ///
     /// # Panics
-    /// When it is refused.
+    /// Panics if the host refuses the message.
     pub fn publish(&self, subscription: &str, body: &Value) -> String {
         self.publish_keyed(subscription, &[], body)
     }
 
-    /// Publishes one message with these arguments; its id.
+    /// Publishes a message with additional arguments and returns its id.
     ///
     /// # Panics
-    /// When it is refused.
+    /// Panics if the host refuses the message.
     pub fn publish_keyed(&self, subscription: &str, arguments: &[&str], body: &Value) -> String {
         let mut ids = self.publish_all(subscription, arguments, std::slice::from_ref(body));
         ids.pop().expect("an id")
     }
 
-    /// Publishes messages one after another; their ids.
+    /// Publishes messages one after another and returns their ids.
     ///
     /// # Panics
-    /// When one is refused.
+    /// Panics if the host refuses a message.
     pub fn publish_all(&self, subscription: &str, rest: &[&str], bodies: &[Value]) -> Vec<String> {
         let ran = self.try_publish(subscription, rest, bodies).ok();
         let ids = published(&ran);
@@ -244,7 +244,7 @@ impl Scene {
         ids
     }
 
-    /// As [`Scene::publish_all`], however it ends.
+    /// Like [`Scene::publish_all`], but accepts a failure.
     pub fn try_publish(&self, subscription: &str, rest: &[&str], bodies: &[Value]) -> Ran {
         let config = self.config();
         let config = config.to_str().expect("a path in text");
@@ -253,10 +253,10 @@ impl Scene {
         run(&mut self.pumphouse(&[&first, rest].concat()), &lines)
     }
 
-    /// What waits in an embedded queue, at most 100 messages.
+    /// The messages waiting in an embedded queue, at most 100.
     ///
     /// # Panics
-    /// When the host does not answer.
+    /// Panics if the host doesn't answer.
     #[must_use]
     pub fn peek(&self, queue: &str) -> Vec<Value> {
         let ran = self.command("peek", &[queue, "--max", "100", "--json"]).ok();
@@ -264,10 +264,10 @@ impl Scene {
         answer["messages"].as_array().expect("messages").clone()
     }
 
-    /// Puts a guest's component into the folder under this name, in one step.
+    /// Copies a component into the scene's folder atomically.
     ///
     /// # Panics
-    /// When it can't.
+    /// Panics if the component can't be copied.
     pub fn deploy(&self, name: &str, component: &Path) {
         let new = self.path(&format!("{name}.new"));
         fs::copy(component, &new).expect("a copy");
@@ -275,14 +275,13 @@ impl Scene {
     }
 }
 
-/// The ids that `publish --json` printed.
+/// The ids in the output of `publish --json`.
 #[must_use]
 pub(crate) fn published(ran: &Ran) -> Vec<String> {
     let lines = ran.stdout.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     lines.filter_map(|line| line["id"].as_str().map(str::to_owned)).collect()
 }
 
-/// Text as it is, anything else as JSON.
 fn text_of(body: &Value) -> String {
     body.as_str().map_or_else(|| body.to_string(), str::to_owned)
 }

@@ -1,4 +1,4 @@
-//! What the tests of all brokers that are other processes have in common.
+//! Shared code for tests with external brokers.
 
 use std::future::Future;
 use std::sync::OnceLock;
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use tokio::runtime::Runtime;
 
-/// Where servers and proxies live: it lasts as long as the process.
+/// Runs test servers and proxies until the process ends.
 fn runtime() -> &'static Runtime {
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     RUNTIME.get_or_init(|| {
@@ -15,7 +15,7 @@ fn runtime() -> &'static Runtime {
     })
 }
 
-/// Waits for what servers and proxies do.
+/// Waits for a future of a test server or proxy.
 pub fn block_on<F: Future>(future: F) -> F::Output {
     let _inside = runtime().enter();
     runtime().block_on(future)

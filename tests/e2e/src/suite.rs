@@ -1,4 +1,4 @@
-//! Runs tests as `cargo test` does, more at once than there are cores: they wait more than they work.
+//! Runs tests as `cargo test` does, but more of them concurrently than there are cores, because they mostly wait.
 
 use std::process::ExitCode;
 
@@ -6,10 +6,10 @@ use libtest_mimic::{Arguments, Trial};
 
 use crate::build::forget_own;
 
-/// A test by its path.
+/// A test's path and function.
 pub type Named = (&'static str, fn());
 
-/// Names the tests of a module, for [`run_all`]. One that is not named is an unused function, which the lints refuse.
+/// Lists the tests of a module for [`run_all`]. If a test is missing, the lints report an unused function.
 #[macro_export]
 macro_rules! tests {
     ($($name:ident),+ $(,)?) => {
@@ -18,7 +18,7 @@ macro_rules! tests {
     };
 }
 
-/// Runs these tests, so many at once unless the command line says otherwise.
+/// Runs these tests, `at_once` of them concurrently unless the command line says otherwise.
 #[must_use]
 pub fn run_all(at_once: usize, modules: &[&[Named]]) -> ExitCode {
     let mut arguments = Arguments::from_args();

@@ -1,30 +1,30 @@
-//! Waiting for something to become true, with an end.
+//! Waits for a condition, with a time limit.
 
 use std::time::{Duration, Instant};
 
-/// Long enough for what takes a second on a machine that does many things at once.
+/// Enough for something that takes a second on an idle machine.
 pub const LONG: Duration = Duration::from_secs(30);
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Waits until it is so.
+/// Waits until `so` returns true.
 ///
 /// # Panics
-/// When it is not in time.
+/// Panics after `limit`.
 pub fn until(limit: Duration, what: &str, mut so: impl FnMut() -> bool) {
     until_some(limit, what, || so().then_some(()));
 }
 
-/// Waits until there is one.
+/// Waits until `look` returns a value.
 ///
 /// # Panics
-/// When there is none in time.
+/// Panics after `limit`.
 pub fn until_some<T>(limit: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     poll(limit, LOOK_EVERY, &mut look)
         .unwrap_or_else(|| panic!("not within {} s: {what}", limit.as_secs_f64()))
 }
 
-/// Looks again and again until there is one; none when the time is over.
+/// Calls `look` until it returns a value. Returns `None` after `limit`.
 pub(crate) fn poll<T>(
     limit: Duration,
     every: Duration,

@@ -1,4 +1,4 @@
-//! Dependencies point inwards: every arrow between the crates of the host is on the map, or this fails.
+//! Checks the dependencies between the crates of the host.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,19 +6,20 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// Which crates of the workspace a crate of the host may lean on.
-const MAP: [(&str, &[&str]); 12] = [
+/// The workspace crates on which each crate of the host may depend.
+const MAP: [(&str, &[&str]); 13] = [
     ("pumphouse-contract", &[]),
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-broker", &["pumphouse-contract"]),
     ("pumphouse-sandbox", &["pumphouse-contract"]),
     ("pumphouse-state", &["pumphouse-contract"]),
-    ("pumphouse-config", &["pumphouse-contract"]),
+    ("pumphouse-transport", &["pumphouse-contract"]),
+    ("pumphouse-config", &["pumphouse-contract", "pumphouse-transport"]),
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-admin", &["pumphouse-contract"]),
-    ("pumphouse-sqs", &["pumphouse-contract"]),
-    ("pumphouse-pubsub", &["pumphouse-contract"]),
-    ("pumphouse-rocketmq", &["pumphouse-contract"]),
+    ("pumphouse-sqs", &["pumphouse-contract", "pumphouse-transport"]),
+    ("pumphouse-pubsub", &["pumphouse-contract", "pumphouse-transport"]),
+    ("pumphouse-rocketmq", &["pumphouse-contract", "pumphouse-transport"]),
     (
         "pumphouse",
         &[
@@ -33,11 +34,12 @@ const MAP: [(&str, &[&str]); 12] = [
             "pumphouse-sqs",
             "pumphouse-state",
             "pumphouse-telemetry",
+            "pumphouse-transport",
         ],
     ),
 ];
 
-/// What only some crates may lean on, wherever it comes from.
+/// Dependencies that only some crates may have.
 const CONFINED: [(&str, &[&str]); 9] = [
     ("wasmtime", &["pumphouse-sandbox"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
@@ -63,7 +65,7 @@ const CONFINED: [(&str, &[&str]); 9] = [
     ),
 ];
 
-/// Every crate of the host with what it leans on, its tests aside.
+/// The direct dependencies of every crate of the host, without those of its tests and build scripts.
 fn leanings() -> BTreeMap<String, BTreeSet<String>> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--no-deps"])

@@ -1,4 +1,5 @@
-//! The configuration: any text is a configuration or a list of findings, each in the text, and both can be shown.
+//! The configuration parser. Any text must give either a configuration or a list of findings, and both must be
+//! printable.
 
 use std::path::Path;
 use std::time::Duration;
@@ -6,10 +7,10 @@ use std::time::Duration;
 use pumphouse_config::{Build, TransportFacts, parse};
 use pumphouse_contract::ports::Counter;
 
-/// Reads a configuration of any text.
+/// Parses any text as a configuration.
 ///
 /// # Panics
-/// Where a refusal has no error in it, or one that lies outside the text.
+/// If the parser refuses a text without an error, or reports a line beyond the text.
 pub fn config(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let build = build();
@@ -36,7 +37,6 @@ fn build() -> Build {
         longest_lease: Duration::from_secs(43_200),
         longest_delay: Duration::from_secs(43_200),
         delay_counts_from_receive: key == "sqs",
-        settle_linger: Duration::from_millis(5),
         counter,
         native_policy: key != "embedded",
     };

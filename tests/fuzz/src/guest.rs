@@ -1,4 +1,4 @@
-//! The boundary to guests: a guest that answers with any bytes, from any place in its memory.
+//! The boundary between host and guest: a guest that answers with arbitrary bytes at an arbitrary address.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 struct Stage {
     runtime: Runtime,
     handler: Arc<LoadedHandler>,
-    /// Stops when it is dropped.
+    /// Dropping the sandbox would stop it.
     _sandbox: Sandbox,
     _file: tempfile::TempPath,
 }
@@ -28,10 +28,10 @@ static STAGE: LazyLock<Stage> = LazyLock::new(|| {
     Stage { runtime, handler, _sandbox: sandbox, _file: file }
 });
 
-/// Has the guest answer with these bytes.
+/// Makes the guest answer with these bytes.
 ///
 /// # Panics
-/// Where the host ends the call by a fault that isn't the guest's.
+/// If the call ends with a fault that the guest didn't cause.
 pub fn guest(data: &[u8]) {
     let body = data.to_vec().into();
     let message = Message { id: "m".into(), body, ..Message::default() };
@@ -41,19 +41,19 @@ pub fn guest(data: &[u8]) {
         subscription: "fuzzed".into(),
         count: Count(0),
     };
-    let ended = STAGE.runtime.block_on(async { STAGE.handler.begin().call(call).await });
+    let ended = STAGE.runtime.block_on(async { STAGE.handler.version().call(call).await });
     if let Err(fault) = ended.result {
         let its_own = [FaultKind::InvalidResult, FaultKind::ResultSize, FaultKind::Trap];
         assert!(its_own.contains(&fault.kind), "{fault:?}");
     }
 }
 
-/// Few threads: fuzzing runs many of these processes beside each other.
+/// Uses a single thread, because fuzzing runs many of these processes concurrently.
 pub(crate) fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
 }
 
-/// One of the handlers in text, in its frame.
+/// Assembles a handler from `guests/hostile/wat/handlers`.
 pub(crate) fn assembled(name: &str) -> Vec<u8> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/hostile/wat");
     let read = |path: PathBuf| std::fs::read_to_string(path).expect("a component in text");
@@ -62,7 +62,7 @@ pub(crate) fn assembled(name: &str) -> Vec<u8> {
     wat::parse_str(text).expect("a component")
 }
 
-/// A file that goes when it is dropped.
+/// Writes a temporary file, which is deleted when the returned path is dropped.
 pub(crate) fn file(bytes: &[u8]) -> tempfile::TempPath {
     let path =
         tempfile::Builder::new().suffix(".wasm").tempfile().expect("a file").into_temp_path();

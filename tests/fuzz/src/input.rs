@@ -1,6 +1,6 @@
-//! Fuzzed bytes as the parts of an input: numbers, texts, and the rest.
+//! Splits fuzzed bytes into numbers, texts and a rest.
 
-/// What is left of the bytes. At their end there are only zeros and empty texts.
+/// The remaining bytes. After their end, reads return zeros and empty texts.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Input<'a>(&'a [u8]);
 
@@ -15,7 +15,7 @@ impl<'a> Input<'a> {
         *first
     }
 
-    /// Bytes whose number, at most 255, stands before them.
+    /// Reads one byte as the length, and then that many bytes.
     pub(crate) fn bytes(&mut self) -> &'a [u8] {
         let length = usize::from(self.byte()).min(self.0.len());
         let (taken, rest) = self.0.split_at(length);

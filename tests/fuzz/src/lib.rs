@@ -1,7 +1,7 @@
-//! What is fuzzed: a function for each target, from bytes to a panic where something is wrong.
+//! The fuzz targets: one function each, which takes bytes and panics if it finds a bug.
 //!
-//! The same functions are called by the programs of `fuzz/`, which follow coverage for as long as they are let, and by
-//! this crate's own test, which runs through the corpora and through mutations of them for a few seconds.
+//! The programs in `fuzz/` call these functions with coverage, for as long as you let them run. This crate's own test
+//! runs them for a few seconds with the corpora and mutations of them.
 #![allow(
     clippy::expect_used,
     clippy::panic,
@@ -33,18 +33,18 @@ pub use sandbox::{artefact, component};
 #[cfg(feature = "sqs")]
 pub use sqs::sqs;
 
-/// A target: its name, its function, and the longest input that it is given, in bytes.
+/// A fuzz target.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// As the program in `fuzz/` and the folder of its corpus are named.
+    /// The name of the program in `fuzz/` and of the folder with its corpus.
     pub name: &'static str,
-    /// Panics where something is wrong.
+    /// Runs one input. Panics if it finds a bug.
     pub run: fn(&[u8]),
-    /// The longest input.
+    /// Maximum length of an input, in bytes.
     pub longest: usize,
 }
 
-/// All of them that this build has.
+/// The targets that this build includes.
 pub const TARGETS: &[Target] = &[
     Target { name: "config", run: config, longest: 4_096 },
     #[cfg(feature = "sqs")]

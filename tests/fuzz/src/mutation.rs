@@ -1,11 +1,11 @@
-//! Changes to inputs without any knowledge of them, from a seed: what the short run does in the place of coverage.
+//! Mutates inputs at random from a seed. The short run uses this instead of coverage.
 
-/// Random numbers from a seed: the same ones for the same seed.
+/// A random number generator. The same seed gives the same numbers.
 #[derive(Debug, Clone)]
 pub struct Roll(u64);
 
 impl Roll {
-    /// Of this seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)
@@ -19,7 +19,7 @@ impl Roll {
         mixed ^ (mixed >> 31)
     }
 
-    /// Below this number; 0 where that is 0.
+    /// Returns a random number below `end`, or 0 if `end` is 0.
     pub fn below(&mut self, end: usize) -> usize {
         let end = u64::try_from(end).unwrap_or(u64::MAX).max(1);
         usize::try_from(self.next() % end).unwrap_or(0)
@@ -30,11 +30,12 @@ impl Roll {
     }
 }
 
-/// Numbers at which programs go wrong.
+/// Numbers that often cause bugs.
 const EDGES: [u64; 8] =
     [0, 1, 0x7f, 0xff, 0x7fff_ffff, 0xffff_ffff, 0x7fff_ffff_ffff_ffff, u64::MAX];
 
-/// One of the inputs, changed in a few places, sometimes with a part of another, and never longer than this.
+/// Picks an input from the corpus and changes it in a few places, sometimes with a part of another input. The result
+/// has at most `longest` bytes.
 #[must_use]
 pub fn mutated(corpus: &[Vec<u8>], roll: &mut Roll, longest: usize) -> Vec<u8> {
     let pick = |roll: &mut Roll| corpus.get(roll.below(corpus.len())).cloned().unwrap_or_default();
@@ -102,8 +103,8 @@ fn part<'a>(of: &'a [u8], roll: &mut Roll) -> &'a [u8] {
     of.get(from..end).unwrap_or_default()
 }
 
-/// A good file with other bytes in it: the first two say where, the third whether what follows is cut off. It is always
-/// another file than the good one.
+/// Replaces a part of a valid file. The first two bytes of `data` choose the position, and the third chooses whether
+/// the file ends after the replacement. The result always differs from `good`.
 #[must_use]
 pub fn spliced(good: &[u8], data: &[u8]) -> Vec<u8> {
     let byte = |at: usize| usize::from(data.get(at).copied().unwrap_or(0));

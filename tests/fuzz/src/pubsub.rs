@@ -1,13 +1,13 @@
-//! The wire of Pub/Sub.
+//! The wire format of Pub/Sub.
 
 use pumphouse_pubsub::fuzzing::{fits, received};
 
 use crate::rejected::{again, copy};
 
-/// Reads a message in Pub/Sub's own encoding, behind a byte of flags.
+/// Decodes a Pub/Sub message in its protobuf encoding. The first byte contains flags.
 ///
 /// # Panics
-/// Where the reading does.
+/// If the transport panics.
 pub fn pubsub(data: &[u8]) {
     let Some((flags, bytes)) = data.split_first() else { return };
     let Some(delivery) = received(bytes, flags & 1 != 0) else { return };

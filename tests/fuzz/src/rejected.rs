@@ -1,21 +1,21 @@
-//! A message from the wire is rejected: its copy goes to the wire again.
+//! Publishes a received message again, because the encoder must accept everything that the decoder returns.
 
 use pumphouse_contract::{
-    Count, Delivery, Outgoing, Provenance, Reason, Timestamp, Why, rejected_copy,
+    Count, Delivery, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, rejected_copy,
 };
 
-/// The copy of a delivery.
+/// Creates the rejected copy of a delivery.
 pub(crate) fn copy(delivery: &Delivery) -> Outgoing {
-    let from = Provenance {
+    let from = RejectionOrigin {
         source: "fuzzed",
         rejected_by: "fuzzed/acme/fuzzed@0",
         now: Timestamp(1_700_000_000_000),
     };
-    let why = Why::Handler(delivery.message.id.repeat(3));
+    let why = RejectionCause::Handler(delivery.message.id.repeat(3));
     rejected_copy(&delivery.message, Count(2), Reason::Unacceptable, &why, from)
 }
 
-/// The message as an ordinary one that somebody publishes.
+/// Creates the same message without the rejection metadata, as an ordinary message.
 pub(crate) fn again(delivery: &Delivery) -> Outgoing {
-    Outgoing { stamp: None, ..copy(delivery) }
+    Outgoing { rejection: None, ..copy(delivery) }
 }

@@ -1,18 +1,18 @@
-//! The wire of RocketMQ.
+//! The wire format of RocketMQ.
 
 use pumphouse_rocketmq::fuzzing::{Popped, fits, inflated, is_receipt, popped};
 
 use crate::input::Input;
 use crate::rejected::{again, copy};
 
-/// What a compressed body may become, in bytes.
+/// Maximum size of a decompressed body, in bytes.
 const MOST: usize = 64 << 20;
 
-/// Reads the answer to a pop: flags, the three lists, the time, the messages. The messages are read as a receipt and as a
-/// compressed body, too.
+/// Decodes the answer to a pop. The input contains flags, three lists, the time of the pop, and the messages. Also
+/// decodes the messages as a receipt and as a compressed body.
 ///
 /// # Panics
-/// Where a delivery has no receipt that is read again, or a body becomes larger than it may.
+/// If a delivery's receipt can't be parsed, or a decompressed body is too large.
 pub fn rocketmq(data: &[u8]) {
     let mut input = Input::new(data);
     let flags = input.byte();

@@ -1,4 +1,4 @@
-//! What is deployed: any bytes as a component, and any bytes in the place of compiled code.
+//! Deployments: arbitrary bytes as a component, and arbitrary bytes in the cache of compiled code.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -19,10 +19,10 @@ static STAGE: LazyLock<(Runtime, Sandbox)> = LazyLock::new(|| {
 
 static HONEST: LazyLock<Vec<u8>> = LazyLock::new(|| assembled("ack"));
 
-/// Deploys any bytes; where they are taken for a handler, it is called.
+/// Deploys arbitrary bytes. If the sandbox accepts them as a handler, calls it.
 ///
 /// # Panics
-/// Where the compiler fails on them in a way of its own, or a call ends by a fault of the host's.
+/// If the compiler has an internal error, or the call ends with a host fault.
 pub fn component(data: &[u8]) {
     let (runtime, sandbox) = &*STAGE;
     let file = file(data);
@@ -31,7 +31,7 @@ pub fn component(data: &[u8]) {
     runtime.block_on(async {
         match sandbox.load(spec).await {
             Ok(handler) => {
-                let ended = handler.begin().call(message()).await;
+                let ended = handler.version().call(message()).await;
                 let kind = ended.result.err().map(|fault| fault.kind);
                 assert_ne!(kind, Some(FaultKind::Host));
             }
@@ -40,11 +40,11 @@ pub fn component(data: &[u8]) {
     });
 }
 
-/// Puts any bytes in the place of what a host keeps of a compiled handler, spliced into it at a place that they name; the
-/// host must never run them.
+/// Compiles a handler, damages its files in the cache, and loads it again. The host must never run the damaged files.
+/// See [`spliced`] for the meaning of the input.
 ///
 /// # Panics
-/// Where the handler does not answer as it did before.
+/// If the handler doesn't answer as before.
 pub fn artefact(data: &[u8]) {
     let home = tempfile::tempdir().expect("a folder");
     let cache = home.path().join("compiled");
@@ -52,10 +52,11 @@ pub fn artefact(data: &[u8]) {
     answers(&cache, &handler);
     for kept in files(&cache) {
         let good = std::fs::read(&kept).expect("what was kept");
-        // As one replaces a file: who writes into one that a host has mapped could as well write its memory.
-        let beside = kept.with_extension("fuzzed");
-        std::fs::write(&beside, spliced(&good, data)).expect("room for it");
-        std::fs::rename(&beside, &kept).expect("in its place");
+        // Replace the file instead of writing into it. The host may have mapped it, and doesn't defend against changes
+        // of its memory.
+        let new_file = kept.with_extension("fuzzed");
+        std::fs::write(&new_file, spliced(&good, data)).expect("room for it");
+        std::fs::rename(&new_file, &kept).expect("in its place");
     }
     answers(&cache, &handler);
 }
@@ -72,7 +73,7 @@ fn answers(cache: &Path, component: &Path) {
     spec.watch = false;
     let ended = STAGE.0.block_on(async {
         let handler = sandbox.load(spec).await.expect("it is honest");
-        handler.begin().call(message()).await
+        handler.version().call(message()).await
     });
     assert_eq!(ended.result, Ok(Outcome::Ack));
     sandbox.shutdown();

@@ -1,6 +1,6 @@
-//! The wire of SQS and SNS.
+//! The wire format of SQS and SNS.
 
-use pumphouse_contract::Counted;
+use pumphouse_contract::BrokerCount;
 use pumphouse_sqs::fuzzing::{Received, fits, received};
 
 use crate::input::Input;
@@ -16,10 +16,10 @@ const SYSTEM: [&str; 6] = [
     "ApproximateReceiveCount",
 ];
 
-/// Reads a message of SQS: flags, the attributes, SQS's own, the body.
+/// Decodes a message of SQS. The input contains flags, message attributes, system attributes, and the body.
 ///
 /// # Panics
-/// Where it has no delivery, though it has all that a delivery needs, or its count is another than it says.
+/// If a complete message isn't decoded, or its delivery count is wrong.
 pub fn sqs(data: &[u8]) {
     let mut input = Input::new(data);
     let flags = input.byte();
@@ -36,7 +36,7 @@ pub fn sqs(data: &[u8]) {
     message.body = String::from_utf8_lossy(input.rest()).into_owned();
     let count = message.system.last().map(|(_, text)| text.clone()).unwrap_or_default();
     let delivery = received(message).expect("a delivery");
-    assert_eq!(delivery.counted == Counted::Unreported, count == "0", "{count}");
+    assert_eq!(delivery.broker_count == BrokerCount::Unreported, count == "0", "{count}");
     for fifo in [false, true] {
         std::hint::black_box((fits(copy(&delivery), fifo), fits(again(&delivery), fifo)));
     }

@@ -1,10 +1,10 @@
-//! The short run: every target over its corpus, then over mutations of it from known seeds.
+//! The short run: tries each target with its corpus, and then with mutations from fixed seeds.
 //!
-//! | variable | |
+//! | variable | effect |
 //! |---|---|
-//! | `PUMPHOUSE_FUZZ_SECONDS` | how long each target's mutations go on; 3 by default |
+//! | `PUMPHOUSE_FUZZ_SECONDS` | time for each target's mutations; 3 by default |
 //!
-//! An input that fails is left in `target/tmp/fuzz/TARGET`; put it into `fuzz/corpus/TARGET` to have it tried for ever.
+//! A failing input is saved in `target/tmp/fuzz/TARGET`. Add it to `fuzz/corpus/TARGET` to test it in every run.
 #![allow(
     missing_docs,
     clippy::expect_used,

@@ -1,12 +1,12 @@
-//! Components as bytes, where no text could say them.
+//! Encodes components that the text format can't express.
 
-/// What every component begins with.
+/// The header of every component.
 pub(crate) const HEAD: [u8; 8] = *b"\0asm\x0d\0\x01\0";
 
 const CUSTOM: u8 = 0;
 const COMPONENT: u8 = 4;
 
-/// A section with its length before it.
+/// Encodes a section: id, length, content.
 fn section(id: u8, content: &[u8]) -> Vec<u8> {
     let mut bytes = vec![id];
     leb(&mut bytes, content.len());
@@ -14,7 +14,6 @@ fn section(id: u8, content: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// A custom section of this name.
 pub(crate) fn custom(name: &str, content: &[u8]) -> Vec<u8> {
     let mut inside = Vec::with_capacity(content.len() + name.len() + 1);
     leb(&mut inside, name.len());
@@ -23,13 +22,13 @@ pub(crate) fn custom(name: &str, content: &[u8]) -> Vec<u8> {
     section(CUSTOM, &inside)
 }
 
-/// Components in components, so many deep.
+/// Encodes components within components, `depth` levels deep.
 pub(crate) fn nested(depth: usize) -> Vec<u8> {
     (0..depth)
         .fold(HEAD.to_vec(), |inner, _| [HEAD.as_slice(), &section(COMPONENT, &inner)].concat())
 }
 
-/// A number in as few bytes as it takes, seven bits each.
+/// Encodes a number as unsigned LEB128.
 fn leb(bytes: &mut Vec<u8>, mut number: usize) {
     loop {
         let low = u8::try_from(number & 0x7f).unwrap_or(0);

@@ -1,28 +1,27 @@
-//! Takes note of a handler's calls, and changes nothing of them.
+//! Records a handler's calls without changing them.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{BoxFuture, Handler, Invocation, Version};
-use pumphouse_contract::{Ended, Fault, Outcome};
+use pumphouse_contract::ports::{self, BoxFuture, Handler, Invocation, Version};
+use pumphouse_contract::{Fault, Outcome};
 
-/// A call that has ended.
+/// A finished call.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
-    /// The message.
+    /// The id of the message.
     pub(crate) id: String,
-    /// What the handler was told.
+    /// The delivery count that the handler received.
     pub(crate) count: u32,
     pub(crate) took: Duration,
     pub(crate) result: Result<Outcome, Fault>,
 }
 
-/// The calls of one handler, in the order of their ends.
+/// The calls of one handler, in the order in which they ended.
 #[derive(Debug, Default)]
 pub(crate) struct Calls(Mutex<Vec<Call>>);
 
 impl Calls {
-    /// Those of one message.
     pub(crate) fn of(&self, id: &str) -> Vec<Call> {
         self.lock().iter().filter(|call| call.id == id).cloned().collect()
     }
@@ -32,19 +31,19 @@ impl Calls {
     }
 }
 
-/// A handler whose calls are noted.
+/// A handler that records its calls.
 pub(crate) struct Noted {
     pub(crate) inner: Arc<dyn Handler>,
     pub(crate) calls: Arc<Calls>,
 }
 
 impl Handler for Noted {
-    fn begin(&self) -> Arc<dyn Version> {
-        Arc::new(NotedVersion { inner: self.inner.begin(), calls: self.calls.clone() })
+    fn version(&self) -> Arc<dyn Version> {
+        Arc::new(NotedVersion { inner: self.inner.version(), calls: self.calls.clone() })
     }
 
-    fn slots(&self) -> Option<usize> {
-        self.inner.slots()
+    fn max_calls(&self) -> Option<usize> {
+        self.inner.max_calls()
     }
 }
 
@@ -62,14 +61,19 @@ impl Version for NotedVersion {
         self.inner.digest()
     }
 
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended> {
-        let (id, count) = (invocation.message.id.clone(), invocation.count.0);
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        let calls = self.calls.clone();
         Box::pin(async move {
-            let began = Instant::now();
-            let ended = self.inner.call(invocation).await;
-            let result = ended.result.clone();
-            self.calls.lock().push(Call { id, count, took: began.elapsed(), result });
-            ended
+            let inner = self.inner.ready().await?;
+            let call = move |invocation: Invocation| async move {
+                let (id, count) = (invocation.message.id.clone(), invocation.count.0);
+                let began = Instant::now();
+                let ended = inner.run(invocation).await;
+                let result = ended.result.clone();
+                calls.lock().push(Call { id, count, took: began.elapsed(), result });
+                ended
+            };
+            Ok(Box::new(call) as Box<dyn ports::Call>)
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Components that are made here, for they are too large or too broken to be kept.
+//! Generates components that are too large or too broken to be committed.
 
 use std::fmt::Write as _;
 
@@ -18,12 +18,12 @@ const FUNCTIONS: usize = 20_000;
 const SEGMENTS: usize = 20_000;
 const BLOCKS: usize = 5_000;
 
-/// The honest handler that all of them are made around.
+/// The honest handler that most of the generated components contain.
 pub(crate) fn honest() -> Result<Vec<u8>> {
     Ok(wat::parse_str(framed(&text("handlers/ack")?)?)?)
 }
 
-/// Another component with the same contents: nobody has compiled it yet.
+/// The honest handler with other bytes, so that no cache contains it.
 pub(crate) fn salted(salt: u64) -> Result<Vec<u8>> {
     Ok([honest()?, binary::custom("salt", &salt.to_le_bytes())].concat())
 }
@@ -66,7 +66,7 @@ pub(crate) fn nested() -> Result<Vec<Component>> {
     Ok(vec![Component::Made(binary::nested(NESTED))])
 }
 
-/// Zeros, as an archive's bomb would unfold into, around a handler that works.
+/// Large sections of zeros around a working handler. They would compress to almost nothing, like a zip bomb.
 pub(crate) fn custom_sections() -> Result<Vec<Component>> {
     let mut bytes = honest()?;
     let zeros = vec![0; 1 << 20];
@@ -96,7 +96,7 @@ pub(crate) fn segments() -> Result<Vec<Component>> {
     })
 }
 
-/// One function of many calls and branches, with a value that lives through all of it.
+/// One function with many calls and branches. One value is used throughout, which makes register allocation hard.
 pub(crate) fn blocks() -> Result<Vec<Component>> {
     into_module(|fields| {
         fields.write_str("(func $leaf (param i64) (result i64) (local.get 0))")?;
@@ -113,7 +113,7 @@ pub(crate) fn blocks() -> Result<Vec<Component>> {
     })
 }
 
-/// The honest handler's module with more in it.
+/// Adds fields to the module of the honest handler.
 fn into_module(add: impl FnOnce(&mut String) -> Result<()>) -> Result<Vec<Component>> {
     let module = text("handlers/ack")?;
     let end = module.rfind(')').context("a module")?;

@@ -1,14 +1,14 @@
-//! The hostile guests: a trial for each, and the table of what they showed.
+//! Tests the hostile guests, with one trial for each, and writes a table of the results.
 //!
-//! A trial runs its guest in the real sandbox behind the real pump on the embedded broker, beside a neighbour of
-//! another tenant. It shows that the fault is named, that the message follows the subscription's policy, that the
-//! neighbour goes on, and that the same handler's next message succeeds (FR-22). A full run fails where
-//! `docs/hostile.md` says something else.
+//! A trial runs its guest in the real sandbox, with the real pump and the embedded broker, next to a neighbour of
+//! another tenant. It checks that the host names the fault, that the message follows the subscription's policy, that
+//! the neighbour continues, and that the same handler's next message succeeds. A full run fails if the results differ
+//! from `docs/hostile.md`.
 //!
-//! | variable | |
+//! | variable | effect |
 //! |---|---|
-//! | `PUMPHOUSE_WRITE_HOSTILE=figures` | measures what the run was for, which wants a release build and a machine to itself, and writes `docs/hostile.md` |
-//! | `PUMPHOUSE_WRITE_HOSTILE=rows` | writes `docs/hostile.md` with the figures that stand in it |
+//! | `PUMPHOUSE_WRITE_HOSTILE=figures` | measures and writes `docs/hostile.md`; needs a release build and an idle CPU |
+//! | `PUMPHOUSE_WRITE_HOSTILE=rows` | writes `docs/hostile.md` and keeps its measurements |
 
 mod binary;
 mod calls;
@@ -38,10 +38,10 @@ use crate::world::World;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Trials at once: they wait for deadlines more than they work.
+/// Number of concurrent trials. They mostly wait for deadlines.
 const AT_ONCE: usize = 4;
 
-/// A trial that takes longer hangs.
+/// A trial that takes longer is stuck.
 const LONGEST_TRIAL: Duration = Duration::from_secs(900);
 
 fn main() -> ExitCode {
@@ -84,7 +84,7 @@ fn trial(row: &Arc<Row>, runtime: &Arc<Runtime>, world: Option<&Arc<World>>) -> 
     })
 }
 
-/// Writes the table where that is asked for; else a whole run holds the committed one to what was shown.
+/// Writes the table if requested. Otherwise a full run compares its results with the committed table.
 fn conclude(rows: &[Arc<Row>], arguments: &Arguments, runtime: &Runtime) -> Result<()> {
     let whole = arguments.filter.is_none() && arguments.skip.is_empty();
     match std::env::var("PUMPHOUSE_WRITE_HOSTILE").as_deref() {
@@ -98,7 +98,7 @@ fn conclude(rows: &[Arc<Row>], arguments: &Arguments, runtime: &Runtime) -> Resu
     }
 }
 
-/// Measures the rows whose names have this in them.
+/// Measures the rows whose name contains `named`.
 fn write_figures(rows: &[Arc<Row>], named: Option<&str>, runtime: &Runtime) -> Result<()> {
     if cfg!(debug_assertions) {
         bail!("figures of a debug build say nothing: run `cargo xtask hostile`");
@@ -118,7 +118,7 @@ fn write(rows: &[Arc<Row>], figures: &Measured) -> Result<()> {
     std::fs::write(table::committed(), table::with(rows, figures)).context("writing the table")
 }
 
-/// The promise of every row: a neighbour's p99 within twice of what an equally busy honest one costs it.
+/// Checks that no row slows the neighbour's p99 down more than twice as much as equally busy honest handlers.
 fn hold(figures: &Measured) -> Result<()> {
     let over = figures.iter().filter_map(|(name, figures)| {
         let ratio = figures.as_ref()?.ratio;

@@ -1,8 +1,8 @@
-//! What a hostile guest costs: the time until it is contained, and what its neighbour feels of it.
+//! Measures the cost of a hostile guest: the time until the host stops it, and its effect on a neighbour.
 //!
-//! The neighbour makes short calls, one after another, while a crowd of another tenant is at work: hostile, honest,
-//! hostile, honest and so on, in one run. The honest crowd takes as much of the processors as the hostile one would if
-//! it were alone, since a neighbour is slowed down by anybody who has work to do.
+//! The neighbour makes short calls, one after another, while another tenant keeps the sandbox busy. That tenant
+//! alternates between hostile and honest handlers within one run. The honest ones use as much processor time as the
+//! hostile ones use alone, because any busy tenant slows its neighbours down.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{Count, Ended, Message, Outgoing};
+use pumphouse_contract::{CallReport, Count, Message, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::task::JoinSet;
@@ -21,38 +21,36 @@ use crate::row::{Component, Expected, Row};
 use crate::trial::spec_of;
 use crate::world::{guest, settings};
 
-/// What the ratio may be.
+/// The maximum ratio.
 pub(crate) const MOST: f64 = 2.0;
 
-/// Calls of the crowd at once.
+/// Number of concurrent calls of the busy tenant.
 const CROWD: usize = 8;
-/// Deploys of the crowd at once.
+/// Number of concurrent deployments of the busy tenant.
 const DEPLOYERS: usize = 2;
 const TURNS: usize = 5;
 const TURN: Duration = Duration::from_millis(800);
-/// Until a crowd is at work, before a turn is measured.
+/// Lets the busy tenant start before a turn is measured.
 const WARM_UP: Duration = Duration::from_millis(200);
-/// Calls, or deploys, of a hostile one alone: so many, and calls for so long at least.
+/// Minimum number of calls or deployments when the hostile handler runs alone, and the minimum time for calls.
 const SOLO_CALLS: usize = 5;
 const SOLO: Duration = Duration::from_millis(100);
-/// What a call of the neighbour computes, and how long it rests between two.
+/// The processor time of one call of the neighbour, and the pause between two calls.
 const NEIGHBOURS_WORK: Duration = Duration::from_millis(1);
 
-/// What the runtime's timer steps by.
+/// The resolution of Tokio's timer.
 const TIMER: Duration = Duration::from_millis(1);
 
-/// What was measured of one row.
+/// The measurements of one row.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Figures {
-    /// From the beginning of the call, or of the deploy, to its end; the longest of some.
+    /// The longest time from the start of a call or deployment to its end.
     pub(crate) contained: Duration,
-    /// The neighbour's p99 beside the hostile crowd, by that beside the honest one.
+    /// The neighbour's p99 next to the hostile handlers, divided by its p99 next to the honest ones.
     pub(crate) ratio: f64,
-    /// The neighbour's p99 beside the honest crowd.
-    pub(crate) honest: Duration,
 }
 
-/// Measures a row; none where it can't be repeated at will.
+/// Measures a row. Returns `None` if the row's test can't be repeated.
 pub(crate) async fn measure(row: &Row) -> Result<Option<Figures>> {
     if matches!(row.expected, Expected::Own(..)) {
         return Ok(None);
@@ -69,10 +67,10 @@ pub(crate) async fn measure(row: &Row) -> Result<Option<Figures>> {
     stage.sandbox.shutdown();
     let (hostile, honest) = (p99(hostile)?, p99(honest)?);
     let ratio = hostile.as_secs_f64() / honest.as_secs_f64();
-    Ok(Some(Figures { contained: crowds.contained, ratio, honest }))
+    Ok(Some(Figures { contained: crowds.contained, ratio }))
 }
 
-/// The neighbour's calls beside a crowd.
+/// Measures the neighbour's calls while the other tenant is busy.
 async fn turn(crowd: &Crowd, neighbour: &LoadedHandler, work: u64) -> Result<Vec<Duration>> {
     let stop = Arc::new(AtomicBool::new(false));
     let mut members = crowd.start(&stop);
@@ -80,7 +78,7 @@ async fn turn(crowd: &Crowd, neighbour: &LoadedHandler, work: u64) -> Result<Vec
     let (began, mut took) = (Instant::now(), Vec::new());
     while began.elapsed() < TURN {
         let call = Instant::now();
-        let ended = neighbour.begin().call(busy_for(work)).await;
+        let ended = neighbour.version().call(busy_for(work)).await;
         took.push(call.elapsed());
         ended.result.ok().context("the neighbour's call failed")?;
         sleep(NEIGHBOURS_WORK).await;
@@ -90,21 +88,21 @@ async fn turn(crowd: &Crowd, neighbour: &LoadedHandler, work: u64) -> Result<Vec
     Ok(took)
 }
 
-/// Where one row is measured: a sandbox of its own, with whatever the row needs in a folder.
+/// The environment of one row: its own sandbox, and a folder with its components.
 struct Stage {
     sandbox: Sandbox,
     folder: tempfile::TempDir,
     files: Vec<std::path::PathBuf>,
 }
 
-/// What is compared, and how long one hostile call or deploy took alone.
+/// The two loads to compare, and the longest time of a hostile call or deployment that ran alone.
 struct Crowds {
     hostile: Crowd,
     honest: Crowd,
     contained: Duration,
 }
 
-/// What a crowd does, again and again.
+/// The work that the busy tenant repeats.
 enum Crowd {
     Calls { handler: Arc<LoadedHandler>, invocation: Invocation, rest: Duration },
     Deploys { sandbox: Sandbox, specs: Vec<HandlerSpec> },
@@ -147,17 +145,17 @@ impl Stage {
         let mut calls = 0;
         while calls < SOLO_CALLS || solo.elapsed() < SOLO {
             let began = Instant::now();
-            handler.begin().call(invocation.clone()).await;
+            handler.version().call(invocation.clone()).await;
             contained = contained.max(began.elapsed());
             calls += 1;
         }
-        // With what the host does for a call: of one that traps at once, that is most of it.
+        // This includes the host's work for a call, which dominates if the guest traps immediately.
         let cpu = processor_time().saturating_sub(before);
         let calls = u32::try_from(calls)?;
         let each = cpu / calls;
         let busy = self.busy("honest").await?;
         let turns = self.turns(&busy, each).await?;
-        // A shorter one than the timer's step would be much longer than it.
+        // The timer would make shorter pauses much too long.
         let rest = Some((solo.elapsed() / calls).saturating_sub(each));
         let rest = rest.filter(|rest| *rest >= TIMER).unwrap_or_default();
         let hostile = Crowd::Calls { handler, invocation, rest: Duration::ZERO };
@@ -179,18 +177,19 @@ impl Stage {
         Ok(Crowds { hostile: Crowd::Deploys { sandbox, specs }, honest, contained })
     }
 
-    /// An honest handler of a tenant of its own.
+    /// Loads an honest handler for its own tenant.
     async fn busy(&self, tenant: &str) -> Result<Arc<LoadedHandler>> {
-        let mut spec = HandlerSpec::new(format!("{tenant}/busy"), guest("hostile_busy")?);
+        let mut spec = HandlerSpec::new(format!("{tenant}/busy"), guest("hostile")?);
         spec.watch = false;
+        spec.grants.logging = true;
         spec.limits.deadline = Duration::from_secs(60);
         Ok(self.sandbox.load(spec).await?)
     }
 
-    /// How many turns of the busy guest take so long on a processor.
+    /// Returns the number of turns for which the busy guest needs this much processor time.
     async fn turns(&self, busy: &LoadedHandler, time: Duration) -> Result<u64> {
         const PROBE: u64 = 20_000_000;
-        let ended: Ended = busy.begin().call(busy_for(PROBE)).await;
+        let ended: CallReport = busy.version().call(busy_for(PROBE)).await;
         let cpu = ended.usage.cpu;
         ensure!(ended.result.is_ok() && cpu > Duration::ZERO, "the busy guest ended as {ended:?}");
         let turns = time.as_nanos().saturating_mul(PROBE.into()) / cpu.as_nanos().max(1);
@@ -229,7 +228,7 @@ async fn call(
     stop: Arc<AtomicBool>,
 ) {
     while !stop.load(Ordering::Relaxed) {
-        handler.begin().call(invocation.clone()).await;
+        handler.version().call(invocation.clone()).await;
         if rest > Duration::ZERO {
             sleep(rest).await;
         }
@@ -245,7 +244,7 @@ async fn deploy(sandbox: Sandbox, specs: Vec<HandlerSpec>, stop: Arc<AtomicBool>
     }
 }
 
-/// Components that nobody has compiled yet, one after another.
+/// Deploys one new component after another, so that each has to be compiled.
 async fn deploy_fresh(sandbox: Sandbox, folder: std::path::PathBuf, stop: Arc<AtomicBool>) {
     static SALT: AtomicU64 = AtomicU64::new(1_000);
     while !stop.load(Ordering::Relaxed) {
@@ -276,7 +275,7 @@ fn invocation(message: Outgoing) -> Invocation {
     }
 }
 
-/// Of this process, user and system together.
+/// The user and system time of this process.
 fn processor_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }

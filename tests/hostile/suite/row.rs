@@ -1,4 +1,4 @@
-//! What a row of the table is: a guest, what it may use, and what must come of it.
+//! A row of the table: a guest, its limits and grants, and the expected result.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,73 +7,70 @@ use anyhow::Result;
 use pumphouse_contract::{FaultKind, Outgoing};
 use pumphouse_sandbox::{Grants, Limits};
 
-/// The deadline of the guests that run into it.
+/// The deadline of guests that are expected to exceed it.
 pub(crate) const SHORT: Duration = Duration::from_secs(1);
 
-/// One hostile guest.
 pub(crate) struct Row {
-    /// The trial's name.
+    /// The name of the row and of its trial.
     pub(crate) name: &'static str,
-    /// What it does, for a reader.
+    /// A description for the table.
     pub(crate) does: &'static str,
-    /// Its components: the first is the one that is measured, and all of them have to end alike.
+    /// All components must have the same result. Calls are measured with the first one.
     pub(crate) components: fn() -> Result<Vec<Component>>,
     pub(crate) limits: Limits,
     pub(crate) grants: Grants,
-    /// The message on which it misbehaves.
-    pub(crate) message: fn() -> Outgoing,
+    /// The message that makes the guest misbehave.
+    pub(crate) message: Box<dyn Fn() -> Outgoing + Send + Sync>,
     pub(crate) expected: Expected,
-    /// How the handler comes to its next message.
+    /// How the handler gets to a message that succeeds.
     pub(crate) next: Next,
 }
 
-/// A component's file.
 pub(crate) enum Component {
-    /// One of the guests' workspace, by its file's name.
+    /// The path of a component that `cargo xtask guests` built.
     Built(PathBuf),
-    /// Made here.
+    /// The bytes of a component that this suite generated.
     Made(Vec<u8>),
 }
 
-/// What must come of it.
+/// The expected result.
 pub(crate) enum Expected {
     /// The call ends with this fault.
     Fault(FaultKind),
-    /// It is not deployed; the refusal has these words in it.
+    /// The host refuses to deploy it, with an error that contains these words.
     Refused(&'static [&'static str]),
-    /// It answers, and has gained nothing: what the table says of that, and the test of the answer.
+    /// The guest answers without having gained anything. Contains the table's text and the expected answer.
     Harmless(&'static str, Answer),
-    /// It is deployed or refused, and either is well.
+    /// The host may deploy or refuse it.
     Either,
-    /// A test of its own, and what the table says.
+    /// The row has its own test. Contains the table's text and the test.
     Own(&'static str, Own),
 }
 
-/// An answer that a harmless guest may give.
+/// The expected answer of a harmless guest.
 #[derive(Clone, Copy)]
 pub(crate) enum Answer {
     Ack,
-    /// It rejects, with a text that passes this.
+    /// It rejects with a description that passes this check.
     Says(fn(&str) -> bool),
 }
 
-/// A trial that is not like the others.
+/// A row with its own test.
 #[derive(Clone, Copy)]
 pub(crate) enum Own {
     PoisonedCache,
 }
 
-/// How a handler comes to a message that succeeds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// The next message is one that the guest behaves on.
+    /// The guest behaves well on the next message.
     Message,
-    /// It never behaves: it is replaced by a version that does.
+    /// The guest never behaves well, so the test replaces it with an honest version.
     Swap,
 }
 
 impl Row {
-    /// A row whose guest is compiled, with the default limits, no grant and a deadline that it never meets.
+    /// Creates a row with default limits, no grants, and a deadline that the guest never reaches.
     pub(crate) fn new(
         name: &'static str,
         does: &'static str,
@@ -87,13 +84,13 @@ impl Row {
             components,
             limits,
             grants: Grants::default(),
-            message: || Outgoing { body: "bad".into(), ..Outgoing::default() },
+            message: Box::new(|| body("bad")),
             expected,
             next: Next::Message,
         }
     }
 
-    /// With the deadline that it runs into.
+    /// Sets a short deadline, for guests that are expected to exceed it.
     pub(crate) fn short(mut self) -> Self {
         self.limits.deadline = SHORT;
         self
@@ -119,8 +116,12 @@ impl Row {
         self
     }
 
-    pub(crate) fn with(mut self, message: fn() -> Outgoing) -> Self {
-        self.message = message;
+    pub(crate) fn with(mut self, message: impl Fn() -> Outgoing + Send + Sync + 'static) -> Self {
+        self.message = Box::new(message);
         self
     }
+}
+
+pub(crate) fn body(text: &str) -> Outgoing {
+    Outgoing { body: text.to_owned().into(), ..Outgoing::default() }
 }

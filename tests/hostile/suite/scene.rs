@@ -1,4 +1,4 @@
-//! A subscription as a host runs it: the real pump over the embedded broker, with both destinations.
+//! Runs a subscription like a host does: the real pump with the embedded broker and both destinations.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,32 +10,28 @@ use pumphouse_contract::ports::{Event, Handler, Observer, Queues, Sink};
 use pumphouse_contract::{
     Backoff, Budget, Jitter, LeaseBudget, Message, OnFault, Outgoing, Policy,
 };
-use pumphouse_pump::{Dispatch, Pump, Settings, Sinks, Subscription, SystemClock};
+use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
 
 use crate::calls::{Calls, Noted};
 
-/// The deliveries that a message has before it is dead.
+/// Number of deliveries before a message is dead-lettered.
 pub(crate) const BUDGET: u32 = 2;
 
 const IN: &str = "in";
 pub(crate) const DEAD: &str = "dead";
 pub(crate) const INVALID: &str = "invalid";
 
-/// Longer than anything takes here on a busy machine.
+/// Longer than any step takes on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
 const GRACE: Duration = Duration::from_secs(10);
 
 const LEASE: LeaseBudget = LeaseBudget {
-    queue_wait: Duration::from_secs(5),
     deadline: Duration::from_secs(90),
-    linger: Duration::ZERO,
+    margin: Duration::from_secs(20),
     settle_timeout: Duration::from_secs(5),
     settle_tries: 3,
-    publish_timeout: Some(Duration::from_secs(5)),
-    skew: Duration::from_secs(2),
 };
 
-/// A running subscription.
 pub(crate) struct Scene {
     pub(crate) calls: Arc<Calls>,
     broker: Broker,
@@ -58,8 +54,9 @@ impl Scene {
             handler: Arc::new(Noted { inner: handler, calls: calls.clone() }),
             sinks: Sinks { dead_letter: sink(DEAD)?, invalid_message: sink(INVALID)? },
             deduplicate: None,
-            tenant: None,
-            pace: None,
+            crash_guard: None,
+            limits: Vec::new(),
+            rate_limiter: None,
             observer: Arc::new(Nobody),
             clock,
             settings: settings(),
@@ -67,18 +64,18 @@ impl Scene {
         Ok(Self { calls, broker, pump })
     }
 
-    /// Publishes a message; its id.
+    /// Publishes a message and returns its id.
     pub(crate) async fn publish(&self, message: Outgoing) -> Result<String> {
         Ok(Queues::publish(&self.broker, IN, message).await?)
     }
 
-    /// Waits until nothing is left to handle.
+    /// Waits until the source is empty.
     pub(crate) async fn rests(&self) -> Result<()> {
         let empty = || self.broker.depth(IN).is_some_and(|depth| depth.messages == Some(0));
         until("the queue is empty", empty).await
     }
 
-    /// The copy of a rejected message.
+    /// Finds the copy of a rejected message.
     pub(crate) async fn copy(&self, queue: &str, id: &str) -> Result<Option<Arc<Message>>> {
         let waiting = Queues::peek(&self.broker, queue, 100).await?;
         let copies = waiting.into_iter().map(|one| one.message);
@@ -99,21 +96,21 @@ impl Scene {
 fn settings() -> Settings {
     let backoff = Backoff { base: Duration::ZERO, max: Duration::ZERO, jitter: Jitter::None };
     Settings {
-        dispatch: Dispatch::Concurrent(4),
+        concurrency: 4,
         policy: Policy {
             budget: Budget::from_configured(BUDGET.into()),
             backoff,
             on_fault: OnFault::Defer,
             ..Policy::default()
         },
-        honours_copies: false,
+        reads_dead_letters: false,
         lease: LEASE,
         receive_wait: Duration::from_secs(1),
         receive_margin: Duration::from_secs(10),
     }
 }
 
-/// Waits until it is so.
+/// Waits until the condition is true.
 pub(crate) async fn until(what: &str, mut so: impl FnMut() -> bool) -> Result<()> {
     let began = Instant::now();
     while !so() {
@@ -125,7 +122,7 @@ pub(crate) async fn until(what: &str, mut so: impl FnMut() -> bool) -> Result<()
     Ok(())
 }
 
-/// Takes no note.
+/// Ignores the pump's events.
 struct Nobody;
 
 impl Observer for Nobody {

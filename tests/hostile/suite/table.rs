@@ -1,4 +1,5 @@
-//! The table in `docs/hostile.md`: what must be so, which every run holds it to, and figures of the last measurement.
+//! The table in `docs/hostile.md`. Every run compares its results with the table. The measurements are those of the
+//! last `cargo xtask hostile`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -10,23 +11,23 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use crate::measure::Figures;
-use crate::row::{Expected, Next, Row};
+use crate::row::{Expected, Row};
 use crate::rows::root;
 
 const HEAD: &str = include_str!("texts/head.md");
 
-/// The columns that no two runs agree on, at the end of each line.
-const MEASURED: usize = 3;
+/// Number of columns with measurements, at the end of each line. Runs don't compare them.
+const MEASURED: usize = 2;
 
-/// Figures by the row's name; none where it can't be measured.
+/// Measurements by the row's name. `None` means that the row can't be measured.
 pub(crate) type Measured = BTreeMap<&'static str, Option<Figures>>;
 
-/// The committed table.
+/// The path of the committed table.
 pub(crate) fn committed() -> PathBuf {
     root().join("docs/hostile.md")
 }
 
-/// All of it, with these figures, and those that are committed where a row has none here.
+/// Formats the table. Rows without new measurements keep the committed ones.
 pub(crate) fn with(rows: &[Arc<Row>], figures: &Measured) -> String {
     let known = std::fs::read_to_string(committed()).unwrap_or_default();
     let mut text = HEAD.to_owned();
@@ -37,25 +38,25 @@ pub(crate) fn with(rows: &[Arc<Row>], figures: &Measured) -> String {
             Some(figures) => measured(figures.as_ref()),
             None => line.map_or_else(|| measured(None), last_cells),
         };
-        // Writing to a string does not fail.
+        // Writing to a string can't fail.
         let _ = writeln!(text, "{} {cells}", shown(row));
     }
     text
 }
 
-/// What was measured, of a line.
+/// The columns with measurements.
 fn last_cells(line: &str) -> String {
     let cells: Vec<&str> = line.trim_end_matches('|').split(" | ").collect();
     let from = cells.len().saturating_sub(MEASURED);
     format!("{} |", cells.get(from..).unwrap_or_default().join(" | ").trim_end())
 }
 
-/// Tells of a measurement while it goes on.
+/// Prints a row's measurements immediately, because a full run takes long.
 pub(crate) fn show(row: &Row, figures: Option<&Figures>) {
     let _ = writeln!(std::io::stderr(), "{}: {}", row.name, measured(figures));
 }
 
-/// Holds the committed table to what this run showed.
+/// Compares the committed table with the results of this run.
 pub(crate) fn compare(rows: &[Arc<Row>]) -> Result<()> {
     let path = committed();
     let text =
@@ -66,13 +67,13 @@ pub(crate) fn compare(rows: &[Arc<Row>]) -> Result<()> {
     let differs = seen.iter().zip(&known).find(|(seen, known)| seen != known);
     ensure!(
         differs.is_none() && seen.len() == known.len() && text.starts_with(HEAD),
-        "docs/hostile.md is not what this run showed; write it anew with `cargo xtask hostile`\n  \
+        "docs/hostile.md differs from what this run showed; write it with `cargo xtask hostile`\n  \
          {differs:?}"
     );
     Ok(())
 }
 
-/// A line without what was measured.
+/// The line without its measurements.
 fn lasting(line: &str) -> String {
     let cells: Vec<&str> = line.trim_end_matches('|').split(" | ").collect();
     let kept = cells.len().saturating_sub(MEASURED);
@@ -81,34 +82,20 @@ fn lasting(line: &str) -> String {
     text
 }
 
-/// What every run shows of a row.
+/// The line of a row without its measurements.
 fn shown(row: &Row) -> String {
-    let (contained, message) = match &row.expected {
-        Expected::Fault(kind) => {
-            (format!("fault `{kind}`"), "comes back, and is dead at its budget")
-        }
-        Expected::Refused(words) => (
-            format!("refused: “… {} …”", words.join(" … ")),
-            "is not received; where a version runs, that one goes on",
-        ),
-        Expected::Harmless(says, _) => ((*says).to_owned(), "is settled as answered"),
-        Expected::Either => {
-            ("deployed or refused, within the compiler's bounds".to_owned(), "as of any other")
-        }
-        Expected::Own(says, _) => ((*says).to_owned(), "is acknowledged"),
+    let result = match &row.expected {
+        Expected::Fault(kind) => format!("fault `{kind}`"),
+        Expected::Refused(words) => format!("refused: “… {} …”", words.join(" … ")),
+        Expected::Harmless(says, _) | Expected::Own(says, _) => (*says).to_owned(),
+        Expected::Either => "runs, or is refused".to_owned(),
     };
-    let next = match (&row.expected, row.next) {
-        (Expected::Fault(_), Next::Swap) => "succeeds after a swap",
-        _ => "succeeds",
-    };
-    format!("| {} | {} | {contained} | {message} | {next} |", row.name, row.does)
+    format!("| {} | {} | {result} |", row.name, row.does)
 }
 
 fn measured(figures: Option<&Figures>) -> String {
-    let Some(Figures { contained, ratio, honest }) = figures else {
-        return "– | – | – |".into();
-    };
-    format!("{} | {ratio:.2} | {} |", time(*contained), time(*honest))
+    let Some(Figures { contained, ratio }) = figures else { return "– | – |".into() };
+    format!("{} | {ratio:.2} |", time(*contained))
 }
 
 fn time(time: Duration) -> String {

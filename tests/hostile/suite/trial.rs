@@ -1,4 +1,4 @@
-//! What is shown of every row.
+//! The checks of one trial.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,14 +15,14 @@ use crate::row::{Answer, Component, Expected, Next, Own, Row};
 use crate::scene::{BUDGET, DEAD, INVALID, Scene, until};
 use crate::world::{World, guest, replace, spec};
 
-/// What a call may take beyond its deadline, on a machine that does many things at once.
+/// Time that a call may take beyond its deadline on a busy machine.
 const TOLERANCE: Duration = Duration::from_secs(1);
 
-/// The neighbour's messages in each trial.
+/// Number of messages for the neighbour in each trial.
 const NEIGHBOURS: usize = 5;
 
 pub(crate) async fn run(world: &Arc<World>, row: &Row) -> Result<()> {
-    let neighbours = beside(world).await?;
+    let neighbours = neighbours_in(world).await?;
     match &row.expected {
         Expected::Fault(kind) => faults(world, row, *kind).await?,
         Expected::Refused(words) => refused(world, row, words).await?,
@@ -33,8 +33,8 @@ pub(crate) async fn run(world: &Arc<World>, row: &Row) -> Result<()> {
     went_on(world, &neighbours).await
 }
 
-/// The neighbour's messages, published while the row misbehaves.
-async fn beside(world: &World) -> Result<Vec<String>> {
+/// Publishes messages for the neighbour, which handles them while the guest misbehaves.
+async fn neighbours_in(world: &World) -> Result<Vec<String>> {
     let mut ids = Vec::new();
     for _ in 0..NEIGHBOURS {
         ids.push(world.neighbour.publish(good()).await?);
@@ -42,7 +42,7 @@ async fn beside(world: &World) -> Result<Vec<String>> {
     Ok(ids)
 }
 
-/// Each of them was handled by its first call.
+/// Checks that the neighbour handled each message with its first call.
 async fn went_on(world: &World, ids: &[String]) -> Result<()> {
     for id in ids {
         acknowledged(&world.neighbour, id).await.context("the neighbour")?;
@@ -70,7 +70,8 @@ async fn faults(world: &World, row: &Row, kind: FaultKind) -> Result<()> {
     Ok(())
 }
 
-/// The message is called so often as its budget says, each call ends with the fault, and the copy tells of it.
+/// Checks that the message gets all its deliveries, that each call ends with the fault, and that the copy names the
+/// fault.
 async fn dies_of(scene: &Scene, row: &Row, id: &str, kind: FaultKind) -> Result<()> {
     scene.rests().await?;
     let calls = scene.calls.of(id);
@@ -94,7 +95,7 @@ fn contained(call: &Call, row: &Row, kind: FaultKind) -> Result<()> {
     Ok(())
 }
 
-/// On a machine with too much to do, a guest that runs into its deadline may not have run at all.
+/// On a busy machine, a guest may reach its deadline before it ever runs.
 fn accepted(kind: FaultKind) -> Vec<FaultKind> {
     match kind {
         FaultKind::Deadline | FaultKind::Cpu => vec![kind, FaultKind::Starved],
@@ -102,13 +103,12 @@ fn accepted(kind: FaultKind) -> Vec<FaultKind> {
     }
 }
 
-/// FR-22.
 async fn next_succeeds(scene: &Scene) -> Result<()> {
     let id = scene.publish(good()).await?;
     acknowledged(scene, &id).await.context("the next message")
 }
 
-/// By the first call that had a processor.
+/// Checks that the first call acknowledged the message. A starved call is accepted too, because the guest never ran.
 async fn acknowledged(scene: &Scene, id: &str) -> Result<()> {
     until("it is called", || !scene.calls.of(id).is_empty()).await?;
     let calls = scene.calls.of(id);
@@ -151,7 +151,7 @@ async fn harmless(world: &World, row: &Row, answer: Answer) -> Result<()> {
     scene.stop().await
 }
 
-/// Neither a start nor a swap takes it; the version that is there goes on.
+/// The host refuses the component both at the start and as a replacement. The running version continues.
 async fn refused(world: &World, row: &Row, words: &[&str]) -> Result<()> {
     let components = (row.components)()?;
     for component in &components {
@@ -178,7 +178,7 @@ fn bytes_of(component: &Component) -> Result<Vec<u8>> {
     }
 }
 
-/// Whatever it is taken for, it is within bounds: a call of it ends, and what is sound still loads and runs.
+/// The host may accept the component. In any case its calls end, and an honest component still loads and runs.
 async fn either(world: &World, row: &Row) -> Result<()> {
     for component in (row.components)()? {
         let Ok(handler) = world.load(row, &world.file(&component)?).await else { continue };
@@ -193,7 +193,7 @@ async fn either(world: &World, row: &Row) -> Result<()> {
     scene.stop().await
 }
 
-/// What others put into the cache is never run: it is found out, compiled anew, and the handler answers.
+/// The host must never run changed files from its cache. It detects them and compiles the component again.
 async fn poisoned_cache() -> Result<()> {
     let home = tempfile::tempdir()?;
     let folder = home.path().join("compiled");
@@ -227,7 +227,8 @@ fn flip(bytes: &mut [u8]) {
 }
 
 async fn answers(sandbox: &Sandbox) -> Result<()> {
-    let spec = HandlerSpec::new("acme/cached", guest("hostile_headers")?);
+    let mut spec = HandlerSpec::new("acme/cached", guest("hostile")?);
+    spec.grants.logging = true;
     let scene = Scene::start(sandbox.load(spec).await?).await?;
     next_succeeds(&scene).await?;
     scene.stop().await?;
@@ -244,7 +245,7 @@ fn files_of(folder: &Path) -> Result<Vec<std::path::PathBuf>> {
     Ok(files)
 }
 
-/// So that a row's own handler can be measured as it is tried.
+/// The row's handler without watching its file, for measurements.
 pub(crate) fn spec_of(row: &Row, path: &Path) -> HandlerSpec {
     HandlerSpec { watch: false, ..spec(row, path) }
 }

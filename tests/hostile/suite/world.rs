@@ -1,4 +1,4 @@
-//! What all trials share: one sandbox, as one host has, and a neighbour in it.
+//! The parts that all trials share: one sandbox, as in a real host, and a neighbour in it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,13 +19,13 @@ use crate::scene::Scene;
 /// The argument that makes this program a compile worker.
 pub(crate) const WORKER: &str = "compile-worker";
 
-/// Of a debug build, too.
+/// Long enough for a debug build.
 const COMPILE_TIME: Duration = Duration::from_secs(30);
 
-/// One for the whole run.
+/// Exists once per run.
 pub(crate) struct World {
     pub(crate) sandbox: Sandbox,
-    /// Of a tenant of its own, honest, and always at work.
+    /// An honest handler of another tenant, which always has work.
     pub(crate) neighbour: Scene,
     folder: TempDir,
     files: AtomicUsize,
@@ -46,7 +46,7 @@ impl World {
         Ok(Arc::new(Self { sandbox, neighbour, folder, files: AtomicUsize::new(0) }))
     }
 
-    /// The file of a component, under a name of its own, so that it can be replaced.
+    /// Writes a component to its own file, so that a test can replace it.
     pub(crate) fn file(&self, component: &Component) -> Result<PathBuf> {
         let number = self.files.fetch_add(1, Ordering::Relaxed);
         let path = self.folder.path().join(format!("{number}.wasm"));
@@ -57,19 +57,19 @@ impl World {
         Ok(path)
     }
 
-    /// Loads a row's handler from there, for the row's own tenant.
+    /// Loads the handler of a row from this file, for the row's own tenant.
     pub(crate) async fn load(&self, row: &Row, path: &Path) -> Result<Arc<LoadedHandler>> {
         Ok(self.sandbox.load(spec(row, path)).await?)
     }
 }
 
-/// As a host has it: what is compiled is compiled in a process of its own, which is this very program.
+/// Compiles in a separate process, as a real host does. That process runs this program.
 pub(crate) fn settings() -> SandboxSettings {
     let worker = CompileWorker { time: COMPILE_TIME, ..CompileWorker::this_program(WORKER) };
     SandboxSettings { compiling: Compiling::Worker(worker), ..SandboxSettings::default() }
 }
 
-/// Tenants are named after their rows.
+/// The tenant has the name of the row.
 pub(crate) fn spec(row: &Row, path: &Path) -> HandlerSpec {
     HandlerSpec {
         limits: row.limits,
@@ -78,14 +78,14 @@ pub(crate) fn spec(row: &Row, path: &Path) -> HandlerSpec {
     }
 }
 
-/// Puts another component in the place of a file, in one step.
+/// Replaces a component's file atomically.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
-    let beside = path.with_extension("new");
-    std::fs::write(&beside, bytes)?;
-    std::fs::rename(&beside, path).with_context(|| path.display().to_string())
+    let new_file = path.with_extension("new");
+    std::fs::write(&new_file, bytes)?;
+    std::fs::rename(&new_file, path).with_context(|| path.display().to_string())
 }
 
-/// The folder of the guests' workspace where they are built to.
+/// The path of a built guest.
 pub(crate) fn guest(name: &str) -> Result<PathBuf> {
     match rows::built(name)?.pop() {
         Some(Component::Built(path)) => Ok(path),

@@ -1,4 +1,4 @@
-//! The host of the tour, as a process, and what it is asked.
+//! Runs the host of the tour as a process, and calls its commands.
 
 use std::fs::File;
 use std::io::Write;
@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::run::{output, root, target};
 
-/// The longest wait for anything that the tour expects.
+/// Time limit for each expected event.
 const PATIENCE: Duration = Duration::from_secs(30);
 const CONFIGURATION: &str = include_str!("tour.toml");
 
@@ -22,7 +22,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    /// Lays out the folder: the configuration, and the components that it names.
+    /// Writes the configuration and the components into the folder.
     pub(crate) fn prepare(folder: PathBuf, components: &[&str]) -> Result<Self> {
         let host = Self { folder, process: None };
         components.iter().try_for_each(|file| host.deploy(file, file))?;
@@ -45,7 +45,7 @@ impl Host {
         target().join("debug/pumphouse")
     }
 
-    /// Puts a built component where the configuration looks for it, as a deployment would: by rename.
+    /// Replaces a component by renaming a complete copy, as a deployment should.
     pub(crate) fn deploy(&self, file: &str, name: &str) -> Result<()> {
         let built = root().join("guests/target/wasm32-wasip2/release").join(file);
         let (fresh, there) =
@@ -56,7 +56,7 @@ impl Host {
         Ok(())
     }
 
-    /// Starts it and waits until it is ready.
+    /// Starts the host and waits until it is ready.
     pub(crate) fn start(&mut self) -> Result<()> {
         let log = File::options().create(true).append(true).open(self.log())?;
         let child = Command::new(self.binary())
@@ -76,7 +76,7 @@ impl Host {
         })
     }
 
-    /// Ends it without a chance to say goodbye.
+    /// Kills the host without a shutdown.
     pub(crate) fn kill(&mut self) -> Result<()> {
         if let Some(mut process) = self.process.take() {
             process.kill()?;
@@ -85,7 +85,7 @@ impl Host {
         Ok(())
     }
 
-    /// Asks it to drain, and waits for its end.
+    /// Sends SIGTERM and waits until the host has drained.
     pub(crate) fn stop(&mut self) -> Result<()> {
         let Some(mut process) = self.process.take() else { return Ok(()) };
         output(Command::new("kill").args(["-TERM", &process.id().to_string()]))?;
@@ -110,7 +110,7 @@ impl Host {
         self.folder.join("host.log")
     }
 
-    /// A command of the binary about this host.
+    /// Prepares a command of the binary with the configuration of this host.
     fn command(&self, verb: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(self.binary());
         command.arg(verb).arg(self.configuration()).args(arguments);
@@ -122,7 +122,7 @@ impl Host {
         output(&mut self.command("publish", &[subscription, "--body", body])).map(drop)
     }
 
-    /// Many messages, one a line.
+    /// Publishes one message per line.
     pub(crate) fn publish_lines(&self, subscription: &str, lines: &str) -> Result<()> {
         let mut child = self
             .command("publish", &[subscription, "--lines"])
@@ -138,7 +138,6 @@ impl Host {
         Ok(())
     }
 
-    /// The messages of a queue.
     pub(crate) fn peek(&self, queue: &str) -> Result<Vec<Value>> {
         let answer = output(&mut self.command("peek", &[queue, "--max", "100", "--json"]))?;
         let answer: Value = serde_json::from_str(&answer)?;
@@ -149,20 +148,20 @@ impl Host {
         Ok(serde_json::from_str(&output(&mut self.command("status", &["--json"]))?)?)
     }
 
-    /// What the host logged so far under this constant message.
+    /// Returns the lines that the host logged with this message.
     pub(crate) fn logged(&self, message: &str) -> Result<Vec<Value>> {
         let text = std::fs::read_to_string(self.log())?;
         let lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         Ok(lines.filter(|line| line["message"] == message).collect())
     }
 
-    /// What a handler logged so far.
+    /// Returns the texts that a handler logged.
     pub(crate) fn said_by(&self, handler: &str) -> Result<Vec<String>> {
         let lines = self.logged("guest log")?.into_iter().filter(|line| line["handler"] == handler);
         Ok(lines.map(|line| line["text"].as_str().unwrap_or_default().to_owned()).collect())
     }
 
-    /// Waits until something holds; an error counts as not yet.
+    /// Waits until the condition is true. Errors count as false.
     pub(crate) fn wait_for(
         &self,
         what: &str,
@@ -185,7 +184,7 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
-        // A tour that failed leaves no host behind; its log stays.
+        // Stop the host also when the tour fails. Its log stays.
         let _ = self.kill();
     }
 }

@@ -1,4 +1,4 @@
-//! The stops of the tour.
+//! The steps of the tour.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::host::Host;
 
-/// Messages that are handled while the handler is swapped.
+/// Minimum number of messages during the replacement of the handler.
 const UNDER_LOAD: usize = 400;
-/// Messages that are under way when the host is killed.
+/// Number of unfinished messages when the host is killed.
 const KILLED: usize = 50;
 
 pub(crate) fn all(host: &mut Host) -> Result<()> {
@@ -55,7 +55,7 @@ fn deferral(host: &Host) -> Result<()> {
 
 fn rejection(host: &Host) -> Result<()> {
     title(
-        "a message that can never be handled: it goes to the invalid-message destination at once",
+        "a message that can never be handled: it goes to the invalid-message destination immediately",
     );
     host.publish("orders", "not an order")?;
     host.wait_for(
@@ -67,8 +67,8 @@ fn rejection(host: &Host) -> Result<()> {
 
 fn faults(host: &Host) -> Result<()> {
     title("handlers that panic and that never end: contained, named, and their messages kept");
-    host.publish("panicking", "boom")?;
-    host.publish("endless", "for ever")?;
+    host.publish("panicking", "panic")?;
+    host.publish("endless", "loop")?;
     host.wait_for("both to be dead-lettered", |host| Ok(host.peek("trouble")?.len() == 2))?;
     for message in host.peek("trouble")? {
         println!(
@@ -77,7 +77,7 @@ fn faults(host: &Host) -> Result<()> {
             header(&message, "rejectionMessage")
         );
     }
-    let faults = host.logged("handler gave no answer")?;
+    let faults = host.logged("handler failed")?;
     let kinds: BTreeSet<&str> = faults.iter().filter_map(|line| line["fault"].as_str()).collect();
     ensure!(kinds == BTreeSet::from(["deadline", "trap"]), "the faults were {kinds:?}");
     host.publish("orders", r#"{"id":"A-2","quantity":1}"#)?;
@@ -99,7 +99,7 @@ fn swap(host: &Host) -> Result<()> {
     host.deploy("version_two.wasm", "greeter.wasm")?;
     let mut sent = UNDER_LOAD / 2;
     host.wait_for("the new version to be in use", |host| {
-        // The load goes on until the swap has happened, and a little beyond.
+        // Keep publishing until the new version is in use.
         host.publish_lines("greetings", &lines(sent, sent + 40))?;
         sent += 40;
         Ok(sent >= UNDER_LOAD && digest(&host.status()?) != digest(&before))
@@ -154,13 +154,13 @@ fn kill(host: &mut Host) -> Result<()> {
     Ok(())
 }
 
-/// The ids that the patient handler has seen.
+/// The ids of the messages that the `acme/patience` handler received.
 fn ids(host: &Host) -> Result<BTreeSet<String>> {
     let said = host.said_by("acme/patience")?;
     Ok(said.iter().filter_map(|text| word(text, "id=")).map(str::to_owned).collect())
 }
 
-/// The value after a name in a text of `name=value` words.
+/// Finds `name` in a text of `name=value` words, and returns its value. `name` includes the `=`.
 fn word<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.split_whitespace().find_map(|word| word.strip_prefix(name))
 }

@@ -1,4 +1,4 @@
-//! Greets whom the message names, with the greeting from its settings.
+//! Logs a greeting for the name in the message. The setting `greeting` changes the greeting.
 
 use pumphouse_sdk::{Failure, Message, Outcome, config, log};
 
@@ -16,13 +16,13 @@ mod tests {
     use pumphouse_sdk::IntoOutcome;
 
     #[test]
-    fn a_name_is_greeted() {
+    fn a_text_is_accepted() {
         config::set_for_test("greeting", "Good morning");
         assert_eq!(handle(Message::test("Ada")).into_outcome(), Outcome::ack());
     }
 
     #[test]
-    fn what_is_no_text_is_unacceptable() {
+    fn binary_data_is_rejected() {
         assert!(matches!(handle(Message::test([0xff])), Err(Failure::Reject { .. })));
     }
 }

@@ -1,4 +1,4 @@
-//! Takes orders that arrive as JSON: the rules of guests/vectors/README.md.
+//! The example handler of guests/vectors/README.md in Rust.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ struct Order {
     quantity: u32,
     #[serde(default)]
     cancelled: bool,
-    /// Seconds until the goods are there. Absent: they are there.
+    /// Seconds until the goods are in stock.
     #[serde(default)]
     available_in: Option<u64>,
 }
@@ -24,12 +24,12 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
     }
     let Order { id, quantity, cancelled, available_in } = message.json()?;
     if quantity == 0 {
-        return Err(Failure::unacceptable(format!("order {id} is for nothing")));
+        return Err(Failure::unacceptable(format!("order {id} has quantity 0")));
     }
     if cancelled {
         return Ok(Outcome::reject(Reason::None, format!("order {id} was cancelled")));
     }
-    if is_given_up(&message) {
+    if gave_up(&message) {
         let tries = message.delivery_count;
         return Err(Failure::delivery_error(format!("order {id} was tried {tries} times")));
     }
@@ -39,10 +39,9 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
     })
 }
 
-/// Whether the message came as often as its sender allows.
-fn is_given_up(message: &Message) -> bool {
-    let most = message.header("give-up-after").and_then(|most| most.parse::<u32>().ok());
-    most.is_some_and(|most| message.delivery_count >= most)
+fn gave_up(message: &Message) -> bool {
+    let limit = message.header("give-up-after").and_then(|limit| limit.parse::<u32>().ok());
+    limit.is_some_and(|limit| message.delivery_count >= limit)
 }
 
 #[cfg(test)]
@@ -55,18 +54,18 @@ mod tests {
     }
 
     #[test]
-    fn a_valid_order_is_taken() {
+    fn a_valid_order_is_accepted() {
         assert_eq!(outcome(r#"{"id":"A-1","quantity":2}"#), Outcome::ack());
     }
 
     #[test]
-    fn an_order_for_goods_that_are_not_there_waits_for_them() {
+    fn an_order_waits_for_goods_that_are_out_of_stock() {
         let body = r#"{"id":"A-2","quantity":2,"available_in":30}"#;
         assert_eq!(outcome(body), Outcome::defer_for(Duration::from_secs(30)));
     }
 
     #[test]
-    fn what_is_no_order_is_unacceptable() {
+    fn an_invalid_order_is_rejected() {
         for body in ["", "{}", "an order", r#"{"id":"A-3","quantity":0}"#] {
             assert!(
                 matches!(outcome(body), Outcome::Reject { reason: Reason::Unacceptable, .. }),

@@ -1,4 +1,4 @@
-//! The first of two versions of a handler. Each says in the log who handled the message.
+//! The first of two versions of a handler, for tests that replace one with the other. The log shows which one ran.
 
 use pumphouse_sdk::{Message, Outcome, log};
 

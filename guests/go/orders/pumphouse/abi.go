@@ -11,7 +11,8 @@ import (
 	"unsafe"
 )
 
-// The canonical ABI of pumphouse:handler@1.0.0, by hand. An address has 32 bits there, and a Go pointer 64.
+// This file implements the component model's canonical ABI for pumphouse:handler@1.0.0. Addresses are numbers in it,
+// because they have 32 bits and Go's pointers have 64.
 
 type abiText struct {
 	data uint32
@@ -53,7 +54,7 @@ type abiRejection struct {
 	description abiText
 }
 
-// What does not have the layout of the ABI does not compile.
+// These lines compile only if the layouts match the ABI.
 var (
 	_ [unsafe.Sizeof(abiMessage{}) - 80]struct{}
 	_ [80 - unsafe.Sizeof(abiMessage{})]struct{}
@@ -62,30 +63,29 @@ var (
 	_ [unsafe.Offsetof(abiRejection{}.description) - 12]struct{}
 )
 
-// startup is what the adapter of wasip1 asks for before the runtime is there: two pages.
+// startup is the memory that the wasip1 adapter requests before Go's runtime has started.
 var startup struct {
 	memory [3 * 65536]byte
 	taken  uintptr
-	over   bool
+	done   bool
 }
 
-// kept holds what the host wrote for a call, until the call is over.
+// kept keeps the memory that the host wrote to from being collected during a call.
 var kept [][]byte
 
 func init() {
-	startup.over = true
+	startup.done = true
 	debug.SetGCPercent(-1)
 }
 
-// Collecting garbage asks for the time, which no component may do while the host writes a message into it: it would
-// trap. So the collector never begins by itself, but here, at the beginning of a call.
+// Go's garbage collector asks for the time. That would trap while the host writes a message into the component, so
+// automatic collection is off and each call collects at its start if the heap has doubled.
 
-// As in Go itself: nothing is collected below it, and then when the heap has doubled.
-const leastHeap = 4 << 20
+const minHeap = 4 << 20
 
 var (
 	heap      = []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	collectAt = uint64(leastHeap)
+	collectAt = uint64(minHeap)
 )
 
 func collect() {
@@ -93,7 +93,7 @@ func collect() {
 		return
 	}
 	runtime.GC()
-	collectAt = max(2*heapSize(), leastHeap)
+	collectAt = max(2*heapSize(), minHeap)
 }
 
 func heapSize() uint64 {
@@ -104,7 +104,7 @@ func heapSize() uint64 {
 //go:wasmexport cabi_realloc
 //go:nosplit
 func realloc(_ unsafe.Pointer, _, align, size uint32) unsafe.Pointer {
-	if startup.over {
+	if startup.done {
 		return allocate(align, size)
 	}
 	base := uintptr(unsafe.Pointer(&startup.memory))
@@ -117,7 +117,7 @@ func allocate(align, size uint32) unsafe.Pointer {
 	if size == 0 {
 		return unsafe.Pointer(uintptr(align))
 	}
-	// What is asked for is aligned to 8 at most, and so is every block of 8 bytes or more.
+	// The ABI needs an alignment of 8 at most. Go aligns blocks of 8 bytes or more that way.
 	block := make([]byte, max(size, 8))
 	kept = append(kept, block)
 	return unsafe.Pointer(&block[0])
@@ -129,7 +129,7 @@ func textOf(text string) abiText {
 	return abiText{uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), uint32(len(text))}
 }
 
-// Copies: the handler may keep what it is given.
+// These functions copy, so that the handler may keep the message.
 
 func (t abiText) string() string {
 	if t.len == 0 {
@@ -165,7 +165,7 @@ func (m *abiMessage) message() *Message {
 	return made
 }
 
-// answer is what the host reads, until it says that the call is over.
+// answer is the memory that the host reads the answer from after the call.
 var answer struct {
 	deferral    abiDeferral
 	rejection   abiRejection
@@ -175,7 +175,7 @@ var answer struct {
 //go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
 func handle(from unsafe.Pointer) unsafe.Pointer {
 	if handler == nil {
-		panic("no handler was named: call pumphouse.Handle in an init function")
+		panic("no handler: call pumphouse.Handle in an init function")
 	}
 	collect()
 	outcome := decide(handler((*abiMessage)(from).message()))
@@ -203,7 +203,7 @@ func post(unsafe.Pointer) {
 //go:wasmimport wasi:logging/logging@0.1.0-draft log
 func abiLog(level uint32, context unsafe.Pointer, contextLen uint32, text unsafe.Pointer, len uint32)
 
-// Log writes a line to the operator's log. A component that calls this needs `grants.logging = true`.
+// Log writes a line to the host's log. It needs `grants.logging = true`.
 func Log(level Level, text string) {
 	abiLog(uint32(level), nil, 0, unsafe.Pointer(unsafe.StringData(text)), uint32(len(text)))
 }
@@ -219,7 +219,7 @@ type abiSetting struct {
 //go:wasmimport wasi:config/store@0.2.0-rc.1 get
 func abiConfig(name unsafe.Pointer, len uint32, to unsafe.Pointer)
 
-// Config returns a setting by name, and whether there is one. A component that calls this needs `grants.config`.
+// Config returns the setting with this name, and whether it exists. It needs `grants.config`.
 func Config(name string) (string, bool) {
 	setting := new(abiSetting)
 	abiConfig(unsafe.Pointer(unsafe.StringData(name)), uint32(len(name)), unsafe.Pointer(setting))
@@ -229,10 +229,10 @@ func Config(name string) (string, bool) {
 	return setting.value.text.string(), true
 }
 
-//go:wasmimport pumphouse:secrets/store@1.0.0 get
+//go:wasmimport pumphouse:handler/secrets@1.0.0 get
 func abiSecret(name unsafe.Pointer, len uint32, to unsafe.Pointer)
 
-// Secret returns a secret by name, and whether one is granted. A component that calls this needs `grants.secrets`.
+// Secret returns the secret with this name, and whether it exists. It needs `grants.secrets`.
 func Secret(name string) (string, bool) {
 	secret := new(abiOptionalText)
 	abiSecret(unsafe.Pointer(unsafe.StringData(name)), uint32(len(name)), unsafe.Pointer(secret))

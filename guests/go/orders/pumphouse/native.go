@@ -7,11 +7,11 @@ import (
 	"os"
 )
 
-// Log writes a line to standard error: there is no operator's log natively.
+// Log writes a line to standard error during tests.
 func Log(level Level, text string) { fmt.Fprintf(os.Stderr, "%d: %s\n", level, text) }
 
-// Config returns an environment variable: there are no settings natively.
+// Config returns an environment variable during tests.
 func Config(name string) (string, bool) { return os.LookupEnv(name) }
 
-// Secret returns an environment variable: there are no secrets natively.
+// Secret returns an environment variable during tests.
 func Secret(name string) (string, bool) { return os.LookupEnv(name) }

@@ -1,7 +1,7 @@
-// Package pumphouse is what a message handler for Pumphouse is given and gives.
+// Package pumphouse has the messages that a Pumphouse handler receives and the answers that it gives.
 //
-// The package compiles natively, for tests, and for wasip1, where it is the handler's boundary: build with
-// GOOS=wasip1 GOARCH=wasm and -buildmode=c-shared, then make a component of the module with `pumphouse wrap`.
+// `go test` runs handlers natively. To build one, set GOOS=wasip1 and GOARCH=wasm and use -buildmode=c-shared, then turn
+// the module into a component with `pumphouse wrap`.
 package pumphouse
 
 import (
@@ -12,33 +12,31 @@ import (
 	"unicode/utf8"
 )
 
-// Header is a name with its value. A binary value is in base64, a number in digits.
+// Header is a header of a message. Binary values are in base64, numbers are in decimal.
 type Header struct {
 	Name  string
 	Value string
 }
 
-// Message is one delivery of one message. What it holds may be kept after the call.
+// Message is a message, as the broker delivered it this time.
 type Message struct {
-	// ID is the broker's, the same over every redelivery.
+	// ID is the broker's ID. It stays the same when the message is delivered again.
 	ID string
-	// Source is the source as the configuration spells it.
+	// Source is the queue or subscription, by its name in the configuration.
 	Source string
-	// DeliveryCount is how many deliveries came before this one: 0 the first time.
+	// DeliveryCount is how often the message was delivered before: 0 the first time.
 	DeliveryCount uint32
-	// Headers are in the broker's order.
-	Headers []Header
-	// ContentType is empty where the sender named none.
+	Headers       []Header
+	// ContentType is the body's media type, or empty.
 	ContentType string
-	// OrderingKey is empty where no order is kept.
+	// OrderingKey is empty if the source keeps no order.
 	OrderingKey string
-	// PublishedAt is zero where the broker does not tell.
+	// PublishedAt is when the broker accepted the message, or zero.
 	PublishedAt time.Time
-	// Body is what was sent, byte for byte.
-	Body []byte
+	Body        []byte
 }
 
-// Header returns the value of the first header of that name, and whether there is one.
+// Header returns the first header with this name, and whether it exists.
 func (m *Message) Header(name string) (string, bool) {
 	for _, header := range m.Headers {
 		if header.Name == name {
@@ -48,13 +46,13 @@ func (m *Message) Header(name string) (string, bool) {
 	return "", false
 }
 
-// JSON reads the body into a value. Its error makes the message unacceptable.
+// JSON parses the body. Return its error to reject a message that isn't valid JSON.
 func (m *Message) JSON(value any) error {
 	if !utf8.Valid(m.Body) {
-		return Unacceptable("the body is not UTF-8")
+		return Unacceptable("the body isn't UTF-8")
 	}
 	if err := json.Unmarshal(m.Body, value); err != nil {
-		return Unacceptable("the body is not the JSON that is expected: %v", err)
+		return Unacceptable("the body isn't the expected JSON: %v", err)
 	}
 	return nil
 }
@@ -62,31 +60,31 @@ func (m *Message) JSON(value any) error {
 // Reason decides where a rejected message goes.
 type Reason uint8
 
-// The reasons, in the order of the interface.
+// The reasons for a rejection.
 const (
-	// ReasonUnacceptable says that the message itself can never be handled.
+	// ReasonUnacceptable means that the message is invalid.
 	ReasonUnacceptable Reason = iota
-	// ReasonDeliveryError says that handling it failed for good.
+	// ReasonDeliveryError means that handling the message failed and another try won't help.
 	ReasonDeliveryError
-	// ReasonNone gives none.
+	// ReasonNone gives no reason.
 	ReasonNone
 )
 
-// Rejection is the error that rejects a message. Its text is for people.
+// Rejection is an error that rejects the message.
 type Rejection struct {
 	Reason      Reason
 	Description string
 }
 
-// Error is the description.
+// Error returns the description.
 func (r *Rejection) Error() string { return r.Description }
 
-// Unacceptable rejects a message that can never be handled.
+// Unacceptable rejects a message because it is invalid.
 func Unacceptable(format string, arguments ...any) error {
 	return &Rejection{ReasonUnacceptable, fmt.Sprintf(format, arguments...)}
 }
 
-// DeliveryError rejects a message that is fine and whose handling failed for good.
+// DeliveryError rejects a message because handling it failed and another try won't help.
 func DeliveryError(format string, arguments ...any) error {
 	return &Rejection{ReasonDeliveryError, fmt.Sprintf(format, arguments...)}
 }
@@ -96,14 +94,14 @@ func Reject(format string, arguments ...any) error {
 	return &Rejection{ReasonNone, fmt.Sprintf(format, arguments...)}
 }
 
-// Deferral is the error that has a message come back, after a delay or after the subscription's backoff.
+// Deferral is an error that has the message tried again later.
 type Deferral struct {
-	// After is how long, where HasDelay says that it counts.
+	// After is the delay, if HasDelay is set. Otherwise the subscription's `retry` delay applies.
 	After    time.Duration
 	HasDelay bool
 }
 
-// Error says when.
+// Error describes the deferral.
 func (d *Deferral) Error() string {
 	if d.HasDelay {
 		return fmt.Sprintf("deferred for %v", d.After)
@@ -111,16 +109,16 @@ func (d *Deferral) Error() string {
 	return "deferred"
 }
 
-// Defer has the message come back after the subscription's backoff.
+// Defer has the message tried again after the subscription's `retry` delay.
 func Defer() error { return &Deferral{} }
 
-// DeferFor has the message come back after a delay.
+// DeferFor has the message tried again after this delay.
 func DeferFor(delay time.Duration) error { return &Deferral{After: delay, HasDelay: true} }
 
-// Level says how much a line of the log matters.
+// Level is the severity of a log line.
 type Level uint8
 
-// The levels, in the order of the interface.
+// The levels, from the least to the most severe.
 const (
 	Trace Level = iota
 	Debug
@@ -130,13 +128,13 @@ const (
 	Critical
 )
 
-// Handler handles one message. No error acknowledges it; a Rejection rejects it; a Deferral has it come back, and so
-// does any other error, which is taken for a passing trouble and logged.
+// Handler handles one message. It returns nil for success, or a Rejection or Deferral. Any other error counts as
+// temporary: it is printed, and the message is tried again later.
 type Handler func(*Message) error
 
 var handler Handler
 
-// Handle says which function handles messages. Call it in an init function: main is not called.
+// Handle registers the handler. Call it in an init function, because main is never called.
 func Handle(function Handler) { handler = function }
 
 type outcome struct {
@@ -153,7 +151,7 @@ const (
 	rejected
 )
 
-// decide turns what a handler returned into what the host is told.
+// decide turns the handler's result into the answer for Pumphouse.
 func decide(err error) outcome {
 	var rejection *Rejection
 	var deferral *Deferral

@@ -1,4 +1,4 @@
-;; Honest: acknowledges. Memory is zero, and the outcome at 16 is therefore `ack`.
+;; Acknowledges every message. The answer is at address 16, where memory is zero: `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

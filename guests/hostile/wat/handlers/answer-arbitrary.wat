@@ -1,5 +1,5 @@
-;; Answers with whatever bytes the message brings, so that the message is the fuzzer's hand on the answer. Byte 0 of the
-;; body: where it is odd, the answer lies where bytes 4 to 8 say, else at 4096. What follows byte 8 is copied to 4096.
+;; Answers with the bytes of the message, for fuzzing. If byte 0 of the body is odd, bytes 4 to 7 are the address of the
+;; answer. Otherwise the answer is at 4096. The bytes from 8 on are copied to 4096.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)
@@ -10,7 +10,7 @@
     (local.set $length (i32.load offset=76 (local.get $message)))
     (if (i32.lt_u (local.get $length) (i32.const 8))
       (then (return (i32.const 4096))))
-    ;; First where the answer is said to be: the body may reach beyond 4096.
+    ;; Read the address first, because copying may overwrite the body.
     (if (i32.and (i32.load8_u (local.get $body)) (i32.const 1))
       (then (return (i32.load offset=4 (local.get $body)))))
     (memory.copy (i32.const 4096)

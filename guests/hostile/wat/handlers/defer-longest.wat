@@ -1,4 +1,4 @@
-;; Honest, but asks for a delay of 2^64 - 1 ms.
+;; Asks for a delay of 2^64 - 1 ms.
 (core module $guest
   (memory (export "memory") 1)
   ;; The outcome: case 1, `some`, the number.

@@ -1,4 +1,4 @@
-;; Fills its memory without end: each time by one instruction, which nothing interrupts.
+;; Fills its memory forever, each time with one instruction that nothing can interrupt.
 (core module $guest
   (memory (export "memory") 512)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

@@ -1,4 +1,4 @@
-;; Needs an interface that no host of handlers has. Otherwise honest.
+;; Imports an interface that doesn't exist.
 (import "acme:payments/charge@1.0.0" (instance (export "charge" (func (param "cents" u64)))))
 (core module $guest
   (memory (export "memory") 1)

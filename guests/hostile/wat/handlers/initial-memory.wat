@@ -1,4 +1,4 @@
-;; Declares 1 GiB of memory to start with.
+;; Starts with 1 GiB of memory.
 (core module $guest
   (memory (export "memory") 16384)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

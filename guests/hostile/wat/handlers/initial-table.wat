@@ -1,4 +1,4 @@
-;; Declares a table of ten million elements to start with.
+;; Starts with a table of ten million elements.
 (core module $guest
   (memory (export "memory") 1)
   (table 10000000 funcref)

@@ -1,4 +1,4 @@
-;; Says that the outcome lies where none can lie.
+;; Returns an address for the answer that is not aligned.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

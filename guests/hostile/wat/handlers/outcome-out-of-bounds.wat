@@ -1,4 +1,4 @@
-;; Says that the outcome lies past the end of its memory.
+;; Returns an address for the answer that is beyond its memory.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

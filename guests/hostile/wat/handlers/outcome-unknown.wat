@@ -1,4 +1,4 @@
-;; Answers with a case of the outcome that does not exist.
+;; Answers with an outcome that doesn't exist.
 (core module $guest
   (memory (export "memory") 1)
   (data (i32.const 16) "\09")

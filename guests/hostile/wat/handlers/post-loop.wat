@@ -1,4 +1,4 @@
-;; Acknowledges, and never lets the host go after that.
+;; Acknowledges, then cleans up forever.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

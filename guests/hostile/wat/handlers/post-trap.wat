@@ -1,4 +1,4 @@
-;; Acknowledges, and traps while it cleans up.
+;; Acknowledges, then traps while it cleans up.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

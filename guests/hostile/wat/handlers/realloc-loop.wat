@@ -1,4 +1,4 @@
-;; Never says where the host should put the message.
+;; Never returns memory for the message.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

@@ -1,4 +1,4 @@
-;; Tells the host to put the message past the end of its memory.
+;; Asks for the message beyond the end of its memory.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

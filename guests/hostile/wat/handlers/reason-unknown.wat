@@ -1,7 +1,7 @@
-;; Rejects for a reason that does not exist.
+;; Rejects for a reason that doesn't exist.
 (core module $guest
   (memory (export "memory") 1)
-  ;; The outcome: case 2, the reason, the description's place and length.
+  ;; The outcome: case 2, the reason, the description's address and length.
   (data (i32.const 16) "\02\00\00\00\00\00\00\00" "\09\00\00\00" "\40\00\00\00" "\00\00\00\00")
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)
     (i32.const 1024))

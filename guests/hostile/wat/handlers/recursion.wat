@@ -1,4 +1,4 @@
-;; Calls itself until the engine's stack is used up.
+;; Calls itself until the engine's stack is full.
 (core module $guest
   (memory (export "memory") 1)
   (func $dive (param $depth i64) (result i64)

@@ -1,4 +1,4 @@
-;; Never gets through its start function: the call of `handle` is never reached.
+;; Has a start function that never ends.
 (core module $guest
   (memory (export "memory") 1)
   (func $start

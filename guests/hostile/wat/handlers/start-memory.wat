@@ -1,4 +1,4 @@
-;; Takes all memory that it can get in its start function, then traps.
+;; Allocates in its start function until it gets no more memory, then traps.
 (core module $guest
   (memory (export "memory") 1)
   (func $start

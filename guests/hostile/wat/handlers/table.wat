@@ -1,4 +1,4 @@
-;; Grows a table until it gets no more, then traps.
+;; Grows a table until it gets no more elements, then traps.
 (core module $guest
   (memory (export "memory") 1)
   (table $table 1 funcref)

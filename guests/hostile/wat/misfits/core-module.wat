@@ -1,4 +1,4 @@
-;; A core module, as other targets than wasm32-wasip2 make it: no component.
+;; A core module instead of a component.
 (module
   (memory (export "memory") 1)
   (func (export "handle") (param i32) (result i32) (i32.const 0)))

@@ -1,2 +1,2 @@
-;; A component with nothing in it.
+;; An empty component.
 (component)

@@ -1,4 +1,4 @@
-;; A component that exports something, but no handler.
+;; A component that exports something other than a handler.
 (component
   (core module $guest (func (export "run")))
   (core instance $instance (instantiate $guest))

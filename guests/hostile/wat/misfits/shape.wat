@@ -1,4 +1,4 @@
-;; Exports a handler of another shape under the right name: text in, a truth value out.
+;; Exports a handler with other types: it takes a string and returns a bool.
 (component
   (core module $guest
     (memory (export "memory") 1)

@@ -1,4 +1,4 @@
-;; Built for a version of the package that this host does not serve: an outcome has a further case.
+;; Built for a version of the interface that this host doesn't support.
 (component
   (import "pumphouse:handler/types@2.0.0" (instance $types
     (type $message' (record (field "id" string) (field "body" (list u8))))

@@ -1,5 +1,4 @@
-;; Waits for a pollable that it was never given: handle 77 of an instance that has none. It acknowledges a message of
-;; four bytes, such as `good`.
+;; Waits for handle 77, which it never received. Acknowledges a message of four bytes, such as `good`.
 (component
   (import "pumphouse:handler/types@1.0.0" (instance $types
     (type $headers (list (tuple string string)))

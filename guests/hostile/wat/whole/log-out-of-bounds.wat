@@ -1,5 +1,5 @@
-;; Gives the host a line for the log that reaches far past the end of its memory. Needs the logging grant. It
-;; acknowledges a message of four bytes, such as `good`.
+;; Logs a line that ends far beyond its memory. Needs `grants.logging`. Acknowledges a message of four bytes, such as
+;; `good`.
 (component
   (import "pumphouse:handler/types@1.0.0" (instance $types
     (type $headers (list (tuple string string)))

@@ -1,4 +1,4 @@
-//! A handler that knows nothing of Pumphouse: it was built for `wasi:messaging`.
+//! A handler for `wasi:messaging`, without anything of Pumphouse.
 
 #![cfg(target_family = "wasm")]
 
@@ -6,7 +6,7 @@
 mod bindings {
     wit_bindgen::generate!({
         path: "../../../wit/worlds/messaging",
-        world: "messaging-core",
+        world: "messaging",
         generate_all,
         pub_export_macro: true,
     });
@@ -29,9 +29,9 @@ impl Guest for Component {
             "denied" => Err(Error::PermissionDenied("no right".into())),
             "connect" => Client::connect("orders").map(drop),
             "panic" => panic!("as told"),
-            "hoard" => hoard(),
+            "memory" => allocate(),
             "edit" => edit(&message),
-            // What was given, for the test to read.
+            // Shows the test what the handler received.
             _ => Err(Error::Other(format!(
                 "topic {:?}, type {:?}, metadata {:?}",
                 message.topic(),
@@ -42,14 +42,14 @@ impl Guest for Component {
     }
 }
 
-/// Makes messages until the host says no.
-fn hoard() -> Result<(), Error> {
+/// Creates messages until the host refuses.
+fn allocate() -> Result<(), Error> {
     let body = vec![0; 256 * 1024];
     let held: Vec<Message> = (0..1_000).map(|_| Message::new(&body)).collect();
     Err(Error::Other(format!("held {}", held.len())))
 }
 
-/// What is set is read again, and a message that was dropped is not held any more.
+/// Changes the message and reads it again. The host must free the messages that are dropped first.
 fn edit(message: &Message) -> Result<(), Error> {
     for _ in 0..200 {
         drop(Message::new(&vec![0; 256 * 1024]));
@@ -63,5 +63,5 @@ fn edit(message: &Message) -> Result<(), Error> {
     let same = message.data() == b"new"
         && message.content_type().as_deref() == Some("text/plain")
         && message.metadata() == Some(vec![("a".into(), "3".into())]);
-    if same { Ok(()) } else { Err(Error::Other("it was not kept".into())) }
+    if same { Ok(()) } else { Err(Error::Other("the message has other values".into())) }
 }

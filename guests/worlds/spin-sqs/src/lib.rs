@@ -1,4 +1,4 @@
-//! A handler that knows nothing of Pumphouse: it was built for the SQS trigger of Spin.
+//! A handler for Spin's SQS trigger, without anything of Pumphouse.
 
 #![cfg(target_family = "wasm")]
 
@@ -30,7 +30,7 @@ impl Guest for Component {
     }
 }
 
-/// What was given, for the test to read.
+/// Shows the test what the handler received.
 fn shown(message: &Message) -> String {
     let attributes = message.message_attributes.iter().map(|attribute| {
         let value = match &attribute.value {

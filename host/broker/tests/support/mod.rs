@@ -1,4 +1,4 @@
-//! What the tests share: a clock that can step, and short names for what a pump does.
+//! Shared by the tests: an adjustable clock, and short names for a subscription's operations.
 #![allow(dead_code, unused_macros, reason = "each test file uses its own part")]
 
 use std::sync::Arc;
@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use pumphouse_broker::Broker;
-use pumphouse_contract::ports::{Action, Ask, Failure, Settlement, Sink, Source};
+use pumphouse_contract::ports::{Action, ReceiveRequest, SettleFailure, Settlement, Sink, Source};
 use pumphouse_contract::{Clock, Delivery, Mono, Outgoing, Timestamp};
 use tokio::time::Instant;
 
-/// Expands each case for both brokers.
+/// Runs each case with both brokers.
 macro_rules! cases {
     ($($(#[$note:meta])* $case:ident)*) => {
         mod memory {
@@ -24,18 +24,17 @@ macro_rules! cases {
     };
 }
 
-/// A lease that no test outlives.
+/// A lease that doesn't expire during a test.
 pub(crate) const LONG: Duration = Duration::from_secs(600);
-/// A lease or a delay that a test waits out.
+/// A lease or delay that a test waits for.
 pub(crate) const SHORT: Duration = Duration::from_millis(300);
-/// One in which something else is looked at first.
+/// A delay that leaves time for another check first.
 pub(crate) const A_WHILE: Duration = Duration::from_millis(1_500);
-/// A wait that is cut short by what the test is about.
+/// A wait that ends early if the test succeeds.
 pub(crate) const PATIENT: Duration = Duration::from_secs(15);
-/// No wait.
 pub(crate) const NOW: Duration = Duration::ZERO;
 
-/// Runs with Tokio's time; its wall clock can step.
+/// Follows Tokio's time. Tests can change its wall clock.
 pub(crate) struct TestClock {
     origin: Instant,
     wall: u64,
@@ -65,7 +64,7 @@ impl Clock for TestClock {
     }
 }
 
-/// One queue with both its ends.
+/// A queue with its source and sink.
 pub(crate) struct Rig {
     pub(crate) broker: Broker,
     pub(crate) clock: Arc<TestClock>,
@@ -101,7 +100,7 @@ impl Rig {
         Self { broker, clock, source, sink, directory }
     }
 
-    /// Closes the durable broker and opens it again.
+    /// Closes and reopens the durable broker.
     pub(crate) async fn reopen(self) -> Self {
         self.broker.close().await;
         let directory = self.directory.expect("a durable broker");
@@ -119,17 +118,17 @@ impl Rig {
         wait: Duration,
         lease: Duration,
     ) -> Vec<Delivery> {
-        self.source.receive(Ask { max, wait, lease }).await.expect("received")
+        self.source.receive(ReceiveRequest { max, wait, lease }).await.expect("received")
     }
 
-    /// The one message that is there now.
+    /// Receives the only available message.
     pub(crate) async fn one(&self, lease: Duration) -> Delivery {
         let mut deliveries = self.receive(10, NOW, lease).await;
         assert_eq!(deliveries.len(), 1, "{deliveries:?}");
         deliveries.pop().expect("one")
     }
 
-    /// The one message that is soon there.
+    /// Waits for a single message.
     pub(crate) async fn soon(&self, lease: Duration) -> Delivery {
         let mut deliveries = self.receive(10, PATIENT, lease).await;
         assert_eq!(deliveries.len(), 1, "{deliveries:?}");
@@ -141,7 +140,11 @@ impl Rig {
         assert!(deliveries.is_empty(), "{deliveries:?}");
     }
 
-    pub(crate) async fn settle(&self, delivery: &Delivery, action: Action) -> Result<(), Failure> {
+    pub(crate) async fn settle(
+        &self,
+        delivery: &Delivery,
+        action: Action,
+    ) -> Result<(), SettleFailure> {
         settle(self.source.as_ref(), delivery, action).await
     }
 
@@ -162,7 +165,7 @@ pub(crate) async fn settle(
     source: &dyn Source,
     delivery: &Delivery,
     action: Action,
-) -> Result<(), Failure> {
+) -> Result<(), SettleFailure> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
     let mut answers = source.settle(vec![settlement.clone()]).await;
     assert_eq!(answers.len(), 1);
@@ -189,7 +192,7 @@ pub(crate) fn bodies(deliveries: &[Delivery]) -> Vec<&str> {
     deliveries.iter().map(body).collect()
 }
 
-/// The count that a handler would see.
+/// The delivery count that a handler sees.
 pub(crate) fn count(delivery: &Delivery) -> u32 {
-    delivery.counted.count().0
+    delivery.broker_count.count().0
 }

@@ -1,8 +1,8 @@
-//! `pumphouse check`: what a configuration means, without touching a broker.
+//! `pumphouse check`: shows the errors and warnings of a configuration, and its effective settings.
 
 use anyhow::Result;
 use pumphouse_config::{Config, Diagnostic, Effective};
-use pumphouse_contract::terms::{HandlerTerms, Limit, TenantTerms};
+use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
 use serde_json::{Value, json};
 
 use crate::args::Check;
@@ -11,70 +11,70 @@ use crate::host;
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let build = host::build();
-    let (found, meant) = match pumphouse_config::load(&arguments.config, &build) {
-        Ok(loaded) => (loaded.warnings, Some(Meant::of(&loaded.config, &build))),
-        Err(found) => (found, None),
+    let (findings, config) = match pumphouse_config::check(&arguments.config, &build) {
+        Ok(loaded) => (loaded.warnings, Some(loaded.config)),
+        Err(findings) => (findings, None),
     };
-    let exit = if meant.is_some() { Exit::Done } else { Exit::Configuration };
-    let meant = meant.unwrap_or_default();
+    let exit = if config.is_some() { Exit::Done } else { Exit::Configuration };
+    let settings = config.as_ref().map(|config| EffectiveSettings::of(config, &build));
+    let settings = settings.unwrap_or_default();
     if arguments.json {
-        let findings: Vec<Value> = found.iter().map(diagnostic).collect();
-        say(meant.json(findings));
+        say(settings.json(findings.iter().map(diagnostic).collect()));
         return Ok(exit);
     }
-    if !found.is_empty() {
-        say(found.render(host::is_terminal()));
+    if !findings.is_empty() {
+        say(findings.render(host::is_terminal()));
     }
-    meant.tenants.iter().for_each(say);
-    meant.handlers.iter().for_each(say);
-    meant.subscriptions.iter().for_each(say);
-    say(format!("{} errors, {} warnings", found.errors(), found.warnings()));
+    if arguments.verbose {
+        settings.tenants.iter().for_each(say);
+        settings.handlers.iter().for_each(say);
+    }
+    for one in &settings.subscriptions {
+        say(one);
+        let rows = one.rows().into_iter().filter(|_| arguments.verbose);
+        rows.for_each(|(name, value)| say(format!("  {name:<22}{value}")));
+    }
+    say(format!("{} errors, {} warnings", findings.errors(), findings.warnings()));
     Ok(exit)
 }
 
-/// What a sound configuration means.
+/// All settings of a valid configuration, including defaults.
 #[derive(Default)]
-struct Meant {
-    tenants: Vec<TenantTerms>,
-    handlers: Vec<HandlerTerms>,
-    subscriptions: Vec<Effective>,
+struct EffectiveSettings<'a> {
+    tenants: Vec<EffectiveTenant>,
+    handlers: Vec<EffectiveHandler>,
+    subscriptions: Vec<Effective<'a>>,
 }
 
-impl Meant {
-    fn of(config: &Config, build: &pumphouse_config::Build) -> Self {
+impl<'a> EffectiveSettings<'a> {
+    fn of(config: &'a Config, build: &'a pumphouse_config::Build) -> Self {
+        let (tenants, handlers) = (config.tenants.keys(), config.handlers.keys());
         Self {
-            tenants: config.tenants.keys().filter_map(|name| config.tenant_terms(name)).collect(),
-            handlers: config
-                .handlers
-                .keys()
-                .filter_map(|name| config.handler_terms(name))
-                .collect(),
+            tenants: tenants.filter_map(|name| config.tenant_terms(name)).collect(),
+            handlers: handlers.filter_map(|name| config.handler_terms(name)).collect(),
             subscriptions: config.effective(build),
         }
     }
 
     fn json(&self, findings: Vec<Value>) -> Value {
-        let tenants: Vec<Value> = self.tenants.iter().map(tenant).collect();
-        let handlers: Vec<Value> = self.handlers.iter().map(handler).collect();
-        let subscriptions: Vec<Value> = self.subscriptions.iter().map(subscription).collect();
         json!({
             "findings": findings,
-            "tenants": tenants,
-            "handlers": handlers,
-            "subscriptions": subscriptions,
+            "tenants": self.tenants.iter().map(tenant).collect::<Vec<_>>(),
+            "handlers": self.handlers.iter().map(handler).collect::<Vec<_>>(),
+            "subscriptions": self.subscriptions.iter().map(subscription).collect::<Vec<_>>(),
         })
     }
 }
 
-fn tenant(one: &TenantTerms) -> Value {
+fn tenant(one: &EffectiveTenant) -> Value {
     json!({ "tenant": one.name, "handlers": one.handlers, "limits": limits(&one.limits) })
 }
 
-fn handler(one: &HandlerTerms) -> Value {
+fn handler(one: &EffectiveHandler) -> Value {
     json!({
         "handler": one.name,
         "component": one.component,
-        "runtime": one.runtime,
+        "instances": one.instances,
         "limits": limits(&one.limits),
         "grants": one.grants,
     })
@@ -90,11 +90,9 @@ fn diagnostic(one: &Diagnostic) -> Value {
     )
 }
 
-fn subscription(one: &Effective) -> Value {
+fn subscription(one: &Effective<'_>) -> Value {
     let mut fields: serde_json::Map<String, Value> =
         one.rows().into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
-    fields.insert("subscription".to_owned(), one.subscription.clone().into());
-    let lease = u64::try_from(one.lease.length().as_millis()).unwrap_or(u64::MAX);
-    fields.insert("lease_ms".to_owned(), lease.into());
+    fields.insert("subscription".to_owned(), one.subscription.name.clone().into());
     Value::Object(fields)
 }

@@ -1,4 +1,4 @@
-//! A running host, asked over its admin listener.
+//! Calls the admin interface of a running host.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,7 +12,7 @@ use ureq::Agent;
 use crate::exit::Exit;
 use crate::host;
 
-/// The longest that one question may take. Publishing waits for the disk.
+/// Maximum duration of a request. Publishing waits for the disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Client {
@@ -21,7 +21,8 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// The host at this address, else the one of this configuration file; how to end where neither says one.
+    /// Connects to the given address, or to the host of the configuration file. Returns the exit code if neither is
+    /// usable.
     pub(crate) fn found(
         admin: Option<SocketAddr>,
         config: Option<&Path>,
@@ -36,7 +37,6 @@ impl Client {
         }
     }
 
-    /// The host of this configuration.
     pub(crate) fn of(config: &Config) -> Result<Self> {
         let Some(listen) = config.host.admin_listen else {
             bail!("the configuration has admin.listen = \"off\": a running host can't be asked");
@@ -44,11 +44,10 @@ impl Client {
         Ok(Self::at(listen))
     }
 
-    /// The host that listens there.
     pub(crate) fn at(listen: SocketAddr) -> Self {
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
-            // An error's body says what went wrong.
+            // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
             .build()
             .into();

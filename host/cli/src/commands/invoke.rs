@@ -1,4 +1,4 @@
-//! `pumphouse invoke`: one message through the sandbox, without a broker.
+//! `pumphouse invoke`: calls a handler once, without a broker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,10 +10,9 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use pumphouse_config::Secret;
 use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{Count, Ended, Message, Outcome, Timestamp};
+use pumphouse_contract::{CallReport, Count, Message, Outcome, Timestamp};
 use pumphouse_sandbox::{
-    Compiling, Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, Limits, Sandbox,
-    SandboxSettings, SecretText,
+    Compiling, Grants, HandlerSpec, HttpGrant, Limits, Sandbox, SandboxSettings, SecretText,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -23,7 +22,7 @@ use crate::commands::{pair, read};
 use crate::exit::{Exit, say};
 use crate::host;
 
-/// A message as a file says it.
+/// The message file's format.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Described {
@@ -84,7 +83,7 @@ fn invocation(arguments: &Invoke) -> Result<Invocation> {
     })
 }
 
-async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(Ended, String)> {
+async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport, String)> {
     let settings: BTreeMap<String, String> =
         arguments.settings.iter().map(|text| pair(text)).collect::<Result<_>>()?;
     let memory = arguments.memory.saturating_mul(1 << 20);
@@ -112,18 +111,18 @@ async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(Ended, Stri
         compiling: Compiling::Worker(host::compile_worker()),
         ..SandboxSettings::default()
     })?;
-    let version = sandbox.load(spec).await?.begin();
+    let version = sandbox.load(spec).await?.version();
     Ok((version.call(invocation).await, version.digest().to_owned()))
 }
 
-/// Each `NAME=env:VARIABLE` or `NAME=file:PATH`.
+/// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.
 fn secrets(written: &[String]) -> Result<BTreeMap<String, SecretText>> {
     let references = written.iter().map(|text| {
         let (name, from) = pair(text)?;
         let secret = match from.split_once(':') {
             Some(("env", variable)) => Secret::Env(variable.to_owned()),
             Some(("file", path)) => Secret::File(path.into()),
-            // What stands there may be the secret itself.
+            // Don't print the value, because it may be the secret itself.
             _ => bail!("--secret {name}=… names no secret: write env:VARIABLE or file:PATH"),
         };
         Ok((name, secret))
@@ -131,33 +130,20 @@ fn secrets(written: &[String]) -> Result<BTreeMap<String, SecretText>> {
     host::grants::secrets(&references.collect::<Result<_>>()?)
 }
 
-/// The hosts that may be asked, all with the same methods.
+/// The hosts that the handler may call. All allow the same methods.
 fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
-    let rules = arguments.http.iter().map(|host| rule(host, arguments));
-    let rules: Vec<HttpRule> = rules.collect::<Result<_>>()?;
-    Ok((!rules.is_empty()).then_some(HttpGrant { rules, ..HttpGrant::default() }))
+    let methods: Vec<String> =
+        arguments.methods.iter().map(|method| method.to_ascii_uppercase()).collect();
+    let grant = |host: &String| {
+        let endpoint = host.parse().with_context(|| format!("--http {host}"))?;
+        let methods = methods.clone();
+        Ok(pumphouse_config::HttpGrant { endpoint, methods, private: arguments.private })
+    };
+    let grants: Vec<_> = arguments.http.iter().map(grant).collect::<Result<_>>()?;
+    host::grants::http(&grants, Duration::from_millis(arguments.deadline))
 }
 
-fn rule(text: &str, arguments: &Invoke) -> Result<HttpRule> {
-    let (scheme, rest) = match text.split_once("://") {
-        Some(("http", rest)) => (HttpScheme::Http, rest),
-        Some(("https", rest)) => (HttpScheme::Https, rest),
-        Some((other, _)) => bail!("--http {text}: {other} is neither http nor https"),
-        None => (HttpScheme::Https, text),
-    };
-    let (host, port) = match rest.rsplit_once(':') {
-        Some((host, port)) if !host.contains(':') || host.ends_with(']') => {
-            let port = port.parse().with_context(|| format!("--http {text}: {port} is no port"))?;
-            (host, port)
-        }
-        Some(_) | None => (rest, scheme.port()),
-    };
-    let host = HttpHost::parse(host).with_context(|| format!("--http {text}"))?;
-    let methods = arguments.methods.iter().map(|method| method.to_ascii_uppercase()).collect();
-    Ok(HttpRule { scheme, host, port, methods, private: arguments.private })
-}
-
-fn describe(ended: &Ended, digest: &str) -> Value {
+fn describe(ended: &CallReport, digest: &str) -> Value {
     let mut answer = match &ended.result {
         Ok(Outcome::Ack) => json!({ "outcome": "ack" }),
         Ok(Outcome::Defer(after)) => {

@@ -1,4 +1,4 @@
-//! One file a command.
+//! The commands, one per file.
 
 mod check;
 mod client;
@@ -8,6 +8,7 @@ mod peek;
 mod publish;
 mod run;
 mod status;
+mod table;
 mod tenants;
 mod wrap;
 
@@ -49,14 +50,14 @@ pub(crate) fn completions(arguments: &Completions) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// `NAME=VALUE` as its two parts.
+/// Splits `NAME=VALUE`.
 fn pair(text: &str) -> Result<(String, String)> {
     let (name, value) =
         text.split_once('=').with_context(|| format!("{text:?} is not NAME=VALUE"))?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// The bytes of a file, or of standard input for `-`.
+/// Reads a file, or standard input for `-`.
 fn read(path: &std::path::Path) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if path.as_os_str() == "-" {

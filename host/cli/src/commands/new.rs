@@ -1,4 +1,4 @@
-//! `pumphouse new`: a handler project that builds and passes its own test.
+//! `pumphouse new`: creates a handler project that builds and passes its test.
 
 mod projects;
 
@@ -11,7 +11,7 @@ use crate::exit::{Exit, say};
 
 use self::projects::Project;
 
-/// Names that cargo refuses, or that would stand for something else in the project.
+/// Names that cargo rejects or that have another meaning in the project.
 const TAKEN: [&str; 16] = [
     "alloc",
     "core",
@@ -45,7 +45,7 @@ pub(crate) fn new(arguments: &New) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// A name that cargo, the file system and the configuration all take.
+/// Checks that cargo, the file system and the configuration accept the name.
 fn checked(name: &str) -> Result<&str> {
     let starts = name.starts_with(|c: char| c.is_ascii_lowercase());
     let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
@@ -67,7 +67,7 @@ fn write(path: &Path, text: &str) -> Result<()> {
     std::fs::write(path, text).with_context(|| format!("{} can't be written", path.display()))
 }
 
-/// The commands, each with what it is for.
+/// The next commands, each with an explanation.
 fn instructions(folder: &Path, steps: &[(String, &str)]) -> String {
     let folder = folder.display();
     let widest = steps.iter().map(|(command, _)| command.len()).max().unwrap_or(0).min(56);
@@ -78,7 +78,7 @@ fn instructions(folder: &Path, steps: &[(String, &str)]) -> String {
             about => format!("  {command:widest$}   # {about}\n"),
         })
         .collect();
-    format!("made {folder}\n\n  cd {folder}\n{lines}\nREADME.md there says how to deploy it.")
+    format!("created {folder}\n\n  cd {folder}\n{lines}\nREADME.md says how to deploy it.")
 }
 
 #[cfg(test)]

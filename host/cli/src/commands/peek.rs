@@ -1,4 +1,4 @@
-//! `pumphouse peek`: what waits in an embedded queue.
+//! `pumphouse peek`: shows the messages in an embedded queue.
 
 use anyhow::{Result, bail};
 use serde_json::Value;
@@ -40,7 +40,7 @@ fn show(message: &Value) {
     say(format!("  {}", body.map_or_else(|| format!("base64 {}", text("body_base64")), plain)));
 }
 
-/// Text without its quotes, and without what could play tricks on a terminal.
+/// Text without quotation marks, and with control characters escaped to protect the terminal.
 fn plain(value: &Value) -> String {
     let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     text.chars()

@@ -1,4 +1,4 @@
-//! `pumphouse publish`: messages for the source of a subscription.
+//! `pumphouse publish`: publishes messages to a subscription's source.
 
 use std::io::BufRead;
 
@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use pumphouse_config::{Config, Place};
-use pumphouse_contract::copy::reserved_in;
+use pumphouse_contract::copy::reserved_names;
 use pumphouse_contract::{Headers, Outgoing};
 use serde_json::{Value, json};
 
@@ -54,7 +54,7 @@ fn template(arguments: &Publish) -> Result<Outgoing> {
     let headers: Vec<(String, String)> =
         arguments.headers.iter().map(|text| pair(text)).collect::<Result<_>>()?;
     let headers: Headers = headers.into_iter().collect();
-    let reserved = reserved_in(&headers);
+    let reserved = reserved_names(&headers);
     if !reserved.is_empty() {
         bail!("headers of these names belong to rejected copies: {}", reserved.join(", "));
     }
@@ -66,7 +66,7 @@ fn template(arguments: &Publish) -> Result<Outgoing> {
     })
 }
 
-/// The bodies, one after another, so that a long input needs no memory.
+/// Yields one body at a time, so that long input isn't kept in memory.
 fn bodies(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Vec<u8>>>>> {
     if arguments.lines {
         let lines = std::io::stdin().lock().split(b'\n');
@@ -80,11 +80,10 @@ fn bodies(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Vec<u8>>
     Ok(Box::new(std::iter::once(Ok(body))))
 }
 
-/// The way to the source.
 enum Publisher {
-    /// Through the running host, which alone may open its store.
+    /// Through the running host, because only it can open its store.
     Host { client: Client, queue: String },
-    /// Straight to the broker.
+    /// Directly to the broker.
     Broker {
         runtime: tokio::runtime::Runtime,
         sink: std::sync::Arc<dyn pumphouse_contract::ports::Sink>,
@@ -119,7 +118,7 @@ impl Publisher {
 }
 
 impl Drop for Publisher {
-    /// Also where a message failed: a client may have threads of its own.
+    /// Closes the clients even after an error, because some have threads.
     fn drop(&mut self) {
         if let Self::Broker { runtime, transports, .. } = self {
             runtime.block_on(transports.close());

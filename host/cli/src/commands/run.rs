@@ -1,4 +1,4 @@
-//! `pumphouse run`: the host, until it is told to stop.
+//! `pumphouse run`: runs the host until a signal stops it.
 
 use anyhow::Result;
 
@@ -7,13 +7,13 @@ use crate::exit::Exit;
 use crate::host;
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
-    // Before the file is read: what is saved during the start is seen afterwards.
+    // Create the watch before reading the file, so that it notices changes during the start.
     let watch = host::Watch::new(arguments.config.clone());
     let Some(loaded) = host::load_with_warnings(&arguments.config) else {
         return Ok(Exit::Configuration);
     };
     host::log(&loaded.config)?;
-    // Guests have a runtime of their own; this one is for everything that must stay on time.
+    // Handlers run on a separate runtime, so they can't delay the tasks on this one.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_name("pumphouse-io")
         .enable_all()

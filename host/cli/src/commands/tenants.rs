@@ -1,28 +1,15 @@
-//! `pumphouse tenants`: what the tenants of a running host have used, or the handlers of one.
+//! `pumphouse tenants`: shows the usage of a running host's tenants, or of one tenant's handlers.
 
 use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::args::Tenants;
 use crate::commands::client::Client;
+use crate::commands::table::{Column, table};
 use crate::exit::{Exit, say};
 
-/// How many are asked for at once.
+/// Number of entries per request.
 const PAGE: usize = 1_000;
-
-/// The columns after the name.
-const COLUMNS: [&str; 10] = [
-    "CALLS",
-    "FAULTS",
-    "CPU s",
-    "WAITED s",
-    "MEMORY",
-    "HOST CALLS",
-    "BYTES IN",
-    "BYTES OUT",
-    "LOG LOST",
-    "NOTES",
-];
 
 pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     let client = match Client::found(arguments.admin, arguments.config.as_deref())? {
@@ -38,14 +25,21 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         say(json!({ list: all }));
         return Ok(Exit::Done);
     }
-    let heading = if list == "handlers" { "HANDLER" } else { "TENANT" };
-    let head = std::iter::once(heading).chain(COLUMNS).map(str::to_owned).collect();
-    let rows = std::iter::once(head).chain(all.iter().map(row)).collect();
-    table(rows).iter().for_each(say);
+    let name = Column::Left(if list == "handlers" { "HANDLER" } else { "TENANT" });
+    let columns = [
+        name,
+        Column::Right("CALLS"),
+        Column::Right("FAULTS"),
+        Column::Right("CPU"),
+        Column::Right("WAITED"),
+        Column::Right("MEMORY"),
+        Column::Left("NOTES"),
+    ];
+    say(table(&columns, &all.iter().map(row).collect::<Vec<_>>()));
     Ok(Exit::Done)
 }
 
-/// Every page of a list.
+/// Reads all pages of a list.
 fn pages(client: &Client, path: &str, list: &str) -> Result<Vec<Value>> {
     let mut all = Vec::new();
     let mut after = String::new();
@@ -60,11 +54,11 @@ fn pages(client: &Client, path: &str, list: &str) -> Result<Vec<Value>> {
 }
 
 fn row(one: &Value) -> Vec<String> {
-    let account = |name: &str| one.pointer(&format!("/account/{name}"));
-    let number = |name: &str| account(name).and_then(Value::as_u64).unwrap_or_default();
+    let usage = |name: &str| one.pointer(&format!("/usage/{name}"));
+    let number = |name: &str| usage(name).and_then(Value::as_u64).unwrap_or_default();
     let seconds =
-        |name: &str| format!("{:.3}", account(name).and_then(Value::as_f64).unwrap_or_default());
-    let faults = account("faults").and_then(Value::as_object).into_iter().flatten();
+        |name: &str| format!("{:.1}s", usage(name).and_then(Value::as_f64).unwrap_or_default());
+    let faults = usage("faults").and_then(Value::as_object).into_iter().flatten();
     let faults: u64 = faults.filter_map(|(_, faults)| faults.as_u64()).sum();
     let name = one.get("name").and_then(Value::as_str).unwrap_or_default();
     vec![
@@ -72,27 +66,30 @@ fn row(one: &Value) -> Vec<String> {
         number("calls").to_string(),
         faults.to_string(),
         seconds("cpu_seconds"),
-        seconds("waited_seconds"),
+        seconds("wait_seconds"),
         size(number("memory_peak_bytes")),
-        number("host_calls").to_string(),
-        size(number("bytes_in")),
-        size(number("bytes_out")),
-        number("log_dropped").to_string(),
         notes(one),
     ]
 }
 
-/// What is out of the ordinary.
 fn notes(one: &Value) -> String {
-    let trips = one.pointer("/account/limit_trips").and_then(Value::as_object);
-    let trips = trips.into_iter().flatten().map(|(limit, trips)| format!("limits.{limit}={trips}"));
-    let slowed = one.get("slowed").and_then(Value::as_bool).unwrap_or_default();
-    let problem = one.get("problem").and_then(Value::as_str).map(|_| "file refused".to_owned());
+    let trips = one.pointer("/usage/limit_trips").and_then(Value::as_object);
+    let trips = trips
+        .into_iter()
+        .flatten()
+        .map(|(limit, trips)| format!("{trips} times over limits.{limit}"));
+    let throttled = one.get("throttled").and_then(Value::as_bool).unwrap_or_default();
+    let problem =
+        one.get("problem").and_then(Value::as_str).map(|_| "new version rejected".to_owned());
     let problems = one.get("problems").and_then(Value::as_u64).filter(|problems| *problems > 0);
-    let problems = problems.map(|problems| format!("files refused={problems}"));
-    let slowed = slowed.then(|| "slowed".to_owned());
-    let all: Vec<String> = trips.chain(slowed).chain(problem).chain(problems).collect();
-    all.join(" ")
+    let problems = problems.map(|problems| format!("{problems} new versions rejected"));
+    let dropped = one.pointer("/usage/log_dropped").and_then(Value::as_u64);
+    let dropped =
+        dropped.filter(|lines| *lines > 0).map(|lines| format!("{lines} log lines dropped"));
+    let throttled = throttled.then(|| "throttled".to_owned());
+    let all: Vec<String> =
+        trips.chain(dropped).chain(throttled).chain(problem).chain(problems).collect();
+    all.join(", ")
 }
 
 fn size(bytes: u64) -> String {
@@ -103,47 +100,21 @@ fn size(bytes: u64) -> String {
     }
 }
 
-/// The names to the left, the figures to the right, the notes as they are.
-fn table(rows: Vec<Vec<String>>) -> Vec<String> {
-    let width = |column: usize| {
-        rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max()
-    };
-    let widths: Vec<usize> = (0..=COLUMNS.len()).filter_map(width).collect();
-    let line = |row: &Vec<String>| {
-        let cells = row.iter().zip(&widths).enumerate().map(|(at, (cell, width))| {
-            if at == 0 || at == COLUMNS.len() {
-                format!("{cell:<width$}")
-            } else {
-                format!("{cell:>width$}")
-            }
-        });
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_table_shows_an_account_and_what_is_out_of_the_ordinary() {
+    fn a_row_shows_the_usage_and_what_needs_attention() {
         let one = json!({
-            "name": "acme", "slowed": true, "problems": 1,
-            "account": {
+            "name": "acme", "throttled": true, "problems": 1,
+            "usage": {
                 "calls": 12, "faults": { "memory": 2, "trap": 1 }, "limit_trips": { "memory": 2 },
-                "cpu_seconds": 1.5, "memory_peak_bytes": 1_572_864, "bytes_in": 100,
+                "cpu_seconds": 1.5, "memory_peak_bytes": 1_572_864, "log_dropped": 7,
             },
         });
-        let head = std::iter::once("TENANT").chain(COLUMNS).map(str::to_owned).collect();
-        let lines = table(vec![head, row(&one)]);
-        assert_eq!(
-            lines[0],
-            "TENANT  CALLS  FAULTS  CPU s  WAITED s  MEMORY  HOST CALLS  BYTES IN  BYTES OUT  LOG LOST  NOTES"
-        );
-        assert_eq!(
-            lines[1],
-            "acme       12       3  1.500     0.000  1.5MiB           0      100B         0B         0  limits.memory=2 slowed files refused=1"
-        );
+        let notes =
+            "2 times over limits.memory, 7 log lines dropped, throttled, 1 new versions rejected";
+        assert_eq!(row(&one), ["acme", "12", "3", "1.5s", "0.0s", "1.5MiB", notes]);
     }
 }

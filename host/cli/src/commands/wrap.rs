@@ -1,4 +1,4 @@
-//! `pumphouse wrap`: a component of the module that a compiler of C or Go makes.
+//! `pumphouse wrap`: turns a module from a C or Go compiler into a component.
 
 use std::path::Path;
 
@@ -14,21 +14,12 @@ use crate::args::Wrap;
 use crate::commands::read;
 use crate::exit::{Exit, say};
 
-/// What a module may be written against.
-const PACKAGES: [(&str, &str); 5] = [
+/// The interfaces that a module may use. The component imports only those that the module imports.
+const PACKAGES: [(&str, &str); 3] = [
     ("config.wit", include_str!("../../../../wit/deps/config/config.wit")),
     ("logging.wit", include_str!("../../../../wit/deps/logging/logging.wit")),
-    ("secrets.wit", include_str!("../../../../wit/deps/secrets/secrets.wit")),
     ("handler.wit", include_str!("../../../../wit/handler.wit")),
-    ("wrapped.wit", WORLD),
 ];
-
-/// What is imported here and not by the module is not imported by the component.
-const WORLD: &str = "package local:wrapped;
-world wrapped {
-    include pumphouse:handler/handler@1.0.0;
-    import pumphouse:secrets/store@1.0.0;
-}";
 
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
@@ -44,7 +35,7 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// The component of a module whose exports are named as the canonical ABI has it. It imports what the module does.
+/// Creates a component from a module that uses the canonical ABI's export names.
 fn component(mut module: Vec<u8>) -> Result<Vec<u8>> {
     match (module.get(..4), module.get(4..8)) {
         (Some(MAGIC), Some(CORE_MODULE)) => {}

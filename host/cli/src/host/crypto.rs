@@ -1,11 +1,11 @@
-//! The cryptography of TLS, chosen once for the whole process.
+//! Chooses the TLS cryptography for the whole process.
 
-/// Names ring. The clients bring two implementations into one build, and a TLS configuration that is made while
-/// none is named panics then. So this is the first thing that the process does.
+/// Selects `ring`. The broker clients compile in two implementations, and creating a TLS configuration panics if none
+/// is selected. Call this first in the process.
 pub(crate) fn choose() {
     #[cfg(any(feature = "sqs", feature = "pubsub", feature = "rocketmq"))]
     {
-        // Refused where one was named before, which is as good.
+        // An error means that one is already selected, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
     }
 }

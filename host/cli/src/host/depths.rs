@@ -1,4 +1,4 @@
-//! How full the rejection destinations are, asked now and then (S-7).
+//! Measures the depth of the rejection destinations (S-7).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +10,12 @@ use pumphouse_telemetry::Metrics;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks.
 const EVERY: Duration = Duration::from_secs(15);
-/// What one question may take.
+/// Maximum duration of one request.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Looks at a subscription's destinations until it is stopped. A destination that can't be asked is not shown as
-/// empty: its last depth stands, and the failure of publishing to it has a metric of its own.
+/// Measures a subscription's destinations until `stop` is cancelled. If a request fails, the metric keeps the last
+/// depth instead of showing an empty destination. Failures to publish there have a separate metric.
 pub(crate) async fn watch(
     subscription: String,
     sinks: Sinks,

@@ -1,12 +1,13 @@
-//! From what the configuration grants to what the sandbox gives.
+//! Converts grants from the configuration for the sandbox.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
-use pumphouse_config::{HandlerConfig, HttpLimits, Secret, Setting};
+use pumphouse_config::{HandlerConfig, Secret, Setting};
 use pumphouse_sandbox::{Grants, HttpGrant, HttpHost, HttpRule, HttpScheme, SecretText};
 
-/// What a handler is granted, with the values of its secrets. Reads files: not for the async runtime.
+/// The grants of a handler, including the values of its secrets. Reads files, so don't call it in async code.
 pub(crate) fn of(handler: &HandlerConfig) -> Result<Grants> {
     let grants = &handler.grants;
     Ok(Grants {
@@ -14,11 +15,11 @@ pub(crate) fn of(handler: &HandlerConfig) -> Result<Grants> {
         config: settings(&grants.config)?,
         config_references: references(&grants.config),
         secrets: secrets(&grants.secrets)?,
-        http: http(&grants.http, handler.limits.http)?,
+        http: http(&grants.http, handler.limits.deadline)?,
     })
 }
 
-/// Without any setting the interface is not granted.
+/// `None` if there are no settings. The handler then can't import the interface.
 fn settings(settings: &BTreeMap<String, Setting>) -> Result<Option<BTreeMap<String, String>>> {
     let resolve = |(name, setting): (&String, &Setting)| {
         let value = setting.resolve().with_context(|| format!("grants.config.{name}"))?;
@@ -41,29 +42,27 @@ pub(crate) fn secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<Str
     secrets.iter().map(resolve).collect()
 }
 
-/// Without any host the interface is not granted.
-fn http(rules: &[pumphouse_config::HttpGrant], limits: HttpLimits) -> Result<Option<HttpGrant>> {
-    if rules.is_empty() {
+/// `None` if no host is allowed. The handler then can't import the interface.
+pub(crate) fn http(
+    grants: &[pumphouse_config::HttpGrant],
+    deadline: Duration,
+) -> Result<Option<HttpGrant>> {
+    if grants.is_empty() {
         return Ok(None);
     }
-    Ok(Some(HttpGrant {
-        rules: rules.iter().map(rule).collect::<Result<_>>()?,
-        timeout: limits.time,
-        request_bytes: limits.request_bytes,
-        response_bytes: limits.response_bytes,
-        concurrency: limits.calls as usize,
-    }))
+    let rules = grants.iter().map(rule).collect::<Result<_>>()?;
+    Ok(Some(HttpGrant { rules, timeout: deadline, ..HttpGrant::default() }))
 }
 
 fn rule(grant: &pumphouse_config::HttpGrant) -> Result<HttpRule> {
-    let scheme = match grant.scheme {
-        pumphouse_config::HttpScheme::Https => HttpScheme::Https,
-        pumphouse_config::HttpScheme::Http => HttpScheme::Http,
-    };
+    let endpoint = &grant.endpoint;
     Ok(HttpRule {
-        scheme,
-        host: HttpHost::parse(&grant.host).context("grants.http")?,
-        port: grant.port.unwrap_or(scheme.port()),
+        scheme: match endpoint.scheme {
+            pumphouse_config::HttpScheme::Https => HttpScheme::Https,
+            pumphouse_config::HttpScheme::Http => HttpScheme::Http,
+        },
+        host: HttpHost::parse(&endpoint.host).context("grants.http")?,
+        port: endpoint.port,
         methods: grant.methods.clone(),
         private: grant.private,
     })

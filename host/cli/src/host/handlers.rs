@@ -1,81 +1,81 @@
-//! From what the configuration says of tenants and handlers to what the sandbox loads.
+//! Converts tenants and handlers from the configuration, and loads them into the sandbox.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use futures_util::StreamExt;
 use futures_util::stream;
-use pumphouse_config::{Config, HandlerConfig, Reuse, Share};
+use pumphouse_config::{Config, HandlerConfig, Tenant};
 use pumphouse_sandbox::{
-    CompileWorker, Compiling, HandlerSpec, Instances, Limits, LoadedHandler, Runtime, Sandbox,
+    CompileWorker, Compiling, Fallback, HandlerSpec, Instances, Limits, LoadedHandler, Sandbox,
     SandboxSettings, TenantLimits,
 };
 
 use crate::host::grants;
 
-/// How many handlers are loaded side by side.
+/// Maximum number of handlers that are loaded concurrently.
 const LOADED_AT_ONCE: usize = 64;
+/// How long a start or reload waits for components. One that compiles slowly must not delay the other handlers.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The handlers by full name.
+/// Loaded handlers by full name.
 pub(crate) type Loaded = BTreeMap<String, Arc<LoadedHandler>>;
 
 pub(crate) fn settings(config: &Config) -> SandboxSettings {
-    let defaults = SandboxSettings::default();
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
-        compiling: Compiling::Worker(CompileWorker {
-            memory: config.host.compile.memory_bytes,
-            ..compile_worker().within(config.host.compile.time)
-        }),
-        resident: config.host.resident_handlers as usize,
-        clock_resolution: config.host.clock_resolution,
-        http_trust: config.host.http_trust.iter().cloned().collect(),
-        guest_threads: config.host.guest_threads.map(|threads| threads as usize),
-        pool_slots: config.host.pool_slots as usize,
-        heavy_slots: config.host.heavy_slots as usize,
-        max_memory: config.largest_memory_bytes().max(defaults.max_memory),
-        max_table_elements: u64::from(config.largest_table_elements())
-            .max(defaults.max_table_elements),
-        ..defaults
+        compiling: Compiling::Worker(compile_worker()),
+        http_trust: config.host.http_ca_file.iter().cloned().collect(),
+        pool_slots: config.host.max_instances as usize,
+        heavy_slots: (config.host.max_instances as usize / 8).max(1),
+        max_memory: config.largest_memory_bytes(),
+        ..SandboxSettings::default()
     }
 }
 
-/// This very binary, started to compile one component.
+/// Starts this program again to compile a component in a separate process.
 pub(crate) fn compile_worker() -> CompileWorker {
     CompileWorker::this_program("compile-worker")
 }
 
-/// Gives these tenants what the configuration says they may use; one that it no longer names gets the defaults.
+/// Applies the limits of these tenants. A tenant that was removed from the configuration gets the defaults.
 pub(crate) fn set_tenants<'a>(
     sandbox: &Sandbox,
     config: &Config,
     names: impl IntoIterator<Item = &'a String>,
 ) {
     for name in names {
-        let share = config.tenants.get(name).map(|tenant| share(tenant.share));
-        sandbox.set_tenant(name, share.unwrap_or_default());
+        sandbox.set_tenant(name, config.tenants.get(name).map(tenant_limits).unwrap_or_default());
     }
 }
 
-fn share(share: Share) -> TenantLimits {
+fn tenant_limits(tenant: &Tenant) -> TenantLimits {
     TenantLimits {
-        weight: share.weight,
-        runnable: share.runnable as usize,
-        instances: share.instances.map(|most| most as usize),
-        log_bytes_per_second: share.log_bytes_per_second,
-        log_lines_per_second: share.log_lines_per_second.map(u64::from),
-        component_bytes: share.component_bytes,
-        handlers: share.handlers.map(|most| most as usize),
+        weight: tenant.share.weight,
+        max_running: tenant.share.max_running as usize,
+        instances: tenant.limits.concurrency.map(|limit| limit as usize),
+        log_bytes_per_second: tenant.share.log_bytes_per_second,
     }
 }
 
-/// Loads these handlers side by side; every one that can't be loaded is named.
-pub(crate) async fn load(sandbox: &Sandbox, config: &Config, names: &[String]) -> Result<Loaded> {
+/// Loads these handlers concurrently. If a component can't be used, its handler keeps the earlier version or has none
+/// yet. Fails if the configuration of any handler is wrong, and names all of them.
+pub(crate) async fn load(
+    sandbox: &Sandbox,
+    config: &Config,
+    names: &[String],
+    before: &Loaded,
+) -> Result<Loaded> {
     let handlers = names.iter().filter_map(|name| config.handlers.get(name));
+    let began = Instant::now();
     let loads = handlers.map(|handler| async move {
-        let loaded = load_one(sandbox, handler.clone(), config.host.pool_slots).await;
+        let fallback = Fallback {
+            timeout: LOAD_TIMEOUT.saturating_sub(began.elapsed()),
+            version: before.get(&handler.name).and_then(|handler| handler.current()),
+        };
+        let loaded = load_one(sandbox, handler.clone(), config.host.max_instances, fallback).await;
         loaded
             .map(|loaded| (handler.name.clone(), loaded))
             .with_context(|| format!("handler {}", handler.name))
@@ -97,10 +97,11 @@ async fn load_one(
     sandbox: &Sandbox,
     handler: HandlerConfig,
     slots: u32,
+    fallback: Fallback,
 ) -> Result<Arc<LoadedHandler>> {
-    // The values of secrets may stand in files.
+    // This may read secrets from files.
     let spec = tokio::task::spawn_blocking(move || spec(&handler, slots)).await??;
-    Ok(sandbox.load(spec).await?)
+    Ok(sandbox.load_or_wait(spec, fallback).await?)
 }
 
 fn spec(handler: &HandlerConfig, slots: u32) -> Result<HandlerSpec> {
@@ -110,62 +111,14 @@ fn spec(handler: &HandlerConfig, slots: u32) -> Result<HandlerSpec> {
         component: handler.component.clone(),
         limits: Limits {
             memory: limits.memory_bytes,
-            table_elements: u64::from(limits.table_elements),
             cpu: limits.cpu,
             deadline: limits.deadline,
-            log_bytes: limits.log_bytes,
-            log_lines: u64::from(limits.log_lines),
-            result_bytes: limits.result_bytes,
             concurrency: limits.concurrency.unwrap_or(slots) as usize,
         },
         grants: grants::of(handler)?,
         watch: true,
-        runtime: match handler.runtime {
-            pumphouse_config::Runtime::Auto => Runtime::Auto,
-            pumphouse_config::Runtime::Lean => Runtime::Lean,
-            pumphouse_config::Runtime::Heavy => Runtime::Heavy,
-        },
-        instances: instances(handler.instances),
+        instances: handler
+            .reuse_instances
+            .map(|reuse| if reuse { Instances::REUSED } else { Instances::Fresh }),
     })
-}
-
-/// None where nothing is said: the runtime knows. A bound alone says that instances are used again.
-fn instances(said: Reuse) -> Option<Instances> {
-    let bounds = said.messages.is_some() || said.age.is_some() || said.idle.is_some();
-    match said.reuse {
-        Some(false) => Some(Instances::Fresh),
-        None if !bounds => None,
-        Some(true) | None => Some(reused(said)),
-    }
-}
-
-fn reused(said: Reuse) -> Instances {
-    let (messages, age, idle) = match Instances::REUSED {
-        Instances::Reused { messages, age, idle } => (messages, age, idle),
-        Instances::Fresh => (1, Duration::ZERO, 1),
-    };
-    Instances::Reused {
-        messages: said.messages.unwrap_or(messages),
-        age: said.age.unwrap_or(age),
-        idle: said.idle.map_or(idle, |most| most as usize),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// What is not said is as the runtime has it; a bound alone is enough to say that instances are used again.
-    #[test]
-    fn a_policy_is_what_is_said_over_the_runtimes_own() {
-        let said = Reuse::default();
-        assert_eq!(instances(said), None);
-        assert_eq!(instances(Reuse { reuse: Some(true), ..said }), Some(Instances::REUSED));
-        assert_eq!(instances(Reuse { reuse: Some(false), ..said }), Some(Instances::Fresh));
-        let one = Reuse { messages: Some(7), ..said };
-        let Some(Instances::Reused { messages, age, .. }) = instances(one) else {
-            panic!("{:?}", instances(one))
-        };
-        assert_eq!((messages, age), (7, Duration::from_secs(60)));
-    }
 }

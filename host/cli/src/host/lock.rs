@@ -1,4 +1,4 @@
-//! One host on a state directory.
+//! Ensures that only one host uses a state directory.
 
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
-/// Held as long as the host lives; the system lets go of it when the process ends, however it ends.
+/// A lock on the directory. The system releases it when the process ends, even after a crash.
 pub(crate) struct StateLock {
     file: File,
     path: PathBuf,
 }
 
 impl StateLock {
-    /// Makes the directory where it is not there, and takes it.
+    /// Locks the directory, and creates it if it doesn't exist.
     pub(crate) fn take(state: &Path) -> Result<Self> {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700);
@@ -39,8 +39,8 @@ impl StateLock {
         }
     }
 
-    /// Whether the directory is still the one that was taken. Where it was removed or replaced, what is stored goes
-    /// to files that nobody will find again, and another host may have taken the new one.
+    /// Whether the locked directory is still in place. If it was removed or replaced, everything the host stores is
+    /// lost, and another host may have locked the new directory.
     pub(crate) fn holds(&self) -> bool {
         let identity = |data: std::fs::Metadata| (data.dev(), data.ino());
         let held = self.file.metadata().map(identity);
@@ -61,7 +61,7 @@ mod tests {
         assert!(StateLock::take(&state).is_err(), "by one host at a time");
         std::fs::remove_dir_all(&state).expect("removed");
         assert!(!lock.holds());
-        let _other = StateLock::take(&state).expect("taken anew");
+        let _other = StateLock::take(&state).expect("taken again");
         assert!(!lock.holds());
     }
 }

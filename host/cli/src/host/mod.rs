@@ -1,6 +1,5 @@
-//! The host as a whole: what `run` starts, and what the other commands need of it.
+//! The host, as `run` starts it, and helpers for the other commands.
 
-mod account;
 mod crypto;
 mod depths;
 pub(crate) mod grants;
@@ -11,6 +10,7 @@ mod running;
 mod slot;
 mod start;
 mod transports;
+mod usage;
 mod view;
 
 use std::io::IsTerminal;
@@ -30,18 +30,18 @@ pub(crate) use reload::Watch;
 pub(crate) use start::run;
 pub(crate) use transports::{TRANSPORTS, Transports, build};
 
-/// The interface that handlers are built against.
+/// The interface that handlers implement.
 pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
 
-/// RocketMQ's client and the crates beneath it report each failed request as two errors, a dozen a second while a
-/// broker is away; the transport says what of it matters. `RUST_LOG=info,rocketmq=info` gets at them.
+/// RocketMQ's client logs every failed request as two errors, about a dozen per second while a broker is unavailable.
+/// The transport logs what matters. Use `RUST_LOG=info,rocketmq=info` to see the client's log.
 const QUIET: &str = "rocketmq=off";
 
 pub(crate) fn is_terminal() -> bool {
     std::io::stdout().is_terminal()
 }
 
-/// The configuration, for a command that only needs what it says; what is wrong is printed.
+/// Loads the configuration for a command that doesn't report warnings. Prints errors.
 pub(crate) fn load(path: &Path) -> Option<Config> {
     match pumphouse_config::load(path, &build()) {
         Ok(loaded) => Some(loaded.config),
@@ -52,14 +52,14 @@ pub(crate) fn load(path: &Path) -> Option<Config> {
     }
 }
 
-/// The configuration with its warnings, which the caller says where they belong; errors are printed.
+/// Loads the configuration. The caller reports the warnings. Prints errors.
 pub(crate) fn load_with_warnings(path: &Path) -> Option<Loaded> {
     pumphouse_config::load(path, &build())
         .inspect_err(|found| warn(found.render(std::io::stderr().is_terminal())))
         .ok()
 }
 
-/// Logs as the configuration says.
+/// Sets up logging as configured.
 pub(crate) fn log(config: &Config) -> Result<()> {
     let format = match config.host.log.format {
         pumphouse_config::LogFormat::Auto => LogFormat::Auto,
@@ -70,8 +70,8 @@ pub(crate) fn log(config: &Config) -> Result<()> {
     Ok(init_logs(&LogSettings { format, filter, beneath: QUIET.to_owned() })?)
 }
 
-/// What is logged at this level. Libraries say no more than at info: a compiler's traces slow the start down by
-/// minutes, and an HTTP client's hold the bodies of messages. `RUST_LOG` gets at them.
+/// The log filter for this level. Libraries never log below `info`: the compiler's traces would delay the start by
+/// minutes, and an HTTP client's contain message bodies. `RUST_LOG` can override this.
 fn filter(level: &str) -> String {
     match level {
         "debug" | "trace" => format!("info,pumphouse={level}"),
@@ -79,13 +79,13 @@ fn filter(level: &str) -> String {
     }
 }
 
-/// Logs for a command that talks to a person.
+/// Sets up logging for interactive commands.
 pub(crate) fn log_plainly() -> Result<()> {
     let (format, beneath) = (LogFormat::Text, QUIET.to_owned());
     Ok(init_logs(&LogSettings { format, beneath, ..LogSettings::default() })?)
 }
 
-/// A sink for one place, for a command that publishes without a host, and what it closes afterwards.
+/// Opens a sink for a command that publishes without a host. The caller must close the transports afterwards.
 pub(crate) async fn sink_alone(
     config: &Config,
     place: &Place,

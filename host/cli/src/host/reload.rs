@@ -1,4 +1,4 @@
-//! A changed configuration: taken whole, or not at all (FR-31).
+//! Applies a changed configuration completely, or not at all.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -15,10 +15,10 @@ use crate::host::start::{Opened, open_all, say_findings};
 use crate::host::transports::build;
 use crate::host::view::View;
 
-/// Between two looks at the file.
+/// How often to check the file.
 pub(crate) const SCAN_EVERY: Duration = Duration::from_secs(1);
 
-/// What tells one state of a file from another without reading it. Links are followed.
+/// Identifies the state of a file without reading it. Follows links.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Mark {
     device: u64,
@@ -39,7 +39,7 @@ impl Mark {
     }
 }
 
-/// Sees when a file has changed, and has stood still since.
+/// Detects when a file has changed and is no longer being written.
 pub(crate) struct Watch {
     path: PathBuf,
     taken: Option<Mark>,
@@ -56,7 +56,7 @@ impl Watch {
         &self.path
     }
 
-    /// Whether the file is another one than was taken, and the same as at the last look.
+    /// Whether the file has changed since it was last loaded, but not since the last check.
     pub(crate) fn changed(&mut self) -> bool {
         let now = Mark::of(&self.path);
         let still = now == self.before;
@@ -69,7 +69,7 @@ impl Watch {
     }
 }
 
-/// Takes the file's configuration where it is sound and everything in it can be had; says why where not.
+/// Applies the configuration in the file. If anything in it is wrong, logs the problem and keeps the current one.
 pub(crate) async fn reload(
     path: &Path,
     common: &Common,
@@ -83,10 +83,7 @@ pub(crate) async fn reload(
         }
         Err(error) => {
             let why = format!("{error:#}");
-            tracing::error!(
-                problem = why,
-                "configuration on disk rejected; the one in force stays"
-            );
+            tracing::error!(problem = why, "configuration rejected");
             view.reject(Some(why));
             in_force
         }
@@ -101,13 +98,13 @@ async fn take(path: &Path, common: &Common, old: &InForce, view: &Arc<View>) -> 
         Ok(loaded) => loaded,
         Err(found) => bail!("{}", found.render(false).trim()),
     };
-    // A file that was emptied, or is still being written, must not end everything.
+    // The file may be empty by mistake or still being written. That must not stop all subscriptions.
     if loaded.config.subscriptions.is_empty() && !old.config.subscriptions.is_empty() {
         bail!("it has no subscription: stop the host where that is meant");
     }
     let changes = Config::changes(&old.config, &loaded.config);
     if changes.is_empty() {
-        tracing::info!("configuration on disk means the same as the one in force");
+        tracing::info!("configuration unchanged");
         return Ok(old.clone());
     }
     let (new, opened) = prepare(loaded.config, &changes, common, old).await?;
@@ -115,8 +112,8 @@ async fn take(path: &Path, common: &Common, old: &InForce, view: &Arc<View>) -> 
     Ok(new)
 }
 
-/// Everything that can fail happens here, before anything of the old configuration is touched: the places first,
-/// and the handlers, whose old versions a load replaces, last.
+/// Does everything that can fail before the old configuration is touched. Opens sources and destinations first, and
+/// loads handlers last, because that replaces their old versions.
 async fn prepare(
     config: Config,
     changes: &Changes,
@@ -125,9 +122,10 @@ async fn prepare(
 ) -> Result<(InForce, Vec<Opened>)> {
     let transports = old.transports.reopen(&config, &common.clock).await?;
     let opened = open_all(&fresh(&changes.subscriptions), &config, &transports).await?;
-    // A share decides what may be loaded: it holds from here on, or again the one before where nothing comes of it.
+    // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading fails.
     handlers::set_tenants(&common.sandbox, &config, &changes.tenants);
-    let loaded = handlers::load(&common.sandbox, &config, &fresh(&changes.handlers)).await;
+    let names = fresh(&changes.handlers);
+    let loaded = handlers::load(&common.sandbox, &config, &names, &old.handlers).await;
     let loaded = loaded.inspect_err(|_| {
         handlers::set_tenants(&common.sandbox, &old.config, &changes.tenants);
     })?;
@@ -138,7 +136,6 @@ async fn prepare(
     Ok((InForce::new(Arc::new(config), transports, handlers, Some(old)), opened))
 }
 
-/// What is begun anew.
 fn fresh(delta: &Delta) -> Vec<String> {
     delta.started.iter().chain(&delta.restarted).cloned().collect()
 }
@@ -153,7 +150,7 @@ async fn apply(
     let subscriptions = &changes.subscriptions;
     let names = || subscriptions.stopped.iter().chain(&subscriptions.restarted);
     let leaving: Vec<_> = names().filter_map(|name| view.get(name)).collect();
-    join_all(leaving.iter().map(|slot| slot.stop(common.grace))).await;
+    join_all(leaving.iter().map(|slot| slot.stop(common.shutdown_timeout))).await;
     names().for_each(|name| view.remove(name));
     view.show(new);
     view.open(opened, common, new);
@@ -173,10 +170,7 @@ fn say(changes: &Changes) {
         "configuration reloaded"
     );
     if !changes.at_restart.is_empty() {
-        tracing::warn!(
-            keys = changes.at_restart.join(", "),
-            "changed keys take hold when the host is started again"
-        );
+        tracing::warn!(keys = changes.at_restart.join(", "), "restart needed for changed settings");
     }
 }
 

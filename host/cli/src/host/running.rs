@@ -1,46 +1,51 @@
-//! A running host: its subscriptions, and how one is opened.
+//! Starts the subscriptions of a running host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use pumphouse_config::{Config, DeduplicationKey, Dispatch, Provision, UNCOUNTED};
+use pumphouse_config::{Config, DeduplicationKey, Provision, UNCOUNTED};
 use pumphouse_contract::findings::budget_unenforceable;
 use pumphouse_contract::ports::{Handler, State};
-use pumphouse_contract::{Backoff, Clock, Count, Jitter, Roll, SubscriptionFacts};
-use pumphouse_pump::{Deduplicate, KeySource, Pace, Pump, Settings, Subscription};
+use pumphouse_contract::{Backoff, Clock, Count, Jitter, JitterSample, SubscriptionFacts};
+use pumphouse_pump::{
+    CrashGuard, Deduplicate, KeySource, Pump, RateLimiter, Settings, SharedLimit, Subscription,
+};
 use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
-use tokio::sync::Semaphore;
 
 use crate::host::depths;
 use crate::host::handlers::Loaded;
 use crate::host::slot::Slot;
-use crate::host::transports::{OpenSource, Transports, WireError, Wired};
+use crate::host::transports::{OpenSource, SharedSinks, Transports, WireError, Wired};
 
-/// Between attempts to open a subscription whose broker is away.
+/// Delay between attempts to open a subscription while its broker is unavailable.
 const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Full };
-/// Between looks at whether a source is still there, and attempts to make it again.
+/// Delay between checks for a missing source, and between attempts to create it again.
 const FURNISH_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(2), max: Duration::from_secs(30), jitter: Jitter::Full };
-/// What one attempt may take.
+/// How often to check whether a handler has been loaded.
+const HANDLER_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum duration of one attempt to open a subscription.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The longest wait of one receive.
+/// Maximum time that a receive waits for messages.
 const RECEIVE_WAIT: Duration = Duration::from_secs(20);
-/// What a receive may take beyond its wait. Less than any transport's own bound, so that one that never returns is
-/// counted as a stall on each of them (FR-33).
+/// How much longer than its wait a receive may take. Shorter than every transport's own timeout, so that a request
+/// without an answer counts as a receive timeout.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
-/// What stays the same over every reload.
+/// Parts of the host that survive a reload.
 #[derive(Clone)]
 pub(crate) struct Common {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
     pub(crate) state: Arc<dyn State>,
     pub(crate) metrics: Metrics,
-    pub(crate) grace: Duration,
-    /// Subscriptions of which F-3 was said.
+    pub(crate) shutdown_timeout: Duration,
+    /// Locked while a message is handled that may have crashed the host before (C-17).
+    suspect_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Subscriptions for which finding F-3 was logged.
     said: Arc<Mutex<BTreeSet<String>>>,
 }
 
@@ -50,51 +55,58 @@ impl Common {
         sandbox: Sandbox,
         state: Arc<dyn State>,
         metrics: Metrics,
-        grace: Duration,
+        shutdown_timeout: Duration,
     ) -> Self {
-        Self { clock, sandbox, state, metrics, grace, said: Arc::default() }
+        Self {
+            clock,
+            sandbox,
+            state,
+            metrics,
+            shutdown_timeout,
+            suspect_lock: Arc::default(),
+            said: Arc::default(),
+        }
     }
 }
 
-/// One configuration in force.
+/// The active configuration with everything that was opened for it.
 #[derive(Clone)]
 pub(crate) struct InForce {
     pub(crate) config: Arc<Config>,
     pub(crate) transports: Transports,
     pub(crate) handlers: Loaded,
-    pub(crate) tenants: BTreeMap<String, Arc<Semaphore>>,
-    paces: BTreeMap<String, Arc<Pace>>,
+    /// The limits on concurrent calls, by the name of the tenant or handler.
+    limits: BTreeMap<String, Arc<SharedLimit>>,
+    rate_limiters: BTreeMap<String, Arc<RateLimiter>>,
+    facts: Vec<SubscriptionFacts>,
 }
 
 impl InForce {
-    /// With the permits and the pace of the tenants whose limit stays, so that it also holds over a reload.
+    /// Reuses existing concurrency limits and unchanged rate limiters, so that they also apply during the reload.
     pub(crate) fn new(
         config: Arc<Config>,
         transports: Transports,
         handlers: Loaded,
         before: Option<&Self>,
     ) -> Self {
-        let limited = config.tenants.values().filter_map(|tenant| {
-            let limit = tenant.limits.concurrency?;
-            let kept = before.and_then(|before| before.permits(&tenant.name, limit));
-            let permits = kept.unwrap_or_else(|| Arc::new(Semaphore::new(limit as usize)));
-            Some((tenant.name.clone(), permits))
+        let tenants = config.tenants.keys().map(|name| (name, config.concurrency_of(name)));
+        let own = config.handlers.values().map(|one| (&one.name, one.limits.concurrency));
+        let limited = tenants.chain(own).filter_map(|(name, limit)| {
+            let limit = limit? as usize;
+            let kept = before.and_then(|before| before.limits.get(name)).cloned();
+            kept.iter().for_each(|kept| kept.set_max(limit));
+            Some((name.clone(), kept.unwrap_or_else(|| Arc::new(SharedLimit::new(limit)))))
         });
-        let tenants = limited.collect();
+        let limits = limited.collect();
         let paced = config.tenants.keys().filter_map(|tenant| {
             let rate = config.rate_of(tenant)?;
-            let kept = before.and_then(|before| before.paces.get(tenant));
+            let kept = before.and_then(|before| before.rate_limiters.get(tenant));
             let kept = kept.filter(|pace| pace.per_second() == rate).cloned();
-            Some((tenant.clone(), kept.unwrap_or_else(|| Arc::new(Pace::new(rate)))))
+            Some((tenant.clone(), kept.unwrap_or_else(|| Arc::new(RateLimiter::new(rate)))))
         });
-        let paces = paced.collect();
-        Self { config, transports, handlers, tenants, paces }
-    }
-
-    /// The permits of a tenant, where its limit is still this one.
-    fn permits(&self, tenant: &str, limit: u32) -> Option<Arc<Semaphore>> {
-        let same = self.config.tenants.get(tenant)?.limits.concurrency == Some(limit);
-        self.tenants.get(tenant).filter(|_| same).cloned()
+        let rate_limiters = paced.collect();
+        let facts = config.facts();
+        Self { config, transports, handlers, limits, rate_limiters, facts }
     }
 
     fn find(&self, name: &str) -> Option<&pumphouse_config::Subscription> {
@@ -102,37 +114,38 @@ impl InForce {
     }
 }
 
-/// Opens a subscription's places, once.
+/// Tries once to open a subscription's source and destinations.
 pub(crate) async fn attempt(
     config: &Config,
     subscription: &pumphouse_config::Subscription,
     transports: &Transports,
+    shared: &SharedSinks,
 ) -> Result<Wired, WireError> {
-    let wired = transports.wire(config, subscription);
+    let wired = transports.wire(config, subscription, shared);
     tokio::time::timeout(OPEN_TIMEOUT, wired).await.unwrap_or_else(|_| {
         Err(WireError { away: true, text: "its broker did not answer in time".to_owned() })
     })
 }
 
-/// A subscription that is to be opened.
+/// Opens and starts one subscription.
 #[derive(Clone)]
 pub(crate) struct Opening {
     name: String,
     common: Common,
-    in_force: InForce,
+    in_force: Arc<InForce>,
 }
 
 impl Opening {
-    pub(crate) fn new(name: &str, common: &Common, in_force: &InForce) -> Self {
-        Self { name: name.to_owned(), common: common.clone(), in_force: in_force.clone() }
+    pub(crate) fn new(name: &str, common: &Common, in_force: &Arc<InForce>) -> Self {
+        Self { name: name.to_owned(), common: common.clone(), in_force: Arc::clone(in_force) }
     }
 
-    /// A slot for it. Where the broker is away, a task goes on trying until the slot is stopped.
+    /// Creates the subscription's slot. If the broker is unavailable, a task retries until the slot is stopped.
     pub(crate) fn slot(self, first: Result<Wired, WireError>) -> Arc<Slot> {
         let handler = self.in_force.find(&self.name).map(|one| one.handler.clone());
         let slot = Arc::new(Slot::new(&self.name, &handler.unwrap_or_default()));
         match first {
-            Ok(wired) => self.start(&slot, wired),
+            Ok(wired) => drop(tokio::spawn(self.start_with_handler(slot.clone(), wired))),
             Err(error) => {
                 self.report(&slot, &error);
                 tokio::spawn(self.keep_trying(slot.clone()));
@@ -141,18 +154,42 @@ impl Opening {
         slot
     }
 
+    /// Starts the pump when the handler has been loaded. Receiving earlier would cost the messages deliveries.
+    async fn start_with_handler(self, slot: Arc<Slot>, wired: Wired) {
+        while let Some(problem) = self.handler_problem() {
+            slot.waits(problem);
+            tokio::select! {
+                () = slot.stopping.cancelled() => return,
+                () = tokio::time::sleep(HANDLER_INTERVAL) => {}
+            }
+        }
+        self.start(&slot, wired);
+    }
+
+    /// Why the handler can't be called yet. `None` if it can.
+    fn handler_problem(&self) -> Option<String> {
+        let name = &self.in_force.find(&self.name)?.handler;
+        let handler = self.in_force.handlers.get(name)?;
+        if handler.current().is_some() {
+            return None;
+        }
+        let problem = handler.status().problem;
+        let problem = problem.unwrap_or_else(|| "its component is still being loaded".to_owned());
+        Some(format!("handler {name} can't be called: {problem}"))
+    }
+
     async fn keep_trying(self, slot: Arc<Slot>) {
         let mut failures = 0;
         loop {
-            let roll = Roll::new(0.5 + rand::random::<f64>() / 2.0);
+            let roll = JitterSample::new(0.5 + rand::random::<f64>() / 2.0);
             tokio::select! {
                 () = slot.stopping.cancelled() => return,
                 () = tokio::time::sleep(OPEN_BACKOFF.after(Count(failures), roll)) => {}
             }
             let Some(subscription) = self.in_force.find(&self.name) else { return };
-            let InForce { config, transports, .. } = &self.in_force;
-            match attempt(config, subscription, transports).await {
-                Ok(wired) => return self.start(&slot, wired),
+            let InForce { config, transports, .. } = &*self.in_force;
+            match attempt(config, subscription, transports, &SharedSinks::default()).await {
+                Ok(wired) => return self.start_with_handler(slot, wired).await,
                 Err(error) => self.report(&slot, &error),
             }
             failures = failures.saturating_add(1);
@@ -164,21 +201,22 @@ impl Opening {
             tracing::warn!(
                 subscription = self.name,
                 problem = error.text,
-                "subscription can't be opened; trying again with backoff"
+                "subscription not started"
             );
         }
     }
 
-    /// Under `create`, what vanished while the host ran is made again: an emulator that was started anew has nothing.
+    /// Creates the source again if it disappears while the host runs. For example, a restarted emulator is empty.
+    /// Only for sources with `provision = "create"`.
     async fn keep_furnished(self, slot: Arc<Slot>) {
         let mut failures = 0;
         loop {
-            let roll = Roll::new(0.5 + rand::random::<f64>() / 2.0);
+            let roll = JitterSample::new(0.5 + rand::random::<f64>() / 2.0);
             tokio::select! {
                 () = slot.stopping.cancelled() => return,
                 () = tokio::time::sleep(FURNISH_BACKOFF.after(Count(failures), roll)) => {}
             }
-            if !slot.misses_source() {
+            if !slot.is_source_missing() {
                 failures = 0;
                 continue;
             }
@@ -189,17 +227,17 @@ impl Opening {
 
     async fn furnish(&self) {
         let Some(subscription) = self.in_force.find(&self.name) else { return };
-        let InForce { config, transports, .. } = &self.in_force;
-        match attempt(config, subscription, transports).await {
-            // The pump has a source already, and finds that it is there again.
+        let InForce { config, transports, .. } = &*self.in_force;
+        match attempt(config, subscription, transports, &SharedSinks::default()).await {
+            // The running pump keeps its source, which works again now.
             Ok(_) => tracing::warn!(
                 subscription = self.name,
-                "the source was gone and is made again; what it held is lost"
+                "missing source created again: its messages are lost"
             ),
             Err(error) => tracing::debug!(
                 subscription = self.name,
                 problem = error.text,
-                "the source is gone and can't be made again; trying again with backoff"
+                "missing source not created"
             ),
         }
     }
@@ -210,18 +248,19 @@ impl Opening {
         let (metrics, stop) = (self.common.metrics.clone(), slot.stopping.clone());
         tokio::spawn(depths::watch(self.name.clone(), subscription.sinks.clone(), metrics, stop));
         slot.pump(subscription.source.clone(), || Pump::start(subscription));
-        let creates = self.in_force.find(&self.name).map(|one| one.provision);
-        if creates == Some(Provision::Create) {
+        let config = &self.in_force.config;
+        let source = self.in_force.find(&self.name).map(|one| &one.source);
+        if source.is_some_and(|source| config.provision_of(source) == Provision::Create) {
             tokio::spawn(self.clone().keep_furnished(slot.clone()));
         }
     }
 
-    /// F-3: the same text as the finding, with what the broker said, once for each subscription and process.
+    /// F-3: logs the finding with what the broker reported, once per subscription and process.
     fn say_unenforceable(&self, wired: &Wired) {
-        let facts = self.in_force.config.facts();
+        let facts = &self.in_force.facts;
         let one = facts.iter().find(|facts| facts.name == self.name);
         let one = one.map(|one| with_broker_facts(one, wired));
-        let Some(text) = one.and_then(|one| budget_unenforceable(&one, &facts)) else { return };
+        let Some(text) = one.and_then(|one| budget_unenforceable(&one, facts)) else { return };
         let mut said = self.common.said.lock().unwrap_or_else(PoisonError::into_inner);
         if said.insert(self.name.clone()) {
             tracing::warn!(subscription = self.name, rule = "F-3", finding = text, "finding");
@@ -243,32 +282,41 @@ impl Opening {
         Some(Subscription {
             name: one.name.as_str().into(),
             source_name: source.into(),
-            settings: self.settings(one, &wired)?,
+            settings: self.settings(one)?,
             source: wired.opened.source,
             handler: handler.clone() as Arc<dyn Handler>,
             sinks: wired.sinks,
             deduplicate: self.deduplicate(one),
-            tenant: self.in_force.tenants.get(&one.tenant).cloned(),
-            pace: self.in_force.paces.get(&one.tenant).cloned(),
+            crash_guard: Some(self.crash_guard(one)),
+            limits: self.limits(one),
+            rate_limiter: self.in_force.rate_limiters.get(&one.tenant).cloned(),
             observer,
             clock: self.common.clock.clone(),
         })
     }
 
-    fn settings(&self, one: &pumphouse_config::Subscription, wired: &Wired) -> Option<Settings> {
-        let linger = wired.opened.source.capabilities().settle_linger;
+    /// The limits of the handler and its tenant, in this order.
+    fn limits(&self, one: &pumphouse_config::Subscription) -> Vec<Arc<SharedLimit>> {
+        let names = [&one.handler, &one.tenant];
+        names.into_iter().filter_map(|name| self.in_force.limits.get(name).cloned()).collect()
+    }
+
+    fn crash_guard(&self, one: &pumphouse_config::Subscription) -> CrashGuard {
+        CrashGuard {
+            state: self.common.state.clone(),
+            scope: scope(one),
+            suspect_lock: self.common.suspect_lock.clone(),
+        }
+    }
+
+    fn settings(&self, one: &pumphouse_config::Subscription) -> Option<Settings> {
         Some(Settings {
-            dispatch: match one.dispatch {
-                Dispatch::Sequential => pumphouse_pump::Dispatch::Sequential,
-                Dispatch::Concurrent => {
-                    pumphouse_pump::Dispatch::Concurrent(one.concurrency as usize)
-                }
-            },
+            concurrency: one.concurrency as usize,
             policy: one.policy.clone(),
-            honours_copies: one.reads_copies,
-            lease: self.in_force.config.lease_of(one, linger)?,
-            // A drain waits for an open poll, and must have time left for what the poll brings.
-            receive_wait: RECEIVE_WAIT.min(self.common.grace / 2),
+            reads_dead_letters: one.reads_dead_letters,
+            lease: self.in_force.config.lease_of(one)?,
+            // A drain waits for the open receive request, and then needs time for the messages it returns.
+            receive_wait: RECEIVE_WAIT.min(self.common.shutdown_timeout / 2),
             receive_margin: RECEIVE_MARGIN,
         })
     }
@@ -277,7 +325,7 @@ impl Opening {
         let settings = one.deduplicate.as_ref()?;
         Some(Deduplicate {
             state: self.common.state.clone(),
-            scope: format!("{}/{}/{}", one.tenant, one.name, one.handler).into(),
+            scope: scope(one),
             key: match &settings.key {
                 DeduplicationKey::Id => KeySource::Id,
                 DeduplicationKey::Header(name) => KeySource::Header(name.clone()),
@@ -287,8 +335,13 @@ impl Opening {
     }
 }
 
-/// What the findings say of a subscription once its broker was asked (F-2, F-3, F-7). Whether the count advances is
-/// the source's word, not the configuration's: a policy may have been found, or be missing.
+/// Separates the subscription's entries in the state store from those of others.
+fn scope(one: &pumphouse_config::Subscription) -> Arc<str> {
+    format!("{}/{}/{}", one.tenant, one.name, one.handler).into()
+}
+
+/// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether deliveries are
+/// counted, not the configuration: the broker's dead-letter policy may differ from the configured one.
 pub(crate) fn with_broker_facts(facts: &SubscriptionFacts, wired: &Wired) -> SubscriptionFacts {
     let OpenSource { source, native_limit, advisory_limit, retention } = &wired.opened;
     let counts = source.capabilities().count_advances;
@@ -312,7 +365,7 @@ mod tests {
     const NATIVE: &str =
         "native = { max_delivery_attempts = 5, dead_letter.topic = \"orders-native\" }";
 
-    /// Under `assume` nobody is asked, so the endpoint need not be there.
+    /// With `assume`, nothing connects to the endpoint, so it needn't exist.
     fn config(native: &str) -> Config {
         let text = format!(
             "[pubsub]\nproject = \"demo\"\nendpoint = \"http://127.0.0.1:9\"\nprovision = \"assume\"\n[tenants.acme.handlers.orders]\ncomponent = \"orders.wasm\"\n[subscriptions.orders]\nsource.pubsub.subscription = \"orders-work\"\nhandler = \"acme/orders\"\nmax_deliveries = 3\ndead_letter.pubsub.topic = \"orders-dead\"\n{native}\n"
@@ -325,10 +378,12 @@ mod tests {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let transports = Transports::open(config, &clock).await.expect("a client");
         let subscription = config.subscriptions.first().expect("one");
-        attempt(config, subscription, &transports).await.expect("nothing was asked")
+        attempt(config, subscription, &transports, &SharedSinks::default())
+            .await
+            .expect("nothing was asked")
     }
 
-    /// F-3: with and without a policy, the source's word over the configuration's.
+    /// F-3: the source's report takes precedence over the configuration, with and without a policy.
     #[tokio::test]
     async fn f_3_the_source_says_whether_deliveries_are_counted() {
         let (with, without) = (config(NATIVE), config(""));
@@ -350,11 +405,11 @@ mod tests {
         }
     }
 
-    /// A pull's lease is its subscription's own, so the source must know it when it is made.
+    /// A pull uses the subscription's lease, so the source needs it when it is created.
     #[test]
     fn the_lease_is_that_of_the_handler_and_its_destinations() {
         let config = config(NATIVE);
-        let lease = config.lease_of(&config.subscriptions[0], Duration::from_millis(5));
-        assert_eq!(lease.map(|lease| lease.length()), Some(Duration::from_millis(58_005)));
+        let lease = config.lease_of(&config.subscriptions[0]);
+        assert_eq!(lease.map(|lease| lease.length()), Some(Duration::from_secs(40)));
     }
 }

@@ -1,4 +1,4 @@
-//! One subscription of a running host: waiting for its broker, or pumping.
+//! One subscription of a running host, with or without a running pump.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use pumphouse_pump::{Pump, Stopped};
 use tokio_util::sync::CancellationToken;
 
 enum State {
-    /// Its places could not be opened yet, and why.
+    /// Not started yet. Contains the problem, if there is one.
     Waiting(Option<String>),
     Pumping(Arc<Pump>, Arc<dyn Source>),
     Stopped,
@@ -18,7 +18,7 @@ pub(crate) struct Slot {
     name: String,
     handler: String,
     state: Mutex<State>,
-    /// Ends the waiting.
+    /// Cancelled when the subscription stops.
     pub(crate) stopping: CancellationToken,
 }
 
@@ -36,7 +36,7 @@ impl Slot {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The places could not be opened. Whether that is news.
+    /// Records why the subscription can't start. Returns whether the problem is new.
     pub(crate) fn waits(&self, problem: String) -> bool {
         match &mut *self.state() {
             State::Waiting(before) => before.replace(problem.clone()).as_ref() != Some(&problem),
@@ -44,7 +44,7 @@ impl Slot {
         }
     }
 
-    /// The pump is there. Starts it only where the slot was not stopped meanwhile.
+    /// Starts the pump, unless the slot was stopped in the meantime.
     pub(crate) fn pump(&self, source: Arc<dyn Source>, start: impl FnOnce() -> Pump) {
         let mut state = self.state();
         if matches!(*state, State::Waiting(_)) {
@@ -59,30 +59,30 @@ impl Slot {
         }
     }
 
-    /// Whether it pumps, and its source is not there.
-    pub(crate) fn misses_source(&self) -> bool {
-        self.pumping().is_some_and(|pump| pump.misses_source())
+    /// Whether the pump is running but its source doesn't exist.
+    pub(crate) fn is_source_missing(&self) -> bool {
+        self.pumping().is_some_and(|pump| pump.is_source_missing())
     }
 
-    /// Asks for no more messages.
+    /// Stops receiving messages.
     pub(crate) fn drain(&self) {
         if let Some(pump) = self.pumping() {
             pump.drain();
         }
     }
 
-    /// Drops the calls in progress.
-    pub(crate) fn cut(&self) {
+    /// Aborts the calls in progress.
+    pub(crate) fn abort(&self) {
         if let Some(pump) = self.pumping() {
-            pump.cut();
+            pump.abort();
         }
     }
 
-    /// Ends the waiting or the pump, within the grace.
-    pub(crate) async fn stop(&self, grace: Duration) -> Stopped {
+    /// Stops the subscription within the timeout.
+    pub(crate) async fn stop(&self, shutdown_timeout: Duration) -> Stopped {
         self.stopping.cancel();
         match self.pumping() {
-            Some(pump) => pump.stop(grace).await,
+            Some(pump) => pump.stop(shutdown_timeout).await,
             None => {
                 *self.state() = State::Stopped;
                 Stopped { clean: true }
@@ -90,7 +90,7 @@ impl Slot {
         }
     }
 
-    /// What it reads from; none where that could not be opened yet.
+    /// The source, if the pump was started.
     pub(crate) fn source(&self) -> Option<Arc<dyn Source>> {
         match &*self.state() {
             State::Pumping(_, source) => Some(source.clone()),

@@ -1,5 +1,6 @@
-//! From a configuration to a running host, and from a signal to its end.
+//! Starts the host, and stops it after a signal.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use pumphouse_config::{Code, Config, Loaded, Store};
 use pumphouse_contract::ports::{Handlers, State, Subscriptions, Tenants};
 use pumphouse_contract::{Clock, Rule, review};
 use pumphouse_pump::SystemClock;
-use pumphouse_sandbox::Sandbox;
+use pumphouse_sandbox::{Sandbox, SandboxSettings};
 use pumphouse_state::{MemoryState, SqliteState};
 use pumphouse_telemetry::Metrics;
 use tokio::net::TcpListener;
@@ -18,31 +19,29 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::exit::Exit;
-use crate::host::account;
 use crate::host::handlers;
 use crate::host::lock::StateLock;
 use crate::host::reload::{SCAN_EVERY, Watch, reload};
 use crate::host::running::{Common, InForce, attempt, with_broker_facts};
-use crate::host::transports::{Transports, WireError, Wired};
+use crate::host::transports::{SharedSinks, Transports, WireError, Wired};
+use crate::host::usage;
 use crate::host::view::View;
 
-/// A subscription with what came of opening it.
+/// A subscription's name, and the result of opening it.
 pub(crate) type Opened = (String, Result<Wired, WireError>);
 
-/// Runs until a signal ends it.
+/// Runs the host until a signal stops it.
 pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
-    // The first thing, so that a signal during a slow start is not the end of the process in mid-air.
+    // Listen for signals first, so that one during a slow start doesn't kill the process.
     let mut signals = Signals::new()?;
-    // F-3 is said when a subscription is opened: its broker may know better than the file.
+    // F-3 is logged when a subscription opens, because its broker may know more than the file.
     let said_later = Code::Rule(Rule::F3);
     for warning in loaded.warnings.iter().filter(|one| one.code != said_later) {
-        tracing::warn!(finding = %warning, "finding in the configuration");
+        tracing::warn!(finding = %warning, "configuration warning");
     }
     let config = Arc::new(loaded.config);
     if config.subscriptions.is_empty() {
-        tracing::warn!(
-            "the configuration has no subscription: there is nothing to do until it gets one"
-        );
+        tracing::warn!("no subscriptions configured");
     }
     let lock = StateLock::take(&config.host.state)?;
     let listener = admin_listener(&config).await?;
@@ -53,25 +52,21 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
     };
     let Started { common, in_force, view } = started;
     let admin = listener.map(|listener| serve_admin(listener, &common, &view, stop.clone()));
-    let accountant = in_force
-        .config
-        .host
-        .account_interval
-        .map(|every| tokio::spawn(account::keep(common.sandbox.clone(), every, stop.clone())));
+    let usage = tokio::spawn(usage::log(common.sandbox.clone(), stop.clone()));
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
         subscriptions = view.list().len(),
         handlers = in_force.handlers.len(),
-        "pumphouse is running"
+        "pumphouse started"
     );
     let in_force = watch_until_stopped(watch, &lock, &common, in_force, &view, &mut signals).await;
-    let clean = drain(&view, common.grace, &mut signals).await;
+    let clean = drain(&view, common.shutdown_timeout, &mut signals).await;
     stop.cancel();
-    for task in admin.into_iter().chain(accountant) {
+    for task in admin.into_iter().chain([usage]) {
         let _ = tokio::time::timeout(Duration::from_secs(2), task).await;
     }
     in_force.transports.close().await;
-    tracing::info!(clean, "pumphouse has stopped");
+    tracing::info!(clean, "pumphouse stopped");
     Ok(if clean && lock.holds() { Exit::Done } else { Exit::Failed })
 }
 
@@ -88,33 +83,33 @@ async fn start(config: Arc<Config>) -> Result<Started> {
     let sandbox = sandbox(&config)?;
     handlers::set_tenants(&sandbox, &config, config.tenants.keys());
     let names: Vec<String> = config.handlers.keys().cloned().collect();
-    let loaded = handlers::load(&sandbox, &config, &names).await?;
+    let loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
     let subscriptions: Vec<String> =
         config.subscriptions.iter().map(|one| one.name.clone()).collect();
     let opened = open_all(&subscriptions, &config, &transports).await?;
     say_findings(&config, &opened);
-    let metrics = Metrics::with_handlers(config.host.metrics_handlers as usize);
-    let common = Common::new(clock, sandbox, state, metrics, config.host.grace);
+    let metrics = Metrics::new();
+    let common = Common::new(clock, sandbox, state, metrics, config.host.shutdown_timeout);
     let in_force = InForce::new(config, transports, loaded, None);
     let view = Arc::new(View::new(&in_force));
     view.open(opened, &common, &in_force);
     Ok(Started { common, in_force, view })
 }
 
-/// The sandbox, and what the machine does not have for as many handlers as the configuration has.
+/// Creates the sandbox. Warns if the system's limits are too low for the configured handlers.
 fn sandbox(config: &Config) -> Result<Sandbox> {
     pumphouse_sandbox::raise_open_files();
     let sandbox = Sandbox::new(handlers::settings(config)).context("the sandbox can't start")?;
-    let resident = config.handlers.len().min(config.host.resident_handlers as usize);
-    for shortage in pumphouse_sandbox::shortages(resident) {
-        tracing::warn!(finding = %shortage, "finding in the machine");
+    let loaded = config.handlers.len().min(SandboxSettings::default().resident);
+    for shortage in pumphouse_sandbox::shortages(loaded) {
+        tracing::warn!(finding = %shortage, "system limit too low");
     }
     Ok(sandbox)
 }
 
-/// Where handled messages are remembered. Also without deduplication, which a reload may bring.
+/// Opens the deduplication state. It is also needed without deduplication, because a reload may enable it.
 fn state(config: &Config) -> Result<Arc<dyn State>> {
-    // A host whose messages live in memory has no use for marks that outlive them.
+    // If all messages are in memory, the marks needn't survive a restart either.
     let clouds = config.sqs.is_some() || config.pubsub.is_some() || config.rocketmq.is_some();
     if config.embedded.store == Store::Memory && !clouds {
         return Ok(Arc::new(MemoryState::new()));
@@ -122,16 +117,18 @@ fn state(config: &Config) -> Result<Arc<dyn State>> {
     Ok(Arc::new(SqliteState::open(&config.host.state)?))
 }
 
-/// Opens the places of these subscriptions once. A broker that is away is waited for; what is wrong for good ends
-/// the start, and every such thing is named.
+/// Tries once to open each of these subscriptions. If a broker is unavailable, a later retry can succeed. Any other
+/// problem is an error, and the message lists all of them.
 pub(crate) async fn open_all(
     names: &[String],
     config: &Config,
     transports: &Transports,
 ) -> Result<Vec<Opened>> {
     let subscriptions = config.subscriptions.iter().filter(|one| names.contains(&one.name));
-    let attempts = subscriptions
-        .map(|one| async move { (one.name.clone(), attempt(config, one, transports).await) });
+    let shared = &SharedSinks::default();
+    let attempts = subscriptions.map(|one| async move {
+        (one.name.clone(), attempt(config, one, transports, shared).await)
+    });
     let opened = join_all(attempts).await;
     let wrong = |(name, wired): &Opened| match wired {
         Err(error) if !error.away => Some(format!("subscription {name}: {}", error.text)),
@@ -144,7 +141,7 @@ pub(crate) async fn open_all(
     Ok(opened)
 }
 
-/// The findings that only speak once the brokers were asked. F-3 is said when a subscription is opened.
+/// Logs the findings that depend on what the brokers reported, except F-3, which is logged when a subscription opens.
 pub(crate) fn say_findings(config: &Config, opened: &[Opened]) {
     let offline = config.facts();
     let known = review(&offline);
@@ -170,7 +167,7 @@ pub(crate) fn say_findings(config: &Config, opened: &[Opened]) {
     }
 }
 
-/// Bound before anything is consumed, so that a port in use costs no message a delivery.
+/// Binds the port before any message is received, so that a port in use costs no deliveries.
 async fn admin_listener(config: &Config) -> Result<Option<TcpListener>> {
     let Some(listen) = config.host.admin_listen else { return Ok(None) };
     let listener = TcpListener::bind(listen).await.with_context(|| {
@@ -219,7 +216,7 @@ fn metrics(common: &Common, view: &Arc<View>) -> Arc<dyn Fn() -> String + Send +
     })
 }
 
-/// Takes changed configurations until a signal says to stop.
+/// Applies configuration changes until a signal stops the host.
 async fn watch_until_stopped(
     mut watch: Watch,
     lock: &StateLock,
@@ -238,7 +235,7 @@ async fn watch_until_stopped(
             _ = scan.tick() => {
                 if !lock.holds() {
                     tracing::error!(
-                        "host.state was removed or replaced; stopping, since what is stored now would be lost"
+                        "state directory removed or replaced: stopping"
                     );
                     return in_force;
                 }
@@ -247,7 +244,8 @@ async fn watch_until_stopped(
         };
         if wanted {
             let reloading = reload(watch.path(), common, in_force, view);
-            let (taken, stopping) = unless_stopped(reloading, view, common.grace, signals).await;
+            let (taken, stopping) =
+                unless_stopped(reloading, view, common.shutdown_timeout, signals).await;
             in_force = taken;
             if stopping {
                 return in_force;
@@ -256,11 +254,12 @@ async fn watch_until_stopped(
     }
 }
 
-/// Finishes a reload. A signal meanwhile begins the drain beside it, and lets it open nothing more.
+/// Completes a reload. If a signal arrives meanwhile, starts draining concurrently and prevents the reload from
+/// opening subscriptions.
 async fn unless_stopped(
     reloading: impl Future<Output = InForce>,
     view: &Arc<View>,
-    grace: Duration,
+    shutdown_timeout: Duration,
     signals: &mut Signals,
 ) -> (InForce, bool) {
     tokio::pin!(reloading);
@@ -268,27 +267,30 @@ async fn unless_stopped(
         in_force = &mut reloading => return (in_force, false),
         () = signals.stop() => view.closing.cancel(),
     }
-    let (in_force, _) = tokio::join!(reloading, drain(view, grace, signals));
+    let (in_force, _) = tokio::join!(reloading, drain(view, shutdown_timeout, signals));
     (in_force, true)
 }
 
-/// Stops every subscription within the grace. A second signal drops the calls in progress at once.
-async fn drain(view: &Arc<View>, grace: Duration, signals: &mut Signals) -> bool {
+/// Stops every subscription within the timeout. A second signal aborts the running calls immediately.
+async fn drain(view: &Arc<View>, shutdown_timeout: Duration, signals: &mut Signals) -> bool {
     let slots = view.all();
     slots.iter().for_each(|slot| slot.drain());
-    tracing::info!(grace_s = grace.as_secs(), "draining; a second signal is quicker");
-    let stopping = join_all(slots.iter().map(|slot| slot.stop(grace)));
+    tracing::info!(
+        timeout_s = shutdown_timeout.as_secs(),
+        "shutting down; a second signal aborts running calls"
+    );
+    let stopping = join_all(slots.iter().map(|slot| slot.stop(shutdown_timeout)));
     tokio::pin!(stopping);
     loop {
         tokio::select! {
             stopped = &mut stopping => return stopped.iter().all(|one| one.clean),
-            () = signals.stop() => slots.iter().for_each(|slot| slot.cut()),
+            () = signals.stop() => slots.iter().for_each(|slot| slot.abort()),
         }
     }
 }
 
-/// SIGTERM and SIGINT end the host, SIGHUP reads the configuration again. Also as process 1, where no signal has
-/// an effect by default.
+/// SIGTERM and SIGINT stop the host, and SIGHUP reloads the configuration. The handlers are also needed to run as
+/// process 1, for which signals have no default effect.
 struct Signals {
     terminate: Signal,
     interrupt: Signal,

@@ -1,9 +1,10 @@
-//! The concrete transports, named here and nowhere else.
+//! Opens sources and destinations. Only this module knows the concrete transports.
 
 #[cfg(feature = "pubsub")]
 mod pubsub;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
+mod shared;
 #[cfg(feature = "sqs")]
 mod sqs;
 
@@ -17,8 +18,11 @@ use pumphouse_config::{Build, Config, Place, Provision, Store, Subscription, Tra
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Queues, Sink, Source};
 use pumphouse_pump::Sinks;
+use pumphouse_transport::ProvisionError;
 
-/// The transports of this build, by their keys in the configuration.
+pub(crate) use shared::SharedSinks;
+
+/// The transports in this build, by their configuration keys.
 pub(crate) const TRANSPORTS: &[&str] = &[
     "embedded",
     #[cfg(feature = "sqs")]
@@ -29,7 +33,7 @@ pub(crate) const TRANSPORTS: &[&str] = &[
     "rocketmq",
 ];
 
-/// What the transports of this build can do.
+/// The capabilities of the transports in this build.
 pub(crate) fn build() -> Build {
     Build::new(vec![
         TransportFacts::new("embedded", &pumphouse_broker::CAPABILITIES, false),
@@ -42,18 +46,24 @@ pub(crate) fn build() -> Build {
     ])
 }
 
-/// Where the embedded broker keeps its store.
+/// The directory of the embedded broker's store.
 pub(crate) fn broker_directory(config: &Config) -> PathBuf {
     config.host.state.join("broker")
 }
 
-/// Why a subscription's places could not be had.
+/// Why a subscription's source or destinations couldn't be opened.
 #[derive(Debug, Clone)]
 pub(crate) struct WireError {
-    /// Whether trying again may help: the broker is away.
+    /// Whether a retry may help, because the broker is unavailable.
     pub(crate) away: bool,
-    /// What is wrong, and what to do.
+    /// The problem and how to solve it.
     pub(crate) text: String,
+}
+
+impl From<ProvisionError> for WireError {
+    fn from(error: ProvisionError) -> Self {
+        Self { away: error.is_retryable(), text: error.to_string() }
+    }
 }
 
 impl WireError {
@@ -67,38 +77,38 @@ impl WireError {
     }
 }
 
-/// A source, with what its broker says of it.
+/// An open source, and what its broker reported.
 pub(crate) struct OpenSource {
     pub(crate) source: Arc<dyn Source>,
-    /// M, where the broker was asked and has one.
+    /// The broker's own delivery limit. `None` if it has none or wasn't asked.
     pub(crate) native_limit: Option<u32>,
-    /// After how many deliveries other clients of the source stop, where the broker was asked and says so.
+    /// The number of deliveries after which other clients of the source give up. `None` if unknown.
     pub(crate) advisory_limit: Option<u32>,
-    /// How long a message is kept, where the broker was asked.
+    /// How long the broker keeps a message. `None` if unknown.
     pub(crate) retention: Option<Duration>,
 }
 
 impl OpenSource {
-    /// A source whose broker was not asked.
+    /// A source whose broker wasn't asked.
     fn unasked(source: Arc<dyn Source>) -> Self {
         Self { source, native_limit: None, advisory_limit: None, retention: None }
     }
 }
 
-/// A subscription's places, opened.
+/// The open source and destinations of a subscription.
 pub(crate) struct Wired {
     pub(crate) opened: OpenSource,
     pub(crate) sinks: Sinks,
 }
 
-/// The connections that the subscriptions share.
+/// The connections that all subscriptions share.
 #[derive(Clone)]
 pub(crate) struct Transports {
     broker: Option<Broker>,
     clouds: Clouds,
 }
 
-/// The clients of the clouds, each where its section is there or a place is on it.
+/// The clients of the external brokers. `None` for those that the configuration doesn't use.
 #[derive(Clone)]
 struct Clouds {
     #[cfg(feature = "sqs")]
@@ -110,7 +120,7 @@ struct Clouds {
 }
 
 impl Clouds {
-    /// Makes the clients, which call nothing yet. `before` are those of the configuration that this one replaces.
+    /// Creates the clients. `before` contains those of the previous configuration.
     #[cfg_attr(
         not(feature = "rocketmq"),
         expect(unused_variables, reason = "only RocketMQ's client is kept over a reload")
@@ -144,7 +154,7 @@ impl Clouds {
 }
 
 impl Transports {
-    /// Opens the embedded broker where a place is embedded, and makes the clients of the clouds.
+    /// Opens the embedded broker if the configuration uses it, and creates the clients of the other brokers.
     pub(crate) async fn open(config: &Config, clock: &Arc<dyn Clock>) -> Result<Self> {
         Ok(Self {
             broker: embedded(config, clock).await?,
@@ -152,8 +162,8 @@ impl Transports {
         })
     }
 
-    /// With the clients as another configuration has them. The embedded broker stays, since nobody else may open
-    /// its store; it is opened where it was not needed before.
+    /// Creates the connections for a new configuration. Keeps the embedded broker open, because its store can't be
+    /// opened twice.
     pub(crate) async fn reopen(&self, config: &Config, clock: &Arc<dyn Clock>) -> Result<Self> {
         Ok(Self {
             broker: match &self.broker {
@@ -164,13 +174,12 @@ impl Transports {
         })
     }
 
-    /// The embedded queues, for the admin side.
+    /// The embedded queues, for the admin interface.
     pub(crate) fn queues(&self) -> Option<Arc<dyn Queues>> {
         self.broker.clone().map(|broker| Arc::new(broker) as Arc<dyn Queues>)
     }
 
-    /// Lets go of the embedded broker's store, and ends the clients that have threads of their own. For when the
-    /// pumps have stopped.
+    /// Closes the embedded broker and the clients. Call it after all pumps have stopped.
     pub(crate) async fn close(&self) {
         if let Some(broker) = &self.broker {
             broker.close().await;
@@ -183,22 +192,25 @@ impl Transports {
         &self,
         config: &Config,
         subscription: &Subscription,
+        shared: &SharedSinks,
     ) -> Result<Wired, WireError> {
-        let opened = self.source(config, subscription).await?;
+        // Boxed because the clients' futures are large, and every async function around them would contain another
+        // copy.
+        let opened = Box::pin(self.source(config, subscription)).await?;
         let sinks = Sinks {
             dead_letter: self
-                .optional_sink(subscription.dead_letter.as_ref(), subscription)
+                .optional_sink(subscription.dead_letter.as_ref(), config, shared)
                 .await?,
             invalid_message: self
-                .optional_sink(subscription.invalid_message.as_ref(), subscription)
+                .optional_sink(subscription.invalid_message.as_ref(), config, shared)
                 .await?,
         };
         Ok(Wired { opened, sinks })
     }
 
     #[cfg_attr(
-        not(any(feature = "pubsub", feature = "rocketmq")),
-        expect(unused_variables, reason = "only they are told of their lease when they are made")
+        not(any(feature = "sqs", feature = "pubsub", feature = "rocketmq")),
+        expect(unused_variables, reason = "embedded queues need no configuration")
     )]
     async fn source(
         &self,
@@ -207,11 +219,13 @@ impl Transports {
     ) -> Result<OpenSource, WireError> {
         match &subscription.source {
             Place::Embedded { queue } => {
-                let broker = self.embedded(queue, subscription.provision).await?;
+                let broker = self.embedded(queue).await?;
                 Ok(OpenSource::unasked(broker.source(queue).map_err(WireError::fatal)?))
             }
             #[cfg(feature = "sqs")]
-            Place::Sqs(place) => sqs::source(self.clouds.sqs.as_ref(), place, subscription).await,
+            Place::Sqs(place) => {
+                sqs::source(self.clouds.sqs.as_ref(), place, config, subscription).await
+            }
             #[cfg(not(feature = "sqs"))]
             Place::Sqs(_) => Err(WireError::absent("sqs")),
             #[cfg(feature = "pubsub")]
@@ -232,18 +246,22 @@ impl Transports {
     async fn optional_sink(
         &self,
         place: Option<&Place>,
-        subscription: &Subscription,
+        config: &Config,
+        shared: &SharedSinks,
     ) -> Result<Option<Arc<dyn Sink>>, WireError> {
-        match place {
-            Some(place) => self.sink(place, subscription.provision_at(place)).await.map(Some),
-            None => Ok(None),
-        }
+        let Some(place) = place else { return Ok(None) };
+        let provision = config.provision_of(place);
+        shared.get(place, Box::pin(self.sink(place, provision))).await.map(Some)
     }
 
+    #[cfg_attr(
+        not(any(feature = "sqs", feature = "pubsub", feature = "rocketmq")),
+        expect(unused_variables, reason = "embedded queues are always created")
+    )]
     async fn sink(&self, place: &Place, provision: Provision) -> Result<Arc<dyn Sink>, WireError> {
         match place {
             Place::Embedded { queue } => {
-                let broker = self.embedded(queue, provision).await?;
+                let broker = self.embedded(queue).await?;
                 broker.sink(queue).map_err(WireError::fatal)
             }
             #[cfg(feature = "sqs")]
@@ -265,21 +283,13 @@ impl Transports {
         }
     }
 
-    /// The embedded broker, with that queue made or looked for.
-    async fn embedded(&self, queue: &str, provision: Provision) -> Result<&Broker, WireError> {
+    /// The embedded broker. Creates the queue if it doesn't exist.
+    async fn embedded(&self, queue: &str) -> Result<&Broker, WireError> {
         let broker = self
             .broker
             .as_ref()
             .ok_or_else(|| WireError::fatal("the embedded broker is not open"))?;
-        match provision {
-            Provision::Create => broker.create(queue).await.map_err(WireError::fatal)?,
-            Provision::Validate if !broker.exists(queue) => {
-                return Err(WireError::fatal(format!(
-                    "embedded queue {queue} does not exist: make it with provision = \"create\""
-                )));
-            }
-            Provision::Validate | Provision::Assume => {}
-        }
+        broker.create(queue).await.map_err(WireError::fatal)?;
         Ok(broker)
     }
 }
@@ -301,8 +311,8 @@ async fn embedded(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Brok
     }))
 }
 
-/// A sink for one place, without a host around it, and what is closed after it. An embedded one can't be had: its
-/// store is the host's alone.
+/// Opens a sink without a running host. The caller must close the transports afterwards. Fails for embedded queues,
+/// because only the host can open their store.
 pub(crate) async fn sink_alone(
     config: &Config,
     place: &Place,

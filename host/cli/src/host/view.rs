@@ -1,4 +1,4 @@
-//! What the admin side sees of a running host.
+//! The state of a running host, as the admin interface shows it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{
-    BoxFuture, HandlerTerms, PublishError, Queues, SubscriptionStatus, Subscriptions, TenantTerms,
-    Terms, Waiting,
+    BoxFuture, EffectiveHandler, EffectiveLimits, EffectiveTenant, PublishError, QueuedMessage,
+    Queues, SubscriptionStatus, Subscriptions,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -15,13 +15,13 @@ use crate::host::running::{Common, InForce, Opening};
 use crate::host::slot::Slot;
 use crate::host::start::Opened;
 
-/// The subscriptions by name, and whether the configuration on disk is in force.
+/// The subscriptions by name, and the active configuration.
 pub(crate) struct View {
     slots: Mutex<BTreeMap<String, Arc<Slot>>>,
     rejected: Mutex<Option<String>>,
     queues: Mutex<Option<Arc<dyn Queues>>>,
     config: Mutex<Arc<Config>>,
-    /// The host ends: nothing more is opened.
+    /// Cancelled when the host stops. No subscription opens after that.
     pub(crate) closing: CancellationToken,
 }
 
@@ -40,19 +40,20 @@ impl View {
         }
     }
 
-    /// Shows what a reload has brought: another configuration, perhaps an embedded broker.
+    /// Updates the configuration and the embedded queues after a reload.
     pub(crate) fn show(&self, in_force: &InForce) {
         *locked(&self.queues) = in_force.transports.queues();
         *locked(&self.config) = in_force.config.clone();
     }
 
-    /// Begins these subscriptions, unless the host ends.
+    /// Starts these subscriptions, unless the host is stopping.
     pub(crate) fn open(&self, opened: Vec<Opened>, common: &Common, in_force: &InForce) {
         if self.closing.is_cancelled() {
             return;
         }
+        let in_force = Arc::new(in_force.clone());
         for (name, wired) in opened {
-            let slot = Opening::new(&name, common, in_force).slot(wired);
+            let slot = Opening::new(&name, common, &in_force).slot(wired);
             locked(&self.slots).insert(name, slot);
         }
     }
@@ -69,7 +70,7 @@ impl View {
         *locked(&self.rejected) = why;
     }
 
-    /// Every slot, to be used without the lock.
+    /// All slots, so that callers can use them without holding the lock.
     pub(crate) fn all(&self) -> Vec<Arc<Slot>> {
         locked(&self.slots).values().cloned().collect()
     }
@@ -91,12 +92,12 @@ impl Subscriptions for View {
     }
 }
 
-impl Terms for View {
-    fn of_tenant(&self, name: &str) -> Option<TenantTerms> {
+impl EffectiveLimits for View {
+    fn tenant(&self, name: &str) -> Option<EffectiveTenant> {
         locked(&self.config).tenant_terms(name)
     }
 
-    fn of_handler(&self, name: &str) -> Option<HandlerTerms> {
+    fn handler(&self, name: &str) -> Option<EffectiveHandler> {
         locked(&self.config).handler_terms(name)
     }
 }
@@ -114,7 +115,7 @@ impl Queues for View {
         &'a self,
         queue: &'a str,
         max: usize,
-    ) -> BoxFuture<'a, Result<Vec<Waiting>, PublishError>> {
+    ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>> {
         Box::pin(async move { self.queues(queue)?.peek(queue, max).await })
     }
 }

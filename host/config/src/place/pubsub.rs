@@ -1,7 +1,4 @@
-//! Subscriptions and topics of Google Pub/Sub.
-
-use std::fmt;
-use std::time::Duration;
+//! Pub/Sub subscriptions and topics.
 
 use toml_span::value::Value;
 
@@ -10,85 +7,54 @@ use crate::diagnostic::Code;
 use crate::keys::Kind;
 use crate::report::{At, Note};
 use crate::section::Section;
-use crate::units::Readable;
 use crate::values::{Bad, text};
 use crate::words::PubsubMode;
 
-/// The shortest id of a topic or subscription, in characters.
+/// The minimum length of a topic's or subscription's id, in characters.
 const SHORTEST_ID: usize = 3;
-/// The longest, in characters.
+/// The maximum length, in characters.
 const LONGEST_ID: usize = 255;
 
-/// A place on Google Pub/Sub: messages come from a subscription and go to a topic.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A place on Pub/Sub: messages come from a subscription and go to a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum PubsubPlace {
-    /// A subscription that is read.
+    /// A subscription to read.
     Source(PubsubSource),
-    /// A topic that is published to.
-    Target(PubsubTarget),
+    /// A topic to publish to.
+    Target(ResourceRef),
 }
 
-/// A subscription that is read.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A subscription to read.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PubsubSource {
     /// `subscription`.
     pub subscription: ResourceRef,
-    /// `topic`, where it is said.
+    /// `topic`.
     pub topic: Option<ResourceRef>,
     /// `mode`.
     pub mode: PubsubMode,
     /// `ordered`.
     pub ordered: bool,
-    /// `held`: the most messages that a stream holds beyond those in the handlers.
-    pub held: u32,
-    /// `retry`, the subscription's own retry policy; none where nothing is asked of it.
-    pub retry: Option<Redelivery>,
-}
-
-/// A topic that is published to.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PubsubTarget {
-    /// `topic`.
-    pub topic: ResourceRef,
-    /// `subscription`: the one that keeps its messages; else that of the topic's id.
-    pub subscription: Option<ResourceRef>,
-}
-
-/// How long Pub/Sub itself waits before it delivers a message again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Redelivery {
-    /// `min`.
-    pub min: Duration,
-    /// `max`.
-    pub max: Duration,
+    /// `max_buffered`.
+    pub max_buffered: u32,
 }
 
 /// A topic or subscription by id or by full name.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ResourceRef {
-    /// As it stands in the file.
+    /// As written in the file.
     pub spelled: String,
-    /// Its id.
+    /// The id.
     pub id: String,
-    /// The project, where the spelling says it.
+    /// The project, if the spelling has one.
     pub project: Option<String>,
 }
 
-impl PubsubSource {
-    /// What stands after the name where the place is shown.
-    pub(super) fn fmt_rest(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(topic) = &self.topic {
-            write!(f, " on topic {}", topic.spelled)?;
-        }
-        write!(f, " ({}{})", self.mode, if self.ordered { ", ordered" } else { "" })
-    }
-}
-
-/// The subscription or the topic of a place; none where it is absent or wrong.
+/// The subscription or topic. None if it's missing or wrong.
 pub(super) fn read(section: &Section<'_>, role: Role) -> Option<Place> {
     let place = match role {
         Role::Source => PubsubPlace::Source(read_source(section)?),
-        Role::Destination(_) => PubsubPlace::Target(read_target(section)?),
+        Role::Destination(_) => PubsubPlace::Target(required(section, "topic", topic)?),
     };
     Some(Place::Pubsub(place))
 }
@@ -96,38 +62,18 @@ pub(super) fn read(section: &Section<'_>, role: Role) -> Option<Place> {
 fn read_source(section: &Section<'_>) -> Option<PubsubSource> {
     let name = required(section, "subscription", subscription);
     let mode = section.word("mode").unwrap_or(PubsubMode::Stream);
-    if mode == PubsubMode::Pull && section.has("held") {
-        let message = "`held` and `mode = \"pull\"` exclude each other: only a stream brings more than was asked for";
-        section.error("held", At::Key, Note::new(Code::Contradiction, message));
+    if mode == PubsubMode::Pull && section.has("max_buffered") {
+        let message = "`max_buffered` needs `mode = \"stream\"`: a pull never brings more than the handlers can take";
+        section.error("max_buffered", At::Key, Note::new(Code::Contradiction, message));
     }
     let rest = PubsubSource {
         subscription: ResourceRef { spelled: String::new(), id: String::new(), project: None },
         topic: section.read("topic", topic),
         mode,
         ordered: section.flag("ordered"),
-        held: section.count("held").unwrap_or_default(),
-        retry: redelivery(&section.below("retry")),
+        max_buffered: section.count("max_buffered").unwrap_or_default(),
     };
     Some(PubsubSource { subscription: name?, ..rest })
-}
-
-fn redelivery(section: &Section<'_>) -> Option<Redelivery> {
-    let (min, max) = (section.duration("min"), section.duration("max"));
-    if !section.is_present() {
-        return None;
-    }
-    let (min, max) = (min?, max?);
-    if min > max {
-        let message = format!("min = {} is longer than max = {}", Readable(min), Readable(max));
-        section.error("min", At::Value, Note::new(Code::Contradiction, message));
-    }
-    Some(Redelivery { min, max })
-}
-
-fn read_target(section: &Section<'_>) -> Option<PubsubTarget> {
-    let name = required(section, "topic", topic);
-    let beside = section.read("subscription", subscription);
-    Some(PubsubTarget { topic: name?, subscription: beside })
 }
 
 /// A topic by id or full name.
@@ -149,7 +95,7 @@ fn resource(spelled: String, collection: &str) -> Result<ResourceRef, Bad> {
         }
         _ => {
             return Err(Bad::value(format!(
-                "{spelled:?} is neither an id nor a name of the form `projects/PROJECT/{collection}/ID`"
+                "invalid name {spelled:?}; use an id or `projects/PROJECT/{collection}/ID`"
             )));
         }
     };
@@ -164,12 +110,12 @@ fn checked_id(id: &str) -> Result<String, Bad> {
     let letter = id.starts_with(|c: char| c.is_ascii_alphabetic());
     if !(SHORTEST_ID..=LONGEST_ID).contains(&id.len()) || !plain || !letter {
         return Err(Bad::value(format!(
-            "{id:?} is no id: {SHORTEST_ID} to {LONGEST_ID} letters, digits, `-`, `.`, `_`, `~`, `+` and `%`, a letter first"
+            "invalid id {id:?}; use {SHORTEST_ID} to {LONGEST_ID} letters, digits, `-`, `.`, `_`, `~`, `+` and `%`, starting with a letter"
         )));
     }
     if id.starts_with("goog") {
         return Err(Bad::value(format!(
-            "{id:?} is no id: Google keeps those that begin with `goog`"
+            "invalid id {id:?}; Google reserves ids that start with `goog`"
         )));
     }
     Ok(id.to_owned())
@@ -181,20 +127,11 @@ pub(crate) fn project(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
     if is_project(&text) {
         return Ok(text);
     }
-    Err(Bad::value(format!("{text:?} is no project id")))
+    Err(Bad::value(format!("invalid project id {text:?}")))
 }
 
-/// Lenient: emulators take more than Google does, and there are old ids with a domain before them.
+/// Accepts more than Google does: emulators allow it, and some old ids start with a domain.
 fn is_project(text: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | ':' | '_');
     !text.is_empty() && text.len() <= LONGEST_ID && text.chars().all(plain)
-}
-
-/// A member of an IAM policy. An empty one is an error (C-16): it would be looked up in its place.
-pub(crate) fn member(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
-    let text = text(value, kind)?;
-    if text.chars().any(char::is_whitespace) {
-        return Err(Bad::value(format!("{text:?} is no member: it holds a space")));
-    }
-    Ok(text)
 }

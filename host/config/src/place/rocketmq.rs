@@ -1,6 +1,4 @@
-//! Topics of Apache RocketMQ.
-
-use std::fmt;
+//! RocketMQ topics.
 
 use toml_span::value::Value;
 
@@ -12,13 +10,12 @@ use crate::section::Section;
 use crate::values::{Bad, text};
 use crate::words::TopicKind;
 
-/// The longest name of a topic, in characters, its namespace included.
+/// The maximum length of a topic's name, including its namespace, in characters.
 pub(crate) const LONGEST_TOPIC: usize = 127;
-/// The longest name of a consumer group, in characters, its namespace included.
+/// The maximum length of a consumer group's name, including its namespace, in characters.
 pub(crate) const LONGEST_GROUP: usize = 120;
-/// The longest host in the address of a name server, in bytes.
 const LONGEST_HOST: usize = 253;
-/// Topics that the broker keeps for itself.
+/// Topics that the broker reserves for itself.
 const KEPT: [&str; 7] = [
     "TBW102",
     "SCHEDULE_TOPIC_XXXX",
@@ -29,49 +26,35 @@ const KEPT: [&str; 7] = [
     "CHECKPOINT_TOPIC",
 ];
 
-/// A topic of RocketMQ, and who reads it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A RocketMQ topic. A source also has a consumer group.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct RocketmqPlace {
     /// `topic`, without the namespace.
     pub topic: String,
-    /// `kind`; of a destination that does not say it that of the source.
+    /// `kind`. A destination has the same as its source.
     pub kind: TopicKind,
-    /// `queues`: how many the topic has on each broker where it is made.
-    pub queues: u32,
-    /// Who reads it, where it is a source.
+    /// The consumer group and the tags. None for a destination.
     pub reader: Option<RocketmqReader>,
 }
 
-/// As what a topic is read.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The messages that a source receives from its topic.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct RocketmqReader {
     /// `group`, without the namespace.
     pub group: String,
-    /// `tags`; none for all messages.
+    /// `tags`. None: all messages.
     pub tags: Option<String>,
 }
 
-impl RocketmqPlace {
-    /// What stands after the name where the place is shown.
-    pub(super) fn fmt_rest(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, " ({})", self.kind)?;
-        let Some(reader) = &self.reader else { return Ok(()) };
-        write!(f, " as group {}", reader.group)?;
-        reader.tags.iter().try_for_each(|tags| write!(f, ", tags {tags}"))
-    }
-}
-
-/// The topic of a place; none where it is absent or wrong.
+/// Reads a topic. None if it's missing or wrong.
 pub(super) fn read(section: &Section<'_>, role: Role) -> Option<Place> {
     let topic = required(section, "topic", topic);
-    let written = section.word("kind");
-    let queues = section.count("queues").unwrap_or_default();
     let (reader, kind) = match role {
-        Role::Source => (Some(reader(section)), written.unwrap_or(TopicKind::Normal)),
-        Role::Destination(like) => (None, written.unwrap_or(like)),
+        Role::Source => (Some(reader(section)), section.word("kind").unwrap_or(TopicKind::Normal)),
+        Role::Destination(kind) => (None, kind),
     };
     let (topic, reader) = (topic?, reader.map_or(Some(None), |read| read.map(Some))?);
-    Some(Place::Rocketmq(RocketmqPlace { topic, kind, queues, reader }))
+    Some(Place::Rocketmq(RocketmqPlace { topic, kind, reader }))
 }
 
 fn reader(section: &Section<'_>) -> Option<RocketmqReader> {
@@ -84,21 +67,18 @@ fn reader(section: &Section<'_>) -> Option<RocketmqReader> {
     Some(RocketmqReader { group, tags })
 }
 
-/// A topic by its name in its namespace.
 fn topic(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
     let topic = named(text(value, kind)?, "topic", LONGEST_TOPIC)?;
     if KEPT.contains(&topic.as_str()) || topic.to_ascii_lowercase().starts_with("rmq_sys_") {
-        return Err(Bad::value(format!("{topic:?} is a topic that the broker keeps for itself")));
+        return Err(Bad::value(format!("{topic:?} is reserved by the broker")));
     }
     Ok(topic)
 }
 
-/// A consumer group by its name in its namespace.
 fn group(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
     named(text(value, kind)?, "consumer group", LONGEST_GROUP)
 }
 
-/// A namespace.
 pub(crate) fn namespace(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
     named(text(value, kind)?, "namespace", LONGEST_TOPIC)
 }
@@ -106,13 +86,13 @@ pub(crate) fn namespace(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
 fn named(name: String, what: &str, longest: usize) -> Result<String, Bad> {
     if name.contains('%') {
         return Err(Bad::value(format!(
-            "{name:?} holds `%`, which parts a namespace from a name: the namespace is said once, as `rocketmq.namespace`"
+            "invalid {what} {name:?}; set the namespace with `rocketmq.namespace` instead"
         )));
     }
     let odd = |c: char| !(c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
     if name.len() > longest || name.contains(odd) {
         return Err(Bad::value(format!(
-            "{name:?} is no {what}: letters, digits, `-` and `_`, at most {longest}"
+            "invalid {what} {name:?}; use letters, digits, `-` and `_`, at most {longest}"
         )));
     }
     Ok(name)
@@ -126,19 +106,18 @@ fn tags(value: &Value<'_>, kind: &Kind) -> Result<String, Bad> {
         tag.is_empty() || tag.contains(|c: char| c.is_whitespace() || c.is_control() || c == '|')
     };
     if tags.contains(&"*") {
-        return Err(Bad::value("`*` is every tag: leave `tags` out"));
+        return Err(Bad::value("`*` means every tag; remove `tags`"));
     }
     if tags.iter().any(odd) {
-        return Err(Bad::value(format!("{text:?} is no list of tags")));
+        return Err(Bad::value(format!("invalid tags {text:?}; separate them with `||`")));
     }
     Ok(tags.join(" || "))
 }
 
-/// The name servers.
 pub(crate) fn name_servers(value: &Value<'_>, _: &Kind) -> Result<Vec<String>, Bad> {
     let list = value.as_array().ok_or_else(|| Bad::kind("a list of texts", value))?;
     if list.is_empty() {
-        return Err(Bad::value("the list is empty: without a name server no broker is found"));
+        return Err(Bad::value("the list is empty; add a name server"));
     }
     list.iter().map(name_server).collect()
 }
@@ -151,7 +130,9 @@ fn name_server(value: &Value<'_>) -> Result<String, Bad> {
     if sound {
         return Ok(address.to_owned());
     }
-    Err(Bad::value(format!("{address:?} is no host with a port, such as `\"127.0.0.1:9876\"`")))
+    Err(Bad::value(format!(
+        "invalid address {address:?}; use a host with a port, such as `\"127.0.0.1:9876\"`"
+    )))
 }
 
 /// A name, an IPv4 address, or an IPv6 address in brackets.

@@ -1,4 +1,4 @@
-//! Queues of SQS and topics of SNS.
+//! SQS queues and SNS topics.
 
 use toml_span::value::Value;
 
@@ -11,45 +11,45 @@ use crate::values::{Bad, text};
 use crate::words::Envelope;
 
 const FIFO: &str = ".fifo";
-/// The longest name of an SQS queue, in characters.
+/// The maximum length of an SQS queue's name, in characters.
 const LONGEST_QUEUE: usize = 80;
-/// The longest name of an SNS topic, in characters.
+/// The maximum length of an SNS topic's name, in characters.
 const LONGEST_TOPIC: usize = 256;
 
-/// A queue of Amazon SQS, and what feeds it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// An SQS queue. A source may get its messages from an SNS topic.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SqsPlace {
     /// The queue.
     pub queue: QueueRef,
-    /// The SNS topic that it is subscribed to. Only of a source.
+    /// The SNS topic that the queue subscribes to. Only for a source.
     pub topic: Option<TopicRef>,
-    /// What its bodies are. Only of a source; else raw.
+    /// The format of the message bodies. Always raw for a destination.
     pub envelope: Envelope,
 }
 
 /// A queue by name, URL or ARN.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct QueueRef {
-    /// As it stands in the file.
+    /// As written in the file.
     pub spelled: String,
-    /// Its name, the `.fifo` of a FIFO queue included.
+    /// The name, including the `.fifo` of a FIFO queue.
     pub name: String,
-    /// The account, where the spelling says it.
+    /// The account, if the spelling includes it.
     pub account: Option<String>,
-    /// The region, where the spelling says it.
+    /// The region, if the spelling includes it.
     pub region: Option<String>,
-    /// The URL, where it is spelled so.
+    /// The URL, if the file has one.
     pub url: Option<String>,
 }
 
 /// A topic by name or ARN.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TopicRef {
-    /// As it stands in the file.
+    /// As written in the file.
     pub spelled: String,
-    /// Its name, the `.fifo` of a FIFO topic included.
+    /// The name, including the `.fifo` of a FIFO topic.
     pub name: String,
-    /// The ARN, where it is spelled so.
+    /// The ARN, if the file has one.
     pub arn: Option<String>,
 }
 
@@ -69,7 +69,7 @@ impl TopicRef {
     }
 }
 
-/// The queue of a place on SQS; none where it is absent or wrong.
+/// Reads a queue. None if it's missing or wrong.
 pub(crate) fn read(section: &Section<'_>) -> Option<Place> {
     let queue = super::required(section, "queue", sqs_queue);
     let topic = section.read("topic", sns_topic);
@@ -85,7 +85,7 @@ pub(crate) fn read(section: &Section<'_>) -> Option<Place> {
     Some(Place::Sqs(SqsPlace { queue, topic, envelope }))
 }
 
-/// A queue as `sqs.queue` and the native policy spell it.
+/// Reads a queue from a name, a URL or an ARN.
 pub(crate) fn sqs_queue(value: &Value<'_>, kind: &Kind) -> Result<QueueRef, Bad> {
     let spelled = text(value, kind)?;
     let mut queue = if spelled.starts_with("arn:") {
@@ -131,7 +131,7 @@ fn arn<'a>(
             Ok((known(region), known(account), *name))
         }
         _ => Err(Bad::value(format!(
-            "{spelled:?} is no ARN of the form `arn:aws:{service}:REGION:ACCOUNT:NAME`"
+            "invalid ARN {spelled:?}; expected `arn:aws:{service}:REGION:ACCOUNT:NAME`"
         ))),
     }
 }
@@ -139,7 +139,7 @@ fn arn<'a>(
 /// A URL of the form `https://HOST/ACCOUNT/NAME`.
 fn queue_url(spelled: &str) -> Result<QueueRef, Bad> {
     let bad = || {
-        Bad::value(format!("{spelled:?} is no queue URL of the form `https://HOST/ACCOUNT/NAME`"))
+        Bad::value(format!("invalid queue URL {spelled:?}; expected `https://HOST/ACCOUNT/NAME`"))
     };
     let rest = spelled.strip_prefix("https://").or_else(|| spelled.strip_prefix("http://"));
     let (host, path) = rest.and_then(|rest| rest.split_once('/')).ok_or_else(bad)?;
@@ -157,7 +157,7 @@ fn queue_url(spelled: &str) -> Result<QueueRef, Bad> {
     })
 }
 
-/// The region that AWS puts into the host: `sqs.REGION.amazonaws.com`, `REGION.queue.amazonaws.com`.
+/// The region in an AWS host name: `sqs.REGION.amazonaws.com` or `REGION.queue.amazonaws.com`.
 fn region_of(host: &str) -> Option<String> {
     let labels: Vec<&str> = host.split('.').collect();
     match labels.as_slice() {
@@ -173,7 +173,7 @@ fn check_name(name: &str, longest: usize) -> Result<(), Bad> {
     let odd = |c: char| !(c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
     if base.is_empty() || name.len() > longest || base.contains(odd) {
         return Err(Bad::value(format!(
-            "{name:?} is no name: letters, digits, `-` and `_`, at most {longest}, `.fifo` at the end where it is FIFO"
+            "invalid name {name:?}; use letters, digits, `-` and `_`, at most {longest}, and `.fifo` at the end for FIFO"
         )));
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! What only the whole of a configuration tells of RocketMQ.
+//! Checks the RocketMQ topics of all subscriptions together.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::place::{LONGEST_GROUP, LONGEST_TOPIC, Place, RocketmqPlace};
 use crate::report::{At, Note};
 use crate::types::Subscription;
 
-/// A place with the key that it stands at.
+/// A topic with the path of its key.
 type Placed<'a> = (String, &'a RocketmqPlace);
 
 pub(super) fn review(review: &Review<'_>) {
@@ -31,7 +31,7 @@ fn places<'a>(review: &Review<'_>, one: &'a Subscription) -> Vec<Placed<'a>> {
     placed.collect()
 }
 
-/// A topic is of one kind, wherever it is named.
+/// A topic has the same kind everywhere.
 fn two_kinds(review: &Review<'_>, placed: &[Placed<'_>]) {
     let mut known: BTreeMap<&str, &Placed<'_>> = BTreeMap::new();
     for one in placed {
@@ -49,7 +49,7 @@ fn two_kinds(review: &Review<'_>, placed: &[Placed<'_>]) {
     }
 }
 
-/// The namespace is part of a name at the broker.
+/// The broker counts the namespace as part of a name.
 fn too_long(review: &Review<'_>, (key, place): &Placed<'_>) {
     let namespace = review.config.rocketmq.as_ref().and_then(|one| one.namespace.as_deref());
     let Some(namespace) = namespace else { return };
@@ -67,12 +67,12 @@ fn too_long(review: &Review<'_>, (key, place): &Placed<'_>) {
     }
 }
 
-/// The files of `tls`.
 pub(super) fn files(review: &Review<'_>) {
     let Some(tls) = review.config.rocketmq.as_ref().and_then(|one| one.tls.as_ref()) else {
         return;
     };
-    let files = [("trust", &tls.trust), ("certificate", &tls.certificate), ("key", &tls.key)];
+    let files =
+        [("ca_file", &tls.ca_file), ("cert_file", &tls.cert_file), ("key_file", &tls.key_file)];
     for (name, path) in files {
         let Some(path) = path.as_deref().filter(|path| !Path::is_file(path)) else { continue };
         let message = format!(

@@ -1,4 +1,4 @@
-//! A source whose answers a test scripts, with what no real broker does on demand.
+//! Fakes for everything that a pump talks to. They can fail on demand, which real brokers can't.
 #![allow(
     dead_code,
     unreachable_pub,
@@ -8,6 +8,8 @@
     reason = "each test file uses its part"
 )]
 
+mod state;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{self, AtomicU32};
 use std::sync::{Arc, Mutex};
@@ -15,79 +17,83 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Action, Ask, BoxFuture, Capabilities, Commit, Condition, Counter, Depth, Event, Failure,
-    Handler, Invocation, LeaseSetting, MarkKey, Observer, Ordering, PublishError, ReceiveError,
-    Settlement, Sink, Source, State, StateError, Unsettled, Version,
+    Action, BoxFuture, Call, Capabilities, Condition, Counter, Depth, Event, Handler, Invocation,
+    Observer, Ordering, PublishError, ReceiveError, ReceiveRequest, SettleError, SettleFailure,
+    Settlement, Sink, Source, Version,
 };
 use pumphouse_contract::{
-    Attempt, Backoff, Budget, Clock, Counted, Delivery, Ended, Lease, LeaseBudget, Message,
-    Outcome, Outgoing, Policy, Receipt, Timestamp,
+    Backoff, BrokerCount, Budget, CallReport, Clock, Count, Delivery, Fault, Lease, LeaseBudget,
+    Message, Outcome, Outgoing, Policy, Receipt,
 };
 use pumphouse_pump::{
-    Deduplicate, Dispatch, KeySource, Pump, Settings, Sinks, Subscription, SystemClock,
+    CrashGuard, Deduplicate, KeySource, Pump, Settings, Sinks, Subscription, SystemClock,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
+pub use state::FakeState;
+
 pub const CAPABILITIES: Capabilities = Capabilities {
-    system: "scripted",
+    system: "fake",
     receive_batch: 10,
     settle_batch: 10,
     settle_linger: Duration::from_millis(5),
     receive_linger: Duration::from_millis(5),
-    longest_wait: Duration::from_secs(20),
-    longest_delay: Duration::from_secs(43_200),
+    max_wait: Duration::from_secs(20),
+    max_delay: Duration::from_secs(43_200),
     delay_counts_from_receive: true,
-    longest_lease: Duration::from_secs(43_200),
-    lease_setting: LeaseSetting::OnReceive,
-    undispatched_release_counts: true,
+    max_lease: Duration::from_secs(43_200),
+    extends_lease: true,
     counter: Counter::Exact,
     count_advances: true,
     ordering: Ordering::Key,
-    batch_may_hold_followers: false,
+    batch_may_share_key: false,
 };
 
 #[derive(Default)]
 struct Queue {
-    /// Ready messages in order: id and key.
+    /// Messages that can be received, in order: id and ordering key.
     ready: VecDeque<(String, Option<String>)>,
-    out: BTreeMap<String, (String, Option<String>)>,
-    attempts: BTreeMap<String, u32>,
+    /// Messages in progress, by receipt.
+    leased: BTreeMap<String, (String, Option<String>)>,
+    deliveries: BTreeMap<String, u32>,
     receipts: u64,
-    /// Released with a delay that has not passed.
-    away: Vec<Option<String>>,
+    /// The keys of released messages whose delays haven't passed.
+    delayed: Vec<Option<String>>,
 }
 
-/// What a settle answers to a message instead of doing it; the messages by id, each answer used once.
-pub type Script = Arc<Mutex<BTreeMap<String, VecDeque<Failure>>>>;
-
-pub struct Scripted {
+pub struct FakeSource {
     capabilities: Capabilities,
     queue: Arc<Mutex<Queue>>,
     pub arrived: Arc<Notify>,
-    pub script: Script,
-    pub settled: Arc<Mutex<Vec<(String, Action, bool)>>>,
-    /// How long a settlement is done before it is answered.
-    pub answers_late: Mutex<Duration>,
-    /// Receives that never come back, counted down.
-    pub hang: Arc<Mutex<u32>>,
-    pub receive_errors: Arc<Mutex<VecDeque<ReceiveError>>>,
-    pub receives: Arc<Mutex<Vec<(Instant, Ask)>>>,
+    /// The results of the next settlements, by message id.
+    settle_failures: Mutex<BTreeMap<String, VecDeque<SettleFailure>>>,
+    /// All settlements: the message id, the action, and whether it succeeded.
+    pub settled: Mutex<Vec<(String, Action, bool)>>,
+    /// The time between a settlement and its confirmation.
+    pub settle_delay: Mutex<Duration>,
+    /// The number of receives that will hang.
+    pub hang: Mutex<u32>,
+    pub receive_errors: Mutex<VecDeque<ReceiveError>>,
+    pub receives: Mutex<Vec<(Instant, ReceiveRequest)>>,
+    /// The message id of each extension.
+    pub extended: Mutex<Vec<String>>,
     clock: Arc<dyn Clock>,
 }
 
-impl Scripted {
+impl FakeSource {
     pub fn new(capabilities: Capabilities, clock: Arc<dyn Clock>) -> Arc<Self> {
         Arc::new(Self {
             capabilities,
             queue: Arc::default(),
             arrived: Arc::default(),
-            script: Script::default(),
-            settled: Arc::default(),
-            answers_late: Mutex::default(),
-            hang: Arc::default(),
-            receive_errors: Arc::default(),
-            receives: Arc::default(),
+            settle_failures: Mutex::default(),
+            settled: Mutex::default(),
+            settle_delay: Mutex::default(),
+            hang: Mutex::default(),
+            receive_errors: Mutex::default(),
+            receives: Mutex::default(),
+            extended: Mutex::default(),
             clock,
         })
     }
@@ -98,31 +104,45 @@ impl Scripted {
         self.arrived.notify_one();
     }
 
-    /// The next settlements of this message fail so.
-    pub fn fail(&self, id: &str, failures: &[Failure]) {
-        self.script.lock().unwrap().insert(id.to_owned(), failures.iter().copied().collect());
+    /// Makes the next settlements of a message fail.
+    pub fn fail(&self, id: &str, failures: &[SettleFailure]) {
+        self.settle_failures
+            .lock()
+            .unwrap()
+            .insert(id.to_owned(), failures.iter().copied().collect());
+    }
+
+    /// Adds deliveries that ended without an outcome.
+    pub fn add_lost_deliveries(&self, id: &str, times: u32) {
+        *self.queue.lock().unwrap().deliveries.entry(id.to_owned()).or_default() += times;
     }
 
     pub fn left(&self) -> usize {
         let queue = self.queue.lock().unwrap();
-        queue.ready.len() + queue.out.len() + queue.away.len()
+        queue.ready.len() + queue.leased.len() + queue.delayed.len()
     }
 
     pub fn ready(&self) -> Vec<String> {
         self.queue.lock().unwrap().ready.iter().map(|(id, _)| id.clone()).collect()
     }
 
-    fn take(&self, ask: Ask) -> Vec<Delivery> {
+    fn take(&self, request: ReceiveRequest) -> Vec<Delivery> {
         let mut queue = self.queue.lock().unwrap();
         let mut taken = Vec::new();
-        // As SQS FIFO does: a key that is out is locked; one batch may hold several of a key.
-        let locked: Vec<String> =
-            queue.out.values().map(|(_, key)| key).chain(&queue.away).flatten().cloned().collect();
+        // Like SQS FIFO: nobody gets other messages of a key in progress, but one batch may have several of a key.
+        let locked: Vec<String> = queue
+            .leased
+            .values()
+            .map(|(_, key)| key)
+            .chain(&queue.delayed)
+            .flatten()
+            .cloned()
+            .collect();
         let mut rest = VecDeque::new();
         while let Some((id, key)) = queue.ready.pop_front() {
             let free = key.as_ref().is_none_or(|key| !locked.contains(key));
-            if taken.len() < ask.max && free {
-                taken.push(self.deliver(&mut queue, id, key, ask.lease));
+            if taken.len() < request.max && free {
+                taken.push(self.deliver(&mut queue, id, key, request.lease));
             } else {
                 rest.push_back((id, key));
             }
@@ -140,9 +160,11 @@ impl Scripted {
     ) -> Delivery {
         queue.receipts += 1;
         let receipt = format!("{id}#{}", queue.receipts);
-        queue.out.insert(receipt.clone(), (id.clone(), key.clone()));
-        let attempt = queue.attempts.entry(id.clone()).or_default();
-        *attempt += 1;
+        queue.leased.insert(receipt.clone(), (id.clone(), key.clone()));
+        let deliveries = queue.deliveries.entry(id.clone()).or_default();
+        let count = Count(*deliveries);
+        *deliveries += 1;
+        let is_unreadable = count == Count(0) && id.starts_with("unreadable");
         Delivery {
             message: Arc::new(Message {
                 id,
@@ -152,34 +174,42 @@ impl Scripted {
                 ..Message::default()
             }),
             undecodable: None,
-            counted: Attempt::from_wire(i64::from(*attempt))
-                .map_or(Counted::Unreported, Counted::Exact),
+            broker_count: if is_unreadable {
+                BrokerCount::Unreadable("many".into())
+            } else {
+                BrokerCount::Exact(count)
+            },
             first_received_at: None,
             lease: Lease::from(self.clock.mono(), lease),
             receipt: Receipt::from(receipt),
         }
     }
 
-    fn settle_one(&self, settlement: Settlement) -> Result<(), Unsettled> {
+    fn settle_one(&self, settlement: Settlement) -> Result<(), SettleError> {
         let receipt = settlement.receipt.as_text().into_owned();
         let id = receipt.split('#').next().unwrap().to_owned();
-        let failure = self.script.lock().unwrap().get_mut(&id).and_then(VecDeque::pop_front);
+        let failure =
+            self.settle_failures.lock().unwrap().get_mut(&id).and_then(VecDeque::pop_front);
         self.settled.lock().unwrap().push((id, settlement.action, failure.is_none()));
         if let Some(failure) = failure {
-            return Err(Unsettled { settlement, failure, text: "scripted".into() });
+            return Err(SettleError { settlement, failure, text: "scripted".into() });
         }
         let mut queue = self.queue.lock().unwrap();
-        let Some(message) = queue.out.remove(&receipt) else {
-            return Err(Unsettled { settlement, failure: Failure::Gone, text: "unknown".into() });
+        let Some(message) = queue.leased.remove(&receipt) else {
+            return Err(SettleError {
+                settlement,
+                failure: SettleFailure::Gone,
+                text: "unknown".into(),
+            });
         };
         if let Action::Release(after) = settlement.action {
-            queue.away.push(message.1.clone());
+            queue.delayed.push(message.1.clone());
             let (queue, arrived) = (self.queue.clone(), self.arrived.clone());
             let back = move || {
-                // A released message takes its place before the younger ones.
+                // A released message returns to its place before later ones.
                 let mut queue = queue.lock().unwrap();
-                let away = queue.away.iter().position(|key| *key == message.1).unwrap();
-                queue.away.remove(away);
+                let index = queue.delayed.iter().position(|key| *key == message.1).unwrap();
+                queue.delayed.remove(index);
                 let place = queue.ready.iter().position(|(id, _)| *id > message.0);
                 let place = place.unwrap_or(queue.ready.len());
                 queue.ready.insert(place, message);
@@ -194,14 +224,17 @@ impl Scripted {
     }
 }
 
-impl Source for Scripted {
+impl Source for FakeSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         Box::pin(async move {
-            self.receives.lock().unwrap().push((Instant::now(), ask));
+            self.receives.lock().unwrap().push((Instant::now(), request));
             let hangs = {
                 let mut hang = self.hang.lock().unwrap();
                 let hangs = *hang > 0;
@@ -214,9 +247,9 @@ impl Source for Scripted {
             if let Some(error) = self.receive_errors.lock().unwrap().pop_front() {
                 return Err(error);
             }
-            let until = Instant::now() + ask.wait;
+            let until = Instant::now() + request.wait;
             loop {
-                let taken = self.take(ask);
+                let taken = self.take(request);
                 if !taken.is_empty() || Instant::now() >= until {
                     return Ok(taken);
                 }
@@ -225,10 +258,19 @@ impl Source for Scripted {
         })
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        let id = receipt.as_text().split('#').next().unwrap().to_owned();
+        let held = self.queue.lock().unwrap().leased.contains_key(&*receipt.as_text());
+        self.extended.lock().unwrap().push(id);
+        let settlement = Settlement { receipt, action: Action::Release(lease) };
+        let gone = SettleError { settlement, failure: SettleFailure::Gone, text: "unknown".into() };
+        Box::pin(std::future::ready(if held { Ok(()) } else { Err(gone) }))
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(async move {
             let answers = batch.into_iter().map(|one| self.settle_one(one)).collect();
-            let late = *self.answers_late.lock().unwrap();
+            let late = *self.settle_delay.lock().unwrap();
             sleep(late).await;
             answers
         })
@@ -239,22 +281,20 @@ impl Source for Scripted {
     }
 }
 
-/// What a native handler does with a message: its id and count.
-pub type Behaviour = dyn Fn(String, u32) -> BoxFuture<'static, Result<Outcome, pumphouse_contract::Fault>>
-    + Send
-    + Sync;
+pub type Behaviour =
+    dyn Fn(String, u32) -> BoxFuture<'static, Result<Outcome, Fault>> + Send + Sync;
 
 #[derive(Clone)]
-pub struct Native {
+pub struct FakeHandler {
     pub behaviour: Arc<Behaviour>,
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
 }
 
-impl Native {
+impl FakeHandler {
     pub fn new<F, R>(behaviour: F) -> Self
     where
         F: Fn(String, u32) -> R + Send + Sync + 'static,
-        R: Future<Output = Result<Outcome, pumphouse_contract::Fault>> + Send + 'static,
+        R: Future<Output = Result<Outcome, Fault>> + Send + 'static,
     {
         Self {
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
@@ -267,17 +307,17 @@ impl Native {
     }
 }
 
-impl Handler for Native {
-    fn begin(&self) -> Arc<dyn Version> {
+impl Handler for FakeHandler {
+    fn version(&self) -> Arc<dyn Version> {
         Arc::new(self.clone())
     }
 
-    fn slots(&self) -> Option<usize> {
+    fn max_calls(&self) -> Option<usize> {
         None
     }
 }
 
-impl Version for Native {
+impl Version for FakeHandler {
     fn name(&self) -> &str {
         "test/native"
     }
@@ -286,25 +326,32 @@ impl Version for Native {
         "0123456789abcdef"
     }
 
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended> {
-        let id = invocation.message.id.clone();
-        self.calls.lock().unwrap().push((id.clone(), invocation.count.0));
-        let ended = (self.behaviour)(id, invocation.count.0);
-        Box::pin(async move { Ended { result: ended.await, usage: Default::default() } })
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        let handler = self.clone();
+        let call = move |invocation: Invocation| async move {
+            let id = invocation.message.id.clone();
+            handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
+            let ended = (handler.behaviour)(id, invocation.count.0).await;
+            CallReport { result: ended, usage: Default::default() }
+        };
+        Box::pin(std::future::ready(Ok(Box::new(call) as Box<dyn Call>)))
     }
 }
 
-/// A destination that refuses as often as it is told to.
+/// A destination that can fail.
 #[derive(Default)]
-pub struct Shelf {
+pub struct FakeSink {
     pub copies: Mutex<Vec<Outgoing>>,
+    /// The number of messages that it will refuse.
     pub refuse: Mutex<u32>,
+    /// Whether it refuses copies with metadata.
+    pub is_full: Mutex<bool>,
     pub slow: Mutex<Duration>,
 }
 
-impl Sink for Shelf {
+impl Sink for FakeSink {
     fn name(&self) -> &str {
-        "shelf"
+        "dead"
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
@@ -314,7 +361,10 @@ impl Sink for Shelf {
             let mut refuse = self.refuse.lock().unwrap();
             if *refuse > 0 {
                 *refuse -= 1;
-                return Err(PublishError::Unavailable("shelf".into(), "refused".into()));
+                return Err(PublishError::Unavailable("dead".into(), "refused".into()));
+            }
+            if *self.is_full.lock().unwrap() && !message.is_bare_copy() {
+                return Err(PublishError::refusal(&message)("dead".into(), "too large".into()));
             }
             self.copies.lock().unwrap().push(message);
             Ok("copy".into())
@@ -327,93 +377,54 @@ impl Sink for Shelf {
 }
 
 #[derive(Default)]
-pub struct Notes(pub Mutex<Vec<String>>);
+pub struct Events(pub Mutex<Vec<String>>);
 
-impl Notes {
-    pub fn count(&self, begins: &str) -> usize {
-        self.0.lock().unwrap().iter().filter(|note| note.starts_with(begins)).count()
+impl Events {
+    pub fn count(&self, start: &str) -> usize {
+        self.0.lock().unwrap().iter().filter(|note| note.starts_with(start)).count()
     }
 }
 
-impl Observer for Notes {
+impl Observer for Events {
     fn record(&self, event: Event<'_>) {
         self.0.lock().unwrap().push(format!("{event:?}"));
     }
 }
 
-#[derive(Default)]
-pub struct Marks {
-    pub marks: Mutex<Vec<String>>,
-    pub fail: Mutex<bool>,
-}
-
-impl Marks {
-    fn check(&self) -> Result<(), StateError> {
-        if *self.fail.lock().unwrap() {
-            return Err(StateError { path: "marks".into(), text: "disk full".into() });
-        }
-        Ok(())
-    }
-}
-
-impl State for Marks {
-    fn seen<'a>(
-        &'a self,
-        key: &'a MarkKey,
-        _: Timestamp,
-    ) -> BoxFuture<'a, Result<bool, StateError>> {
-        Box::pin(async move {
-            self.check()?;
-            Ok(self.marks.lock().unwrap().contains(&key.key))
-        })
-    }
-
-    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(async move {
-            self.check()?;
-            self.marks.lock().unwrap().push(commit.mark.key);
-            Ok(())
-        })
-    }
-}
-
-/// A subscription over the scripted parts, with what a test looks at.
-pub struct Bench {
-    pub source: Arc<Scripted>,
-    pub handler: Native,
-    pub dead_letter: Arc<Shelf>,
-    pub notes: Arc<Notes>,
-    pub marks: Arc<Marks>,
+/// A subscription and its fakes.
+pub struct Setup {
+    pub source: Arc<FakeSource>,
+    pub handler: FakeHandler,
+    pub dead_letter: Arc<FakeSink>,
+    pub events: Arc<Events>,
+    pub state: Arc<FakeState>,
     pub subscription: Subscription,
 }
 
-pub fn settings(dispatch: Dispatch) -> Settings {
+pub fn settings(concurrency: usize) -> Settings {
     Settings {
-        dispatch,
+        concurrency,
         policy: Policy {
             budget: Budget::Unlimited,
             backoff: Backoff { jitter: pumphouse_contract::Jitter::None, ..Backoff::default() },
             ..Policy::default()
         },
-        honours_copies: false,
+        reads_dead_letters: false,
         lease: LeaseBudget {
-            queue_wait: Duration::from_secs(1),
             deadline: Duration::from_secs(30),
-            linger: Duration::from_millis(5),
+            margin: Duration::from_secs(10),
             settle_timeout: Duration::from_secs(5),
             settle_tries: 3,
-            publish_timeout: Some(Duration::from_secs(10)),
-            skew: Duration::from_secs(2),
         },
         receive_wait: Duration::from_secs(15),
         receive_margin: Duration::from_secs(5),
     }
 }
 
-pub fn bench(capabilities: Capabilities, dispatch: Dispatch, handler: Native) -> Bench {
+pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandler) -> Setup {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-    let source = Scripted::new(capabilities, clock.clone());
-    let (dead_letter, notes) = (Arc::new(Shelf::default()), Arc::new(Notes::default()));
+    let source = FakeSource::new(capabilities, clock.clone());
+    let (dead_letter, events) = (Arc::new(FakeSink::default()), Arc::new(Events::default()));
     let subscription = Subscription {
         name: "sub".into(),
         source_name: "queue".into(),
@@ -421,19 +432,33 @@ pub fn bench(capabilities: Capabilities, dispatch: Dispatch, handler: Native) ->
         handler: Arc::new(handler.clone()),
         sinks: Sinks { dead_letter: Some(dead_letter.clone()), invalid_message: None },
         deduplicate: None,
-        tenant: None,
-        pace: None,
-        observer: notes.clone(),
+        crash_guard: None,
+        limits: Vec::new(),
+        rate_limiter: None,
+        observer: events.clone(),
         clock,
-        settings: settings(dispatch),
+        settings: settings(concurrency),
     };
-    Bench { source, handler, dead_letter, notes, marks: Arc::default(), subscription }
+    Setup { source, handler, dead_letter, events, state: Arc::default(), subscription }
 }
 
-impl Bench {
-    pub fn deduplicated(mut self) -> Self {
+impl Setup {
+    pub fn start(&self) -> Pump {
+        Pump::start(self.subscription.clone())
+    }
+
+    pub fn with_crash_guard(mut self) -> Self {
+        self.subscription.crash_guard = Some(CrashGuard {
+            state: self.state.clone(),
+            scope: "tenant/sub/handler".into(),
+            suspect_lock: Arc::default(),
+        });
+        self
+    }
+
+    pub fn with_deduplication(mut self) -> Self {
         self.subscription.deduplicate = Some(Deduplicate {
-            state: self.marks.clone(),
+            state: self.state.clone(),
             scope: "tenant/sub/leg".into(),
             key: KeySource::Id,
             ttl: Duration::from_secs(3600),
@@ -442,45 +467,46 @@ impl Bench {
     }
 }
 
-/// Waits, in the test's own time, until something holds; fails after two minutes of it.
-pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+/// Waits until a condition is true. Fails after two minutes of the test's paused time.
+pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..12_000 {
-        if holds() {
+        if condition() {
             return;
         }
         sleep(Duration::from_millis(10)).await;
     }
-    panic!("never came true: {what}");
+    panic!("not within two minutes: {what}");
 }
 
 pub const GRACE: Duration = Duration::from_secs(30);
-pub const CONCURRENT: Dispatch = Dispatch::Concurrent(16);
-pub const BOTH: [Dispatch; 2] = [Dispatch::Sequential, CONCURRENT];
+/// The concurrency of most tests.
+pub const CONCURRENT: usize = 16;
+pub const BOTH: [usize; 2] = [1, CONCURRENT];
 
-pub fn always(outcome: Outcome) -> Native {
-    Native::new(move |_, _| {
+pub fn always(outcome: Outcome) -> FakeHandler {
+    FakeHandler::new(move |_, _| {
         let outcome = outcome.clone();
         async move { Ok(outcome) }
     })
 }
 
-/// Takes so long and acks; with the most calls that ran at once.
-pub fn watched(takes: Duration) -> (Native, Arc<AtomicU32>) {
-    let (running, most) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
-    let seen = most.clone();
-    let handler = Native::new(move |_, _| {
-        let (running, most) = (running.clone(), most.clone());
+/// A handler that takes this long, and the maximum number of its calls at the same time.
+pub fn counting_concurrency(duration: Duration) -> (FakeHandler, Arc<AtomicU32>) {
+    let (running, max) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
+    let result = max.clone();
+    let handler = FakeHandler::new(move |_, _| {
+        let (running, max) = (running.clone(), max.clone());
         async move {
-            most.fetch_max(
+            max.fetch_max(
                 running.fetch_add(1, atomic::Ordering::SeqCst) + 1,
                 atomic::Ordering::SeqCst,
             );
-            sleep(takes).await;
+            sleep(duration).await;
             running.fetch_sub(1, atomic::Ordering::SeqCst);
             Ok(Outcome::Ack)
         }
     });
-    (handler, seen)
+    (handler, result)
 }
 
 pub async fn stop(pump: &Pump) {

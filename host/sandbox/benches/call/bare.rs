@@ -1,4 +1,4 @@
-//! The engine alone, with the settings that the product has: what a call can't be cheaper than.
+//! Calls the engine directly, with the product's settings. This is the minimum cost of a call.
 
 use std::path::Path;
 use std::thread;

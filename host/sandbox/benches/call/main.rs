@@ -1,17 +1,17 @@
-//! What one message costs, with a body of 256 bytes: `cargo bench -p pumphouse-sandbox`.
+//! Measures the cost of one message with a body of 256 bytes. Run it with `cargo bench -p pumphouse-sandbox`.
 //!
-//! | group | what |
+//! | group | what it measures |
 //! |---|---|
-//! | `native` | a handler behind the same trait object, in the host |
-//! | `bare` | the engine with the product's settings, a fresh instance for each message, in a plain loop |
-//! | `bare-async` | the same, asynchronously and yielding at every tick, as any host must that has deadlines |
+//! | `native` | a native handler behind the same trait object |
+//! | `bare` | the engine with the product's settings, and a new instance for each message |
+//! | `bare-async` | the same, but asynchronous and yielding at every tick, which deadlines require |
 //! | `product/here` | the product's call on the caller's task |
-//! | `product/one` | the product's call as pumps make it, one at a time: twice from thread to thread |
-//! | `product/many` | the same with 16 in flight, by message |
+//! | `product/one` | the product's call as pumps make it, one at a time: switches threads twice |
+//! | `product/many` | the same with 16 concurrent calls, per message |
 //! | `reused` | one instance for all messages, for comparison |
 //!
-//! Each of the WebAssembly ones with a guest of Rust's standard library, and with one that imports nothing.
-//! The guests are built by `cargo xtask guests`.
+//! Each WebAssembly group runs two guests: one with Rust's standard library, and one without imports. Build them with
+//! `cargo xtask guests`.
 
 #![allow(missing_docs, clippy::expect_used, clippy::panic, reason = "a benchmark may give up")]
 
@@ -22,8 +22,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use pumphouse_contract::ports::{BoxFuture, Handler, Invocation, Version};
-use pumphouse_contract::{Count, Ended, Message, Outcome};
+use pumphouse_contract::ports::{BoxFuture, Call, Handler, Invocation, Version};
+use pumphouse_contract::{CallReport, Count, Fault, Message, Outcome};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
@@ -42,13 +42,14 @@ impl Version for Native {
         ""
     }
 
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, Ended> {
-        Box::pin(async move {
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        let call = |invocation: Invocation| async move {
             let copy = Message::clone(&invocation.message);
             let body = copy.body.to_vec();
             std::hint::black_box((copy, body, invocation.source.to_string()));
-            Ended::outcome(Outcome::Ack)
-        })
+            CallReport::outcome(Outcome::Ack)
+        };
+        Box::pin(std::future::ready(Ok(Box::new(call) as Box<dyn Call>)))
     }
 }
 
@@ -80,7 +81,7 @@ fn load(runtime: &Runtime, sandbox: &Sandbox, name: &str) -> Arc<LoadedHandler> 
     runtime.block_on(sandbox.load(spec)).expect("run `cargo xtask guests` first")
 }
 
-fn ack(ended: &Ended) {
+fn ack(ended: &CallReport) {
     assert_eq!(ended.result, Ok(Outcome::Ack));
 }
 
@@ -119,7 +120,7 @@ fn product(criterion: &mut Criterion) {
     let call = invocation();
     for (label, name) in GUESTS {
         let handler = load(&runtime, &sandbox, name);
-        let (here, version) = (handler.current(), handler.begin());
+        let (here, version) = (handler.current().expect("a version"), handler.version());
         criterion.bench_function(&format!("product/here/{label}"), |bencher| {
             bencher.iter_custom(|times| {
                 runtime.block_on(async {
@@ -166,7 +167,7 @@ fn engine_alone(criterion: &mut Criterion) {
     }
 }
 
-/// As pumps have it: another runtime than the guests'.
+/// Like a pump's runtime, this isn't the one that runs guests.
 fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
 }

@@ -1,8 +1,8 @@
-//! Which addresses are on the public internet.
+//! Decides which addresses belong to the public internet.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// A network: its first address and the bits that all of it share.
+/// The first address of a network, and the number of bits in its prefix.
 type Network4 = (Ipv4Addr, u32);
 type Network6 = (Ipv6Addr, u32);
 
@@ -14,18 +14,18 @@ const fn v6(a: u16, b: u16, c: u16, bits: u32) -> Network6 {
     (Ipv6Addr::new(a, b, c, 0, 0, 0, 0, 0), bits)
 }
 
-/// Networks of version 4 that no server on the public internet is in.
+/// IPv4 networks without public servers.
 const CLOSED4: [Network4; 17] = [
     v4(0, 0, 0, 0, 8),          // this network, unspecified
     v4(10, 0, 0, 0, 8),         // private
-    v4(100, 64, 0, 0, 10),      // carrier-grade translation; a metadata service of Alibaba's
+    v4(100, 64, 0, 0, 10),      // carrier-grade NAT; Alibaba Cloud's metadata service
     v4(127, 0, 0, 0, 8),        // loopback
-    v4(168, 63, 129, 16, 32),   // Azure's host, which is reached from inside alone
+    v4(168, 63, 129, 16, 32),   // Azure's internal platform service
     v4(169, 254, 0, 0, 16),     // link-local; the metadata service of most clouds
     v4(172, 16, 0, 0, 12),      // private
-    v4(192, 0, 0, 0, 24),       // protocol assignments; a metadata service of Oracle's
+    v4(192, 0, 0, 0, 24),       // protocol assignments; Oracle Cloud's metadata service
     v4(192, 0, 2, 0, 24),       // documentation
-    v4(192, 88, 99, 0, 24),     // relays of 6to4
+    v4(192, 88, 99, 0, 24),     // 6to4 relays
     v4(192, 168, 0, 0, 16),     // private
     v4(198, 18, 0, 0, 15),      // benchmarks
     v4(198, 51, 100, 0, 24),    // documentation
@@ -35,10 +35,10 @@ const CLOSED4: [Network4; 17] = [
     v4(255, 255, 255, 255, 32), // broadcast
 ];
 
-/// All that is public of version 6: unicast that is routed everywhere.
+/// The globally routed unicast addresses of IPv6.
 const OPEN6: Network6 = v6(0x2000, 0, 0, 3);
 
-/// What is in there, and closed.
+/// IPv6 networks without public servers.
 const CLOSED6: [Network6; 4] = [
     v6(0x2001, 0, 0, 23),     // protocol assignments: Teredo, ORCHID, benchmarks
     v6(0x2001, 0xdb8, 0, 32), // documentation
@@ -50,8 +50,7 @@ const MAPPED: Network6 = (Ipv6Addr::new(0, 0, 0, 0, 0, 0xffff, 0, 0), 96);
 const SIX_TO_FOUR: Network6 = v6(0x2002, 0, 0, 16);
 const NAT64: Network6 = v6(0x64, 0xff9b, 0, 96);
 
-/// Whether an address is one of the public internet, by what it leads to: an address of version 6 that stands for
-/// one of version 4 is judged as that one.
+/// Whether an address belongs to the public internet. If an IPv6 address represents an IPv4 address, that one decides.
 pub(crate) fn is_public(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => is_public4(address),
@@ -93,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fr_24_only_addresses_of_the_public_internet_are_public() {
+    fn only_addresses_of_the_public_internet_are_public() {
         for (text, public) in [
             ("1.1.1.1", true),
             ("8.8.8.8", true),
@@ -131,7 +130,7 @@ mod tests {
             ("2a00:1450::1", true),
             ("::", false),
             ("::1", false),
-            // The forms that stand for an address of version 4.
+            // IPv6 addresses that represent an IPv4 address.
             ("::ffff:127.0.0.1", false),
             ("::ffff:10.0.0.1", false),
             ("::ffff:169.254.169.254", false),

@@ -1,4 +1,4 @@
-//! Bodies with a bound.
+//! Limits the size and duration of HTTP bodies.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use wasmtime_wasi_http::{Error, WasiBody};
 
 use super::errors;
 
-/// What one call sent and received, in bytes.
+/// Counts the bytes that one call sent and received.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     sent: AtomicU64,
@@ -31,13 +31,13 @@ impl Traffic {
         self.received.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// What was sent, and what was received.
+    /// Returns the sent and the received bytes.
     pub(crate) fn both(&self) -> (u64, u64) {
         (self.sent.load(Ordering::Relaxed), self.received.load(Ordering::Relaxed))
     }
 }
 
-/// How much of a body may still come.
+/// The number of bytes that a body may still have.
 #[derive(Debug)]
 struct Left(u64);
 
@@ -49,12 +49,12 @@ impl Left {
     }
 }
 
-/// The body of a request: the guest's, as far as it is allowed.
+/// The body of a request. Fails if the guest sends more than the limit.
 pub(super) struct Request {
     body: WasiBody,
     limit: u64,
     left: Left,
-    /// Set where the body was too large: the connection reports that as an error of its own.
+    /// Set if the body exceeds the limit, because the connection reports only a general error.
     exceeded: Arc<AtomicBool>,
     traffic: Arc<Traffic>,
 }
@@ -102,12 +102,12 @@ impl Body for Request {
     }
 }
 
-/// When a response's body must have come.
+/// The deadlines of a response's body.
 #[derive(Debug)]
 pub(super) struct Times {
-    /// All of it.
+    /// For the whole body.
     pub(super) until: Instant,
-    /// The next part of it.
+    /// For the next part of it.
     pub(super) between: Option<Duration>,
 }
 
@@ -127,7 +127,8 @@ impl Times {
     }
 }
 
-/// The body of a response: the server's, as far and as long as it is allowed. It keeps the request's place.
+/// The body of a response. Fails if it exceeds its size or time limit. The request counts as open until this is
+/// dropped.
 pub(super) struct Response {
     body: Incoming,
     limit: u64,
@@ -162,7 +163,7 @@ impl Body for Response {
         let frame = match Pin::new(&mut self.body).poll_frame(cx) {
             Poll::Ready(Some(Ok(frame))) => frame,
             Poll::Ready(Some(Err(error))) => {
-                // The connection is cut when its time is over, and may be seen first.
+                // The connection is aborted at the same deadline, and its error may arrive first.
                 let late = Instant::now() >= self.times.until;
                 let error = if late { Error::HttpResponseTimeout } else { errors::of_body(&error) };
                 return Poll::Ready(Some(Err(error)));
@@ -179,7 +180,7 @@ impl Body for Response {
         self.traffic.receive(bytes);
         let next = self.times.next();
         self.timer.as_mut().reset(next);
-        // A server that never pauses is bounded by the time, too.
+        // The timer only fires while the server pauses, so check the deadline here too.
         if Instant::now() >= self.times.until {
             return Poll::Ready(Some(Err(Error::HttpResponseTimeout)));
         }

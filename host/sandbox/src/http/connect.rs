@@ -1,4 +1,4 @@
-//! A connection to an address that was checked, with or without TLS.
+//! Connects to checked addresses, with or without TLS.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -14,12 +14,12 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 use wasmtime_wasi_http::Error;
 
-/// What a request and its response travel on.
+/// A connection with or without TLS.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// Connects to the first address that answers. Each has an equal part of the time that is left.
+/// Connects to the first address that answers. Divides the remaining time equally among the remaining addresses.
 pub(super) async fn tcp(
     addresses: &[IpAddr],
     port: u16,
@@ -31,7 +31,7 @@ pub(super) async fn tcp(
         let part = Instant::now() + until.saturating_duration_since(Instant::now()) / left;
         match timeout_at(part, TcpStream::connect(SocketAddr::new(*address, port))).await {
             Ok(Ok(stream)) => {
-                // Without it a small request may wait for the acknowledgement of the one before.
+                // Otherwise a small request may wait for the acknowledgement of the previous one.
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);
             }
@@ -53,7 +53,6 @@ fn refused(error: &io::Error) -> Error {
     }
 }
 
-/// Speaks TLS with the server of that name.
 pub(super) async fn tls(
     config: Arc<ClientConfig>,
     host: &str,
@@ -77,10 +76,10 @@ fn tls_error(error: &io::Error) -> Error {
     }
 }
 
-/// Trusts what the machine trusts, and the certificates in these files.
+/// Trusts the system's certificate authorities and those in `files`.
 ///
 /// # Errors
-/// A file can't be read or holds no certificate, or nothing is trusted at all.
+/// A file can't be read or contains no certificate, or there is no trusted certificate at all.
 pub(super) fn trusting(files: &[PathBuf]) -> Result<ClientConfig, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

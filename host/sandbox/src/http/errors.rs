@@ -1,12 +1,12 @@
-//! What went wrong, in the words of `wasi:http`. None of them has a path, a header or a body in it.
+//! Converts errors to those of `wasi:http`. They never contain a path, a header or a body.
 
 use wasmtime_wasi_http::Error;
 use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 
-/// The largest head of a response, in bytes.
+/// Maximum size of a response's headers, in bytes.
 pub(super) const MOST_HEAD: usize = 32 * 1024;
 
-/// Of a request that got no response.
+/// Converts the error of a request without a response.
 pub(super) fn of_request(error: &hyper::Error) -> Error {
     if error.is_parse_too_large() {
         return Error::HttpResponseHeaderSectionSize(u32::try_from(MOST_HEAD).ok());
@@ -17,7 +17,7 @@ pub(super) fn of_request(error: &hyper::Error) -> Error {
     Error::ConnectionTerminated
 }
 
-/// Of a response that did not come whole.
+/// Converts the error of an incomplete response.
 pub(super) fn of_body(error: &hyper::Error) -> Error {
     if error.is_parse_too_large() {
         return Error::HttpResponseTrailerSectionSize(u32::try_from(MOST_HEAD).ok());
@@ -25,7 +25,8 @@ pub(super) fn of_body(error: &hyper::Error) -> Error {
     if error.is_parse() { Error::HttpProtocolError } else { Error::HttpResponseIncomplete }
 }
 
-/// The code of an error that ended a response's body. The library knows it of errors before the body alone.
+/// Returns the error code for a failed response body. The library only knows the codes of errors that occur before the
+/// body.
 pub(super) fn code(error: &Error) -> Option<ErrorCode> {
     Some(match error {
         Error::HttpResponseBodySize(size) => ErrorCode::HttpResponseBodySize(*size),

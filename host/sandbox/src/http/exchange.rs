@@ -1,4 +1,4 @@
-//! One request and its response.
+//! Sends one request and receives its response.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,15 +24,15 @@ use crate::text::escaped;
 
 const MOST_HEADERS: usize = 128;
 
-/// Requests of one call that are shown in the log. A guest could fill a disk with more.
+/// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MOST_SHOWN: usize = 100;
 const LONGEST_METHOD: usize = 32;
 const LONGEST_HOST: usize = 253;
 
-/// What drives the connection while the response is read.
+/// Keeps the connection running while the response is read.
 pub(super) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;
 
-/// A request that is being sent.
+/// A request, with everything needed to send it.
 pub(super) struct Exchange {
     pub(super) reach: Arc<Reach>,
     pub(super) place: Option<OwnedSemaphorePermit>,
@@ -40,12 +40,12 @@ pub(super) struct Exchange {
     pub(super) shown: Arc<AtomicUsize>,
     pub(super) trace: Vec<(HeaderName, HeaderValue)>,
     pub(super) options: RequestOptions,
-    /// The end of the call.
+    /// The deadline of the call.
     pub(super) deadline: Instant,
 }
 
 impl Exchange {
-    /// Sends a request and shows how it went: the host, the method and the outcome.
+    /// Sends a request, and logs its method, host and result.
     pub(super) async fn run(
         mut self,
         request: Request<WasiBody>,
@@ -84,7 +84,7 @@ impl Exchange {
         Ok((self.bounded(response, times, place)?, driver))
     }
 
-    /// The request as it goes over the wire.
+    /// Checks the request's size and sets its path and headers.
     fn prepared(
         &self,
         request: Request<WasiBody>,
@@ -106,7 +106,7 @@ impl Exchange {
         Ok(Request::from_parts(parts, body::Request::new(body, limit, self.traffic.clone())))
     }
 
-    /// Connects to the very addresses that were checked.
+    /// Connects only to addresses that were checked.
     async fn connect(
         &self,
         target: &Target,
@@ -138,7 +138,7 @@ impl Exchange {
             if exceeded.load(Ordering::Relaxed) {
                 Error::HttpRequestBodySize(Some(self.reach.grant.request_bytes))
             } else if Instant::now() >= until {
-                // The connection is cut when its time is over, and may be seen first.
+                // The connection is aborted at the same deadline, and its error may arrive first.
                 Error::HttpResponseTimeout
             } else {
                 errors::of_request(&error)
@@ -148,7 +148,8 @@ impl Exchange {
         builder.max_buf_size(errors::MOST_HEAD).max_headers(MOST_HEADERS);
         let (mut sender, connection) =
             builder.handshake(TokioIo::new(stream)).await.map_err(failed)?;
-        // A task of its own, which ends with its handle: the response is waited for, and read, beside it.
+        // A separate task, so that the connection runs while the response is awaited and read. Dropping the handle ends
+        // it.
         let connection =
             wasmtime_wasi::runtime::spawn(async move { timeout_at(until, connection).await });
         let first = after(self.options.first_byte_timeout, until);
@@ -158,7 +159,7 @@ impl Exchange {
             Err(_) => return Err(Error::HttpResponseTimeout),
         };
         let driver = async move {
-            // What went wrong is found where the body is read.
+            // Reading the body reports the error.
             let _ = connection.await;
             Ok(())
         };
@@ -182,19 +183,19 @@ impl Exchange {
     }
 }
 
-/// FR-24: a name is judged by all that it leads to.
+/// Rejects a host if any of its addresses is not allowed.
 fn check(addresses: &[IpAddr], rule: &HttpRule) -> Result<(), Error> {
     let open = rule.private || addresses.iter().all(|found| address::is_public(*found));
     if open { Ok(()) } else { Err(Error::DestinationIpProhibited) }
 }
 
-/// So long from now, and never later than that.
+/// Returns the time after `time` from now, but at most `latest`.
 fn after(time: Option<Duration>, latest: Instant) -> Instant {
     let then = time.and_then(|time| Instant::now().checked_add(time));
     then.map_or(latest, |then| then.min(latest))
 }
 
-/// The message's place in its trace, where the guest says nothing of its own.
+/// Adds the message's trace context, unless the guest has set its own.
 fn add_trace(headers: &mut HeaderMap, trace: &[(HeaderName, HeaderValue)]) {
     if headers.contains_key(pumphouse_contract::trace::TRACEPARENT) {
         return;
@@ -204,7 +205,7 @@ fn add_trace(headers: &mut HeaderMap, trace: &[(HeaderName, HeaderValue)]) {
     }
 }
 
-/// About what headers are on the wire.
+/// The approximate size of the headers in a request or response.
 fn weight(headers: &HeaderMap) -> u64 {
     headers.iter().map(|(name, value)| (name.as_str().len() + value.len() + 4) as u64).sum()
 }
@@ -215,7 +216,7 @@ mod tests {
     use crate::http::HttpHost;
 
     #[test]
-    fn fr_24_one_private_address_among_others_is_enough_to_refuse() {
+    fn one_private_address_among_others_is_enough_to_refuse() {
         let mut rule = HttpRule::new(HttpHost::parse("api.example.com").unwrap());
         let addresses = ["1.1.1.1".parse().unwrap(), "169.254.169.254".parse().unwrap()];
         assert!(matches!(check(&addresses, &rule), Err(Error::DestinationIpProhibited)));

@@ -1,4 +1,4 @@
-//! `grants.http`: which servers a handler may call, and how.
+//! `grants.http`: the servers that a handler may call, and the limits.
 
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -6,59 +6,59 @@ use std::time::Duration;
 
 const MIB: u64 = 1024 * 1024;
 
-/// The longest name that the domain name system has.
+/// Maximum length of a DNS name.
 const LONGEST_HOST: usize = 253;
 const LONGEST_LABEL: usize = 63;
 
-/// Outgoing HTTP: what is allowed, and how much of it. Only what a rule names is allowed.
+/// Outgoing HTTP: the allowed requests and their limits. Requests that match no rule are rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpGrant {
-    /// `grants.http`: the allow-list. The first rule that fits a request decides.
+    /// `grants.http`: the allowed requests. The first matching rule applies.
     pub rules: Vec<HttpRule>,
-    /// `limits.http.time`: from the request to the end of the response's body; never beyond the call's deadline.
+    /// Maximum time from the request to the end of the response's body. The call's deadline also applies.
     pub timeout: Duration,
-    /// `limits.http.request`: the largest body of a request, in bytes.
+    /// Maximum size of a request's body, in bytes.
     pub request_bytes: u64,
-    /// `limits.http.response`: the largest body of a response, in bytes.
+    /// Maximum size of a response's body, in bytes.
     pub response_bytes: u64,
-    /// `limits.http.calls`: the requests that one call may have open at once. More are refused, not queued.
+    /// Maximum number of concurrent requests of one call. Further requests are rejected, not queued.
     pub concurrency: usize,
 }
 
 impl Default for HttpGrant {
-    /// No rule: nothing is allowed.
+    /// Has no rules, so it allows nothing.
     fn default() -> Self {
         Self {
             rules: Vec::new(),
-            timeout: Duration::from_secs(10),
-            request_bytes: MIB,
-            response_bytes: 4 * MIB,
-            concurrency: 4,
+            timeout: Duration::from_secs(30),
+            request_bytes: 64 * MIB,
+            response_bytes: 64 * MIB,
+            concurrency: 16,
         }
     }
 }
 
-/// One line of the allow-list.
+/// Allows requests to one server, or to all servers of a domain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRule {
-    /// How the server is spoken to.
+    /// The scheme of the URL.
     pub scheme: HttpScheme,
     /// The server's name or address.
     pub host: HttpHost,
     /// The server's port.
     pub port: u16,
-    /// The methods, in capitals. None is allowed that is not named; `CONNECT` never is.
+    /// The allowed methods, in capitals. `CONNECT` is never allowed.
     pub methods: Vec<String>,
-    /// Whether the server may be at an address that is not on the public internet: loopback, a private or a
-    /// link-local network, a cloud's metadata service.
+    /// Whether the server may have an address that isn't on the public internet: loopback, a private or link-local
+    /// network, or a cloud's metadata service.
     pub private: bool,
 }
 
 impl HttpRule {
-    /// What a rule allows that names no methods.
+    /// The methods of a rule that doesn't list any.
     pub const DEFAULT_METHODS: [&'static str; 2] = ["GET", "HEAD"];
 
-    /// `GET` and `HEAD` over TLS at port 443 of public addresses.
+    /// Allows `GET` and `HEAD` with HTTPS on port 443 of public addresses.
     #[must_use]
     pub fn new(host: HttpHost) -> Self {
         Self {
@@ -71,17 +71,17 @@ impl HttpRule {
     }
 }
 
-/// How a server is spoken to.
+/// The scheme of a URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum HttpScheme {
-    /// In plain text.
+    /// Without encryption.
     Http,
-    /// Over TLS.
+    /// With TLS.
     Https,
 }
 
 impl HttpScheme {
-    /// The port where none is named.
+    /// The default port.
     #[must_use]
     pub fn port(self) -> u16 {
         match self {
@@ -100,16 +100,16 @@ impl fmt::Display for HttpScheme {
     }
 }
 
-/// The host of a rule: a name, an address, or all names below one.
+/// The host of a rule: a name, an address, or all subdomains of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpHost {
-    /// In lower case; an address in its shortest form.
+    /// In lower case. Addresses are in their shortest form.
     name: String,
-    /// Whether names below it are meant instead, at any depth.
+    /// Whether the rule is for the subdomains of `name`, at any depth, and not for `name` itself.
     below: bool,
 }
 
-/// A text that is no host.
+/// The text is not a valid host.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{text:?} is no host: give a name (`api.example.com`), all names below one (`*.example.com`), or an address, \
@@ -120,12 +120,12 @@ pub struct HttpHostError {
 }
 
 impl HttpHost {
-    /// Reads `api.example.com`, `*.example.com`, `192.0.2.1`, `2001:db8::1` or `[2001:db8::1]`.
+    /// Parses `api.example.com`, `*.example.com`, `192.0.2.1`, `2001:db8::1` or `[2001:db8::1]`.
     ///
-    /// `*.example.com` stands for all names below `example.com` at any depth, and not for `example.com` itself.
+    /// `*.example.com` matches all subdomains of `example.com` at any depth, but not `example.com` itself.
     ///
     /// # Errors
-    /// The text is something else, or a star that stands for more than one owner's names (`*`, `*.com`).
+    /// The text has another form, or its wildcard would match a whole top-level domain (`*`, `*.com`).
     pub fn parse(text: &str) -> Result<Self, HttpHostError> {
         let error = || HttpHostError { text: text.to_owned() };
         if let Some(parent) = text.strip_prefix("*.") {
@@ -136,7 +136,7 @@ impl HttpHost {
         Ok(Self { name, below: false })
     }
 
-    /// Whether the host of a URL is this one, or one of those that this one stands for.
+    /// Whether this matches the host of a URL.
     #[must_use]
     pub fn fits(&self, host: &str) -> bool {
         let Some(host) = normal(host) else { return false };
@@ -154,7 +154,7 @@ impl fmt::Display for HttpHost {
     }
 }
 
-/// A host in the form in which two of them are compared.
+/// Normalizes a host for comparison.
 fn normal(text: &str) -> Option<String> {
     let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     if let Ok(address) = bare.unwrap_or(text).parse::<Ipv6Addr>() {
@@ -166,8 +166,8 @@ fn normal(text: &str) -> Option<String> {
     }
 }
 
-/// A name of letters, digits, hyphens and underscores, whose last label is not a number: such a one is an
-/// address to some and a name to others.
+/// Accepts names of letters, digits, hyphens and underscores. Rejects names whose last label is a number, because some
+/// programs read them as addresses.
 fn domain(text: &str) -> Option<String> {
     let fits = |c: u8| c.is_ascii_alphanumeric() || c == b'-' || c == b'_';
     let label = |label: &str| (1..=LONGEST_LABEL).contains(&label.len()) && label.bytes().all(fits);

@@ -1,4 +1,4 @@
-//! Between `wasi:http` and one call.
+//! Connects `wasi:http` with the settings and limits of one call.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -24,25 +24,25 @@ use crate::journal::Speaker;
 
 const TRACESTATE: &str = "tracestate";
 
-/// The longest that the specification asks everyone to hand on.
+/// The specification asks programs to forward at least this many characters.
 const LONGEST_TRACESTATE: usize = 512;
 
-/// What a guest may hold of headers in one resource, and of a body before it is sent. It may hold about a thousand
-/// of either.
+/// Maximum size of the headers in one resource, and of the part of a body that waits to be sent. A guest can hold about
+/// a thousand of each.
 const MOST_FIELDS: usize = 32 * 1024;
 const BODY_CHUNK: usize = 64 * 1024;
 
-/// The interface, in the version of the library.
+/// The interface, with the library's version.
 const TYPES: &str = "wasi:http/types@0.2.12";
 
-/// Outgoing HTTP of one call.
+/// The state of outgoing HTTP in one call.
 pub(crate) struct HttpCall {
     ctx: WasiHttpCtx,
     hooks: Hooks,
 }
 
 impl HttpCall {
-    /// Nothing of it goes on beyond the deadline.
+    /// All requests end at `deadline`.
     pub(crate) fn new(reach: Option<Arc<Reach>>, speaker: &Speaker, deadline: Instant) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(MOST_FIELDS);
@@ -63,7 +63,7 @@ impl HttpCall {
         WasiHttpCtxView { ctx: &mut self.ctx, table, hooks: &mut self.hooks }
     }
 
-    /// What was sent, and what was received, in bytes.
+    /// Returns the sent and the received bytes.
     pub(crate) fn traffic(&self) -> (u64, u64) {
         self.hooks.traffic.both()
     }
@@ -108,7 +108,7 @@ impl WasiHttpHooks for Hooks {
     }
 }
 
-/// The message's place in its trace, as headers.
+/// Returns the message's trace context as headers.
 fn trace(message: &Message) -> Vec<(HeaderName, HeaderValue)> {
     let Some(context) = TraceContext::of(&message.headers) else { return Vec::new() };
     let state = message.headers.text(TRACESTATE);
@@ -121,8 +121,7 @@ fn trace(message: &Message) -> Vec<(HeaderName, HeaderValue)> {
     valid.collect()
 }
 
-/// The outgoing part of `wasi:http`. The types are there with it, those of the incoming part included: nothing
-/// calls a guest with them.
+/// Links outgoing HTTP. This includes the types for incoming requests, but the host never sends a guest any.
 pub(crate) fn add_to_linker<T: WasiHttpView + 'static>(
     linker: &mut Linker<T>,
 ) -> wasmtime::Result<()> {
@@ -135,7 +134,7 @@ pub(crate) fn add_to_linker<T: WasiHttpView + 'static>(
 
 type IoError = wasmtime_wasi::p2::bindings::io::error::Error;
 
-/// In place of the library's own, which does not know the errors that end a response's body.
+/// Replaces the library's function, which doesn't know the errors of a response's body.
 fn error_code<T: WasiHttpView>(
     mut store: StoreContextMut<'_, T>,
     (error,): (Resource<IoError>,),

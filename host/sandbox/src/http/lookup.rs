@@ -1,4 +1,4 @@
-//! From a host's name to its addresses.
+//! Looks up the addresses of a host.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,18 +9,18 @@ use std::thread;
 use tokio::sync::{Semaphore, oneshot};
 use wasmtime_wasi_http::Error;
 
-/// Names that are looked up at once, over all handlers, and of one tenant.
+/// Maximum number of concurrent lookups, for all handlers and for one tenant.
 const MOST: usize = 32;
 const MOST_OF_A_TENANT: usize = 8;
 
-/// Addresses of one name that are looked at.
+/// Maximum number of addresses used for one name.
 const MOST_ADDRESSES: usize = 16;
 
 const THREAD: &str = "pumphouse-lookup";
 const STACK: usize = 256 * 1024;
 
-/// Who looks up names. The system's own resolver cannot be interrupted: each lookup has a thread, which gives its
-/// place back when it is really done, so that slow names of one tenant take neither threads nor places of others.
+/// Limits concurrent lookups. The system's resolver can't be interrupted, so each lookup has a separate thread and
+/// counts until it has really ended. The limit for each tenant keeps slow names of one tenant from blocking others.
 #[derive(Debug)]
 pub(crate) struct Lookups {
     all: Arc<Semaphore>,
@@ -48,7 +48,6 @@ impl Lookups {
     }
 }
 
-/// The lookups of one tenant.
 #[derive(Debug, Clone)]
 pub(crate) struct Resolver {
     all: Arc<Semaphore>,
@@ -56,8 +55,8 @@ pub(crate) struct Resolver {
 }
 
 impl Resolver {
-    /// The addresses of a host; of one that is an address, that one. At least one. Waits as long as it takes: the
-    /// caller bounds it. Dropping this leaves the lookup to end by itself.
+    /// Returns the addresses of a host, at least one. An address is returned unchanged. Has no timeout, so the caller
+    /// must set one. Dropping the future doesn't stop the lookup.
     pub(crate) async fn resolve(&self, host: &str) -> Result<Vec<IpAddr>, Error> {
         if let Ok(address) = host.parse() {
             return Ok(vec![address]);
@@ -69,7 +68,7 @@ impl Resolver {
         let lookup = move || {
             let addresses = look_up(&host);
             drop((own, all));
-            // Nobody waits any more where the call has ended.
+            // Fails if the call has ended.
             let _ = sender.send(addresses);
         };
         let thread = thread::Builder::new().name(THREAD.to_owned()).stack_size(STACK);

@@ -1,9 +1,9 @@
-//! Outgoing HTTP: what a handler's grant allows, checked by the host at every request.
+//! Outgoing HTTP. The host checks every request against the handler's grant.
 //!
-//! A guest speaks `wasi:http`. Each of its requests is compared with the allow-list (`target`), its host is looked up
-//! here (`lookup`), every address that comes of it is judged (`address`), and the connection goes to an address that
-//! was judged (`connect`): there is no second lookup in between. Redirects are not followed: a guest that follows
-//! one makes a request of its own. Bodies, times and numbers are bounded (`body`), and all ends with the call.
+//! Guests use `wasi:http`. For each request, the host finds the matching rule (`target`), looks up the server's
+//! addresses (`lookup`), checks all of them (`address`) and connects to one of them (`connect`). There is no second
+//! lookup that could return another address. The host doesn't follow redirects: a guest that follows one sends a new
+//! request, which is checked again. Size and time are limited (`body`), and all requests end with the call.
 
 mod address;
 mod body;
@@ -23,25 +23,25 @@ use rustls::ClientConfig;
 pub use grant::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
 pub(crate) use hooks::{HttpCall, add_to_linker};
 
-/// What all handlers that may call out share.
+/// The resources that all handlers share for outgoing HTTP.
 #[derive(Debug)]
 pub(crate) struct Outside {
     lookups: lookup::Lookups,
     trust: Vec<PathBuf>,
-    /// Made when the first handler needs it: reading the machine's certificates takes milliseconds.
+    /// Created for the first handler that needs it, because reading the system's certificates takes milliseconds.
     tls: OnceLock<Arc<ClientConfig>>,
 }
 
 impl Outside {
-    /// Trusts the certificates in these files beside the machine's own.
+    /// Trusts the certificates in `trust` in addition to the system's.
     pub(crate) fn new(trust: Vec<PathBuf>) -> Self {
         Self { lookups: lookup::Lookups::default(), trust, tls: OnceLock::new() }
     }
 
-    /// What one version of a handler reaches. May read files.
+    /// Creates the client for one version of a handler. May read files.
     ///
     /// # Errors
-    /// No certificate authority is trusted, and a rule asks for TLS.
+    /// A rule requires TLS, but there is no trusted certificate authority.
     pub(crate) fn reach(&self, handler: &str, grant: &HttpGrant) -> Result<Reach, String> {
         let secure = grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
         let tls = secure.then(|| self.tls()).transpose()?;
@@ -50,7 +50,7 @@ impl Outside {
         Ok(Reach { handler: handler.into(), grant: grant.clone(), resolver, tls })
     }
 
-    /// A failure is not kept: the next deployment finds what was missing.
+    /// Doesn't store failures, so the next deployment tries again.
     fn tls(&self) -> Result<Arc<ClientConfig>, String> {
         if let Some(config) = self.tls.get() {
             return Ok(config.clone());
@@ -60,7 +60,7 @@ impl Outside {
     }
 }
 
-/// What one version of a handler reaches.
+/// The client of one version of a handler.
 #[derive(Debug)]
 pub(crate) struct Reach {
     handler: Arc<str>,

@@ -1,4 +1,4 @@
-//! Where a request goes, and whether the grant allows it.
+//! Parses the destination of a request, and finds the rule that allows it.
 
 use http::Request;
 use http::uri::{Authority, Scheme};
@@ -6,11 +6,11 @@ use wasmtime_wasi_http::Error;
 
 use super::grant::{HttpGrant, HttpRule, HttpScheme};
 
-/// What a request asks for, as far as it is checked. What is connected to is made from this and nothing else.
+/// The destination of a request. The host connects only to the destination that it checked here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Target {
     pub(super) scheme: HttpScheme,
-    /// As the guest wrote it, an address of version 6 without its brackets.
+    /// As in the guest's URL, but without the brackets of an IPv6 address.
     pub(super) host: String,
     pub(super) port: u16,
 }
@@ -28,7 +28,7 @@ impl Target {
         Ok(Self { scheme, host: host.to_owned(), port: port.unwrap_or(scheme.port()) })
     }
 
-    /// The rule that allows this.
+    /// Returns the rule that allows the request.
     pub(super) fn rule<'a>(&self, grant: &'a HttpGrant, method: &str) -> Option<&'a HttpRule> {
         let fits = |rule: &&HttpRule| {
             rule.scheme == self.scheme
@@ -39,7 +39,7 @@ impl Target {
         grant.rules.iter().find(fits).filter(|_| method != "CONNECT")
     }
 
-    /// The header `host`: what was checked, and no other.
+    /// The `host` header for the checked destination. It replaces the guest's own header.
     pub(super) fn host_header(&self) -> String {
         let host = if self.host.contains(':') {
             format!("[{}]", self.host)
@@ -50,7 +50,7 @@ impl Target {
     }
 }
 
-/// Host and port. None where there is more than these, or what is there is no port.
+/// Splits host and port. Returns `None` if the port is invalid or there is anything else, such as a user name.
 fn split(authority: &Authority) -> Option<(&str, Option<u16>)> {
     let (text, host) = (authority.as_str(), authority.host());
     let rest = text.strip_prefix(host)?;

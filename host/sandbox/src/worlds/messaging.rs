@@ -1,4 +1,4 @@
-//! Components that export the handler of `wasi:messaging`.
+//! Runs components that export the handler of `wasi:messaging`.
 
 use std::fmt;
 
@@ -13,13 +13,13 @@ use wasmtime::component::Resource;
 use crate::guest::Guest;
 
 pub(crate) use bindings::wasi::messaging::types;
-pub(crate) use bindings::{Served, ServedPre};
+pub(crate) use bindings::{Messaging, MessagingPre};
 
 #[allow(missing_docs, unreachable_pub, reason = "generated")]
 mod bindings {
     wasmtime::component::bindgen!({
         path: "../../wit/worlds/messaging",
-        world: "served",
+        world: "messaging",
         with: {
             "wasi:messaging/types.message": super::Letter,
             "wasi:messaging/types.client": super::Client,
@@ -29,25 +29,25 @@ mod bindings {
     });
 }
 
-/// What a guest may hold of messages that it made, in bytes, all of them together.
+/// Maximum total size of the messages that a guest creates, in bytes.
 const MOST_HELD: usize = 16 * 1024 * 1024;
 
 const NO_CLIENT: &str =
     "this host gives no connection to a broker: a handler answers, and does not send";
 
-/// The metadata that the host adds. A sender's of the same name is left out.
+/// Metadata that the host adds. It replaces a sender's metadata of the same name.
 const ID: &str = "pumphouse-id";
 const DELIVERY_COUNT: &str = "pumphouse-delivery-count";
 const ORDERING_KEY: &str = "pumphouse-ordering-key";
 const PUBLISHED_AT: &str = "pumphouse-published-at";
 const OWN: [&str; 4] = [ID, DELIVERY_COUNT, ORDERING_KEY, PUBLISHED_AT];
 
-/// The guest holds more messages than it may.
+/// The guest's messages exceed the maximum size.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the handler held messages of more than 16MiB")]
 pub(crate) struct TooMuchHeld;
 
-/// A message as the guest holds it.
+/// A message that the guest holds.
 #[derive(Debug, Default)]
 #[allow(unreachable_pub, reason = "the bindings name it outwards")]
 pub struct Letter {
@@ -55,7 +55,7 @@ pub struct Letter {
     content_type: Option<String>,
     data: Bytes,
     metadata: Vec<(String, String)>,
-    /// What of it is the host's, in bytes. A large message is no fault of the guest's.
+    /// The size of the data from the host, which doesn't count towards the guest's limit.
     given: usize,
 }
 
@@ -71,7 +71,7 @@ impl Letter {
         Self { given: letter.weight(), ..letter }
     }
 
-    /// What the guest made of it, in bytes.
+    /// The size of the data that the guest added, in bytes.
     fn weight(&self) -> usize {
         let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
         let content_type = self.content_type.as_ref().map_or(0, String::len);
@@ -79,7 +79,7 @@ impl Letter {
     }
 }
 
-/// A connection to a broker, of which there are none.
+/// A connection to a broker. Handlers can't open any, so this type has no values.
 #[derive(Debug)]
 #[allow(unreachable_pub, reason = "the bindings name it outwards")]
 pub enum Client {}
@@ -105,9 +105,9 @@ fn text(value: &HeaderValue) -> String {
     }
 }
 
-/// The guest's answer to one message.
+/// Passes one message to the guest and returns its answer.
 pub(crate) async fn call(
-    instance: &Served,
+    instance: &Messaging,
     store: &mut Store<Guest>,
     invocation: &Invocation,
 ) -> wasmtime::Result<Outcome> {
@@ -139,7 +139,7 @@ impl Guest {
         Ok(self.table.push(letter)?)
     }
 
-    /// Changes a message, and what all of them weigh.
+    /// Changes a message and updates the total size.
     fn change(
         &mut self,
         letter: &Resource<Letter>,

@@ -1,4 +1,4 @@
-//! The worlds of others: components that were built for another host run here through an adapter.
+//! Adapters that run components built for other hosts.
 
 pub(crate) mod messaging;
 pub(crate) mod spin_sqs;
@@ -10,21 +10,21 @@ use pumphouse_contract::Outcome;
 use crate::guest::Guest;
 use crate::journal::Stream;
 
-/// A world that a component may be written for, known by what it exports.
+/// A supported world, identified by its exports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum World {
     /// `pumphouse:handler`.
     Handler,
     /// `wasi:messaging`.
     Messaging,
-    /// Spin's trigger for SQS.
+    /// Spin's SQS trigger.
     SpinSqs,
 }
 
 impl World {
     pub(crate) const ALL: [Self; 3] = [Self::Handler, Self::Messaging, Self::SpinSqs];
 
-    /// What a component of this world exports, without the version.
+    /// The name of the world's export, without the version.
     pub(crate) fn export(self) -> &'static str {
         match self {
             Self::Handler => "pumphouse:handler/incoming-handler",
@@ -33,7 +33,7 @@ impl World {
         }
     }
 
-    /// The version of the export that this host speaks; none where the export has none.
+    /// The supported version of the export. Empty if the export has none.
     pub(crate) fn version(self) -> &'static str {
         match self {
             Self::Handler => crate::fit::SPOKEN,
@@ -53,8 +53,8 @@ impl fmt::Display for World {
     }
 }
 
-/// An error that a guest answered with. It says nothing of whether the message can be handled later, so it is
-/// deferred, until the subscription's budget ends that. The text stands with what the guest printed.
+/// Handles an error that a guest returned. It doesn't say whether a later attempt can succeed, so the message is
+/// deferred until the subscription's limits end that. The text is added to the guest's output.
 fn failed(guest: &Guest, error: &dyn fmt::Display) -> Outcome {
     guest
         .journal

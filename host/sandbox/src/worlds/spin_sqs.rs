@@ -1,4 +1,4 @@
-//! Components that were built for the SQS trigger of Spin.
+//! Runs components that were built for Spin's SQS trigger.
 
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Outcome, Reason, Rejection};
@@ -21,8 +21,8 @@ mod bindings {
 
 impl types::Host for Guest {}
 
-/// The guest's answer to one message. A body that is not text can't be given to it, and the interface would show it
-/// none at all: such a message is rejected before a guest takes it for empty and deletes it.
+/// Passes one message to the guest and returns its answer. Rejects bodies that aren't UTF-8: the interface can only
+/// pass text, and a guest could take a missing body for an empty one and delete the message.
 pub(crate) async fn call(
     instance: &SpinSqs,
     store: &mut Store<Guest>,
@@ -50,7 +50,7 @@ fn not_text() -> Outcome {
     })
 }
 
-/// The queue's own attributes as the trigger names them, then the sender's.
+/// The queue's attributes, named as in Spin, followed by the sender's.
 fn attributes(invocation: &Invocation) -> Vec<types::MessageAttribute> {
     let message = &*invocation.message;
     let queues = [

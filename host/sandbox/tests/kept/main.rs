@@ -1,4 +1,4 @@
-//! Instances that are kept, and handlers in languages that want it.
+//! Reused instances, and handlers in languages that need them.
 
 #![allow(
     clippy::expect_used,

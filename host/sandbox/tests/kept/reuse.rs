@@ -1,12 +1,12 @@
-//! Instances that handle more than one message: what is left from one to the next, and when they end.
+//! Instances that handle several messages: the state that they keep, and when they end.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Handler, Version};
+use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{Count, Fault, FaultKind, Outcome};
 use pumphouse_sandbox::{
-    DeployError, HandlerSpec, Instances, Limits, LoadedHandler, Runtime, Sandbox, SandboxSettings,
+    DeployError, HandlerSpec, Instances, Limits, LoadedHandler, Sandbox, SandboxSettings,
 };
 use tempfile::TempPath;
 use tokio::task::JoinSet;
@@ -15,8 +15,8 @@ use crate::common::{
     self, call, component, eventually, fault, guest, handler_with, invocation, within,
 };
 
-/// Defers for as many milliseconds as messages reached this instance. Its second delivery loops, its third traps, its
-/// fourth takes memory for good.
+/// Returns a guest that defers by the number of messages that its instance handled, in milliseconds. It loops at a
+/// message's second delivery, traps at the third, and allocates memory without releasing it at the fourth.
 fn counter(by: u32) -> String {
     let guest = r#"(core module $guest
       (memory (export "memory") 1)
@@ -54,7 +54,7 @@ fn so_many(messages: u32) -> Instances {
     Instances::Reused { messages, age: Duration::from_secs(600), idle: 8 }
 }
 
-/// The number that the counter answers.
+/// Returns the number of messages that the instance handled.
 async fn count(handler: &LoadedHandler) -> u128 {
     match call(handler, "").await.result {
         Ok(Outcome::Defer(Some(delay))) => delay.as_millis(),
@@ -62,16 +62,16 @@ async fn count(handler: &LoadedHandler) -> u128 {
     }
 }
 
-/// A delivery that is not the first.
+/// Delivers a message again, after `before` earlier deliveries.
 async fn delivery(handler: &LoadedHandler, before: u32) -> Result<Outcome, Fault> {
     let mut invocation = invocation("m-2", "");
     invocation.count = Count(before);
-    handler.begin().call(invocation).await.result
+    handler.version().call(invocation).await.result
 }
 
-/// FR-22: a panic and a good message in turns, by instances that are kept.
+/// Alternates between messages that fail and messages that succeed.
 #[tokio::test]
-async fn fr_22_with_instances_that_are_kept_no_fault_fails_the_next_message() {
+async fn with_instances_that_are_kept_no_fault_fails_the_next_message() {
     let spec = HandlerSpec {
         limits: within(1_000),
         ..reused("kept-turns", &guest("conformance"), Instances::REUSED)
@@ -139,9 +139,9 @@ async fn without_room_to_rest_every_message_has_a_fresh_instance() {
     }
 }
 
-/// FR-22: neither a trap nor a deadline nor a dropped call leaves an instance behind.
+/// A trap, a missed deadline and a dropped call must each end the instance.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_22_an_instance_that_gave_no_answer_is_never_entered_again() {
+async fn an_instance_that_gave_no_answer_is_never_entered_again() {
     let component = counting();
     let spec = HandlerSpec {
         limits: within(2_000),
@@ -168,17 +168,17 @@ async fn a_swap_ends_the_instances_of_the_version_before() {
     let handler = common::shared().load(spec).await.unwrap();
     assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
     for (by, first) in [(10, 10), (1, 1)] {
-        let before = handler.current().digest().to_owned();
+        let before = handler.version().digest().to_owned();
         write(by);
-        eventually("the swap", || handler.current().digest() != before).await;
+        eventually("the swap", || handler.version().digest() != before).await;
         assert_eq!((count(&handler).await, count(&handler).await), (first, 2 * first));
     }
 }
 
-/// Time and log are each call's own, and so are the last lines of a fault.
+/// The deadline, the log and the last lines of a fault belong to one call.
 #[tokio::test]
 async fn what_is_limited_for_a_call_begins_anew_with_each() {
-    let limits = Limits { log_lines: 3, ..within(2_000) };
+    let limits = within(2_000);
     let spec =
         HandlerSpec { limits, ..reused("kept-limits", &guest("conformance"), Instances::REUSED) };
     let handler = common::shared().load(spec).await.unwrap();
@@ -191,9 +191,9 @@ async fn what_is_limited_for_a_call_begins_anew_with_each() {
     assert!(!fault.last_logs.iter().any(|line| line.contains("earlier")), "{fault:?}");
 }
 
-/// FR-21: what an instance takes it keeps, so the limit is one over its life.
+/// An instance never returns memory, so the limit applies to its whole life.
 #[tokio::test]
-async fn fr_21_the_memory_limit_holds_over_an_instances_life() {
+async fn the_memory_limit_holds_over_an_instances_life() {
     let (component, limits) = (counting(), Limits { memory: 4 << 20, ..within(5_000) });
     let spec = HandlerSpec { limits, ..reused("kept-memory", &component, Instances::REUSED) };
     let handler = common::shared().load(spec).await.unwrap();
@@ -207,9 +207,9 @@ async fn fr_21_the_memory_limit_holds_over_an_instances_life() {
     }
 }
 
-/// FR-23: instances that rest hold slots, and give them up.
+/// Idle instances hold all slots, so other calls need them to be dropped.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_23_instances_that_rest_give_way_to_calls() {
+async fn instances_that_rest_give_way_to_calls() {
     let settings = SandboxSettings { pool_slots: 2, ..common::settings() };
     let sandbox = Sandbox::new(settings).unwrap();
     let component = counting();
@@ -230,7 +230,7 @@ async fn fr_23_instances_that_rest_give_way_to_calls() {
     assert!(calls.join_all().await.into_iter().all(|answered| answered));
 }
 
-/// Many calls of one handler: each instance is in one call at a time.
+/// An instance handles only one call at a time.
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_at_once_have_an_instance_each() {
     let handler = common::shared()
@@ -246,35 +246,30 @@ async fn calls_at_once_have_an_instance_each() {
     assert!(calls.join_all().await.into_iter().all(|acked| acked));
 }
 
+/// Returns a guest with as much data as an interpreter.
+fn large() -> tempfile::TempPath {
+    let data = format!(r#"(data (i32.const 65536) "{}")"#, "x".repeat((1 << 20) + 1));
+    let text =
+        counter(1).replace(r#"(memory (export "memory") 1)"#, r#"(memory (export "memory") 18)"#);
+    component(&text.replace("(global $calls", &format!("{data} (global $calls")))
+}
+
 #[tokio::test]
 async fn a_large_component_is_heavy_and_its_instances_are_kept() {
-    let large = || {
-        let data = format!(r#"(data (i32.const 65536) "{}")"#, "x".repeat((1 << 20) + 1));
-        let text = counter(1)
-            .replace(r#"(memory (export "memory") 1)"#, r#"(memory (export "memory") 18)"#);
-        component(&text.replace("(global $calls", &format!("{data} (global $calls")))
-    };
-    for (runtime, kept) in [(Runtime::Auto, true), (Runtime::Heavy, true), (Runtime::Lean, false)] {
-        let component = large();
-        let spec = HandlerSpec { runtime, ..common::spec("large", &component) };
-        let handler = common::shared().load(spec).await.unwrap();
-        assert_eq!(count(&handler).await, 1, "{runtime:?}");
-        assert_eq!(count(&handler).await == 2, kept, "{runtime:?}");
-    }
+    let large = common::shared().load(common::spec("large", &large())).await.unwrap();
+    assert_eq!((count(&large).await, count(&large).await), (1, 2));
     let small = common::shared().load(common::spec("small", &counting())).await.unwrap();
     assert_eq!((count(&small).await, count(&small).await), (1, 1));
 }
 
-/// FR-23: the second pool is reserved for the first handler that needs it.
+/// The heavy pool is reserved for the first handler that needs it.
 #[tokio::test]
-async fn fr_23_a_heavy_pool_that_can_not_be_reserved_is_a_refused_deploy_that_says_what_to_lower() {
+async fn a_heavy_pool_that_can_not_be_reserved_is_a_refused_deploy_that_says_what_to_lower() {
     let settings = SandboxSettings { pool_slots: 2, heavy_slots: 60_000, ..common::settings() };
     let sandbox = Sandbox::new(settings).unwrap();
-    let component = counting();
-    let heavy = HandlerSpec { runtime: Runtime::Heavy, ..common::spec("no-room", &component) };
-    let error = sandbox.load(heavy).await.unwrap_err();
+    let error = sandbox.load(common::spec("no-room", &large())).await.unwrap_err();
     assert!(matches!(error, DeployError::NoPool { .. }), "{error}");
-    assert!(error.to_string().contains("lower `host.heavy_slots`"), "{error}");
-    let lean = sandbox.load(common::spec("room", &component)).await.unwrap();
+    assert!(error.to_string().contains("lower `host.max_instances`"), "{error}");
+    let lean = sandbox.load(common::spec("room", &counting())).await.unwrap();
     assert_eq!(count(&lean).await, 1);
 }

@@ -1,4 +1,4 @@
-//! Outgoing HTTP, against real servers on this machine.
+//! Outgoing HTTP, tested with local servers.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use axum::http::HeaderMap;
 use axum::response::Redirect;
 use axum::routing::any;
 use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{Ended, FaultKind, Message};
+use pumphouse_contract::{CallReport, FaultKind, Message};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, Limits, LoadedHandler, Sandbox,
 };
@@ -23,7 +23,7 @@ use crate::common::{self, call, description, guest, invocation};
 
 const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-/// A rule for a server of these tests.
+/// Allows a local server.
 fn rule(host: &str, port: u16) -> HttpRule {
     HttpRule {
         scheme: HttpScheme::Http,
@@ -50,17 +50,17 @@ async fn load(name: &str, grant: HttpGrant) -> Arc<LoadedHandler> {
     common::shared().load(spec(name, grant)).await.unwrap()
 }
 
-/// The plan of one request.
+/// Describes one request for the guest.
 fn plan(authority: &str, more: &str) -> String {
     format!(r#"{{"requests":[{{"authority":"{authority}"{more}}}]}}"#)
 }
 
-/// What the guest says of a plan.
+/// Sends the requests of a plan and returns the guest's report.
 async fn run(handler: &LoadedHandler, plan: &str) -> String {
     description(&call(handler, plan).await).to_owned()
 }
 
-/// A server that answers every request so: what it got, in order.
+/// Starts a server that always returns `answer`. Also returns the received requests, in order.
 async fn server(answer: &'static [u8]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let seen: Arc<Mutex<Vec<String>>> = Arc::default();
     let got = seen.clone();
@@ -74,7 +74,7 @@ async fn server(answer: &'static [u8]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) 
     (address, seen)
 }
 
-/// A server that does as it is told with each connection, once a request's head has come.
+/// Starts a server that calls `answer` for each connection, after reading a request's headers.
 async fn raw<F, T>(answer: F) -> SocketAddr
 where
     F: Fn(TcpStream, String) -> T + Send + Sync + 'static,
@@ -106,11 +106,11 @@ async fn head(stream: &mut TcpStream) -> String {
     String::from_utf8_lossy(&head).into_owned()
 }
 
-/// A server of a framework's, which says what it got.
+/// Starts an HTTP server that describes each request in its response.
 async fn echo() -> SocketAddr {
     let app = Router::new().fallback(any(async |headers: HeaderMap, request: Request| {
         let (method, uri) = (request.method().clone(), request.uri().clone());
-        let body = axum::body::to_bytes(request.into_body(), 8 << 20).await.unwrap();
+        let body = axum::body::to_bytes(request.into_body(), 128 << 20).await.unwrap();
         let mut names: Vec<String> = headers
             .iter()
             .map(|(name, value)| format!("{name}={}", value.to_str().unwrap_or("?")))
@@ -124,7 +124,6 @@ async fn echo() -> SocketAddr {
     address
 }
 
-/// An allowed request arrives as it was sent, and is counted.
 #[tokio::test]
 async fn what_is_allowed_arrives() {
     let server = echo().await;
@@ -139,9 +138,9 @@ async fn what_is_allowed_arrives() {
     assert!(ended.usage.bytes_out > 5 && ended.usage.bytes_in > 50, "{:?}", ended.usage);
 }
 
-/// FR-24: each part of the rule counts, and what is refused never reaches the server.
+/// Each part of a rule must match, and a rejected request must not reach the server.
 #[tokio::test]
-async fn fr_24_another_host_method_scheme_or_port_is_refused() {
+async fn another_host_method_scheme_or_port_is_refused() {
     let (server, seen) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
     let port = server.port();
     let handler = load("http-refused", grant(vec![rule("localhost", port)])).await;
@@ -164,9 +163,9 @@ async fn fr_24_another_host_method_scheme_or_port_is_refused() {
     assert!(allowed.contains(r#""status":200"#), "{allowed}");
 }
 
-/// FR-24: an address that is not public needs a word of its own, however it is written or found.
+/// A private address needs an explicit permission, whatever its notation and whether or not it comes from DNS.
 #[tokio::test]
-async fn fr_24_a_private_address_is_refused_unless_it_is_granted() {
+async fn a_private_address_is_refused_unless_it_is_granted() {
     let (server, seen) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
     let port = server.port();
     let public = |host: &str| HttpRule { private: false, ..rule(host, port) };
@@ -184,7 +183,7 @@ async fn fr_24_a_private_address_is_refused_unless_it_is_granted() {
     assert!(answer.contains(r#""status":200"#), "{answer}");
 }
 
-/// A redirect is the guest's own business, and its next request is judged like the first.
+/// The guest must follow redirects itself, and the host checks its next request like the first.
 #[tokio::test]
 async fn a_redirect_is_not_followed_and_judged_again() {
     let (secret, seen) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nsecret").await;
@@ -201,16 +200,16 @@ async fn a_redirect_is_not_followed_and_judged_again() {
     assert_eq!(seen.lock().unwrap().len(), 0);
 }
 
-/// FR-19: a server that does not answer ends by the guest's time, the grant's, or the call's.
+/// The timeouts of the guest and of the grant apply, and so does the call's deadline.
 #[tokio::test]
-async fn fr_19_a_slow_server_is_not_waited_for() {
+async fn a_slow_server_is_not_waited_for() {
     let open = Arc::new(AtomicUsize::new(0));
     let counted = open.clone();
     let server = raw(move |mut stream, _| {
         counted.fetch_add(1, Ordering::SeqCst);
         let counted = counted.clone();
         async move {
-            // Until the other side is gone.
+            // Wait until the client disconnects.
             while stream.read_u8().await.is_ok() {}
             counted.fetch_sub(1, Ordering::SeqCst);
         }
@@ -232,7 +231,7 @@ async fn fr_19_a_slow_server_is_not_waited_for() {
         .await;
 }
 
-/// A response has a size and a time, whatever the server says of them.
+/// The limits on size and time apply whatever the server announces.
 #[tokio::test]
 async fn a_response_is_bounded() {
     let endless = raw(async |mut stream: TcpStream, _| {
@@ -276,7 +275,7 @@ async fn a_response_is_bounded() {
     }
 }
 
-/// A request has a size, too, and a large one within it arrives whole.
+/// A large request within the limit must arrive completely.
 #[tokio::test]
 async fn a_request_is_bounded() {
     let server = echo().await;
@@ -285,12 +284,12 @@ async fn a_request_is_bounded() {
     let large = r#","method":"POST","body":1000000"#;
     let answer = run(&handler, &plan(&server.to_string(), large)).await;
     assert!(answer.contains("1000000 bytes"), "{answer}");
-    let larger = r#","method":"POST","body":2000000"#;
+    let larger = r#","method":"POST","body":70000000"#;
     let answer = run(&handler, &plan(&server.to_string(), larger)).await;
-    assert!(answer.contains("HttpRequestBodySize(Some(1048576))"), "{answer}");
-    let announced = r#","method":"POST","body":2000000,"headers":[["content-length","2000000"]]"#;
+    assert!(answer.contains("HttpRequestBodySize(Some(67108864))"), "{answer}");
+    let announced = r#","method":"POST","body":70000000,"headers":[["content-length","70000000"]]"#;
     let answer = run(&handler, &plan(&server.to_string(), announced)).await;
-    assert!(answer.contains("HttpRequestBodySize(Some(1048576))"), "{answer}");
+    assert!(answer.contains("HttpRequestBodySize(Some(67108864))"), "{answer}");
 }
 
 #[tokio::test]
@@ -308,12 +307,12 @@ async fn requests_at_once_are_bounded() {
     assert_eq!(answer.matches("ConnectionLimitReached").count(), 3, "{answer}");
 }
 
-async fn with_headers(handler: &LoadedHandler, plan: &str, headers: &[(&str, &str)]) -> Ended {
+async fn with_headers(handler: &LoadedHandler, plan: &str, headers: &[(&str, &str)]) -> CallReport {
     let headers = headers.iter().map(|(name, value)| (*name, *value)).collect();
     let body = plan.to_owned().into_bytes().into();
     let message = Message { id: "m-1".into(), headers, body, ..Message::default() };
     let invocation = Invocation { message: Arc::new(message), ..invocation("m-1", "") };
-    handler.begin().call(invocation).await
+    handler.version().call(invocation).await
 }
 
 #[tokio::test]
@@ -347,7 +346,7 @@ async fn a_guest_sets_no_header_of_the_connections() {
     assert!(answer.contains("InvalidSyntax"), "{answer}");
 }
 
-/// Headers are the host's memory: a guest that hoards them ends.
+/// Headers use the host's memory, so a guest with too many is ended.
 #[tokio::test]
 async fn a_requests_headers_are_bounded() {
     let server = echo().await;
@@ -361,7 +360,7 @@ async fn a_requests_headers_are_bounded() {
     assert!(fault.detail.contains("32KiB"), "{fault:?}");
 }
 
-/// The log has the host, the method and the outcome, and nothing that may be a secret.
+/// The log must contain the host, the method and the result, but nothing that may be secret.
 #[tokio::test]
 async fn the_log_shows_where_to_and_not_what() {
     let log = common::log();
@@ -379,7 +378,7 @@ async fn the_log_shows_where_to_and_not_what() {
     assert_eq!(log.lines_with("hush-").len(), 0);
 }
 
-/// A certificate authority, and a server with a certificate of it.
+/// Starts a server with a certificate from a new certificate authority. Returns its address and the authority's file.
 async fn secure(folder: &std::path::Path) -> (SocketAddr, PathBuf) {
     let mut ca = rcgen::CertificateParams::new(Vec::new()).unwrap();
     ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -445,14 +444,14 @@ async fn a_server_must_prove_its_name() {
     assert!(refused.contains("none.pem"), "{refused}");
 }
 
-/// FR-28: without the grant a component that calls out is refused, with the line that would allow it.
+/// The error for a missing grant must show the line that allows the request.
 #[tokio::test]
-async fn fr_28_outgoing_http_must_be_granted() {
+async fn outgoing_http_must_be_granted() {
     let spec = HandlerSpec { grants: Grants::default(), ..spec("http-not", HttpGrant::default()) };
     let refused = common::shared().load(spec).await.unwrap_err().to_string();
     assert!(refused.contains("wasi:http/outgoing-handler@0.2"), "{refused}");
     assert!(refused.contains("`grants.http = ["), "{refused}");
-    // Granted with no rule it is there and allows nothing.
+    // A grant without rules provides the interface, but allows no request.
     let closed = load("http-closed", HttpGrant::default()).await;
     let answer = run(&closed, &plan("example.com", "")).await;
     assert!(answer.contains("HttpRequestDenied"), "{answer}");

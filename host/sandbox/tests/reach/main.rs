@@ -1,4 +1,4 @@
-//! What handlers reach: servers, secrets; and handlers that were built for other hosts.
+//! Access to servers and secrets, and handlers that were built for other hosts.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,4 @@
-//! Secrets: what a handler is given, and what nobody is shown.
+//! Handlers can read their secrets, and the host never shows them.
 
 use std::sync::Arc;
 
@@ -29,9 +29,9 @@ async fn a_handler_reads_its_own_secrets_and_no_other() {
     assert_eq!(description(&call(&handler, "other").await), "none");
 }
 
-/// FR-24: what one tenant was given is not there for another, whose handler is the same component.
+/// Two tenants with the same component must not see each other's secrets.
 #[tokio::test]
-async fn fr_24_a_tenants_secrets_are_its_own() {
+async fn a_tenants_secrets_are_its_own() {
     let of = async |tenant: &str, secrets: &[(&str, &str)]| {
         let secrets = secrets.iter();
         let secrets = secrets.map(|(name, value)| ((*name).to_owned(), SecretText::new(*value)));
@@ -53,17 +53,17 @@ async fn fr_24_a_tenants_secrets_are_its_own() {
     assert_eq!(description(&call(&evil, "length").await), "11");
 }
 
-/// FR-28: an import that is not granted is refused, with the line that would grant it.
+/// The error for a missing grant must show the line that adds it.
 #[tokio::test]
-async fn fr_28_secrets_must_be_granted() {
+async fn secrets_must_be_granted() {
     let grants = Grants { logging: true, config: Some(Default::default()), ..Grants::default() };
     let spec = HandlerSpec { grants, ..common::spec("secret-not", &guest("secrets")) };
     let refused = common::shared().load(spec).await.unwrap_err().to_string();
-    assert!(refused.contains("pumphouse:secrets/store@1.0.0"), "{refused}");
+    assert!(refused.contains("pumphouse:handler/secrets@1.0.0"), "{refused}");
     assert!(refused.contains("`grants.secrets.NAME = "), "{refused}");
 }
 
-/// However a handler gives a secret away, what the host writes has its name and not its value.
+/// However a handler reveals a secret, the host must write its name instead of its value.
 #[tokio::test]
 async fn what_the_host_writes_has_no_secret() {
     let log = common::log();
@@ -84,7 +84,7 @@ async fn what_the_host_writes_has_no_secret() {
     assert!(lines.iter().any(|line| line.contains("the token is [secret token]!")), "{lines:?}");
     assert!(lines.iter().any(|line| line.contains("the url is [secret url]!")), "{lines:?}");
     assert!(lines.iter().any(|line| line.contains("printed [secret token]")), "{lines:?}");
-    // Its beginning does not stand at the end of a line that was cut.
+    // A truncated line must not end with the beginning of a secret.
     let cut = lines.iter().find(|line| line.contains("xxxxxxxxxx")).unwrap();
     assert!(!cut.contains("s3cr3"), "{cut}");
     assert!(lines.iter().all(|line| !line.contains(TOKEN) && !line.contains("hunter2")));
@@ -102,7 +102,7 @@ async fn a_secret_that_can_not_be_hidden_is_warned_of() {
     let spec = HandlerSpec { grants, ..common::spec("secret-short", &guest("secrets")) };
     let handler = common::shared().load(spec).await.unwrap();
     assert_eq!(description(&call(&handler, "length").await), "4");
-    let lines = log.lines_with("can't be kept out of the log");
+    let lines = log.lines_with("secrets too short to be removed from logs");
     assert!(lines.iter().any(|line| line.contains("test/secret-short")), "{lines:?}");
     assert!(lines.iter().all(|line| !line.contains("1234")), "{lines:?}");
 }

@@ -10,7 +10,7 @@ use pumphouse_sandbox::{Grants, HandlerSpec, Limits, LoadedHandler};
 
 use crate::common::{self, call, component, fault, guest};
 
-/// With nothing granted but a log, in which a guest's error stands.
+/// Loads a handler that may only write to the log, where its errors appear.
 async fn load(name: &str, path: &Path) -> Arc<LoadedHandler> {
     let grants = Grants { logging: true, ..Grants::default() };
     let spec =
@@ -18,7 +18,7 @@ async fn load(name: &str, path: &Path) -> Arc<LoadedHandler> {
     common::shared().load(spec).await.unwrap()
 }
 
-/// The third delivery of a message with everything.
+/// The third delivery of a message that uses every field.
 fn third(body: &'static [u8]) -> Invocation {
     let message = Message {
         id: "m-7".into(),
@@ -64,7 +64,7 @@ async fn a_handler_of_wasi_messaging_runs_unchanged() {
 async fn a_handler_of_wasi_messaging_is_given_the_whole_message() {
     let log = common::log();
     let handler = load("messaging-all", &guest("world_messaging")).await;
-    let ended = handler.begin().call(third(b"show")).await;
+    let ended = handler.version().call(third(b"show")).await;
     assert_eq!(ended.result, Ok(Outcome::Defer(None)));
     let lines = log.lines_with("test/messaging-all");
     let shown = lines.iter().find(|line| line.contains("metadata")).unwrap().replace('\\', "");
@@ -80,11 +80,11 @@ async fn a_handler_of_wasi_messaging_is_given_the_whole_message() {
     }
 }
 
-/// FR-21: messages that a guest makes are the host's memory, and bounded.
+/// Messages that a guest creates use the host's memory.
 #[tokio::test]
-async fn fr_21_a_guest_holds_no_more_messages_than_it_may() {
+async fn a_guest_holds_no_more_messages_than_it_may() {
     let handler = load("messaging-hoard", &guest("world_messaging")).await;
-    let hoard = fault(&handler, "hoard").await;
+    let hoard = fault(&handler, "memory").await;
     assert_eq!(hoard.kind, FaultKind::Memory, "{hoard:?}");
     assert!(hoard.detail.contains("16MiB"), "{hoard:?}");
     assert_eq!(call(&handler, "edit").await.result, Ok(Outcome::Ack));
@@ -97,7 +97,7 @@ async fn a_handler_for_spins_sqs_trigger_runs_unchanged() {
     assert_eq!(call(&handler, "delete").await.result, Ok(Outcome::Ack));
     assert_eq!(call(&handler, "leave").await.result, Ok(Outcome::Defer(None)));
     assert_eq!(fault(&handler, "panic").await.kind, FaultKind::Trap);
-    let ended = handler.begin().call(third(b"show")).await;
+    let ended = handler.version().call(third(b"show")).await;
     assert_eq!(ended.result, Ok(Outcome::Defer(None)));
     let lines = log.lines_with("test/spin");
     let shown = lines.iter().find(|line| line.contains("m-7")).unwrap();
@@ -109,11 +109,11 @@ async fn a_handler_for_spins_sqs_trigger_runs_unchanged() {
     }
 }
 
-/// The interface has no bytes: such a message would look empty, and be deleted.
+/// The interface can only pass text. The guest would see an empty message and delete it.
 #[tokio::test]
 async fn a_body_that_is_no_text_is_not_given_to_spins_handler() {
     let handler = load("spin-bytes", &guest("world_spin_sqs")).await;
-    let ended = handler.begin().call(third(b"\xff\xfe")).await;
+    let ended = handler.version().call(third(b"\xff\xfe")).await;
     let Ok(Outcome::Reject(rejection)) = ended.result else { panic!("{ended:?}") };
     assert_eq!(rejection.reason, Reason::Unacceptable);
     assert!(rejection.description.contains("UTF-8"), "{rejection:?}");
@@ -124,9 +124,9 @@ async fn refusal(text: &str) -> String {
     refused.unwrap_err().to_string()
 }
 
-/// FR-28: the shape of each world is looked at when the component is deployed.
+/// The host checks the types of each world at deployment.
 #[tokio::test]
-async fn fr_28_another_shape_of_a_world_is_refused() {
+async fn another_shape_of_a_world_is_refused() {
     let spin = r#"(component
         (core module $m (func (export "f") (param i32) (result i32) (i32.const 0)))
         (core instance $i (instantiate $m))
@@ -150,9 +150,8 @@ async fn fr_28_another_shape_of_a_world_is_refused() {
     assert!(refused.contains("0.3.0") && refused.contains("speaks"), "{refused}");
 }
 
-/// FR-28: two worlds in one component are one too many.
 #[tokio::test]
-async fn fr_28_a_component_of_two_worlds_is_refused() {
+async fn a_component_of_two_worlds_is_refused() {
     let two = r#"(component
         (core module $m (func (export "f") (param i32) (result i32) (i32.const 0)))
         (core instance $i (instantiate $m))
@@ -169,9 +168,9 @@ async fn fr_28_a_component_of_two_worlds_is_refused() {
     );
 }
 
-/// FR-28: what sends is refused when it is deployed, not at its first message.
+/// A component that sends messages must be rejected at deployment, not fail at its first message.
 #[tokio::test]
-async fn fr_28_sending_is_reserved() {
+async fn sending_is_reserved() {
     let sends = r#"(component
         (import "wasi:messaging/producer@0.2.0-draft" (instance (export "send" (func))))
         (core module $m (func (export "f") (param i32) (result i32) (i32.const 0)))

@@ -1,4 +1,4 @@
-//! What calls see of each other: nothing.
+//! Calls must not affect each other.
 
 use std::time::{Duration, Instant};
 
@@ -11,9 +11,9 @@ use crate::common::{
     self, call, component, description, fault, guest, handler_with, invocation, within,
 };
 
-/// FR-22: a panic and a good message in turns, then a deadline and a good one.
+/// Alternates between messages that fail and messages that succeed.
 #[tokio::test]
-async fn fr_22_no_fault_fails_the_next_message() {
+async fn no_fault_fails_the_next_message() {
     let handler = common::load("turns", &guest("conformance"), within(1_000)).await.unwrap();
     for turn in 0..50 {
         let bad = if turn % 10 == 9 { r#"{"do":"loop"}"# } else { r#"{"do":"trap"}"# };
@@ -23,21 +23,21 @@ async fn fr_22_no_fault_fails_the_next_message() {
     }
 }
 
-/// FR-23: pool 4, concurrency 64, 200 messages.
+/// Sends 200 messages, 64 at a time, to a pool of 4 instances.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_23_more_work_than_slots_waits() {
+async fn more_work_than_slots_waits() {
     let sandbox = Sandbox::new(SandboxSettings { pool_slots: 4, ..common::settings() }).unwrap();
     let limits = Limits { concurrency: 64, ..Limits::default() };
     let spec = HandlerSpec { limits, ..common::spec("pool", &guest("conformance")) };
     let handler = sandbox.load(spec).await.unwrap();
-    assert_eq!(handler.slots(), Some(4));
+    assert_eq!(handler.max_calls(), Some(4));
     let mut calls = JoinSet::new();
     let mut acks = 0;
     for n in 0..200 {
         if calls.len() == 64 {
             acks += usize::from(calls.join_next().await.unwrap().unwrap());
         }
-        let version = handler.begin();
+        let version = handler.version();
         let body = if n % 20 == 0 { r#"{"do":"sleep","ms":20}"# } else { "good" };
         calls.spawn(
             async move { version.call(invocation("m", body)).await.result == Ok(Outcome::Ack) },
@@ -47,7 +47,7 @@ async fn fr_23_more_work_than_slots_waits() {
     assert_eq!(acks, 200);
 }
 
-/// Calls beyond a handler's own places wait, too, and leave the pool's to others.
+/// Calls above a handler's own limit must not occupy the pool while they wait.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_handler_has_places_of_its_own() {
     let sandbox = Sandbox::new(SandboxSettings { pool_slots: 4, ..common::settings() }).unwrap();
@@ -55,7 +55,7 @@ async fn a_handler_has_places_of_its_own() {
     let narrow = HandlerSpec { limits, ..common::spec("narrow", &guest("conformance")) };
     let narrow = sandbox.load(narrow).await.unwrap();
     let other = sandbox.load(common::spec("other", &guest("bench"))).await.unwrap();
-    assert_eq!(narrow.slots(), Some(1));
+    assert_eq!(narrow.max_calls(), Some(1));
     let began = Instant::now();
     let mut calls = JoinSet::new();
     for _ in 0..3 {
@@ -70,22 +70,16 @@ async fn a_handler_has_places_of_its_own() {
     assert!(began.elapsed() >= Duration::from_secs(3), "{:?}", began.elapsed());
 }
 
-/// The wait for an instance is part of the deadline: the lease counts on it.
+/// A call that waited for the handler's only instance still has its whole deadline.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_that_never_gets_an_instance_starves_at_its_deadline() {
-    let limits = Limits { concurrency: 1, ..within(300) };
-    let handler = common::load("full", &guest("hostile_loop"), limits).await.unwrap();
-    let began = Instant::now();
-    let (first, second) = tokio::join!(fault(&handler, ""), fault(&handler, ""));
-    assert!(began.elapsed() < Duration::from_millis(1_000), "{:?}", began.elapsed());
-    // On a busy machine the one that has the instance may starve, too, for want of a processor.
-    let for_want_of_it = [&first, &second].into_iter().find(|fault| {
-        fault.kind == FaultKind::Starved && fault.detail.contains("`limits.concurrency`")
-    });
-    assert!(for_want_of_it.is_some(), "{first:?}, {second:?}");
+async fn the_wait_for_an_instance_is_not_part_of_the_deadline() {
+    let limits = Limits { concurrency: 1, ..within(1_000) };
+    let handler = common::load("full", &guest("conformance"), limits).await.unwrap();
+    let nap = r#"{"do":"sleep","ms":600}"#;
+    let (first, second) = tokio::join!(call(&handler, nap), call(&handler, nap));
+    assert_eq!((first.result, second.result), (Ok(Outcome::Ack), Ok(Outcome::Ack)));
 }
 
-/// Dropping the future ends the call and frees its place.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dropped_call_ends_and_frees_its_place() {
     let limits = Limits { concurrency: 1, ..within(60_000) };
@@ -99,7 +93,6 @@ async fn a_dropped_call_ends_and_frees_its_place() {
     }
 }
 
-/// Every field arrives, in the guest's types.
 #[tokio::test]
 async fn a_guest_sees_the_whole_message() {
     let log = common::log();
@@ -120,7 +113,7 @@ async fn a_guest_sees_the_whole_message() {
     let mut whole = invocation("", "");
     whole.message = message.into();
     whole.count = Count(2);
-    assert_eq!(handler.begin().call(whole).await.result, Ok(Outcome::Ack));
+    assert_eq!(handler.version().call(whole).await.result, Ok(Outcome::Ack));
     let lines = log.lines_with("whole-message");
     let report =
         lines.iter().find(|line| line.contains(r#""context":"report""#)).expect("a report");
@@ -136,7 +129,7 @@ async fn a_guest_sees_the_whole_message() {
     }
 }
 
-/// A fresh instance for every message: what one call writes, the next does not find.
+/// A new instance must not find anything that the previous one wrote.
 #[tokio::test]
 async fn nothing_is_remembered_from_one_message_to_the_next() {
     let text = handler_with(
@@ -157,7 +150,7 @@ async fn nothing_is_remembered_from_one_message_to_the_next() {
     }
 }
 
-/// The clock of the caller's runtime is nothing to the guest's deadline.
+/// The guest's deadline doesn't depend on the clock of the caller's runtime.
 #[tokio::test(start_paused = true)]
 async fn a_paused_clock_around_the_call_changes_nothing() {
     let handler = common::load("paused", &guest("conformance"), within(5_000)).await.unwrap();
@@ -165,7 +158,7 @@ async fn a_paused_clock_around_the_call_changes_nothing() {
     assert_eq!(description(&ended), "no");
 }
 
-/// A sandbox that is shut down ends what runs in it, at once and by name.
+/// The calls must end immediately, with a fault that names the reason.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_cuts_the_calls() {
     let sandbox = Sandbox::new(SandboxSettings { pool_slots: 4, ..common::settings() }).unwrap();

@@ -7,18 +7,18 @@ use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{Count, Ended, Fault, Message, Outcome};
+use pumphouse_contract::{CallReport, Count, Fault, Message, Outcome};
 use pumphouse_sandbox::{
     DeployError, Grants, HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSettings,
 };
 use tempfile::{NamedTempFile, TempPath};
 
-/// The repository.
+/// The root of the repository.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// A component of the guests' workspace, which is built if it is not there.
+/// Returns the path of a guest in `guests`. Builds all guests if it is missing.
 pub(crate) fn guest(name: &str) -> PathBuf {
     static BUILT: OnceLock<()> = OnceLock::new();
     let path = root().join("guests/target/wasm32-wasip2/release").join(format!("{name}.wasm"));
@@ -34,32 +34,32 @@ pub(crate) fn guest(name: &str) -> PathBuf {
     path
 }
 
-/// A component from text.
+/// Builds a component from its text format.
 pub(crate) fn component(text: &str) -> TempPath {
     let bytes = wat::parse_str(text).expect("a component in text");
     file(&bytes)
 }
 
-/// A file that goes when the test ends.
+/// Creates a file that is removed at the end of the test.
 pub(crate) fn file(bytes: &[u8]) -> TempPath {
     let mut file = NamedTempFile::with_suffix(".wasm").expect("a temporary file");
     file.write_all(bytes).expect("room for a component");
     file.into_temp_path()
 }
 
-/// A handler from the fields of a component, as guests/hostile/wat/README.md says.
+/// Inserts fields into the frame of a handler, as described in `guests/hostile/wat/README.md`.
 pub(crate) fn handler_with(fields: &str) -> String {
     let frame = std::fs::read_to_string(root().join("guests/hostile/wat/handler.wat"));
     frame.expect("the frame of handlers").replace(";; FIELDS", fields)
 }
 
-/// One of guests/hostile/wat/.
+/// Reads a file in `guests/hostile/wat`.
 pub(crate) fn text_of(name: &str) -> String {
     let text = std::fs::read_to_string(root().join("guests/hostile/wat").join(name));
     text.unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-/// Settings whose compiled components are kept from one test to the next.
+/// Settings with a cache that speeds up later test runs.
 pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings {
         cache: Some(Path::new(env!("CARGO_TARGET_TMPDIR")).join("compiled")),
@@ -75,13 +75,13 @@ pub(crate) fn shared() -> &'static Sandbox {
     &SHARED
 }
 
-/// A sandbox of a test's own, for tests that keep it busy.
+/// Creates a separate sandbox, for tests that keep it busy.
 pub(crate) fn small() -> Sandbox {
     let settings = SandboxSettings { pool_slots: 32, ..settings() };
     Sandbox::new(settings).expect("a sandbox")
 }
 
-/// An unwatched handler with everything granted.
+/// Describes a handler that isn't watched and may use the log and settings.
 pub(crate) fn spec(name: &str, component: &Path) -> HandlerSpec {
     HandlerSpec {
         grants: Grants {
@@ -103,7 +103,7 @@ pub(crate) async fn load(
     shared().load(HandlerSpec { limits, ..spec(name, component) }).await
 }
 
-/// A first delivery.
+/// The first delivery of a message.
 pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
     let message =
         Message { id: id.into(), body: body.to_owned().into_bytes().into(), ..Message::default() };
@@ -115,31 +115,31 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
     }
 }
 
-/// One call of the version in use.
-pub(crate) async fn call(handler: &LoadedHandler, body: &str) -> Ended {
-    handler.begin().call(invocation("m-1", body)).await
+/// Calls the handler's current version.
+pub(crate) async fn call(handler: &LoadedHandler, body: &str) -> CallReport {
+    handler.version().call(invocation("m-1", body)).await
 }
 
-/// One call that must fail.
+/// Calls the handler and expects a fault.
 pub(crate) async fn fault(handler: &LoadedHandler, body: &str) -> Fault {
     let ended = call(handler, body).await;
     ended.result.expect_err("a fault")
 }
 
-/// A short deadline.
+/// The default limits with a deadline of `millis` milliseconds.
 pub(crate) fn within(millis: u64) -> Limits {
     Limits { deadline: Duration::from_millis(millis), ..Limits::default() }
 }
 
-/// The text of a rejection.
-pub(crate) fn description(ended: &Ended) -> &str {
+/// Returns the description of a rejection.
+pub(crate) fn description(ended: &CallReport) -> &str {
     match &ended.result {
         Ok(Outcome::Reject(rejection)) => &rejection.description,
         other => panic!("no rejection: {other:?}"),
     }
 }
 
-/// Tries again until something holds, for ten seconds.
+/// Waits up to ten seconds until a condition is true.
 pub(crate) async fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     for _ in 0..1_000 {
         if holds() {
@@ -150,7 +150,7 @@ pub(crate) async fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     panic!("not within 10 s: {what}");
 }
 
-/// The log of this process: one JSON object a line. Installed at the first call.
+/// Returns the log of this process, with one JSON object per line. The first call installs it.
 pub(crate) fn log() -> &'static Log {
     static LOG: LazyLock<Log> = LazyLock::new(|| {
         let log = Log(Arc::default());
@@ -165,12 +165,11 @@ pub(crate) fn log() -> &'static Log {
     &LOG
 }
 
-/// What was logged.
 #[derive(Clone)]
 pub(crate) struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl Log {
-    /// The lines that hold a text.
+    /// Returns the lines that contain `text`.
     pub(crate) fn lines_with(&self, text: &str) -> Vec<String> {
         let bytes = self.0.lock().unwrap();
         let all = String::from_utf8(bytes.clone()).unwrap();

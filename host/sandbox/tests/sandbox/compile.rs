@@ -1,4 +1,4 @@
-//! The compile worker: what it makes, what it survives, and that nobody waits for another's component.
+//! The compile worker: its results, its failures, and its fairness among tenants.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -26,7 +26,7 @@ fn worker() -> CompileWorker {
     }
 }
 
-/// A worker that is a line of shell.
+/// Runs a shell command as the worker.
 fn shell(line: &str) -> CompileWorker {
     CompileWorker {
         program: "/bin/sh".into(),
@@ -35,7 +35,7 @@ fn shell(line: &str) -> CompileWorker {
     }
 }
 
-/// Without a cache: every component is compiled.
+/// Creates a sandbox without a cache, so that it compiles every component.
 fn sandbox(worker: CompileWorker) -> Sandbox {
     let compiling = Compiling::Worker(worker);
     let settings = SandboxSettings { pool_slots: 8, cache: None, compiling, ..common::settings() };
@@ -46,7 +46,7 @@ fn ack() -> TempPath {
     component(&handler_with(&common::text_of("handlers/ack.wat")))
 }
 
-/// One function of so many additions: a compiler holds all of a function at once.
+/// Creates a component with one large function. Compiling needs memory for a whole function.
 fn heavy(additions: usize) -> TempPath {
     let body = "(local.set 1 (i32.add (i32.mul (local.get 1) (local.get 0)) (i32.const 7)))";
     let fields = common::text_of("handlers/ack.wat");
@@ -68,7 +68,7 @@ async fn end(sandbox: &Sandbox, path: &Path) -> CompilerEnd {
     }
 }
 
-/// What an engine without a pool compiled runs in the engine that has one.
+/// The worker's engine has no pool, but its artifacts must run in an engine with one.
 #[tokio::test]
 async fn what_the_worker_compiles_runs_in_the_pool() {
     let sandbox = sandbox(worker());
@@ -87,7 +87,7 @@ async fn the_worker_says_what_is_wrong_with_a_component() {
     assert!(matches!(refused, DeployError::Compile { .. }), "{refused}");
 }
 
-/// A component that the compiler has no memory for costs its tenant a refused deploy, and the next one is compiled.
+/// If a component needs too much memory, only its own deployment fails.
 #[tokio::test]
 async fn what_is_too_large_for_the_compilers_memory_is_refused() {
     let sandbox = sandbox(CompileWorker { memory: 128 * MIB, ..worker() });
@@ -109,7 +109,7 @@ async fn what_takes_the_compiler_too_long_is_refused() {
     assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
 }
 
-/// One that does not even compute is killed, and whoever else waits gets a turn.
+/// A worker that waits forever uses no processor time, so only the wall-clock limit can end it.
 #[tokio::test]
 async fn a_worker_that_never_answers_is_killed() {
     let home = tempfile::tempdir().unwrap();
@@ -130,7 +130,10 @@ async fn what_a_broken_worker_says_is_not_believed() {
         ("cat > /dev/null; echo garbage of some length", "no worker says"),
         ("cat > /dev/null", "failed on it"),
         ("echo 'thread panicked' >&2; exit 101", "thread panicked"),
-        ("echo 'memory allocation of 8 bytes failed' >&2; kill -ABRT $$", "host.compile.memory"),
+        (
+            "echo 'memory allocation of 8 bytes failed' >&2; kill -ABRT $$",
+            "the compiler needed more than",
+        ),
     ] {
         let component = ack();
         let ended = end(&sandbox(shell(line)), &component).await.to_string();
@@ -142,9 +145,9 @@ async fn what_a_broken_worker_says_is_not_believed() {
     assert!(refused.to_string().contains("no compile worker could be started"), "{refused}");
 }
 
-/// FR-24: nothing of the host's environment or files is passed on.
+/// The worker must not see the host's environment variables or open files.
 #[tokio::test]
-async fn fr_24_a_worker_inherits_nothing() {
+async fn a_worker_inherits_nothing() {
     let home = tempfile::tempdir().unwrap();
     let secret = home.path().join("secret");
     let _open = fs::File::create(&secret).unwrap();
@@ -158,7 +161,7 @@ async fn fr_24_a_worker_inherits_nothing() {
     assert!(seen.contains("pipe:"), "{seen}");
 }
 
-/// It is killed when its host dies, and does nothing for a host that is dead already.
+/// The worker must end when its host dies, and do nothing if the host is already dead.
 #[tokio::test]
 async fn a_worker_does_not_outlive_its_host() {
     let program = env!("CARGO_BIN_EXE_pumphouse-compile-worker");
@@ -167,7 +170,7 @@ async fn a_worker_does_not_outlive_its_host() {
     let said = String::from_utf8(orphan.stderr).unwrap();
     assert!(said.contains("is gone"), "{said}");
 
-    // In the background a shell gives a program nothing to read, unless it is told to.
+    // A shell gives background commands an empty input, unless it is redirected explicitly.
     let line = format!("exec 3<&0; {program} $$ 4294967296 60 9 1 <&3 & echo $!; wait");
     let mut host = Command::new("/bin/sh");
     let host = host.args(["-c", &line]).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -186,15 +189,14 @@ fn limits_of(pid: &str) -> String {
     fs::read_to_string(format!("/proc/{pid}/limits")).unwrap_or_default()
 }
 
-/// Also where nobody has asked how it ended.
+/// A zombie also counts as gone.
 fn is_gone(pid: &str) -> bool {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     status.is_empty() || status.contains("State:\tZ")
 }
 
-/// FR-20: one tenant's queue of components does not hold up another's.
 #[tokio::test]
-async fn fr_20_a_tenant_with_many_components_holds_up_nobody() {
+async fn a_tenant_with_many_components_holds_up_nobody() {
     const MANY: usize = 12;
     let sandbox = sandbox(worker());
     let done = Arc::new(AtomicUsize::new(0));
@@ -218,7 +220,6 @@ async fn fr_20_a_tenant_with_many_components_holds_up_nobody() {
     assert_eq!(loads.join_all().await.len(), MANY);
 }
 
-/// Calls are answered while a component is compiled.
 #[tokio::test]
 async fn calls_go_on_while_components_are_compiled() {
     let sandbox = sandbox(worker());
@@ -236,7 +237,6 @@ async fn calls_go_on_while_components_are_compiled() {
     assert!(answered > 20, "{answered}");
 }
 
-/// A sandbox that goes takes its worker with it.
 #[tokio::test]
 async fn a_worker_goes_with_its_sandbox() {
     let home = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! What is refused when it is deployed, and what comes from the cache.
+//! Rejected deployments, and components from the cache.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use pumphouse_sandbox::{DeployError, Grants, HandlerSpec, Limits, Sandbox, Sandb
 
 use crate::common::{self, call, component, file, guest, handler_with};
 
-/// Why a component is refused, with the grants that are given.
+/// Returns the error from loading a component with these grants.
 async fn refusal(path: &Path, grants: Grants) -> String {
     let spec = HandlerSpec { grants, ..common::spec("refused", path) };
     match common::shared().load(spec).await {
@@ -18,9 +18,9 @@ async fn refusal(path: &Path, grants: Grants) -> String {
     }
 }
 
-/// FR-28: five fixtures, and some more. Each error names the file, what is wrong and what to do.
+/// Each error must name the file, the problem and the solution.
 #[tokio::test]
-async fn fr_28_what_does_not_fit_is_refused_by_name() {
+async fn what_does_not_fit_is_refused_by_name() {
     let ack = common::text_of("handlers/ack.wat");
     let import = handler_with(&common::text_of("handlers/import-unknown.wat"));
     let http = handler_with(&format!(
@@ -47,10 +47,7 @@ async fn fr_28_what_does_not_fit_is_refused_by_name() {
             handler_with(&common::text_of("handlers/initial-memory.wat")),
             &["1073741824", "`limits.memory`"],
         ),
-        (
-            handler_with(&common::text_of("handlers/initial-table.wat")),
-            &["10000000", "`limits.table`"],
-        ),
+        (handler_with(&common::text_of("handlers/initial-table.wat")), &["10000000"]),
     ] {
         let path = component(&text);
         let refusal = refusal(&path, Grants::default()).await;
@@ -60,28 +57,23 @@ async fn fr_28_what_does_not_fit_is_refused_by_name() {
     }
 }
 
-/// What the pool has room for can still be more than the handler's own limits.
+/// A component that fits into the pool may still exceed its handler's own limits.
 #[tokio::test]
 async fn a_start_beyond_the_handlers_own_limits_is_refused() {
     let large = handler_with(
         r#"(core module $guest
           (memory (export "memory") 32)
-          (table 100 funcref)
           (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
           (func (export "handle") (param i32) (result i32) (i32.const 16))
           (func (export "post") (param i32)))"#,
     );
-    let limits = Limits { memory: 1 << 20, table_elements: 99, ..Limits::default() };
+    let limits = Limits { memory: 1 << 20, ..Limits::default() };
     let refused = common::load("start", &component(&large), limits).await.unwrap_err().to_string();
-    assert!(refused.contains(
-        "2097152 bytes of memory at its start, more than the 1048576 of `limits.memory`"
-    ));
-    assert!(refused.contains("100 table elements at its start, more than the 99"), "{refused}");
+    assert!(refused.contains("2097152 bytes of memory, more than the 1048576 of `limits.memory`"));
 }
 
-/// FR-28: a compatible minor version is accepted.
 #[tokio::test]
-async fn fr_28_a_compatible_minor_version_runs() {
+async fn a_compatible_minor_version_runs() {
     let text = handler_with(&common::text_of("handlers/ack.wat")).replace("@1.0.0", "@1.7.2");
     let handler = common::load("minor", &component(&text), Limits::default()).await.unwrap();
     assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
@@ -89,7 +81,7 @@ async fn fr_28_a_compatible_minor_version_runs() {
 
 #[tokio::test]
 async fn what_is_not_granted_is_refused_with_the_grant() {
-    let logging = refusal(&guest("hostile_flood"), Grants::default()).await;
+    let logging = refusal(&guest("version_one"), Grants::default()).await;
     assert!(logging.contains("wasi:logging/logging@0.1.0-draft"), "{logging}");
     assert!(logging.contains("`grants.logging = true`"), "{logging}");
     let both = refusal(&guest("greeter"), Grants::default()).await;
@@ -114,9 +106,9 @@ async fn what_is_no_component_is_refused() {
     assert!(missing.contains("/nowhere/orders.wasm can't be read"), "{missing}");
 }
 
-/// FR-21: a limit that the pool could not give is refused, not ignored.
+/// A limit that the pool can't provide must be rejected, not ignored.
 #[tokio::test]
-async fn fr_21_a_limit_beyond_the_hosts_own_is_refused() {
+async fn a_limit_beyond_the_hosts_own_is_refused() {
     let limits = Limits { memory: 65 << 20, ..Limits::default() };
     let refused = common::load("large", &guest("bench"), limits).await.unwrap_err();
     assert!(matches!(refused, DeployError::Limit { key: "limits.memory", .. }), "{refused}");
@@ -124,8 +116,8 @@ async fn fr_21_a_limit_beyond_the_hosts_own_is_refused() {
     let settings = SandboxSettings { max_memory: 128 << 20, pool_slots: 4, ..common::settings() };
     let large = Sandbox::new(settings).unwrap();
     let limits = Limits { memory: 100 << 20, ..Limits::default() };
-    let spec = HandlerSpec { limits, ..common::spec("large", &guest("hostile_memory")) };
-    let ended = call(&large.load(spec).await.unwrap(), "").await;
+    let spec = HandlerSpec { limits, ..common::spec("large", &guest("hostile")) };
+    let ended = call(&large.load(spec).await.unwrap(), "memory").await;
     assert!(ended.usage.memory_peak > 64 << 20, "{ended:?}");
 }
 
@@ -137,28 +129,28 @@ async fn handlers_are_listed_by_name_with_their_version() {
     let list = sandbox.list();
     let names: Vec<_> = list.iter().map(|status| status.name.as_str()).collect();
     assert_eq!(names, ["test/a", "test/b"]);
-    assert_eq!(list[1].digest, b.begin().digest());
+    assert_eq!(list[1].digest, b.version().digest());
     assert_eq!(list[1].digest.len(), 64);
     assert_eq!(list[1].problem, None);
     assert!(list[1].component.ends_with("bench.wasm"));
-    // A second one of the name, prepared and dropped, leaves the first as it was.
+    // Loading and dropping a second handler with the same name must not affect the first.
     let again = sandbox.load(common::spec("a", &guest("version_two"))).await.unwrap();
-    assert_eq!(sandbox.list()[0].digest, again.begin().digest());
+    assert_eq!(sandbox.list()[0].digest, again.version().digest());
     drop(again);
-    assert_eq!(sandbox.list()[0].digest, a.begin().digest());
+    assert_eq!(sandbox.list()[0].digest, a.version().digest());
     sandbox.unload("test/a");
     assert_eq!(sandbox.list().len(), 1);
     drop(b);
     assert_eq!(sandbox.list().len(), 0);
 }
 
-/// The files of a cache folder by extension.
+/// Returns the files in the cache with this extension.
 fn cached(folder: &Path, extension: &str) -> Vec<std::path::PathBuf> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     entries.filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
 }
 
-/// A cached artefact is used; a poisoned one is found out, compiled again and replaced.
+/// The host must use a cached artifact, but detect, recompile and replace a changed one.
 #[tokio::test]
 async fn a_poisoned_artefact_is_found_out() {
     let home = tempfile::tempdir().unwrap();

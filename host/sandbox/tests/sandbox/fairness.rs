@@ -1,4 +1,4 @@
-//! FR-20: what one tenant computes, others don't wait for.
+//! Busy tenants must not block others.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,10 +12,10 @@ use tokio::task::JoinSet;
 use crate::common::{self, call, fault, invocation, within};
 use crate::tenancy::{load, tenant, two_threads};
 
-/// Turns of the busy guest that take about a millisecond where nobody else computes.
+/// The number of loops that takes the busy guest about a millisecond on an idle machine.
 const MILLISECOND: &str = "400000";
 
-/// Calls that are made again as soon as they end, until they are dropped.
+/// Keeps `calls` calls running until the result is dropped.
 fn keep_calling(handler: &Arc<LoadedHandler>, calls: usize, body: &'static str) -> JoinSet<()> {
     let mut running = JoinSet::new();
     for _ in 0..calls {
@@ -29,44 +29,44 @@ fn keep_calling(handler: &Arc<LoadedHandler>, calls: usize, body: &'static str) 
     running
 }
 
-/// FR-20: 16 endless calls of one tenant; the other one's hundred messages are done in ten seconds, and the first
-/// one's are cut at their deadline.
+/// One tenant has 16 endless calls. Another tenant's hundred messages must be handled within ten seconds, and endless
+/// calls must end at their deadline.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_20_a_busy_guest_does_not_starve_anyone_else() {
+async fn a_busy_guest_does_not_starve_anyone_else() {
     let sandbox = two_threads(128);
-    let endless = load(&sandbox, "x/loop", "hostile_loop", within(60_000)).await;
-    let busy = load(&sandbox, "y/busy", "hostile_busy", Limits::default()).await;
-    let _running = keep_calling(&endless, 16, "");
-    let runs = || tenant(&sandbox, "x").computing == 4 && tenant(&sandbox, "x").waiting == 12;
+    let endless = load(&sandbox, "x/loop", "hostile", within(60_000)).await;
+    let busy = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
+    let _running = keep_calling(&endless, 16, "loop");
+    let runs = || tenant(&sandbox, "x").running == 4 && tenant(&sandbox, "x").waiting == 12;
     common::eventually("four compute and twelve wait", runs).await;
     let began = Instant::now();
     for _ in 0..100 {
         assert_eq!(call(&busy, MILLISECOND).await.result, Ok(Outcome::Ack));
     }
     assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
-    let cut = load(&sandbox, "x/cut", "hostile_loop", within(1_000)).await;
+    let cut = load(&sandbox, "x/cut", "hostile", within(1_000)).await;
     let began = Instant::now();
-    let fault = fault(&cut, "").await;
+    let fault = fault(&cut, "loop").await;
     assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
     assert!(matches!(fault.kind, FaultKind::Deadline | FaultKind::Starved), "{fault:?}");
-    // Timers of the runtime that transports run on are on time all the while.
+    // Timers on the runtime of the brokers' connections must stay punctual.
     let began = Instant::now();
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
 }
 
-/// FR-20: three tenants that could fill all places for a minute make room for a fourth one within a few ticks.
+/// Three tenants fill all slots with calls of up to a minute. A fourth one must get a slot within a few ticks.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_20_endless_guests_can_not_hold_all_places_until_their_deadlines() {
+async fn endless_guests_can_not_hold_all_places_until_their_deadlines() {
     let sandbox = two_threads(128);
     let mut running = Vec::new();
     for name in ["a/loop", "b/loop", "c/loop"] {
-        let endless = load(&sandbox, name, "hostile_loop", within(60_000)).await;
-        running.push(keep_calling(&endless, 8, ""));
+        let endless = load(&sandbox, name, "hostile", within(60_000)).await;
+        running.push(keep_calling(&endless, 8, "loop"));
     }
-    let all = || sandbox.tenants().iter().map(|tenant| tenant.computing).sum::<usize>() == 8;
+    let all = || sandbox.tenants().iter().map(|tenant| tenant.running).sum::<usize>() == 8;
     common::eventually("all places are taken", all).await;
-    let busy = load(&sandbox, "y/busy", "hostile_busy", Limits::default()).await;
+    let busy = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
     let began = Instant::now();
     for _ in 0..20 {
         assert_eq!(call(&busy, MILLISECOND).await.result, Ok(Outcome::Ack));
@@ -74,13 +74,13 @@ async fn fr_20_endless_guests_can_not_hold_all_places_until_their_deadlines() {
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
 }
 
-/// Within a tenant that computes without end, its own short calls have their turns, too.
+/// A tenant's short calls must also get their turn while its other calls compute endlessly.
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_of_one_tenant_take_turns() {
     let sandbox = two_threads(128);
-    let endless = load(&sandbox, "x/loop", "hostile_loop", within(60_000)).await;
-    let busy = load(&sandbox, "x/busy", "hostile_busy", Limits::default()).await;
-    let _running = keep_calling(&endless, 16, "");
+    let endless = load(&sandbox, "x/loop", "hostile", within(60_000)).await;
+    let busy = load(&sandbox, "x/busy", "hostile", Limits::default()).await;
+    let _running = keep_calling(&endless, 16, "loop");
     let full = || tenant(&sandbox, "x").waiting == 12;
     common::eventually("twelve wait", full).await;
     let began = Instant::now();
@@ -90,19 +90,19 @@ async fn calls_of_one_tenant_take_turns() {
     assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
 }
 
-/// Where places are short, a tenant of twice the weight has about twice the time.
+/// A tenant with twice the weight gets about twice the processor time.
 #[tokio::test(flavor = "multi_thread")]
 async fn time_is_shared_by_weight_where_places_are_short() {
     let sandbox = two_threads(128);
-    let limits = |weight| TenantLimits { weight, runnable: 8, ..TenantLimits::default() };
+    let limits = |weight| TenantLimits { weight, max_running: 8, ..TenantLimits::default() };
     sandbox.set_tenant("light", limits(100));
     sandbox.set_tenant("heavy", limits(200));
     let mut running = Vec::new();
     for name in ["light/loop", "heavy/loop"] {
-        let endless = load(&sandbox, name, "hostile_loop", within(200)).await;
-        running.push(keep_calling(&endless, 16, ""));
+        let endless = load(&sandbox, name, "hostile", within(200)).await;
+        running.push(keep_calling(&endless, 16, "loop"));
     }
-    let used = |name| tenant(&sandbox, name).account.cpu.as_secs_f64();
+    let used = |name| tenant(&sandbox, name).usage.cpu.as_secs_f64();
     tokio::time::sleep(Duration::from_secs(1)).await;
     let before = (used("light"), used("heavy"));
     tokio::time::sleep(Duration::from_secs(5)).await;
@@ -110,42 +110,42 @@ async fn time_is_shared_by_weight_where_places_are_short() {
     assert!((1.4..2.8).contains(&ratio), "twice the weight had {ratio} times the time");
 }
 
-/// A call that uses more time on a processor than its limit ends, long before its deadline, and is told so.
+/// The call must end long before its deadline, with a fault that names the limit.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_ends_at_its_cpu_limit() {
     let sandbox = two_threads(128);
     let limits = Limits { cpu: Some(Duration::from_millis(50)), ..within(60_000) };
-    let endless = load(&sandbox, "x/loop", "hostile_loop", limits).await;
-    let ended = call(&endless, "").await;
+    let endless = load(&sandbox, "x/loop", "hostile", limits).await;
+    let ended = call(&endless, "loop").await;
     let fault = ended.result.expect_err("a fault");
     assert_eq!(fault.kind, FaultKind::Cpu);
     assert!(fault.detail.contains("`limits.cpu`"), "{}", fault.detail);
     assert!(fault.detail.contains("50ms"), "{}", fault.detail);
     assert!(ended.usage.cpu >= Duration::from_millis(50), "{:?}", ended.usage);
     assert!(ended.usage.cpu < Duration::from_millis(500), "{:?}", ended.usage);
-    // Waiting is not computing.
+    // Waiting doesn't count as processor time.
     let sleeper = load(&sandbox, "x/sleep", "conformance", limits).await;
     let ended = call(&sleeper, r#"{"do":"sleep","ms":300}"#).await;
     assert_eq!(ended.result, Ok(Outcome::Ack));
 }
 
-/// A call that pends in the host holds no place: others of its tenant compute meanwhile.
+/// While a call waits in a host call, another one of its tenant can compute.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_waits_in_a_host_call_holds_no_place() {
     let sandbox = two_threads(128);
-    sandbox.set_tenant("x", TenantLimits { runnable: 1, ..TenantLimits::default() });
+    sandbox.set_tenant("x", TenantLimits { max_running: 1, ..TenantLimits::default() });
     let sleeper = load(&sandbox, "x/sleep", "conformance", within(60_000)).await;
     let _sleeping = keep_calling(&sleeper, 8, r#"{"do":"sleep","ms":60000}"#);
     let asleep = || {
         let x = tenant(&sandbox, "x");
-        x.account.instances == 8 && x.computing + x.waiting == 0
+        x.usage.instances == 8 && x.running + x.waiting == 0
     };
     common::eventually("all eight sleep", asleep).await;
-    let busy = load(&sandbox, "x/busy", "hostile_busy", within(10_000)).await;
+    let busy = load(&sandbox, "x/busy", "hostile", within(10_000)).await;
     assert_eq!(call(&busy, MILLISECOND).await.result, Ok(Outcome::Ack));
 }
 
-/// Hundreds of calls that are dropped wherever they are: in the end no place, no instance and no turn is left over.
+/// Drops hundreds of calls at any point. In the end, all slots and instances must be free.
 #[tokio::test(flavor = "multi_thread")]
 async fn dropped_calls_give_back_whatever_they_had() {
     let sandbox = two_threads(128);
@@ -155,7 +155,7 @@ async fn dropped_calls_give_back_whatever_they_had() {
         sandbox.set_tenant(name, TenantLimits { instances: Some(9), ..TenantLimits::default() });
         let limits = Limits { concurrency: 24, ..within(60_000) };
         handlers.push(load(&sandbox, &format!("{name}/any"), "conformance", limits).await);
-        handlers.push(load(&sandbox, &format!("{name}/busy"), "hostile_busy", limits).await);
+        handlers.push(load(&sandbox, &format!("{name}/busy"), "hostile", limits).await);
     }
     let (mut calls, rolls) = (JoinSet::new(), AtomicU64::new(7));
     let roll = |below: u64| {
@@ -167,7 +167,7 @@ async fn dropped_calls_give_back_whatever_they_had() {
         let body = bodies[roll(bodies.len() as u64) as usize];
         let patience = Duration::from_micros(roll(40_000));
         calls.spawn(async move {
-            let version = handler.begin();
+            let version = handler.version();
             let _ = tokio::time::timeout(patience, version.call(invocation("m", body))).await;
         });
         if n % 50 == 49 {
@@ -176,12 +176,13 @@ async fn dropped_calls_give_back_whatever_they_had() {
     }
     calls.join_all().await;
     let free = || {
-        sandbox.tenants().iter().all(|tenant| {
-            tenant.computing == 0 && tenant.waiting == 0 && tenant.account.instances == 0
-        })
+        sandbox
+            .tenants()
+            .iter()
+            .all(|tenant| tenant.running == 0 && tenant.waiting == 0 && tenant.usage.instances == 0)
     };
     common::eventually("all places are free", free).await;
-    // All of them can be had.
+    // Check that all slots can be used again.
     for handler in &handlers {
         let mut calls = JoinSet::new();
         for _ in 0..24 {
@@ -191,20 +192,19 @@ async fn dropped_calls_give_back_whatever_they_had() {
         assert!(calls.join_all().await.into_iter().all(|ack| ack));
     }
     let accounts = sandbox.tenants();
-    let made: u64 =
-        accounts.iter().map(|tenant| tenant.account.calls + tenant.account.dropped).sum();
+    let made: u64 = accounts.iter().map(|tenant| tenant.usage.calls + tenant.usage.dropped).sum();
     assert_eq!(made, 600 + 24 * handlers.len() as u64);
 }
 
-/// Two hundred tenants beside an endless one, each with calls that wait: none is forgotten.
+/// Two hundred tenants have waiting calls while another tenant computes endlessly.
 #[tokio::test(flavor = "multi_thread")]
 async fn of_many_tenants_none_is_forgotten() {
     let sandbox = two_threads(128);
-    let endless = load(&sandbox, "x/loop", "hostile_loop", within(60_000)).await;
-    let _running = keep_calling(&endless, 16, "");
+    let endless = load(&sandbox, "x/loop", "hostile", within(60_000)).await;
+    let _running = keep_calling(&endless, 16, "loop");
     let mut calls = JoinSet::new();
     for n in 0..200 {
-        let busy = load(&sandbox, &format!("t{n}/busy"), "hostile_busy", within(60_000)).await;
+        let busy = load(&sandbox, &format!("t{n}/busy"), "hostile", within(60_000)).await;
         for _ in 0..2 {
             let busy = busy.clone();
             calls.spawn(async move { call(&busy, MILLISECOND).await.result == Ok(Outcome::Ack) });

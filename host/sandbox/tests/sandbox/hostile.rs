@@ -1,4 +1,4 @@
-//! Each way to misbehave has a fault of its own, and the neighbours go on.
+//! Each kind of misbehaviour has its own fault and doesn't affect other handlers.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -10,9 +10,10 @@ use crate::common::{self, call, component, description, fault, guest, handler_wi
 
 const MIB: u64 = 1 << 20;
 
-async fn fault_of(name: &str, limits: Limits) -> pumphouse_contract::Fault {
-    let handler = common::load(name, &guest(name), limits).await.unwrap();
-    fault(&handler, "").await
+/// Sends `body` to the hostile guest and returns the fault.
+async fn fault_of(body: &str, limits: Limits) -> pumphouse_contract::Fault {
+    let handler = common::load(body, &guest("hostile"), limits).await.unwrap();
+    fault(&handler, body).await
 }
 
 async fn fault_of_text(name: &str, limits: Limits) -> pumphouse_contract::Fault {
@@ -21,15 +22,15 @@ async fn fault_of_text(name: &str, limits: Limits) -> pumphouse_contract::Fault 
     fault(&handler, "").await
 }
 
-/// FR-19: guest code, a sleep and a pollable; then what the component does before, around and after the call.
+/// Tests guest code, a sleep and a poll, and then code that the component runs before, during and after the call.
 #[tokio::test]
-async fn fr_19_the_deadline_covers_host_calls() {
+async fn the_deadline_covers_host_calls() {
     let sandbox = common::small();
-    for name in ["hostile_loop", "hostile_sleep", "hostile_poll"] {
-        let spec = HandlerSpec { limits: within(300), ..common::spec(name, &guest(name)) };
+    for name in ["loop", "sleep", "poll"] {
+        let spec = HandlerSpec { limits: within(300), ..common::spec(name, &guest("hostile")) };
         let handler = sandbox.load(spec).await.unwrap();
         let began = Instant::now();
-        let fault = fault(&handler, "").await;
+        let fault = fault(&handler, name).await;
         assert_eq!(fault.kind, FaultKind::Deadline, "{name}: {fault:?}");
         assert!(fault.detail.contains("300ms") && fault.detail.contains("`limits.deadline`"));
         let took = began.elapsed();
@@ -44,20 +45,19 @@ async fn fr_19_the_deadline_covers_host_calls() {
     }
 }
 
-/// A loop's backtrace says where it was when it was interrupted.
+/// The backtrace must show where the loop was interrupted.
 #[tokio::test]
 async fn an_endless_loop_says_where() {
-    let fault = fault_of("hostile_loop", within(1_000)).await;
+    let fault = fault_of("loop", within(1_000)).await;
     let at = fault.backtrace.first().expect("a frame");
-    assert!(at.contains("handle"), "{fault:?}");
+    assert!(at.contains("compute"), "{fault:?}");
 }
 
 #[tokio::test]
 async fn a_panic_tells_its_message_and_its_functions_innermost_first() {
-    let handler = common::load("panic", &guest("hostile_panic"), Limits::default()).await.unwrap();
-    let fault = fault(&handler, "abc").await;
+    let fault = fault_of("panic", Limits::default()).await;
     assert_eq!(fault.kind, FaultKind::Trap);
-    assert!(fault.detail.contains("order of 3 bytes has no customer"), "{}", fault.detail);
+    assert!(fault.detail.contains("order of 5 bytes has no customer"), "{}", fault.detail);
     let place = |name| fault.backtrace.iter().position(|frame| frame.contains(name));
     let (inner, outer) = (place("read_customer_record"), place("look_up_customer"));
     assert!(inner.is_some() && inner < outer, "{:?}", fault.backtrace);
@@ -66,40 +66,38 @@ async fn a_panic_tells_its_message_and_its_functions_innermost_first() {
 
 #[tokio::test]
 async fn an_exit_is_no_answer() {
-    let fault = fault_of("hostile_exit", Limits::default()).await;
+    let fault = fault_of("exit", Limits::default()).await;
     assert_eq!(fault.kind, FaultKind::Exit);
     assert!(fault.detail.contains("exit status 0"), "{}", fault.detail);
 }
 
-/// FR-21.
 #[tokio::test]
-async fn fr_21_memory_and_tables_end_at_their_limits() {
-    let limits = Limits { memory: 16 * MIB, table_elements: 15_000, ..Limits::default() };
-    let handler = common::load("memory", &guest("hostile_memory"), limits).await.unwrap();
-    let ended = call(&handler, "").await;
+async fn memory_and_tables_end_at_their_limits() {
+    let limits = Limits { memory: 16 * MIB, ..Limits::default() };
+    let handler = common::load("memory", &guest("hostile"), limits).await.unwrap();
+    let ended = call(&handler, "memory").await;
     let fault = ended.result.unwrap_err();
     assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
     assert!(fault.detail.contains("16MiB") && fault.detail.contains("`limits.memory`"));
     assert!(ended.usage.memory_peak <= 16 * MIB && ended.usage.memory_peak > 8 * MIB);
     let fault = fault_of_text("table", limits).await;
     assert_eq!(fault.kind, FaultKind::Table, "{fault:?}");
-    assert!(fault.detail.contains("15000"), "{}", fault.detail);
     let fault = fault_of_text("start-memory", limits).await;
     assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
-    let fault = fault_of("hostile_pollables", within(5_000)).await;
+    let fault = fault_of("timers", within(5_000)).await;
     assert_eq!(fault.kind, FaultKind::Table, "{fault:?}");
 }
 
-/// FR-21: eight growers at once, in the memory of the whole process.
+/// Eight guests allocate memory concurrently. Measures the memory of the whole process.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_21_growers_together_stay_within_their_limits() {
+async fn growers_together_stay_within_their_limits() {
     let limits = Limits { memory: 32 * MIB, ..Limits::default() };
-    let handler = common::load("growers", &guest("hostile_memory"), limits).await.unwrap();
+    let handler = common::load("growers", &guest("hostile"), limits).await.unwrap();
     let before = resident();
     let mut growers = tokio::task::JoinSet::new();
     for _ in 0..8 {
         let handler = handler.clone();
-        growers.spawn(async move { fault(&handler, "").await.kind });
+        growers.spawn(async move { fault(&handler, "memory").await.kind });
     }
     let mut most = 0;
     while !growers.is_empty() {
@@ -112,7 +110,7 @@ async fn fr_21_growers_together_stay_within_their_limits() {
     assert!(most < 8 * 32 * MIB + 128 * MIB, "the process grew by {} MiB", most / MIB);
 }
 
-/// The resident memory of this process, in bytes.
+/// Returns the resident memory of this process in bytes.
 fn resident() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
@@ -124,22 +122,21 @@ async fn both_stacks_have_an_end() {
     let fault = fault_of_text("recursion", Limits::default()).await;
     assert_eq!(fault.kind, FaultKind::Stack, "{fault:?}");
     assert!(fault.detail.contains("512KiB"), "{}", fault.detail);
-    let fault = fault_of("hostile_recursion", Limits::default()).await;
+    let fault = fault_of("recursion", Limits::default()).await;
     assert_eq!(fault.kind, FaultKind::Stack, "{fault:?}");
-    assert!(fault.detail.contains("dive"), "{}", fault.detail);
+    assert!(fault.detail.contains("recurse"), "{}", fault.detail);
 }
 
 #[tokio::test]
 async fn an_answer_has_a_largest_size() {
-    let limits = Limits { result_bytes: MIB, ..Limits::default() };
-    let handler = common::load("description", &guest("hostile_description"), limits).await.unwrap();
-    for size in ["1048577", "16777216"] {
+    let handler = common::load("answer", &guest("hostile"), Limits::default()).await.unwrap();
+    for size in ["answer 1048577", "answer 16777216"] {
         let fault = fault(&handler, size).await;
         assert_eq!(fault.kind, FaultKind::ResultSize, "{fault:?}");
-        assert!(fault.detail.contains("1MiB") && fault.detail.contains("`limits.result`"));
+        assert!(fault.detail.contains("1MiB"));
     }
-    assert_eq!(description(&call(&handler, "1000000").await).len(), 1_000_000);
-    let fault = fault_of_text("description-huge", limits).await;
+    assert_eq!(description(&call(&handler, "answer 1000000").await).len(), 1_000_000);
+    let fault = fault_of_text("description-huge", Limits::default()).await;
     assert_eq!(fault.kind, FaultKind::ResultSize, "{fault:?}");
 }
 
@@ -157,11 +154,11 @@ async fn an_answer_that_lies_is_invalid() {
         let fault = fault_of_text(name, Limits::default()).await;
         assert_eq!(fault.kind, FaultKind::InvalidResult, "{name}: {fault:?}");
     }
-    let fault = fault_of("hostile_random", Limits::default()).await;
+    let fault = fault_of("random", Limits::default()).await;
     assert_eq!(fault.kind, FaultKind::ResultSize, "{fault:?}");
 }
 
-/// An answer before a trap is none: the guest did not return.
+/// The guest gave its answer, but then trapped in its cleanup function.
 #[tokio::test]
 async fn a_trap_after_the_answer_is_a_trap() {
     let fault = fault_of_text("post-trap", Limits::default()).await;
@@ -176,13 +173,13 @@ async fn the_longest_delay_is_taken_as_it_is() {
     assert_eq!(outcome, Outcome::Defer(Some(Duration::from_millis(u64::MAX))));
 }
 
-/// Printing needs no grant and ends no call; cheap host calls without number end at the deadline at the latest.
+/// Printing needs no grant and never fails a call. A guest that makes endless cheap host calls ends at its deadline.
 #[tokio::test]
 async fn chatter_is_bounded() {
-    for name in ["hostile_stdio_flood", "hostile_clocks"] {
-        let handler = common::load(name, &guest(name), within(2_000)).await.unwrap();
+    for name in ["print", "clocks"] {
+        let handler = common::load(name, &guest("hostile"), within(2_000)).await.unwrap();
         let began = Instant::now();
-        let ended = call(&handler, "").await;
+        let ended = call(&handler, name).await;
         assert!(began.elapsed() < Duration::from_millis(2_500), "{:?}", began.elapsed());
         if let Err(fault) = ended.result {
             assert_eq!(fault.kind, FaultKind::Deadline, "{name}: {fault:?}");
@@ -191,13 +188,13 @@ async fn chatter_is_bounded() {
     }
 }
 
-/// FR-24: this process has an environment full of things, a working folder, files and a network.
+/// This process has environment variables, a working folder, files and a network, which the guest must not see.
 #[tokio::test]
-async fn fr_24_a_guest_gets_nothing_that_it_was_not_given() {
+async fn a_guest_gets_nothing_that_it_was_not_given() {
     let secrets: Vec<String> = std::env::vars().map(|(_, value)| value).collect();
     assert!(secrets.iter().any(|secret| secret == "pumphouse-sandbox"), "cargo sets the name");
-    let handler = common::load("probe", &guest("hostile_probe"), Limits::default()).await.unwrap();
-    let ended = call(&handler, "").await;
+    let handler = common::load("look", &guest("hostile"), Limits::default()).await.unwrap();
+    let ended = call(&handler, "look").await;
     let found = description(&ended);
     assert!(found.lines().count() >= 12, "{found}");
     for line in found.lines() {
@@ -208,13 +205,13 @@ async fn fr_24_a_guest_gets_nothing_that_it_was_not_given() {
     }
 }
 
-/// FR-20, in small: endless guests beside an honest one, more of them than processors.
+/// Runs more endless guests than there are processors, next to an honest one.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_20_a_neighbour_goes_on_beside_endless_guests() {
+async fn a_neighbour_goes_on_beside_endless_guests() {
     let sandbox = common::small();
     let looping = HandlerSpec {
         limits: Limits { concurrency: 16, ..within(3_000) },
-        ..common::spec("loops", &guest("hostile_loop"))
+        ..common::spec("loops", &guest("hostile"))
     };
     let looping = sandbox.load(looping).await.unwrap();
     let honest =
@@ -223,7 +220,7 @@ async fn fr_20_a_neighbour_goes_on_beside_endless_guests() {
     let mut loops = tokio::task::JoinSet::new();
     for _ in 0..16 {
         let handler = looping.clone();
-        loops.spawn(async move { fault(&handler, "").await.kind });
+        loops.spawn(async move { fault(&handler, "loop").await.kind });
     }
     let began = Instant::now();
     for _ in 0..50 {
@@ -235,7 +232,7 @@ async fn fr_20_a_neighbour_goes_on_beside_endless_guests() {
     }
 }
 
-/// What every hostile guest leaves behind: a sandbox in which the next call works.
+/// Checks the frame of the hostile guests: without hostile code, it must work.
 #[tokio::test]
 async fn an_honest_frame_works() {
     let text = handler_with(&common::text_of("handlers/ack.wat"));

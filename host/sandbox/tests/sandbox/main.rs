@@ -1,4 +1,4 @@
-//! The sandbox with real components: honest, hostile, broken, replaced while they run.
+//! Tests the sandbox with real components: honest, hostile, broken, and replaced during calls.
 
 #![allow(
     clippy::expect_used,
@@ -20,4 +20,3 @@ mod resident;
 mod tenancy;
 mod tenants;
 mod watch;
-mod wit;

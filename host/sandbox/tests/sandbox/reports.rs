@@ -1,6 +1,4 @@
-//! Field reports that no other test here is about, and the coarse clock.
-
-use std::time::Duration;
+//! Regression tests for reported problems, and tests of the coarse clock.
 
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{DeployError, Grants, HandlerSpec, Limits, Sandbox, SandboxSettings};
@@ -9,10 +7,9 @@ use crate::common::{self, call, component, description, fault, file, guest, hand
 
 const MIB: usize = 1 << 20;
 
-/// FR-21: an instance may have so many core instances, memories and tables as the pool has room for, and a component that
-/// wants more is refused by name.
+/// The pool limits the core instances, memories and tables of a component. The error for a larger one must say so.
 #[tokio::test]
-async fn fr_21_a_guest_of_many_instances_is_refused() {
+async fn a_guest_of_many_instances_is_refused() {
     let more =
         "(core module $empty) ".to_owned() + &"(core instance (instantiate $empty)) ".repeat(100);
     let text = handler_with(&(more + &common::text_of("handlers/ack.wat")));
@@ -21,9 +18,9 @@ async fn fr_21_a_guest_of_many_instances_is_refused() {
     assert!(refused.contains("than an instance of this host has"), "{refused}");
 }
 
-/// FR-24: what one tenant was given, another does not see, though both run the same component in one process.
+/// Two tenants with the same component must not see each other's settings.
 #[tokio::test]
-async fn fr_24_one_tenants_grants_are_nothing_to_another() {
+async fn one_tenants_grants_are_nothing_to_another() {
     let log = common::log();
     let granted = |tenant: &str, greeting: Option<&str>| HandlerSpec {
         name: format!("{tenant}/greeter"),
@@ -37,21 +34,20 @@ async fn fr_24_one_tenants_grants_are_nothing_to_another() {
         ..common::spec("greeter", &guest("greeter"))
     };
     let sandbox = common::shared();
-    let one = sandbox.load(granted("fr24-one", Some("Secret of one"))).await.unwrap();
-    let other = sandbox.load(granted("fr24-other", None)).await.unwrap();
+    let one = sandbox.load(granted("secret-one", Some("Secret of one"))).await.unwrap();
+    let other = sandbox.load(granted("secret-other", None)).await.unwrap();
     for handler in [&one, &other, &one, &other] {
         assert_eq!(call(handler, "Ada").await.result, Ok(Outcome::Ack));
     }
-    assert!(!log.lines_with("fr24-one/greeter").is_empty());
-    let others = log.lines_with("fr24-other/greeter");
+    assert!(!log.lines_with("secret-one/greeter").is_empty());
+    let others = log.lines_with("secret-other/greeter");
     assert!(others.iter().any(|line| line.contains("Hello, Ada!")), "{others:?}");
     assert!(!others.iter().any(|line| line.contains("Secret of one")), "{others:?}");
 }
 
-/// FR-29: the size of a component has one limit, which is stated: what is below it is taken, and what is above it is
-/// refused with the limit, before it is read.
+/// Components up to the maximum size must work. Larger ones must be rejected with the limit, before they are read.
 #[tokio::test]
-async fn fr_29_a_component_has_one_limit_of_size() {
+async fn a_component_has_one_limit_of_size() {
     let settings =
         SandboxSettings { max_component: 21 * MIB as u64, pool_slots: 2, ..common::settings() };
     let sandbox = Sandbox::new(settings).unwrap();
@@ -66,7 +62,7 @@ async fn fr_29_a_component_has_one_limit_of_size() {
     assert!(refused.to_string().contains(&(21 * MIB).to_string()), "{refused}");
 }
 
-/// An honest handler with a section that makes it so large, or a few bytes larger.
+/// Creates an honest handler with a section of `size` bytes, so the file is slightly larger.
 fn padded(size: usize) -> Vec<u8> {
     let mut bytes = wat::parse_str(handler_with(&common::text_of("handlers/ack.wat"))).unwrap();
     let name = b"padding";
@@ -83,28 +79,24 @@ fn padded(size: usize) -> Vec<u8> {
     bytes
 }
 
-/// A guest can't measure what others do to the processor's caches: both clocks step by what the host set.
+/// A finer clock would let a guest time the processor's caches and spy on other guests.
 #[tokio::test]
-async fn clocks_are_as_coarse_as_the_host_says() {
-    for step in [1, 7].map(Duration::from_millis) {
-        let settings =
-            SandboxSettings { clock_resolution: step, pool_slots: 2, ..common::settings() };
-        let sandbox = Sandbox::new(settings).unwrap();
-        let handler = sandbox.load(common::spec("timer", &guest("hostile_timer"))).await.unwrap();
-        let ended = call(&handler, "").await;
-        let steps: Vec<u128> = description(&ended)
-            .split(' ')
-            .map(|part| part.split_once('=').unwrap().1.parse().unwrap())
-            .collect();
-        let [monotonic, wall, claimed] = steps[..] else { panic!("{steps:?}") };
-        assert_eq!(claimed, step.as_nanos());
-        assert!(monotonic >= step.as_nanos() && monotonic.is_multiple_of(step.as_nanos()));
-        // Somebody may set the machine's clock meanwhile, but never to a part of a step.
-        assert!(wall.is_multiple_of(step.as_nanos()), "{wall}");
-    }
+async fn clocks_step_by_a_millisecond() {
+    const STEP: u128 = 1_000_000;
+    let handler = common::load("timer", &guest("hostile"), Limits::default()).await.unwrap();
+    let ended = call(&handler, "clock-steps").await;
+    let steps: Vec<u128> = description(&ended)
+        .split(' ')
+        .map(|part| part.split_once('=').unwrap().1.parse().unwrap())
+        .collect();
+    let [monotonic, wall, claimed] = steps[..] else { panic!("{steps:?}") };
+    assert_eq!(claimed, STEP);
+    assert!(monotonic >= STEP && monotonic.is_multiple_of(STEP));
+    // The system's clock may be changed during the test, but the guest must still see whole steps.
+    assert!(wall.is_multiple_of(STEP), "{wall}");
 }
 
-/// A handle that the host never gave is none, and what a guest keeps goes with its instance.
+/// A guest can't use a handle that it didn't get from the host, and its handles are closed with its instance.
 #[tokio::test]
 async fn handles_are_the_instances_own() {
     let forged = component(&common::text_of("whole/handle-forged.wat"));
@@ -112,9 +104,9 @@ async fn handles_are_the_instances_own() {
     let fault = fault(&forged, "").await;
     assert_eq!(fault.kind, FaultKind::InvalidResult, "{fault:?}");
     assert_eq!(call(&forged, "good").await.result, Ok(Outcome::Ack));
-    let keeper = common::load("keeper", &guest("hostile_keep"), within(20_000)).await.unwrap();
-    // Twice five hundred are more than one instance may hold.
+    let keeper = common::load("keeper", &guest("hostile"), within(20_000)).await.unwrap();
+    // One instance may not hold the handles of all these calls.
     for _ in 0..10 {
-        assert_eq!(call(&keeper, "").await.result, Ok(Outcome::Ack));
+        assert_eq!(call(&keeper, "leaked-timers").await.result, Ok(Outcome::Ack));
     }
 }

@@ -1,21 +1,19 @@
-//! More handlers than there is room for in memory.
+//! More handlers than fit in memory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Handler, Version};
+use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{
-    Grants, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, TenantLimits,
-};
+use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tempfile::TempDir;
 
 use crate::common::{self, call, description, eventually, fault, invocation};
 use crate::watch::version;
 
-/// A folder of components, and a cache for them that outlives each sandbox.
+/// A folder for components and for a cache that several sandboxes use in turn.
 struct Scene {
     home: TempDir,
 }
@@ -36,7 +34,7 @@ impl Scene {
         Sandbox::new(settings).unwrap()
     }
 
-    /// The file of a component that says its number.
+    /// Creates a component that answers with its number.
     fn component(&self, number: u32) -> PathBuf {
         let path = self.home.path().join(format!("{number}.wasm"));
         if !path.exists() {
@@ -61,15 +59,15 @@ async fn says(handler: &LoadedHandler) -> u32 {
     description(&call(handler, "").await).parse().unwrap()
 }
 
-/// Numbers without order, the same in every run.
+/// Pseudo-random numbers, the same in every run.
 fn shuffled(seed: u64) -> impl Iterator<Item = u64> {
     let step =
         |n: &u64| Some(n.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040));
     std::iter::successors(Some(seed), step).map(|n| n >> 33)
 }
 
-/// 300 handlers, 16 of them in memory: several tasks call them in random order while some are swapped, and every call
-/// is answered by the right component.
+/// Calls 300 handlers in random order while only 16 fit in memory and some are replaced. The right component must
+/// answer every call.
 #[tokio::test(flavor = "multi_thread")]
 async fn many_more_handlers_than_room_answer_in_any_order() {
     const MANY: u32 = 300;
@@ -111,8 +109,7 @@ async fn many_more_handlers_than_room_answer_in_any_order() {
     assert!(sandbox.resident() <= 16, "{}", sandbox.resident());
 }
 
-/// What was found to fit at an earlier start is not compiled again; beyond the room in memory it is loaded when a
-/// message comes.
+/// The second sandbox must not compile again. Components that don't fit in memory are loaded at their first call.
 #[tokio::test]
 async fn a_handler_from_the_cache_is_loaded_by_its_first_call() {
     let scene = Scene::new();
@@ -137,7 +134,7 @@ async fn a_handler_from_the_cache_is_loaded_by_its_first_call() {
     assert!(sandbox.resident() <= 5, "{}", sandbox.resident());
 }
 
-/// Those that were called last stay, and a handler that leaves is still there.
+/// The most recently called handlers stay in memory, and evicted ones still work.
 #[tokio::test]
 async fn the_one_that_was_called_longest_ago_leaves() {
     let scene = Scene::new();
@@ -149,8 +146,8 @@ async fn the_one_that_was_called_longest_ago_leaves() {
     ];
     let log = common::log();
     let loads = |number: usize| {
-        let lines = log.lines_with("component loaded again");
-        lines.iter().filter(|line| line.contains(handlers[number].current().digest())).count()
+        let lines = log.lines_with("component loaded");
+        lines.iter().filter(|line| line.contains(handlers[number].version().digest())).count()
     };
     assert_eq!(sandbox.resident(), 2);
     assert_eq!([says(&handlers[1]).await, says(&handlers[2]).await], [1, 2]);
@@ -162,15 +159,15 @@ async fn the_one_that_was_called_longest_ago_leaves() {
     assert_eq!(sandbox.resident(), 2);
 }
 
-/// FR-27: a call that is in a component when it leaves ends in it.
+/// A running call continues in its component after that was evicted.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_27_a_call_ends_in_the_component_that_it_began_with() {
+async fn a_call_ends_in_the_component_that_it_began_with() {
     let scene = Scene::new();
     let sandbox = scene.sandbox(1);
     let spec = common::spec("slow", &common::guest("conformance"));
     let slow = sandbox.load(spec).await.unwrap();
     let body = r#"{"do":"sleep","ms":4000,"then":{"do":"reject","text":"still here"}}"#;
-    let version = slow.begin();
+    let version = slow.version();
     let running = tokio::spawn(async move { version.call(invocation("m", body)).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
     for number in 0..3 {
@@ -181,7 +178,7 @@ async fn fr_27_a_call_ends_in_the_component_that_it_began_with() {
     assert_eq!(description(&running.await.unwrap()), "still here");
 }
 
-/// An artefact that is gone, or is not what was stored, is compiled again, if the component is still there.
+/// Components with a missing or changed artifact are compiled again if their file still exists.
 #[tokio::test]
 async fn what_is_gone_from_the_cache_is_compiled_again() {
     let log = common::log();
@@ -202,11 +199,12 @@ async fn what_is_gone_from_the_cache_is_compiled_again() {
         assert_eq!(says(&other).await, 8);
         poison();
         assert_eq!(says(&handler).await, 7);
-        // No two compilations need be equal byte for byte, and none is as poison was.
+        // Compiling twice may give different bytes, but of the same length. None of the changed artifacts has that
+        // length.
         assert_eq!(fs::metadata(&seven).unwrap().len(), size);
     }
     let name = seven.file_name().unwrap().to_str().unwrap();
-    let warnings = log.lines_with("is not what was stored");
+    let warnings = log.lines_with("cached component changed on disk");
     assert_eq!(warnings.iter().filter(|line| line.contains(name)).count(), 2);
 }
 
@@ -216,7 +214,7 @@ fn overwrite(path: &Path, bytes: &[u8]) {
 }
 
 impl Scene {
-    /// The oldest artefact, where there are two.
+    /// Returns the older one of two artifacts.
     fn artefacts_but_newest(&self) -> [PathBuf; 1] {
         let mut all = self.artefacts();
         all.sort_by_key(|path| fs::metadata(path).unwrap().modified().unwrap());
@@ -226,14 +224,14 @@ impl Scene {
     }
 }
 
-/// Without an artefact and without its component, a handler's messages end in a fault that says so.
+/// If both the artifact and the component's file are gone, calls must fail with a fault that says so.
 #[tokio::test]
 async fn what_is_gone_altogether_is_a_fault_of_the_host() {
     let scene = Scene::new();
     drop(scene.load(&scene.sandbox(1), 7).await);
     let sandbox = scene.sandbox(1);
     let handler = scene.load(&sandbox, 7).await;
-    // There is room for one of them.
+    // Evicts the first handler, because only one fits in memory.
     drop(scene.load(&sandbox, 8).await);
     fs::remove_dir_all(scene.home.path().join("cache")).unwrap();
     fs::write(scene.component(7), version(8)).unwrap();
@@ -245,9 +243,9 @@ async fn what_is_gone_altogether_is_a_fault_of_the_host() {
     }
 }
 
-/// FR-28: that a component fits one handler says nothing about another with other grants or limits.
+/// A component that is compatible with one handler may need grants or limits that another one lacks.
 #[tokio::test]
-async fn fr_28_what_fits_one_handler_may_not_fit_another() {
+async fn what_fits_one_handler_may_not_fit_another() {
     let scene = Scene::new();
     let component = common::guest("greeter");
     let granted = || common::spec("granted", &component);
@@ -265,33 +263,4 @@ async fn fr_28_what_fits_one_handler_may_not_fit_another() {
         assert!(refused.contains("`limits.memory`"), "{refused}");
     }
     assert!(matches!(call(&handler, "{}").await.result, Ok(Outcome::Ack | Outcome::Reject(_))));
-}
-
-/// FR-21: the limits of a tenant are real ones, at deploy.
-#[tokio::test]
-async fn fr_21_a_tenant_has_so_many_handlers_and_so_large_components() {
-    let scene = Scene::new();
-    let sandbox = scene.sandbox(10);
-    let spec =
-        |name: &str| HandlerSpec { name: name.into(), ..common::spec("", &scene.component(1)) };
-    let limits = TenantLimits { handlers: Some(2), ..TenantLimits::default() };
-    sandbox.set_tenant("a", limits);
-    let one = sandbox.load(spec("a/one")).await.unwrap();
-    let _two = sandbox.load(spec("a/two")).await.unwrap();
-    let refused = sandbox.load(spec("a/three")).await.unwrap_err().to_string();
-    assert!(refused.contains("a/three") && refused.contains("`limits.handlers`"), "{refused}");
-    assert!(refused.contains("number 3") && refused.contains("the 2 of"), "{refused}");
-    // The same once more is how a configuration is prepared; another tenant is another matter.
-    drop(sandbox.load(spec("a/one")).await.unwrap());
-    drop(sandbox.load(spec("b/three")).await.unwrap());
-    drop(one);
-    drop(sandbox.load(spec("a/three")).await.unwrap());
-
-    let size = fs::metadata(scene.component(1)).unwrap().len();
-    let limits = TenantLimits { component_bytes: Some(size - 1), ..TenantLimits::default() };
-    sandbox.set_tenant("c", limits);
-    let refused = sandbox.load(spec("c/one")).await.unwrap_err().to_string();
-    for part in ["1.wasm", &size.to_string(), &(size - 1).to_string(), "`limits.component`"] {
-        assert!(refused.contains(part), "{part}: {refused}");
-    }
 }

@@ -1,4 +1,4 @@
-//! Tenants of a sandbox that a test has for itself.
+//! Helpers for tests with several tenants.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use pumphouse_sandbox::{HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSett
 
 use crate::common::{self, guest};
 
-/// A sandbox with two threads, whatever the machine has.
+/// Creates a sandbox with two guest threads, whatever the machine has.
 pub(crate) fn two_threads(pool_slots: usize) -> Sandbox {
     let settings = SandboxSettings { guest_threads: Some(2), pool_slots, ..common::settings() };
     Sandbox::new(settings).expect("a sandbox")
 }
 
-/// A handler of some tenant.
+/// Loads a handler by its full name, `tenant/name`.
 pub(crate) async fn load(
     sandbox: &Sandbox,
     name: &str,

@@ -1,4 +1,4 @@
-//! What tenants may have of the host, and what is known of what they had.
+//! The limits and the usage of tenants.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 use pumphouse_broker::Broker;
 use pumphouse_contract::ports::{Event, Handler, Observer};
 use pumphouse_contract::{
-    Account, Clock, FaultKind, HeaderValue, LeaseBudget, Message, Outcome, Outgoing, Policy,
+    Clock, FaultKind, HeaderValue, LeaseBudget, Message, Outcome, Outgoing, Policy, Usage,
 };
-use pumphouse_pump::{Dispatch, Pump, Settings, Sinks, Subscription, SystemClock};
+use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
 use pumphouse_sandbox::{Limits, LoadedHandler, TenantLimits};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
-use crate::common::{self, call, fault, guest, within};
+use crate::common::{self, call, guest, within};
 use crate::tenancy::{load, tenant, two_threads};
 
 fn sleeping(handler: &Arc<LoadedHandler>, calls: usize) -> JoinSet<()> {
@@ -27,7 +28,7 @@ fn sleeping(handler: &Arc<LoadedHandler>, calls: usize) -> JoinSet<()> {
     asleep
 }
 
-/// A tenant whose calls all wait in the host has a quarter of the pool, and the others have the rest.
+/// A tenant whose calls all wait in host calls may use only a quarter of the pool.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_tenant_drains_the_pool() {
     let sandbox = two_threads(8);
@@ -35,47 +36,31 @@ async fn no_tenant_drains_the_pool() {
     let _asleep = sleeping(&greedy, 32);
     let full = || {
         let x = tenant(&sandbox, "x");
-        (x.account.instances, x.waiting) == (2, 30)
+        (x.usage.instances, x.waiting) == (2, 30)
     };
     common::eventually("a quarter is taken", full).await;
     let other = load(&sandbox, "y/ack", "bench", within(5_000)).await;
     for _ in 0..20 {
         assert_eq!(call(&other, "").await.result, Ok(Outcome::Ack));
     }
-    // The tenant's own next call says what is short, and how to raise it.
-    let own = load(&sandbox, "x/ack", "bench", within(200)).await;
-    let starved = fault(&own, "").await;
-    assert_eq!(starved.kind, FaultKind::Starved);
-    assert!(starved.detail.contains("`limits.instances` of the tenant"), "{}", starved.detail);
-    // Raised, it holds for those that wait, too.
+    // The tenant's own next call must wait.
+    let own = load(&sandbox, "x/ack", "bench", within(5_000)).await;
+    let waiting = timeout(Duration::from_millis(200), call(&own, "")).await;
+    assert!(waiting.is_err(), "{waiting:?}");
+    // A higher limit must also apply to calls that already wait.
     let limits = TenantLimits { instances: Some(6), ..TenantLimits::default() };
     sandbox.set_tenant("x", limits);
-    let more = || tenant(&sandbox, "x").account.instances == 6;
+    let more = || tenant(&sandbox, "x").usage.instances == 6;
     common::eventually("more may live", more).await;
-    assert_eq!(tenant(&sandbox, "x").account.instances_peak, 6);
+    assert_eq!(tenant(&sandbox, "x").usage.instances_peak, 6);
 }
 
-/// Where the pool itself is short, the fault names the pool.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_pool_that_is_short_is_named() {
-    let sandbox = two_threads(2);
-    let all = TenantLimits { instances: Some(2), ..TenantLimits::default() };
-    sandbox.set_tenant("x", all);
-    let greedy = load(&sandbox, "x/sleep", "conformance", within(60_000)).await;
-    let _asleep = sleeping(&greedy, 2);
-    common::eventually("the pool is full", || tenant(&sandbox, "x").account.instances == 2).await;
-    let other = load(&sandbox, "y/ack", "bench", within(200)).await;
-    let starved = fault(&other, "").await;
-    assert_eq!(starved.kind, FaultKind::Starved);
-    assert!(starved.detail.contains("`host.pool_slots`"), "{}", starved.detail);
-}
-
-/// What a tenant logs above its rate is dropped and counted, says so once a second at most, and ends no call.
+/// Lines above the rate limit must be dropped, counted and reported, but no call may fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tenants_log_has_a_rate() {
     let log = common::log();
     let sandbox = two_threads(32);
-    let limits = TenantLimits { log_lines_per_second: Some(20), ..TenantLimits::default() };
+    let limits = TenantLimits { log_bytes_per_second: 450, ..TenantLimits::default() };
     sandbox.set_tenant("talker", limits);
     let handler = load(&sandbox, "talker/log", "conformance", within(10_000)).await;
     for n in 0..100 {
@@ -84,10 +69,10 @@ async fn a_tenants_log_has_a_rate() {
     }
     let told = || !log.lines_with("log lines dropped").is_empty();
     common::eventually("the drop is told", told).await;
-    let account = tenant(&sandbox, "talker").account;
+    let account = tenant(&sandbox, "talker").usage;
     // Each call logs two lines.
     assert_eq!(account.log_lines + account.log_dropped, 200, "{account:?}");
-    assert!((20..150).contains(&account.log_lines), "{account:?}");
+    assert!((30..60).contains(&account.log_lines), "{account:?}");
     let shown = log.lines_with("talker/log").iter().filter(|l| l.contains("guest log")).count();
     assert_eq!(shown as u64, account.log_lines);
     let dropped = || {
@@ -103,7 +88,39 @@ async fn a_tenants_log_has_a_rate() {
     common::eventually("all drops are told", || dropped() == account.log_dropped).await;
 }
 
-/// Everything that happens is entered: in the tenant's account as the sum of its handlers'.
+/// Tests a tenant without configured limits, whose handler logs endlessly.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flood_of_log_lines_is_limited_by_default() {
+    let log = common::log();
+    let sandbox = two_threads(32);
+    let handler = load(&sandbox, "flooder/flood", "hostile", within(60_000)).await;
+    let began = Instant::now();
+    assert_eq!(call(&handler, "log").await.result, Ok(Outcome::Ack));
+    let allowed = (30 + began.elapsed().as_secs() + 1) * 256 * 1024;
+    let lines = log.lines_with("flooder/flood");
+    let lines = lines.iter().filter(|line| line.contains("guest log")).count() as u64;
+    let account = tenant(&sandbox, "flooder").usage;
+    assert_eq!((account.log_lines, account.log_dropped), (lines, 100_000 - lines));
+    assert!(lines > 10_000, "a burst passes: {lines} lines");
+    assert!(account.log_bytes + lines * 400 <= allowed, "{account:?}");
+}
+
+/// The handler's own lines have used up the tenant's limit before its calls fail.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_fault_of_each_kind_is_always_logged() {
+    let sandbox = two_threads(32);
+    let limits = TenantLimits { log_bytes_per_second: 450, ..TenantLimits::default() };
+    sandbox.set_tenant("failing", limits);
+    let handler = load(&sandbox, "failing/flood", "hostile", within(60_000)).await;
+    assert_eq!(call(&handler, "log").await.result, Ok(Outcome::Ack));
+    let version = handler.version();
+    let logged = |kind| (0..100).filter(|_| version.may_log_fault(kind, 10)).count();
+    assert!((31..60).contains(&logged(FaultKind::Trap)));
+    assert!((1..30).contains(&logged(FaultKind::Exit)));
+    assert!(tenant(&sandbox, "failing").usage.log_dropped > 1_000);
+}
+
+/// A tenant's usage must be the sum of its handlers' usage.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_accounts_add_up() {
     let sandbox = two_threads(32);
@@ -123,24 +140,25 @@ async fn the_accounts_add_up() {
     }
     let cut = tokio::time::timeout(Duration::from_millis(50), call(&any, r#"{"do":"loop"}"#));
     assert!(cut.await.is_err());
-    let entered = || tenant(&sandbox, "acme").account.dropped == 1;
+    let entered = || tenant(&sandbox, "acme").usage.dropped == 1;
     common::eventually("the dropped call is entered", entered).await;
     let acme = tenant(&sandbox, "acme");
-    let of = |name: &str| -> Account {
-        acme.handlers.iter().find(|handler| handler.name == name).expect(name).account
+    let of = |name: &str| -> Usage {
+        acme.handlers.iter().find(|handler| handler.name == name).expect(name).usage
     };
-    let (any, ack, all) = (of("acme/any"), of("acme/ack"), acme.account);
+    let (any, ack, all) = (of("acme/any"), of("acme/ack"), acme.usage);
     assert_eq!((any.calls, any.acks, any.defers, any.rejects), (5, 1, 1, 1));
-    assert_eq!((any.faults_of(FaultKind::Trap), any.faults_of(FaultKind::Deadline)), (1, 1));
+    let faults: Vec<_> = any.fault_kinds().collect();
+    assert_eq!(faults, [(FaultKind::Trap, 1), (FaultKind::Deadline, 1)]);
     assert_eq!((ack.calls, ack.acks, ack.dropped), (7, 7, 0));
     assert!(any.cpu > Duration::from_millis(20), "{any:?}");
-    assert!(any.memory_peak >= 64 * 1024 && any.memory_peak_lately == any.memory_peak, "{any:?}");
-    // Each call logs; and reads nothing else of the host.
+    assert!(any.memory_peak >= 64 * 1024 && any.memory_recent_peak == any.memory_peak, "{any:?}");
+    // Each call logs, and makes no other host calls that return data.
     assert!(any.host_calls >= 5 && any.log_lines >= 5, "{any:?}");
     assert!(any.bytes_in >= 60 && any.bytes_out > any.log_bytes, "{any:?}");
     assert_eq!((all.instances, any.instances, ack.instances), (0, 0, 0));
     assert!(ack.instances_peak >= 1 && all.instances_peak >= 1);
-    let sums: [(&str, fn(&Account) -> u64); 9] = [
+    let sums: [(&str, fn(&Usage) -> u64); 9] = [
         ("calls", |a| a.calls),
         ("acks", |a| a.acks),
         ("faults", |a| a.faults.iter().sum()),
@@ -156,7 +174,7 @@ async fn the_accounts_add_up() {
     }
 }
 
-/// What a guest is given counts with all that comes with its body.
+/// The usage must include headers and other fields, not only the body.
 #[tokio::test]
 async fn usage_counts_the_whole_message_and_the_answer() {
     let handler = common::load("usage", &guest("conformance"), Limits::default()).await.unwrap();
@@ -172,13 +190,13 @@ async fn usage_counts_the_whole_message_and_the_answer() {
     let given = 3 + "orders".len() + 4 + 5 + 1 + 2 + 10 + 3 + message.body.len();
     let mut whole = common::invocation("", "");
     whole.message = message.into();
-    let usage = handler.begin().call(whole).await.usage;
+    let usage = handler.version().call(whole).await.usage;
     assert_eq!(usage.bytes_in, given as u64);
     assert!(usage.bytes_out > 10, "{usage:?}");
     assert!(usage.host_calls >= 1, "{usage:?}");
 }
 
-/// An account goes on from one version of a handler to the next, and the tenant's goes on without any handler.
+/// A handler's usage continues with its next version, and the tenant's continues without any handler.
 #[tokio::test]
 async fn an_account_outlives_versions() {
     let sandbox = two_threads(32);
@@ -187,13 +205,13 @@ async fn an_account_outlives_versions() {
     let second = load(&sandbox, "acme/ack", "bench", Limits::default()).await;
     drop(first);
     call(&second, "").await;
-    assert_eq!(tenant(&sandbox, "acme").handlers[0].account.calls, 2);
+    assert_eq!(tenant(&sandbox, "acme").handlers[0].usage.calls, 2);
     drop(second);
     let acme = tenant(&sandbox, "acme");
-    assert_eq!((acme.account.calls, acme.handlers.len()), (2, 0));
+    assert_eq!((acme.usage.calls, acme.handlers.len()), (2, 0));
 }
 
-/// Counts receipts and ends.
+/// Counts received and acknowledged messages.
 #[derive(Default)]
 struct Counted {
     received: AtomicUsize,
@@ -223,22 +241,20 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         handler,
         sinks: Sinks::default(),
         deduplicate: None,
-        tenant: None,
-        pace: None,
+        crash_guard: None,
+        limits: Vec::new(),
+        rate_limiter: None,
         observer: counted.clone(),
         clock: clock(),
         settings: Settings {
-            dispatch: Dispatch::Concurrent(32),
+            concurrency: 32,
             policy: Policy::default(),
-            honours_copies: false,
+            reads_dead_letters: false,
             lease: LeaseBudget {
-                queue_wait: Duration::from_secs(5),
                 deadline: Duration::from_secs(60),
-                linger: Duration::from_millis(5),
+                margin: Duration::from_secs(20),
                 settle_timeout: Duration::from_secs(5),
                 settle_tries: 3,
-                publish_timeout: None,
-                skew: Duration::from_secs(2),
             },
             receive_wait: Duration::from_secs(1),
             receive_margin: Duration::from_secs(10),
@@ -251,13 +267,13 @@ fn clock() -> Arc<dyn Clock> {
     Arc::new(SystemClock::new())
 }
 
-/// C-18: a tenant with endless guests and a deep queue receives little more than what runs; the other tenant's pump
-/// goes on; and a drain does not wait for room.
+/// C-18: a tenant with endless calls and a long queue receives few messages that can't start yet. Other tenants' pumps
+/// continue, and draining doesn't wait for free capacity.
 #[tokio::test(flavor = "multi_thread")]
 async fn c_18_a_tenant_that_burns_its_share_receives_more_slowly() {
     let sandbox = two_threads(128);
     let broker = Broker::memory(clock());
-    for (queue, body) in [("deep", ""), ("honest", "400000")] {
+    for (queue, body) in [("deep", "loop"), ("honest", "400000")] {
         broker.create(queue).await.expect("a queue");
         let sink = broker.sink(queue).expect("a queue");
         for _ in 0..300 {
@@ -265,8 +281,8 @@ async fn c_18_a_tenant_that_burns_its_share_receives_more_slowly() {
             sink.publish(message).await.expect("room");
         }
     }
-    let endless = load(&sandbox, "x/loop", "hostile_loop", within(60_000)).await;
-    let honest = load(&sandbox, "y/busy", "hostile_busy", Limits::default()).await;
+    let endless = load(&sandbox, "x/loop", "hostile", within(60_000)).await;
+    let honest = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
     let (burning, burnt) = pump(&broker, "deep", endless).await;
     let full = || burnt.received.load(Ordering::SeqCst) >= 8;
     common::eventually("what may run is received", full).await;
@@ -274,12 +290,12 @@ async fn c_18_a_tenant_that_burns_its_share_receives_more_slowly() {
     let all = || worked.removed.load(Ordering::SeqCst) == 300;
     common::eventually("the other tenant's messages are handled", all).await;
     tokio::time::sleep(Duration::from_millis(500)).await;
-    // Four compute and four wait; a receive that was under way may have brought a few more.
+    // Four calls compute and four wait. A receive call that was already running may have returned a few more.
     let received = burnt.received.load(Ordering::SeqCst);
     assert!(received <= 16, "{received} messages were received");
     assert!(working.stop(Duration::from_secs(10)).await.clean);
     let began = Instant::now();
-    burning.cut();
+    burning.abort();
     assert!(burning.stop(Duration::from_secs(10)).await.clean);
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     broker.close().await;

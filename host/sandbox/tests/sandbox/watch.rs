@@ -1,4 +1,4 @@
-//! Files that are replaced while their handler runs.
+//! Replacing a component's file while its handler runs.
 
 use std::fs;
 use std::io::Write as _;
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use crate::common::{self, call, description, eventually, handler_with, invocation};
 
-/// A component that rejects each message with its version as the description.
+/// Creates a component that rejects each message, with its version as the description.
 pub(crate) fn version(number: u32) -> Vec<u8> {
     let text = handler_with(&format!(
         r#"(core module $guest
@@ -28,7 +28,7 @@ pub(crate) fn version(number: u32) -> Vec<u8> {
     wat::parse_str(text).expect("a component in text")
 }
 
-/// A watched handler in a sandbox of its own, at version 1.
+/// A watched handler in a separate sandbox, starting with version 1.
 struct Scene {
     home: TempDir,
     sandbox: Sandbox,
@@ -73,7 +73,7 @@ impl Scene {
         assert!(self.runs(number).await);
     }
 
-    /// Several scans go by.
+    /// Waits for several scans.
     async fn rest(&self) {
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
@@ -84,9 +84,9 @@ pub(crate) fn pumphouse_digest(bytes: &[u8]) -> String {
     sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// FR-25: the file is a link through a `..data` link, which is swapped to a new folder; the old one is removed.
+/// As Kubernetes does, replaces the `..data` link on the path of the file, and removes the old folder.
 #[tokio::test]
-async fn fr_25_symlink_swaps_are_seen_ten_times_in_a_row() {
+async fn symlink_swaps_are_seen_ten_times_in_a_row() {
     let log = common::log();
     let scene = Scene::new("fr-25", |home| {
         fs::create_dir(home.join("..v1")).unwrap();
@@ -105,13 +105,13 @@ async fn fr_25_symlink_swaps_are_seen_ten_times_in_a_row() {
         fs::remove_dir_all(scene.path(&format!("..v{}", round - 1))).unwrap();
         scene.becomes(round).await;
     }
-    let swaps = log.lines_with("handler swapped");
+    let swaps = log.lines_with("handler replaced");
     assert_eq!(swaps.iter().filter(|line| line.contains("test/fr-25")).count(), 10);
 }
 
-/// FR-26: four ways to save a file, each twice in a row.
+/// Saves the file in four ways, twice each.
 #[tokio::test]
-async fn fr_26_every_way_to_save_is_seen_twice() {
+async fn every_way_to_save_is_seen_twice() {
     let scene = Scene::plain("fr-26").await;
     let path = scene.path("handler.wasm");
     let mut number = 1;
@@ -141,9 +141,9 @@ async fn fr_26_every_way_to_save_is_seen_twice() {
     }
 }
 
-/// FR-27 a: while messages flow, every call begun after the switch is the new version, and none fails.
+/// Every call that starts after the replacement must use the new version, and none may fail.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_27_a_swap_under_load_mixes_and_fails_nothing() {
+async fn a_swap_under_load_mixes_and_fails_nothing() {
     let scene = Scene::plain("fr-27-a").await;
     let mut workers = tokio::task::JoinSet::new();
     for _ in 0..4 {
@@ -151,7 +151,7 @@ async fn fr_27_a_swap_under_load_mixes_and_fails_nothing() {
         workers.spawn(async move {
             let mut seen = Vec::new();
             while seen.last().is_none_or(|last| last != "0002") || seen.len() < 200 {
-                let begun = handler.begin();
+                let begun = handler.version();
                 let digest = begun.digest().to_owned();
                 let ended = begun.call(invocation("m", "")).await;
                 assert!(matches!(ended.result, Ok(Outcome::Reject(_))), "{ended:?}");
@@ -179,16 +179,15 @@ async fn fr_27_a_swap_under_load_mixes_and_fails_nothing() {
     }
 }
 
-/// FR-27 a: a call that runs at the switch ends in the version that it began with.
 #[tokio::test(flavor = "multi_thread")]
-async fn fr_27_a_running_call_ends_in_its_own_version() {
+async fn a_running_call_ends_in_its_own_version() {
     let scene = Scene::new("fr-27-running", |home| {
         let path = home.join("handler.wasm");
         fs::copy(common::guest("conformance"), &path).unwrap();
         path
     })
     .await;
-    let begun = scene.handler.begin();
+    let begun = scene.handler.version();
     let body = r#"{"do":"sleep","ms":1500,"then":{"do":"reject","text":"the old one"}}"#;
     let running = tokio::spawn(async move { begun.call(invocation("m", body)).await });
     fs::write(scene.path("new"), version(2)).unwrap();
@@ -198,28 +197,28 @@ async fn fr_27_a_running_call_ends_in_its_own_version() {
     assert_eq!(description(&running.await.unwrap()), "the old one");
 }
 
-/// FR-27 b: a file that grows in 20 pieces is not taken before it is whole; at most one warning.
+/// Writes the file in 20 pieces. The host must not use it before it is complete, and may warn only once.
 #[tokio::test]
-async fn fr_27_b_a_half_written_file_is_not_taken() {
+async fn b_a_half_written_file_is_not_taken() {
     let log = common::log();
     let scene = Scene::plain("fr-27-b").await;
     let bytes = version(2);
     let mut file = fs::File::create(scene.path("handler.wasm")).unwrap();
     for piece in bytes.chunks(bytes.len().div_ceil(20)) {
         file.write_all(piece).unwrap();
-        // Every other pause is longer than two scans: what is there then is looked at, and refused.
+        // This is longer than a scan interval, so some scans find an unchanged, incomplete file and reject it.
         tokio::time::sleep(Duration::from_millis(75)).await;
         assert!(scene.runs(1).await || scene.sandbox.list()[0].digest == pumphouse_digest(&bytes));
     }
     scene.becomes(2).await;
     assert_eq!(scene.problem(), None);
-    let refused = log.lines_with("new component refused");
+    let refused = log.lines_with("new handler version rejected");
     assert!(refused.iter().filter(|line| line.contains("test/fr-27-b")).count() <= 1);
 }
 
-/// A misfit keeps the old version, says why in one warning and in the status, and is forgotten with the next good one.
+/// The old version stays in use. The status and one warning name the problem, until the next good version.
 #[tokio::test]
-async fn fr_28_a_misfit_keeps_the_old_version() {
+async fn a_misfit_keeps_the_old_version() {
     let log = common::log();
     let scene = Scene::plain("misfit").await;
     let misfit = wat::parse_str(common::text_of("misfits/version-2.wat")).unwrap();
@@ -229,7 +228,7 @@ async fn fr_28_a_misfit_keeps_the_old_version() {
     assert!(scene.runs(1).await);
     scene.rest().await;
     let warnings = || {
-        let refused = log.lines_with("new component refused");
+        let refused = log.lines_with("new handler version rejected");
         refused.iter().filter(|line| line.contains("test/misfit")).count()
     };
     assert_eq!(warnings(), 1);
@@ -238,7 +237,7 @@ async fn fr_28_a_misfit_keeps_the_old_version() {
     assert_eq!(scene.problem(), None);
 }
 
-/// What is touched or saved with the same content is no new version.
+/// Saving the same content again must not create a new version.
 #[tokio::test]
 async fn the_same_content_is_no_swap() {
     let log = common::log();
@@ -247,6 +246,6 @@ async fn the_same_content_is_no_swap() {
     eventually("a problem", || scene.problem().is_some()).await;
     fs::write(scene.path("handler.wasm"), version(1)).unwrap();
     eventually("no problem", || scene.problem().is_none()).await;
-    let swaps = log.lines_with("handler swapped");
+    let swaps = log.lines_with("handler replaced");
     assert!(!swaps.iter().any(|line| line.contains("test/same")));
 }

@@ -1,4 +1,4 @@
-//! Events as lines of JSON, for programs.
+//! Writes events as lines of JSON.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -19,8 +19,8 @@ use tracing_subscriber::registry::LookupSpan;
 
 use super::text::with_causes;
 
-/// Writes each event as one flat object: the time, the level, the target, the constant message, then the fields of
-/// the event and of the spans around it. Where names meet, the innermost counts.
+/// Writes each event as one flat object: time, level, target and message, then the fields of the event and its spans.
+/// If a name occurs more than once, the innermost value wins.
 #[derive(Debug)]
 pub(crate) struct Lines<W> {
     writer: W,
@@ -42,7 +42,7 @@ struct Line<'a> {
     fields: &'a BTreeMap<&'static str, Value>,
 }
 
-/// The fields of a span, kept with it.
+/// The fields of a span, stored in its extensions.
 #[derive(Default, Clone)]
 struct Fields(BTreeMap<&'static str, Value>);
 
@@ -82,10 +82,10 @@ where
 impl<W: for<'w> MakeWriter<'w>> Lines<W> {
     fn write(&self, event: &Event<'_>, Fields(mut fields): Fields) {
         let mut timestamp = String::new();
-        // A clock that can't be read leaves the time out, not the line.
+        // If the clock can't be read, only the time is missing.
         let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
         let metadata = event.metadata();
-        // A record of the `log` crate names its own target.
+        // Records from the `log` crate have their target in a field.
         let logged = fields.remove("log.target");
         fields.retain(|name, _| !name.starts_with("log."));
         let message = fields.remove("message").unwrap_or_default();
@@ -98,7 +98,7 @@ impl<W: for<'w> MakeWriter<'w>> Lines<W> {
         };
         if let Ok(mut bytes) = serde_json::to_vec(&line) {
             bytes.push(b'\n');
-            // Where standard error is gone there is nobody left to tell.
+            // If standard error is closed, there is no other place to report the error.
             let _ = self.writer.make_writer_for(metadata).write_all(&bytes);
         }
     }
@@ -106,7 +106,7 @@ impl<W: for<'w> MakeWriter<'w>> Lines<W> {
 
 impl Fields {
     fn insert(&mut self, field: &Field, value: impl Into<Value>) {
-        // The line has these keys already.
+        // These keys have a fixed meaning in each line.
         let name = match field.name() {
             "timestamp" => "timestamp_",
             "level" => "level_",

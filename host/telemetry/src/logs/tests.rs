@@ -5,7 +5,6 @@ use serde_json::Value;
 
 use super::*;
 
-/// Keeps what is written.
 #[derive(Debug, Clone, Default)]
 struct Kept(Arc<Mutex<Vec<u8>>>);
 
@@ -20,7 +19,7 @@ impl Write for Kept {
     }
 }
 
-/// Every line that `log` made.
+/// All lines that `log` writes.
 fn lines(format: LogFormat, filter: &str, log: impl FnOnce()) -> Vec<String> {
     let kept = Kept::default();
     let writer = kept.clone();
@@ -41,7 +40,7 @@ fn json(log: impl FnOnce()) -> Value {
     serde_json::from_str(&one_line(LogFormat::Json, log)).unwrap()
 }
 
-/// What a guest or a broker might say to forge a line, in both of our formats.
+/// Text that a guest or a broker could send to forge a log line in either format.
 const FORGERY: &str = "no\n2026-11-30T02:50:14Z ERROR pumphouse: gone\r\u{1b}[2K\u{2028}{\"level\":\"ERROR\"}\u{0}\u{9b}1m\u{202e}\" outcome=\"ack";
 
 fn everywhere(text: &str) {
@@ -58,7 +57,7 @@ fn no_value_can_forge_a_line_of_text() {
     let odd: Vec<char> = line.chars().filter(|c| c.is_control() || !c.is_ascii()).collect();
     assert!(odd.is_empty(), "{odd:?} in {line}");
     assert!(line.contains(r"no\n2026"), "{line}");
-    // Within quotation marks a quotation mark is escaped, so that no field is forged either.
+    // Quotation marks in values are escaped, so a value can't forge a field either.
     assert!(line.contains(r#"plain="no\n"#) && line.contains(r#"\" outcome=\"ack""#), "{line}");
 }
 
@@ -157,7 +156,7 @@ fn the_filter_decides_by_target_and_level() {
     parse("", "info,pumphouse_pump=loud").unwrap_err();
 }
 
-/// What a library says stays beneath its level, until somebody asks for that library.
+/// A library stays quiet until the filter names it.
 #[test]
 fn a_talkative_library_is_quiet_until_it_is_named() {
     let said = |filter: &str| {

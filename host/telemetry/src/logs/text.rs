@@ -1,4 +1,4 @@
-//! Fields as text that can't forge a line, nor another field.
+//! Formats fields as text so that no value can forge a line or another field.
 
 use std::error::Error;
 use std::fmt::{self, Write};
@@ -7,8 +7,8 @@ use tracing::field::{Field, Visit};
 use tracing_subscriber::field::{MakeVisitor, VisitFmt, VisitOutput};
 use tracing_subscriber::fmt::format::Writer;
 
-/// Formats fields as `name=value`, the message without its name. The library's own formatter lets a value that is
-/// shown by `Display` hold line ends and control sequences.
+/// Formats fields as `name=value`, and the message without its name. The default formatter doesn't escape line breaks
+/// and control sequences in `Display` values.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields;
 
@@ -29,7 +29,7 @@ impl<'a> MakeVisitor<Writer<'a>> for Fields {
 impl Visitor<'_> {
     fn write(&mut self, field: &Field, value: &str) {
         let name = field.name();
-        // What a record of the `log` crate says of itself is shown as its target and level.
+        // Records from the `log` crate have these fields. The line already shows their target and level.
         if name.starts_with("log.") || self.result.is_err() {
             return;
         }
@@ -68,26 +68,26 @@ impl VisitFmt for Visitor<'_> {
     }
 }
 
-/// The error and what caused it, in one line.
+/// The error and its causes in one line.
 pub(crate) fn with_causes(error: &(dyn Error + 'static)) -> String {
     let causes = std::iter::successors(error.source(), |&cause| cause.source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
-/// Whether the value is one word to a reader, and to a program.
+/// Whether the value is a single word that needs no quotation marks.
 fn is_plain(value: &str) -> bool {
     let plain =
         |c: char| !is_unsafe(c) && !c.is_whitespace() && !matches!(c, '"' | '=' | '{' | '}');
     !value.is_empty() && value.chars().all(plain)
 }
 
-/// What ends a line, commands a terminal, or makes text seem to stand elsewhere than it does.
+/// Characters that end a line, control a terminal or change the order in which text appears.
 fn is_unsafe(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{2028}' | '\u{2029}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
-/// Text on one line.
+/// Escapes text so that it stays on one line.
 struct Escaped<'a>(&'a str);
 
 impl fmt::Display for Escaped<'_> {
@@ -96,7 +96,7 @@ impl fmt::Display for Escaped<'_> {
     }
 }
 
-/// Text on one line, within quotation marks.
+/// Escapes text for use between quotation marks.
 struct Quoted<'a>(&'a str);
 
 impl fmt::Display for Quoted<'_> {

@@ -1,48 +1,48 @@
-//! What tenants and handlers used, in a bounded number of series.
+//! The usage of tenants and handlers, with a limited number of series.
 //!
-//! A series, once shown, is never taken away and never goes back. So a label is given for good, and not to everyone:
-//! see [`Book::name_handlers`]. What has no label of its own is summed under [`OTHER`], as what is left of its tenant's
-//! account, so that the series of a tenant always add up to it. docs/adr/0015 says why.
+//! A series never disappears and never decreases once it is shown. A label is therefore permanent, and not every
+//! handler gets one: see [`Book::name_handlers`]. The usage of a tenant's other handlers is summed as [`OTHER`], so
+//! that the tenant's series always add up to its total.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use pumphouse_contract::{Account, HandlerAccount, TenantStatus};
+use pumphouse_contract::{HandlerUsage, TenantStatus, Usage};
 
-/// Stands for every handler, or tenant, that has no series of its own.
+/// Label value for all handlers or tenants without separate series.
 pub const OTHER: &str = "_other";
 
-/// A handler that makes up one of so many calls, or as much of the processor time, earns one of the later labels.
+/// After half of the labels are used, a handler needs one in this many calls to get one, or as much of the processor
+/// time.
 const BUSY: u64 = 100;
 
-/// The accounts as they are shown.
 #[derive(Debug)]
 pub(crate) struct Accounts {
     most: usize,
     book: Mutex<Book>,
 }
 
-/// One row of every family.
+/// The usage that one set of series shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) tenant: String,
     pub(crate) handler: String,
-    pub(crate) account: Account,
+    pub(crate) usage: Usage,
 }
 
-/// What is true of a tenant now.
+/// Current values of a tenant.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Moment {
     pub(crate) tenant: String,
     pub(crate) instances: u64,
-    pub(crate) computing: u64,
+    pub(crate) running: u64,
     pub(crate) waiting: u64,
-    pub(crate) slowed: u64,
+    pub(crate) throttled: u64,
 }
 
 impl Accounts {
-    /// With at most so many handlers, and as many tenants, that have series of their own.
+    /// At most `most` handlers and as many tenants have separate series.
     pub(crate) fn new(most: usize) -> Self {
         Self { most: most.max(1), book: Mutex::default() }
     }
@@ -61,7 +61,7 @@ impl Accounts {
         own.chain((book.rest_tenants > 0).then(|| book.moment.clone())).collect()
     }
 
-    /// Whether this handler has series of its own.
+    /// Whether this handler has separate series.
     pub(crate) fn has(&self, handler: &str) -> bool {
         let book = self.book();
         let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
@@ -75,14 +75,14 @@ impl Accounts {
 
 #[derive(Debug, Default)]
 struct Book {
-    /// Those that have a label.
+    /// Tenants with a label.
     tenants: BTreeMap<String, TenantSeries>,
-    /// The calls and the processor time of what has none, at the last look.
+    /// Calls and processor time of handlers without a label at the last update.
     before: BTreeMap<String, Use>,
-    /// How many handlers have a label.
+    /// Number of handlers with a label.
     labelled: usize,
-    /// What tenants without a label used.
-    rest: Account,
+    /// Usage of tenants without a label.
+    rest: Usage,
     rest_tenants: usize,
     moment: Moment,
 }
@@ -90,16 +90,15 @@ struct Book {
 #[derive(Debug, Default)]
 struct TenantSeries {
     handlers: BTreeMap<String, HandlerSeries>,
-    other: Account,
-    /// The largest memories of handlers without a label, and all that is only true now.
+    other: Usage,
     moment: Moment,
 }
 
 #[derive(Debug, Default)]
 struct HandlerSeries {
-    /// The account at the last look.
-    last: Account,
-    shown: Account,
+    /// The usage at the last update.
+    last: Usage,
+    shown: Usage,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -109,8 +108,8 @@ struct Use {
 }
 
 impl Use {
-    fn of(account: &Account) -> Self {
-        Self { calls: account.calls.saturating_add(account.dropped), cpu: account.cpu }
+    fn of(usage: &Usage) -> Self {
+        Self { calls: usage.calls.saturating_add(usage.dropped), cpu: usage.cpu }
     }
 
     fn since(self, before: Self) -> Self {
@@ -124,7 +123,7 @@ impl Use {
         self.calls == 0 && self.cpu.is_zero()
     }
 
-    /// Whether it is a part of `all` that is worth a label.
+    /// Whether this is a large enough part of `all` to get a label.
     fn is_busy_among(self, all: Self) -> bool {
         self.calls.saturating_mul(BUSY) >= all.calls.max(1)
             || self.cpu.saturating_mul(u32::try_from(BUSY).unwrap_or(u32::MAX))
@@ -132,10 +131,10 @@ impl Use {
     }
 }
 
-/// A handler without a label that was called since the last look.
+/// A handler without a label that was called since the last update.
 struct Candidate<'a> {
     tenant: &'a str,
-    handler: &'a HandlerAccount,
+    handler: &'a HandlerUsage,
     lately: Use,
 }
 
@@ -143,14 +142,14 @@ impl Book {
     fn look(&mut self, most: usize, tenants: &[TenantStatus]) {
         self.name_tenants(most, tenants);
         self.name_handlers(most, tenants);
-        let mut rest = Account::default();
+        let mut rest = Usage::default();
         let mut moment = Moment { tenant: OTHER.to_owned(), ..Moment::default() };
         self.rest_tenants = 0;
         for tenant in tenants {
             if let Some(series) = self.tenants.get_mut(&tenant.name) {
                 series.look(tenant);
-            } else if !Use::of(&tenant.account).is_nothing() {
-                rest = rest.plus(&tenant.account);
+            } else if !Use::of(&tenant.usage).is_nothing() {
+                rest = rest.plus(&tenant.usage);
                 moment.add(tenant);
                 self.rest_tenants += 1;
             }
@@ -160,22 +159,22 @@ impl Book {
         self.remember(tenants);
     }
 
-    /// A label for every tenant that was ever called, as long as there are labels. One that is too late never gets one.
+    /// Gives a label to every tenant that was ever called, until all labels are used.
     fn name_tenants(&mut self, most: usize, tenants: &[TenantStatus]) {
         let mut new: Vec<&TenantStatus> = tenants
             .iter()
             .filter(|one| !self.tenants.contains_key(&one.name))
-            .filter(|one| !Use::of(&one.account).is_nothing())
+            .filter(|one| !Use::of(&one.usage).is_nothing())
             .collect();
-        new.sort_by_key(|one| std::cmp::Reverse(one.account.calls));
+        new.sort_by_key(|one| std::cmp::Reverse(one.usage.calls));
         for tenant in new.into_iter().take(most.saturating_sub(self.tenants.len())) {
             self.tenants.insert(tenant.name.clone(), TenantSeries::default());
         }
     }
 
-    /// Gives labels to handlers that were called since the last look, the busiest first. The first half goes to whoever
-    /// comes; the second is kept for handlers that make up a hundredth of the calls or of the processor time between
-    /// two looks, so that one that is busy later finds a label too.
+    /// Gives labels to handlers that were called since the last update, the busiest first. Any handler can get one of
+    /// the first half. The second half is for handlers with at least a hundredth of the calls or processor time since
+    /// the last update, so that a handler that becomes busy later also gets one.
     fn name_handlers(&mut self, most: usize, tenants: &[TenantStatus]) {
         let (mut candidates, all) = self.candidates(tenants);
         candidates.sort_by_key(|one| std::cmp::Reverse((one.lately.calls, one.lately.cpu)));
@@ -184,10 +183,10 @@ impl Book {
             if !early && (self.labelled >= most || !lately.is_busy_among(all)) {
                 continue;
             }
-            // What was counted as another's stays there.
+            // Usage that was already counted as [`OTHER`] stays there.
             let elsewhere = self.before.contains_key(&handler.name);
-            let last = if elsewhere { handler.account } else { Account::default() };
-            let series = HandlerSeries { last, shown: Account::default() };
+            let last = if elsewhere { handler.usage } else { Usage::default() };
+            let series = HandlerSeries { last, shown: Usage::default() };
             if let Some(tenant) = self.tenants.get_mut(tenant) {
                 tenant.handlers.insert(handler.name.clone(), series);
                 self.labelled += 1;
@@ -195,7 +194,7 @@ impl Book {
         }
     }
 
-    /// Who may get a label, and what all handlers together did since the last look.
+    /// The handlers that may get a label, and what all handlers used since the last update.
     fn candidates<'a>(&self, tenants: &'a [TenantStatus]) -> (Vec<Candidate<'a>>, Use) {
         let mut all = Use::default();
         let mut found = Vec::new();
@@ -207,7 +206,7 @@ impl Book {
                     Some(own) => Use::of(&own.last),
                     None => self.before.get(&handler.name).copied().unwrap_or_default(),
                 };
-                let lately = Use::of(&handler.account).since(before);
+                let lately = Use::of(&handler.usage).since(before);
                 all.calls = all.calls.saturating_add(lately.calls);
                 all.cpu = all.cpu.saturating_add(lately.cpu);
                 if own.is_none() && series.is_some() && !lately.is_nothing() {
@@ -218,14 +217,14 @@ impl Book {
         (found, all)
     }
 
-    /// What handlers without a label did so far, which was counted as another's.
+    /// Saves the usage of handlers without a label, which was counted as [`OTHER`].
     fn remember(&mut self, tenants: &[TenantStatus]) {
         self.before.clear();
         for tenant in tenants {
             let series = self.tenants.get(&tenant.name);
             for handler in &tenant.handlers {
                 let own = series.is_some_and(|series| series.handlers.contains_key(&handler.name));
-                let used = Use::of(&handler.account);
+                let used = Use::of(&handler.usage);
                 if !own && !used.is_nothing() {
                     self.before.insert(handler.name.clone(), used);
                 }
@@ -234,10 +233,10 @@ impl Book {
     }
 
     fn rows(&self) -> Vec<Row> {
-        let row = |tenant: &str, handler: &str, account: Account| Row {
+        let row = |tenant: &str, handler: &str, usage: Usage| Row {
             tenant: tenant.to_owned(),
             handler: handler.to_owned(),
-            account,
+            usage,
         };
         let mut rows = Vec::new();
         for (name, tenant) in &self.tenants {
@@ -255,50 +254,51 @@ impl Book {
 
 impl TenantSeries {
     fn look(&mut self, tenant: &TenantStatus) {
-        let mut own = Account::default();
-        let mut rest = Account::default();
+        let mut own = Usage::default();
+        let mut rest = Usage::default();
         for handler in &tenant.handlers {
             match self.handlers.get_mut(&handler.name) {
-                Some(series) => series.look(&handler.account),
-                None => rest = rest.plus(&handler.account),
+                Some(series) => series.look(&handler.usage),
+                None => rest = rest.plus(&handler.usage),
             }
         }
         for series in self.handlers.values() {
             own = own.plus(&series.shown);
         }
-        // The sum of the others follows from the tenant's own account, which also has the handlers that are gone.
-        let left = tenant.account.with(&own, u64::saturating_sub);
+        // Calculate the others from the tenant's total, because it includes handlers that were removed.
+        let left = tenant.usage.combine(&own, u64::saturating_sub);
         self.other =
-            Account { memory_peak_lately: rest.memory_peak_lately, ..highest(&left, &self.other) };
+            Usage { memory_recent_peak: rest.memory_recent_peak, ..highest(&left, &self.other) };
         self.moment = Moment { tenant: tenant.name.clone(), ..Moment::default() };
         self.moment.add(tenant);
     }
 }
 
 impl HandlerSeries {
-    fn look(&mut self, account: &Account) {
-        self.shown = Account {
-            memory_peak: account.memory_peak,
-            memory_peak_lately: account.memory_peak_lately,
-            instances: account.instances,
-            ..self.shown.plus(&account.since(&self.last))
+    fn look(&mut self, usage: &Usage) {
+        self.shown = Usage {
+            memory_peak: usage.memory_peak,
+            memory_recent_peak: usage.memory_recent_peak,
+            instances: usage.instances,
+            ..self.shown.plus(&usage.since(&self.last))
         };
-        self.last = *account;
+        self.last = *usage;
     }
 }
 
 impl Moment {
     fn add(&mut self, tenant: &TenantStatus) {
-        self.instances += tenant.account.instances;
-        self.computing += tenant.computing as u64;
+        self.instances += tenant.usage.instances;
+        self.running += tenant.running as u64;
         self.waiting += tenant.waiting as u64;
-        self.slowed += u64::from(tenant.slowed);
+        self.throttled += u64::from(tenant.throttled);
     }
 }
 
-/// The larger of each figure: accounts of a tenant and of its handlers are not read in one moment.
-fn highest(now: &Account, before: &Account) -> Account {
-    now.with(before, u64::max)
+/// The higher value of each field. The usage of a tenant and of its handlers isn't read at exactly the same time, so
+/// a difference may go down.
+fn highest(now: &Usage, before: &Usage) -> Usage {
+    now.combine(before, u64::max)
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 use super::*;
 
-/// Tenants as a sandbox would list them: the account of a tenant has all that its handlers ever did.
+/// Simulates the usage of tenants. A tenant's total includes handlers that were removed.
 #[derive(Default)]
 struct World {
-    tenants: BTreeMap<String, (Account, BTreeMap<String, Account>)>,
+    tenants: BTreeMap<String, (Usage, BTreeMap<String, Usage>)>,
 }
 
 impl World {
@@ -18,7 +18,7 @@ impl World {
         }
     }
 
-    /// The handler is taken out of the configuration; its tenant's account keeps what it did.
+    /// Removes a handler from the configuration. Its tenant's total keeps its usage.
     fn remove(&mut self, handler: &str) {
         for (_, handlers) in self.tenants.values_mut() {
             handlers.remove(handler);
@@ -30,15 +30,15 @@ impl World {
         tenants
             .map(|(name, (account, handlers))| TenantStatus {
                 name: name.clone(),
-                account: *account,
+                usage: *account,
                 handlers: handlers
                     .iter()
-                    .map(|(name, account)| HandlerAccount { name: name.clone(), account: *account })
+                    .map(|(name, account)| HandlerUsage { name: name.clone(), usage: *account })
                     .collect(),
                 weight: 100,
-                computing: 0,
+                running: 0,
                 waiting: 0,
-                slowed: false,
+                throttled: false,
             })
             .collect()
     }
@@ -50,7 +50,7 @@ impl World {
 
 fn calls(accounts: &Accounts) -> BTreeMap<(String, String), u64> {
     let rows = accounts.rows().into_iter();
-    rows.map(|row| ((row.tenant, row.handler), row.account.calls)).collect()
+    rows.map(|row| ((row.tenant, row.handler), row.usage.calls)).collect()
 }
 
 fn shown(accounts: &Accounts) -> Vec<(String, u64)> {
@@ -85,7 +85,7 @@ fn beyond_the_labels_the_busiest_have_one_and_the_rest_is_summed() {
         world.call(name, calls);
     }
     accounts.look(&world.list());
-    // The first label goes to the busiest, the second to one that is worth it.
+    // The first label goes to the busiest handler, the second to one that is busy enough.
     let expected = pairs(&[("a/2", 900), ("_other", 10), ("b/1", 900)]);
     let mut found = shown(&accounts);
     found.sort();
@@ -94,7 +94,7 @@ fn beyond_the_labels_the_busiest_have_one_and_the_rest_is_summed() {
     assert_eq!(found, expected);
 }
 
-/// One that becomes busy later finds a label; what it did before stays where it was counted.
+/// A handler that becomes busy later gets a label. Its earlier usage stays where it was counted.
 #[test]
 fn a_label_is_kept_for_one_that_is_busy_later() {
     let (accounts, mut world) = (Accounts::new(4), World::default());
@@ -135,10 +135,10 @@ fn a_handler_that_is_gone_keeps_its_series_and_one_that_comes_back_goes_on() {
     assert_eq!(shown(&accounts), pairs(&[("a/1", 7)]));
 }
 
-/// Every series only grows and never goes away, their sum is what was called, and there are no more than labels.
+/// No series decreases or disappears, their sum is the total number of calls, and their number is limited.
 #[test]
 fn whatever_happens_the_totals_are_exact_and_nothing_goes_back() {
-    // A small generator: the sequence is the same in every run.
+    // A simple random number generator with the same sequence in every run.
     let mut state = 7_u64;
     let mut roll = |below: u64| {
         state =

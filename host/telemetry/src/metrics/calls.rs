@@ -1,9 +1,9 @@
-//! What became of deliveries, and what their calls needed.
+//! Metrics of deliveries and handler calls.
 
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
-use pumphouse_contract::{Count, Decision, FaultKind, Reason, Usage};
+use pumphouse_contract::{CallUsage, Count, Decision, FaultKind, Reason};
 
 use super::families::{Families, Labels};
 use super::histogram::Histogram;
@@ -11,7 +11,7 @@ use super::observer::REASONS;
 use super::series::{Each, Timed, counter};
 use crate::names::labels;
 
-/// What became of deliveries.
+/// Counts deliveries by outcome.
 pub(crate) struct Deliveries {
     first: Answers,
     redelivered: Answers,
@@ -23,7 +23,7 @@ pub(crate) struct Deliveries {
     count: Histogram,
 }
 
-/// How a delivery ended that a handler was called for.
+/// Counts deliveries whose handler was called.
 struct Answers {
     ack: Counter,
     defer: Counter,
@@ -43,7 +43,7 @@ impl Deliveries {
             turned: Each::of(REASONS, turned),
             duplicate: outcome("duplicate"),
             dedup_hits: counter(&families.dedup_hits, ours, []),
-            returned: outcome("given_back"),
+            returned: outcome("released"),
             given_back: counter(&families.given_back, ours, []),
             count: families.delivery_count.of(ours),
         }
@@ -85,12 +85,12 @@ impl Answers {
         match decision {
             Decision::Ack => _ = self.ack.inc(),
             Decision::Release { .. } => _ = self.defer.inc(),
-            Decision::Route(reason, _) => self.reject.count(*reason),
+            Decision::Reject(reason, _) => self.reject.count(*reason),
         }
     }
 }
 
-/// How calls went.
+/// Duration, faults and resource usage of handler calls.
 pub(crate) struct Calls {
     duration: Timed<FaultKind>,
     faults: Each<FaultKind, Counter>,
@@ -113,13 +113,13 @@ impl Calls {
         }
     }
 
-    pub(crate) fn ended(&self, fault: Option<FaultKind>, took: Duration, usage: Usage) {
+    pub(crate) fn ended(&self, fault: Option<FaultKind>, took: Duration, usage: CallUsage) {
         self.duration.record(fault, took);
         if let Some(kind) = fault {
             self.faults.count(kind);
         }
-        // A handler that is not measured says nothing, rather than that it needed nothing.
-        if usage != Usage::default() {
+        // Usage is empty if it wasn't measured. Zeros would distort the histograms.
+        if usage != CallUsage::default() {
             self.cpu_time.observe_duration(usage.cpu);
             self.memory_peak.observe(usage.memory_peak);
             self.instantiation.observe_duration(usage.instantiation);

@@ -1,4 +1,4 @@
-//! The families behind the names: what is counted and measured, for every subscription.
+//! The counters and histograms of all subscriptions.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -10,10 +10,9 @@ use crate::names::{self, Name};
 /// The labels of one series, in the order in which they are shown.
 pub(crate) type Labels = Vec<(&'static str, String)>;
 
-/// A family of counters.
 pub(crate) type Counters = Family<Labels, Counter>;
 
-/// A family of histograms of one scale.
+/// A family of histograms with the same buckets.
 #[derive(Debug, Clone)]
 pub(crate) struct Histograms {
     family: Family<Labels, Histogram, fn() -> Histogram>,
@@ -25,7 +24,6 @@ impl Histograms {
     }
 }
 
-/// Everything that is counted or measured.
 #[derive(Debug)]
 pub(crate) struct Families {
     pub(crate) process_duration: Histograms,

@@ -1,4 +1,4 @@
-//! A histogram that is recorded without a lock; the library's own takes one.
+//! A histogram without locks. The one in `prometheus_client` uses a lock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,12 +7,12 @@ use std::time::Duration;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::{MetricType, TypedMetric};
 
-/// What a histogram counts, in whole numbers, and how they are shown.
+/// The buckets of a histogram and the unit in which they are shown.
 #[derive(Debug)]
 pub(crate) struct Scale {
-    /// The upper bound of each bucket, inclusive, ascending.
+    /// The inclusive upper limits of the buckets, in ascending order.
     bounds: &'static [u64],
-    /// How many make up one unit as shown.
+    /// Divides recorded values to get the unit that is shown.
     per_unit: f64,
 }
 
@@ -22,7 +22,7 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 const KIBIBYTE: u64 = 1024;
 const MEBIBYTE: u64 = 1024 * KIBIBYTE;
 
-/// Calls and requests: from a handler of microseconds to a long poll.
+/// For calls and requests, from fast handlers to long polls.
 pub(crate) static LATENCY: Scale = Scale {
     bounds: &[
         100 * MICROSECOND,
@@ -44,7 +44,7 @@ pub(crate) static LATENCY: Scale = Scale {
     per_unit: 1e9,
 };
 
-/// What happens within a call.
+/// For steps within a call.
 pub(crate) static SHORT: Scale = Scale {
     bounds: &[
         10 * MICROSECOND,
@@ -65,7 +65,7 @@ pub(crate) static SHORT: Scale = Scale {
     per_unit: 1e9,
 };
 
-/// Linear memories.
+/// For the memory of handlers.
 pub(crate) static MEMORY: Scale = Scale {
     bounds: &[
         64 * KIBIBYTE,
@@ -81,18 +81,18 @@ pub(crate) static MEMORY: Scale = Scale {
     per_unit: 1.0,
 };
 
-/// Earlier deliveries.
+/// For numbers of earlier deliveries.
 pub(crate) static COUNTS: Scale =
     Scale { bounds: &[0, 1, 2, 3, 4, 5, 10, 20, 50, 100], per_unit: 1.0 };
 
-/// A handle; clones record to the same histogram.
+/// Clones record to the same histogram.
 #[derive(Debug, Clone)]
 pub(crate) struct Histogram(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     scale: &'static Scale,
-    /// One for each bound, and one for what lies beyond.
+    /// One for each limit, and one for larger values.
     buckets: Box<[AtomicU64]>,
     sum: AtomicU64,
 }
@@ -103,7 +103,6 @@ impl Histogram {
         Self(Arc::new(Inner { scale, buckets, sum: AtomicU64::new(0) }))
     }
 
-    /// Three or four comparisons and two additions.
     pub(crate) fn observe(&self, value: u64) {
         let Inner { scale, buckets, sum } = &*self.0;
         if let Some(bucket) = buckets.get(scale.bounds.partition_point(|bound| *bound < value)) {

@@ -1,4 +1,4 @@
-//! Records what one pump saw.
+//! Records the events of one subscription.
 
 use pumphouse_contract::Reason;
 use pumphouse_contract::ports::{Event, Observer};
@@ -10,7 +10,6 @@ use super::requests::{Copies, Receives, Settlements};
 use super::series::with;
 use crate::names::labels;
 
-/// Every reason.
 pub(crate) const REASONS: [Reason; 3] = [Reason::Unacceptable, Reason::DeliveryError, Reason::None];
 
 /// The series of one subscription.
@@ -42,26 +41,26 @@ impl Observer for Recorder {
             Event::Received { messages, took } => self.receives.answered(messages, took),
             Event::ReceiveFailed { kind, took } => self.receives.failed(kind, took),
             Event::ReceiveStalled => self.receives.stalled(),
-            Event::Handled { decision, fault, count, took, usage } => {
+            Event::CallEnded { decision, fault, count, took, usage } => {
                 self.deliveries.handled(decision, count);
                 self.calls.ended(fault, took, usage);
             }
-            Event::Turned { reason } => self.deliveries.turned(reason),
+            Event::RejectedWithoutCall { reason } => self.deliveries.turned(reason),
             Event::Duplicate => self.deliveries.duplicate(),
-            Event::GivenBack => self.deliveries.given_back(),
+            Event::ReleasedWithoutCall => self.deliveries.given_back(),
             Event::DelayShortened => self.settlements.shortened(),
-            Event::Routed { to, reason, took } => self.copies.routed(to, reason, took),
-            Event::RouteFailed { to, reason } => self.copies.failed(to, reason),
+            Event::CopyPublished { to, reason, took } => self.copies.routed(to, reason, took),
+            Event::CopyFailed { to, reason } => self.copies.failed(to, reason),
             Event::Discarded { reason } => self.copies.discarded(reason),
             Event::Settled { action, failure, took } => {
                 self.settlements.ended(action, failure, took);
             }
-            Event::Began | Event::CopyRead => {}
+            Event::CallStarted => {}
         }
     }
 }
 
-/// What every series of a subscription is labelled with.
+/// The labels of all series of a subscription.
 fn ours(Subscription { name, tenant, handler, .. }: Subscription<'_>) -> Labels {
     with(
         &Labels::new(),
@@ -69,7 +68,7 @@ fn ours(Subscription { name, tenant, handler, .. }: Subscription<'_>) -> Labels 
     )
 }
 
-/// What OpenTelemetry's are labelled with besides.
+/// The additional labels of OpenTelemetry metrics.
 fn operation(ours: &Labels, subscription: Subscription<'_>, name: &str) -> Labels {
     with(
         ours,

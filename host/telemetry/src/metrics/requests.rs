@@ -1,9 +1,9 @@
-//! How requests to the broker went.
+//! Metrics of requests to the broker.
 
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
-use pumphouse_contract::ports::Failure;
+use pumphouse_contract::ports::SettleFailure;
 use pumphouse_contract::{Destination, Reason};
 
 use super::families::{Counters, Families, Labels};
@@ -13,14 +13,14 @@ use super::series::{Each, Timed, counter};
 use crate::names::labels;
 
 const DESTINATIONS: [Destination; 2] = [Destination::DeadLetter, Destination::InvalidMessage];
-const FAILURES: [Failure; 3] = [Failure::Retry, Failure::Gone, Failure::Refused];
+const FAILURES: [SettleFailure; 3] =
+    [SettleFailure::Retry, SettleFailure::Gone, SettleFailure::Refused];
 const ACTIONS: [&str; 2] = ["ack", "release"];
-const RECEIVE_ERRORS: [&str; 5] = ["unavailable", "missing", "denied", "counter-missing", OTHER];
+const RECEIVE_ERRORS: [&str; 4] = ["unavailable", "missing", "denied", OTHER];
 
-/// Stands for a word that is in none of the lists.
+/// Label value for errors that aren't in the list.
 const OTHER: &str = "other";
 
-/// Receives.
 pub(crate) struct Receives {
     duration: Timed<&'static str>,
     messages: Counter,
@@ -56,10 +56,9 @@ impl Receives {
     }
 }
 
-/// Settlements.
 pub(crate) struct Settlements {
-    duration: Timed<Failure>,
-    failures: Each<(&'static str, Failure), Counter>,
+    duration: Timed<SettleFailure>,
+    failures: Each<(&'static str, SettleFailure), Counter>,
     lease_lost: Counter,
     delays_shortened: Counter,
 }
@@ -80,12 +79,17 @@ impl Settlements {
         }
     }
 
-    pub(crate) fn ended(&self, action: &'static str, failure: Option<Failure>, took: Duration) {
+    pub(crate) fn ended(
+        &self,
+        action: &'static str,
+        failure: Option<SettleFailure>,
+        took: Duration,
+    ) {
         self.duration.record(failure, took);
         if let Some(failure) = failure {
             self.failures.count((action, failure));
         }
-        if failure == Some(Failure::Gone) {
+        if failure == Some(SettleFailure::Gone) {
             self.lease_lost.inc();
         }
     }
@@ -95,15 +99,14 @@ impl Settlements {
     }
 }
 
-fn failure_label(failure: Failure) -> &'static str {
+fn failure_label(failure: SettleFailure) -> &'static str {
     match failure {
-        Failure::Retry => "retry",
-        Failure::Gone => "gone",
-        Failure::Refused => "refused",
+        SettleFailure::Retry => "retry",
+        SettleFailure::Gone => "gone",
+        SettleFailure::Refused => "refused",
     }
 }
 
-/// Rejected copies.
 pub(crate) struct Copies {
     duration: Histogram,
     sent: Counter,
@@ -142,7 +145,7 @@ impl Copies {
 
 fn routes(family: &Counters, ours: &Labels) -> Each<(Destination, Reason), Counter> {
     let pairs = DESTINATIONS.into_iter().flat_map(|to| REASONS.map(|reason| (to, reason)));
-    // Nothing but an unacceptable message ever goes to the invalid-message destination (C-10).
+    // Only unacceptable messages go to the invalid-message destination (C-10).
     let possible = pairs.filter(|(to, reason)| {
         *to != Destination::InvalidMessage || *reason == Reason::Unacceptable
     });

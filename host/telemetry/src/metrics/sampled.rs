@@ -1,4 +1,4 @@
-//! What is looked at rather than counted, replaced as a whole.
+//! Metrics that are sampled before each scrape instead of being counted.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,14 +14,13 @@ use crate::names::{self, Name, labels};
 
 pub(super) type Label = (&'static str, String);
 
-/// The series of one gauge.
 pub(super) type Series = Vec<(Vec<Label>, f64)>;
 
-/// The latest look at the host.
+/// The latest sample of the host's state.
 #[derive(Debug)]
 pub(crate) struct Sampled {
     look: Mutex<Look>,
-    /// The most handlers that are shown one by one, and which of them have series of their own anyway.
+    /// Maximum number of handlers that are shown individually. Those with separate usage series come first.
     most: usize,
     accounts: Arc<Accounts>,
 }
@@ -30,7 +29,7 @@ pub(crate) struct Sampled {
 struct Look {
     subscriptions: Vec<SubscriptionStatus>,
     handlers: Vec<HandlerStatus>,
-    /// Handlers that are not among them, and whose file on disk is not the version in use.
+    /// Number of other handlers whose file on disk isn't the version in use.
     others_rejected: usize,
     others: usize,
     configuration_rejected: bool,
@@ -63,7 +62,8 @@ impl Sampled {
         look.again.retain(|name, _| listed(name));
     }
 
-    /// Where there are more handlers than may be shown: those that have series of their own, then the first by name.
+    /// The handlers to show individually, and the others. If there are too many, handlers with separate usage series
+    /// come first, and then the rest in order.
     fn chosen<'a>(
         &self,
         handlers: &'a [HandlerStatus],
@@ -141,7 +141,7 @@ impl Look {
         [
             (names::INFLIGHT, self.of_subscriptions(|s| number(s.in_flight as u64))),
             (names::OLDEST_IN_PROGRESS, self.of_subscriptions(age)),
-            (names::HELD, self.of_sources()),
+            (names::BUFFERED_MESSAGES, self.of_sources()),
             (names::READY, self.of_subscriptions(|s| flag(s.condition == Condition::Running))),
             (names::DEAD_LETTER_DEPTH, self.of_destinations(|d| d.messages.map(number))),
             (
@@ -154,9 +154,8 @@ impl Look {
     }
 
     fn versions(&self) -> impl Iterator<Item = [(&'static str, &str); 2]> {
-        self.handlers
-            .iter()
-            .map(|h| [(labels::HANDLER, h.name.as_str()), (labels::VERSION, h.digest.as_str())])
+        let loaded = self.handlers.iter().filter(|h| !h.digest.is_empty());
+        loaded.map(|h| [(labels::HANDLER, h.name.as_str()), (labels::VERSION, h.digest.as_str())])
     }
 }
 
@@ -193,7 +192,7 @@ pub(super) fn encode_gauge(
     Ok(())
 }
 
-/// One that is counted elsewhere, by subscription.
+/// Encodes a counter that is kept elsewhere, by subscription.
 fn encode_counter(
     encoder: &mut DescriptorEncoder<'_>,
     name: Name,
@@ -208,7 +207,7 @@ fn encode_counter(
     Ok(())
 }
 
-/// The registry ends its own help texts so.
+/// The registry also adds a period to its help texts.
 pub(super) fn sentence(help: &str) -> String {
     format!("{help}.")
 }

@@ -1,4 +1,4 @@
-//! Series that are looked up once and then recorded by handles.
+//! Series that are looked up once, so that recording needs no lookup.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use super::families::{Counters, Histograms, Labels};
 use super::histogram::Histogram;
 use crate::names::labels;
 
-/// A histogram that few subscriptions ever need.
+/// A histogram that is created on first use, because few subscriptions need it.
 type Rare = LazyLock<Histogram, Box<dyn FnOnce() -> Histogram + Send>>;
 
-/// One value for each word of a short list.
+/// One value for each key of a short list.
 pub(crate) struct Each<K, V>(Vec<(K, V)>);
 
 impl<K: PartialEq + Copy, V> Each<K, V> {
@@ -26,7 +26,7 @@ impl<K: PartialEq + Copy, V> Each<K, V> {
 }
 
 impl<K: PartialEq + Copy> Each<K, Counter> {
-    /// A word that is in no list is in no counter either.
+    /// Ignores keys that aren't in the list.
     pub(crate) fn count(&self, key: K) {
         if let Some(counter) = self.get(key) {
             counter.inc();
@@ -34,7 +34,7 @@ impl<K: PartialEq + Copy> Each<K, Counter> {
     }
 }
 
-/// How long one kind of operation takes, apart for those that failed.
+/// Duration of an operation, with a separate histogram for each kind of failure.
 pub(crate) struct Timed<K> {
     well: Histogram,
     failed: Each<K, Rare>,
@@ -67,7 +67,7 @@ fn rare(family: Histograms, labels: Labels) -> Rare {
     LazyLock::new(make)
 }
 
-/// The labels, and more.
+/// Adds labels to `base`.
 pub(crate) fn with<'a>(
     base: &Labels,
     more: impl IntoIterator<Item = (&'static str, &'a str)>,
@@ -76,7 +76,7 @@ pub(crate) fn with<'a>(
     base.iter().cloned().chain(more).collect()
 }
 
-/// The counter of these labels, and more.
+/// The counter with the labels in `base` and `more`.
 pub(crate) fn counter<'a>(
     family: &Counters,
     base: &Labels,

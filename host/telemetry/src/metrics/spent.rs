@@ -1,4 +1,4 @@
-//! The accounts of tenants and handlers as metrics.
+//! Shows the usage of tenants and handlers as metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,43 +6,41 @@ use std::time::Duration;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeCounterValue, NoLabelSet};
 use prometheus_client::metrics::MetricType;
-use pumphouse_contract::Account;
+use pumphouse_contract::Usage;
 
 use super::accounts::{Accounts, Moment, Row};
 use super::sampled::{Label, Series, encode_gauge, number, sentence};
 use crate::names::{self, Name, labels};
 
-/// Shows accounts.
 #[derive(Debug)]
 pub(crate) struct Spent(pub(crate) Arc<Accounts>);
 
-/// How a call can end. A call is either answered, or ends in a fault, or is dropped.
-type Outcome = (&'static str, fn(&Account) -> u64);
+/// An outcome of handler calls, and how many had it. Each call has exactly one.
+type Outcome = (&'static str, fn(&Usage) -> u64);
 
 const OUTCOMES: [Outcome; 5] = [
-    ("ack", |account| account.acks),
-    ("defer", |account| account.defers),
-    ("reject", |account| account.rejects),
-    ("fault", Account::all_faults),
-    ("dropped", |account| account.dropped),
+    ("ack", |usage| usage.acks),
+    ("defer", |usage| usage.defers),
+    ("reject", |usage| usage.rejects),
+    ("fault", Usage::all_faults),
+    ("dropped", |usage| usage.dropped),
 ];
 
-/// What is counted in whole numbers, one series a row.
-const COUNTS: [(Name, fn(&Account) -> u64); 4] = [
-    (names::GUEST_HOST_CALLS, |account| account.host_calls),
-    (names::GUEST_RECEIVED, |account| account.bytes_in),
-    (names::GUEST_SENT, |account| account.bytes_out),
-    (names::GUEST_LOG_DROPPED, |account| account.log_dropped),
+const COUNTS: [(Name, fn(&Usage) -> u64); 4] = [
+    (names::GUEST_HOST_CALLS, |usage| usage.host_calls),
+    (names::GUEST_RECEIVED, |usage| usage.bytes_in),
+    (names::GUEST_SENT, |usage| usage.bytes_out),
+    (names::GUEST_LOG_DROPPED, |usage| usage.log_dropped),
 ];
 
-const TIMES: [(Name, fn(&Account) -> Duration); 2] =
-    [(names::GUEST_CPU, |account| account.cpu), (names::GUEST_WAITED, |account| account.waited)];
+const TIMES: [(Name, fn(&Usage) -> Duration); 2] =
+    [(names::GUEST_CPU, |usage| usage.cpu), (names::GUEST_WAITED, |usage| usage.waited)];
 
 const MOMENTS: [(Name, fn(&Moment) -> u64); 4] = [
     (names::TENANT_INSTANCES, |moment| moment.instances),
-    (names::TENANT_COMPUTING, |moment| moment.computing),
+    (names::TENANT_COMPUTING, |moment| moment.running),
     (names::TENANT_WAITING, |moment| moment.waiting),
-    (names::TENANT_SLOWED, |moment| moment.slowed),
+    (names::TENANT_THROTTLED, |moment| moment.throttled),
 ];
 
 impl Collector for Spent {
@@ -52,16 +50,16 @@ impl Collector for Spent {
         counter(&mut encoder, names::GUEST_FAULTS, faults(&rows))?;
         counter(&mut encoder, names::GUEST_LIMIT_TRIPS, trips(&rows))?;
         for (name, of) in COUNTS {
-            let series = rows.iter().map(|row| (row.labels(), of(&row.account)));
+            let series = rows.iter().map(|row| (row.labels(), of(&row.usage)));
             counter(&mut encoder, name, series)?;
         }
         for (name, of) in TIMES {
-            let series = rows.iter().map(|row| (row.labels(), of(&row.account).as_secs_f64()));
+            let series = rows.iter().map(|row| (row.labels(), of(&row.usage).as_secs_f64()));
             counter(&mut encoder, name, series)?;
         }
-        let lately = |row: &Row| (row.labels(), number(row.account.memory_peak_lately));
+        let lately = |row: &Row| (row.labels(), number(row.usage.memory_recent_peak));
         let memory: Series = rows.iter().map(lately).collect();
-        encode_gauge(&mut encoder, names::GUEST_MEMORY_LATELY, &memory)?;
+        encode_gauge(&mut encoder, names::GUEST_MEMORY_RECENT_PEAK, &memory)?;
         let moments = self.0.moments();
         for (name, of) in MOMENTS {
             let tenant = |moment: &Moment| vec![(labels::TENANT, moment.tenant.clone())];
@@ -84,28 +82,26 @@ impl Row {
     }
 }
 
-/// Every outcome from the first call on, so that an alert sees the first fault.
+/// Includes outcomes that haven't occurred yet, so that alerts notice the first fault.
 fn outcomes(rows: &[Row]) -> impl Iterator<Item = (Vec<Label>, u64)> {
     rows.iter().flat_map(|row| {
         OUTCOMES
             .iter()
-            .map(|(outcome, of)| (row.labels_and(labels::OUTCOME, outcome), of(&row.account)))
+            .map(|(outcome, of)| (row.labels_and(labels::OUTCOME, outcome), of(&row.usage)))
     })
 }
 
-/// Only the kinds that there were: a thousand handlers have thirteen thousand.
+/// Includes only faults that have occurred. All kinds for a thousand handlers would be thousands of series.
 fn faults(rows: &[Row]) -> impl Iterator<Item = (Vec<Label>, u64)> {
     rows.iter().flat_map(|row| {
-        let kinds = row.account.fault_kinds();
+        let kinds = row.usage.fault_kinds();
         kinds.map(|(kind, faults)| (row.labels_and(labels::KIND, kind.label()), faults))
     })
 }
 
 fn trips(rows: &[Row]) -> impl Iterator<Item = (Vec<Label>, u64)> {
     rows.iter().flat_map(|row| {
-        row.account
-            .limit_trips()
-            .map(|(limit, trips)| (row.labels_and(labels::LIMIT, limit), trips))
+        row.usage.limit_trips().map(|(limit, trips)| (row.labels_and(labels::LIMIT, limit), trips))
     })
 }
 

@@ -1,11 +1,11 @@
-//! The alert rules that ship (S-7), held to what a host shows.
+//! Compares the alert rules in the repository (S-7) with the metrics of a host.
 
 use std::path::Path;
 
 use crate::scrape::{Scrape, everything};
 use pumphouse_telemetry::names;
 
-/// Words of the query language that the rules use.
+/// Keywords and functions of the query language that the rules use.
 const WORDS: [&str; 15] = [
     "absent",
     "by",
@@ -30,14 +30,14 @@ struct Alert {
 }
 
 impl Alert {
-    /// The value of a key, its quotation marks included.
+    /// The value of a key, including its quotation marks.
     fn value(&self, key: &str) -> &str {
         let prefix = format!("{key}: ");
         let found = self.lines.iter().find_map(|line| line.strip_prefix(&*prefix));
         found.unwrap_or_else(|| panic!("{} has no {key}", self.name))
     }
 
-    /// The identifiers of the query, without numbers and durations.
+    /// The identifiers in the query, without numbers and durations.
     fn identifiers(&self) -> Vec<&str> {
         self.value("expr")
             .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
@@ -51,14 +51,14 @@ impl Alert {
         self.identifiers().into_iter().filter(ours).collect()
     }
 
-    /// The labels by which the outermost aggregation groups.
+    /// The labels that the outermost aggregation groups by.
     fn groups(&self) -> Vec<&str> {
         let expr = self.value("expr");
         let by = expr.split_once(" by (").map(|(_, rest)| rest.split_once(')').unwrap().0);
         by.map(|labels| labels.split(", ").collect()).unwrap_or_default()
     }
 
-    /// The labels that its texts show.
+    /// The labels that the alert's texts use.
     fn shown(&self) -> Vec<String> {
         let text = format!("{} {}", self.value("summary"), self.value("description"));
         let labels = text.split("$labels.").skip(1);
@@ -122,7 +122,8 @@ fn each_alert_says_how_bad_it_is_and_what_to_do() {
     assert!(seen.len() >= 10, "{seen:?}");
 }
 
-/// S-7: depth, age and rate of every rejection destination; and the faults of the host that lose or double messages.
+/// S-7: alerts on the depth, age and rate of every rejection destination, and on faults of the host that lose or
+/// duplicate messages.
 #[test]
 fn s_7_what_must_not_go_unnoticed_has_an_alert() {
     let alerts = alerts();

@@ -1,10 +1,6 @@
-//! What a host shows, read as a scraper reads it.
+//! Tests the metrics of a host from a scraper's point of view.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test that cannot set itself up should say so at once"
-)]
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod alerts;
 mod metrics;

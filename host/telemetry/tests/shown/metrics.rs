@@ -1,20 +1,26 @@
-//! What is shown of a running host, read as a scraper reads it.
+//! Tests the metrics of a running host from a scraper's point of view.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::scrape::{ORDERS, Scrape, everything};
-use pumphouse_contract::decide::Why;
+use pumphouse_contract::decide::RejectionCause;
 use pumphouse_contract::ports::{
-    Condition, Depth, Event, Failure, HandlerStatus, Observer, SubscriptionStatus,
+    Condition, Depth, Event, HandlerStatus, Observer, SettleFailure, SubscriptionStatus,
 };
-use pumphouse_contract::{Count, Decision, Destination, FaultKind, Reason, Usage};
+use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
 use pumphouse_telemetry::{Metrics, Subscription, names};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 fn handled(decision: &Decision, count: u32, fault: Option<FaultKind>) -> Event<'_> {
-    Event::Handled { decision, fault, count: Count(count), took: SECOND, usage: Usage::default() }
+    Event::CallEnded {
+        decision,
+        fault,
+        count: Count(count),
+        took: SECOND,
+        usage: CallUsage::default(),
+    }
 }
 
 fn recorder(metrics: &Metrics) -> Arc<dyn Observer> {
@@ -57,7 +63,7 @@ fn every_name_is_shown_and_nothing_else_is() {
     assert!(text.ends_with("# EOF\n"), "{text}");
 }
 
-/// An alert on an increase can only see a first event where the counter was 0 before it.
+/// An alert on an increase notices the first event only if the counter was 0 before.
 #[test]
 fn counters_are_there_before_anything_happened() {
     let metrics = Metrics::new();
@@ -67,7 +73,7 @@ fn counters_are_there_before_anything_happened() {
         (names::DELIVERIES, r#"outcome="reject",reason="delivery-error",redelivered="true""#),
         (names::FAULTS, r#"kind="deadline""#),
         (names::LEASE_LOST, ""),
-        (names::RECEIVE_ERRORS, r#"kind="counter-missing""#),
+        (names::RECEIVE_ERRORS, r#"kind="denied""#),
         (names::SETTLE_FAILURES, r#"action="ack",kind="gone""#),
         (names::DEAD_LETTER_MESSAGES, r#"destination="dead_letter",reason="none""#),
         (
@@ -82,9 +88,10 @@ fn counters_are_there_before_anything_happened() {
 
 #[test]
 fn each_event_counts_where_it_belongs() {
-    let route = Decision::Route(Reason::DeliveryError, Why::Handler("secret text".into()));
-    let release = Decision::Release { after: SECOND, shortened: false };
-    let gone = Event::Settled { action: "ack", failure: Some(Failure::Gone), took: SECOND };
+    let route =
+        Decision::Reject(Reason::DeliveryError, RejectionCause::Handler("secret text".into()));
+    let release = Decision::Release { delay: SECOND, is_shortened: false };
+    let gone = Event::Settled { action: "ack", failure: Some(SettleFailure::Gone), took: SECOND };
     let well = Event::Settled { action: "release", failure: None, took: SECOND };
     let (to, reason) = (Destination::DeadLetter, Reason::DeliveryError);
     let table: Vec<(Event<'_>, &[(&str, &str)])> = vec![
@@ -112,7 +119,7 @@ fn each_event_counts_where_it_belongs() {
             Event::ReceiveFailed { kind: "never heard of", took: SECOND },
             &[("pumphouse_receive_errors_total", r#"kind="other""#)],
         ),
-        (Event::ReceiveStalled, &[("pumphouse_receive_stalls_total", "")]),
+        (Event::ReceiveStalled, &[("pumphouse_receive_timeouts_total", "")]),
         (
             handled(&Decision::Ack, 0, None),
             &[
@@ -142,7 +149,7 @@ fn each_event_counts_where_it_belongs() {
             )],
         ),
         (
-            Event::Turned { reason: Reason::Unacceptable },
+            Event::RejectedWithoutCall { reason: Reason::Unacceptable },
             &[("pumphouse_deliveries_total", r#"outcome="reject",reason="unacceptable""#)],
         ),
         (
@@ -153,15 +160,15 @@ fn each_event_counts_where_it_belongs() {
             ],
         ),
         (
-            Event::GivenBack,
+            Event::ReleasedWithoutCall,
             &[
-                ("pumphouse_deliveries_total", r#"outcome="given_back""#),
-                ("pumphouse_given_back_total", ""),
+                ("pumphouse_deliveries_total", r#"outcome="released""#),
+                ("pumphouse_released_total", ""),
             ],
         ),
         (Event::DelayShortened, &[("pumphouse_delays_shortened_total", "")]),
         (
-            Event::Routed { to, reason, took: SECOND },
+            Event::CopyPublished { to, reason, took: SECOND },
             &[
                 (
                     "pumphouse_dead_letter_messages_total",
@@ -175,7 +182,7 @@ fn each_event_counts_where_it_belongs() {
             ],
         ),
         (
-            Event::RouteFailed { to, reason },
+            Event::CopyFailed { to, reason },
             &[(
                 "pumphouse_dead_letter_publish_failures_total",
                 r#"destination="dead_letter",reason="delivery-error""#,
@@ -213,7 +220,7 @@ fn each_event_counts_where_it_belongs() {
         for (name, labels) in expected {
             assert_eq!(scrape.value(name, labels), Some(1.0), "{event:?}: {name} {labels}");
         }
-        // Nothing else was counted: no delivery twice, no error for a success.
+        // No other counter changed.
         let counted = |(name, _): &(&str, &str)| name.ends_with("_total");
         let counters = expected.iter().filter(|e| counted(e)).count();
         assert_eq!(scrape.counted(), counters, "{event:?}\n{text}");
@@ -231,20 +238,26 @@ fn a_batch_counts_each_of_its_messages() {
     assert_eq!(scrape.value(names::CONSUMED_MESSAGES.full, ""), Some(17.0));
 }
 
-/// A native handler is not measured; that says nothing about how little it needs.
+/// Native handlers aren't measured. Zeros would suggest that they use nothing.
 #[test]
 fn only_what_was_measured_is_shown() {
     let metrics = Metrics::new();
     let recorder = recorder(&metrics);
     recorder.record(handled(&Decision::Ack, 0, None));
-    let usage = Usage {
+    let usage = CallUsage {
         cpu: Duration::from_micros(30),
         memory_peak: 1 << 20,
         instantiation: Duration::from_micros(5),
-        ..Usage::default()
+        ..CallUsage::default()
     };
     let decision = &Decision::Ack;
-    recorder.record(Event::Handled { decision, fault: None, count: Count(0), took: SECOND, usage });
+    recorder.record(Event::CallEnded {
+        decision,
+        fault: None,
+        count: Count(0),
+        took: SECOND,
+        usage,
+    });
     let scrape = Scrape::of(&metrics.encode());
     for (name, labels) in [
         ("pumphouse_guest_cpu_time_seconds_count", ""),
@@ -295,8 +308,8 @@ fn what_is_sampled_is_replaced_as_a_whole() {
     for (name, labels, value) in [
         ("pumphouse_inflight", r#"subscription="orders""#, Some(3.0)),
         ("pumphouse_oldest_in_progress_age_seconds", r#"subscription="orders""#, Some(2.5)),
-        ("pumphouse_held", r#"subscription="orders""#, Some(7.0)),
-        ("pumphouse_delivered_again_total", r#"subscription="orders""#, Some(2.0)),
+        ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
+        ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),
         ("pumphouse_subscription_ready", r#"subscription="orders""#, Some(1.0)),
         ("pumphouse_subscription_ready", r#"subscription="returns""#, Some(0.0)),
         (
@@ -320,10 +333,10 @@ fn what_is_sampled_is_replaced_as_a_whole() {
     for (name, labels, value) in [
         ("pumphouse_subscription_ready", r#"subscription="orders""#, Some(0.0)),
         ("pumphouse_subscription_ready", r#"subscription="returns""#, None),
-        ("pumphouse_held", r#"subscription="orders""#, Some(7.0)),
-        ("pumphouse_delivered_again_total", r#"subscription="orders""#, Some(2.0)),
-        ("pumphouse_held", r#"subscription="returns""#, None),
-        ("pumphouse_delivered_again_total", r#"subscription="returns""#, None),
+        ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
+        ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),
+        ("pumphouse_buffered_messages", r#"subscription="returns""#, None),
+        ("pumphouse_early_redeliveries_total", r#"subscription="returns""#, None),
         ("pumphouse_dead_letter_depth", r#"subscription="orders""#, Some(12.0)),
         ("pumphouse_dead_letter_depth", r#"subscription="returns""#, None),
         ("pumphouse_handler_version_info", "", None),
@@ -333,9 +346,9 @@ fn what_is_sampled_is_replaced_as_a_whole() {
     }
 }
 
-/// FR-31: a good reload goes on counting where the old configuration stopped.
+/// Counters continue after a reload.
 #[test]
-fn fr_31_a_reload_goes_on_counting() {
+fn a_reload_goes_on_counting() {
     let metrics = Metrics::new();
     for _ in 0..2 {
         recorder(&metrics).record(Event::Duplicate);
@@ -355,7 +368,7 @@ fn an_odd_name_can_not_break_a_line() {
     assert!(text.contains(r#"subscription="or\"ders\\\nforged 1""#), "{text}");
 }
 
-/// What a tenant and its handlers used, under their names; limits by their keys.
+/// Usage appears with the names of the tenant and handler, and limits with their configuration keys.
 #[test]
 fn an_account_is_shown_by_tenant_and_handler() {
     let metrics = everything();
@@ -372,10 +385,10 @@ fn an_account_is_shown_by_tenant_and_handler() {
     ] {
         assert_eq!(scrape.value(name, &format!("{ours},{more}")), value, "{name} {more}");
     }
-    assert_eq!(scrape.value("pumphouse_tenant_slowed", r#"tenant="acme""#), Some(1.0));
+    assert_eq!(scrape.value("pumphouse_tenant_throttled", r#"tenant="acme""#), Some(1.0));
 }
 
-/// Ten thousand handlers: a bounded number of series, and the rest in one sum.
+/// With ten thousand handlers, the number of series is limited and the rest is summed.
 #[test]
 fn ten_thousand_handlers_make_no_more_series_than_was_said() {
     let metrics = Metrics::with_handlers(10);

@@ -1,17 +1,16 @@
-//! Reads metrics as a scraper does.
+//! Parses metrics like a scraper.
 
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Condition, Depth, Event, Failure, HandlerStatus, SubscriptionStatus,
+    Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus,
 };
 use pumphouse_contract::{
-    Account, Count, Decision, Destination, Ended, Fault, FaultKind, HandlerAccount, Reason,
+    CallReport, CallUsage, Count, Decision, Destination, Fault, FaultKind, HandlerUsage, Reason,
     TenantStatus, Usage,
 };
 use pumphouse_telemetry::{Metrics, Subscription};
 
-/// The subscription under test.
 pub(crate) const ORDERS: Subscription<'static> = Subscription {
     name: "orders",
     tenant: "acme",
@@ -20,28 +19,29 @@ pub(crate) const ORDERS: Subscription<'static> = Subscription {
     source: "orders-queue",
 };
 
-/// One scrape.
+/// The samples of one scrape.
 pub(crate) struct Scrape(Vec<Sample>);
 
 struct Sample {
     name: String,
-    /// As written, without the braces.
+    /// As in the text, without braces.
     labels: String,
     value: f64,
 }
 
 impl Scrape {
-    /// Reads every sample; a line that is none is a failure.
+    /// Parses all samples. Panics if a line is invalid.
     pub(crate) fn of(text: &str) -> Self {
         Self(text.lines().filter(|line| !line.starts_with('#')).map(Sample::read).collect())
     }
 
-    /// Whether the name has a sample, itself or by its buckets.
+    /// Whether a metric with this name has a sample.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|s| s.name == name || s.name.strip_suffix("_bucket") == Some(name))
     }
 
-    /// The sample of that name that has all these labels; the one with the fewest others.
+    /// The value of the sample with this name and these labels. If several match, the one with the fewest other
+    /// labels.
     pub(crate) fn value(&self, name: &str, labels: &str) -> Option<f64> {
         let wanted: Vec<&str> = labels.split(',').filter(|label| !label.is_empty()).collect();
         self.0
@@ -52,12 +52,12 @@ impl Scrape {
             .map(|s| s.value)
     }
 
-    /// How many counters are above 0.
+    /// The number of counters above 0.
     pub(crate) fn counted(&self) -> usize {
         self.0.iter().filter(|s| s.name.ends_with("_total") && s.value > 0.0).count()
     }
 
-    /// The labels of a name; none where it has no sample.
+    /// All label names of a metric. `None` if it has no sample.
     pub(crate) fn labels(&self, name: &str) -> Option<Vec<String>> {
         let mut samples = self.0.iter().filter(|s| s.name == name).peekable();
         samples.peek()?;
@@ -76,35 +76,36 @@ impl Sample {
     }
 }
 
-/// A tenant whose handler did everything.
+/// A tenant whose handler has used a bit of everything.
 fn tenant() -> TenantStatus {
-    let mut account = Account { calls: 1, acks: 1, ..Account::default() };
+    let mut usage = Usage { calls: 1, acks: 1, ..Usage::default() };
     let fault = Fault::new(FaultKind::Memory, "");
-    account.enter(&Ended::fault(fault));
+    usage.add(&CallReport::fault(fault));
     TenantStatus {
         name: ORDERS.tenant.into(),
-        account,
-        handlers: vec![HandlerAccount { name: ORDERS.handler.into(), account }],
+        usage,
+        handlers: vec![HandlerUsage { name: ORDERS.handler.into(), usage }],
         weight: 100,
-        computing: 1,
+        running: 1,
         waiting: 2,
-        slowed: true,
+        throttled: true,
     }
 }
 
-/// Metrics in which everything happened.
+/// Metrics after every kind of event.
 pub(crate) fn everything() -> Metrics {
     let metrics = Metrics::new();
     let recorder = metrics.subscription(ORDERS);
     let took = Duration::from_millis(3);
-    let usage = Usage { cpu: took, memory_peak: 1 << 17, instantiation: took, ..Usage::default() };
+    let usage =
+        CallUsage { cpu: took, memory_peak: 1 << 17, instantiation: took, ..CallUsage::default() };
     let (decision, reason) = (&Decision::Ack, Reason::DeliveryError);
     for event in [
         Event::Received { messages: 1, took },
         Event::ReceiveFailed { kind: "unavailable", took },
-        Event::Handled { decision, fault: Some(FaultKind::Trap), count: Count(0), took, usage },
-        Event::Routed { to: Destination::DeadLetter, reason, took },
-        Event::Settled { action: "ack", failure: Some(Failure::Retry), took },
+        Event::CallEnded { decision, fault: Some(FaultKind::Trap), count: Count(0), took, usage },
+        Event::CopyPublished { to: Destination::DeadLetter, reason, took },
+        Event::Settled { action: "ack", failure: Some(SettleFailure::Retry), took },
     ] {
         recorder.record(event);
     }

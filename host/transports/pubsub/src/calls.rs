@@ -1,4 +1,4 @@
-//! One call of the API: its bound, and what its failure means.
+//! Limits the time of API calls and classifies their errors.
 
 use std::error::Error as _;
 use std::future::Future;
@@ -6,35 +6,20 @@ use std::time::Duration;
 
 use google_cloud_gax::error::{CredentialsError, Error};
 use pumphouse_contract::with_causes;
+use pumphouse_transport::ErrorKind;
 use tonic::{Code, Response, Status};
 
-/// What a failed call means for whoever made it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    /// No answer, or the service's own fault.
-    Unavailable,
-    /// Too many calls.
-    Throttled,
-    /// No such topic or subscription.
-    Missing,
-    /// These credentials may not.
-    Denied,
-    /// The service will not take this request.
-    Sender,
-}
-
-/// A failed call.
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
-    pub(crate) kind: Kind,
+    pub(crate) kind: ErrorKind,
     pub(crate) text: String,
-    /// What the service answered; none where it did not.
+    /// The service's response, if there was one.
     pub(crate) status: Option<Box<Status>>,
 }
 
 impl Fault {
     pub(crate) fn unavailable(text: impl Into<String>) -> Self {
-        Self { kind: Kind::Unavailable, text: text.into(), status: None }
+        Self { kind: ErrorKind::Unavailable, text: text.into(), status: None }
     }
 }
 
@@ -48,8 +33,8 @@ impl From<Status> for Fault {
     }
 }
 
-/// What a status means. What the service calls its own fault, and what may pass, is `Unavailable`.
-pub(crate) fn kind(code: Code) -> Kind {
+/// Errors of the service itself and temporary errors are `Unavailable`.
+pub(crate) fn kind(code: Code) -> ErrorKind {
     match code {
         Code::Ok
         | Code::Unavailable
@@ -58,19 +43,19 @@ pub(crate) fn kind(code: Code) -> Kind {
         | Code::Unknown
         | Code::Aborted
         | Code::Cancelled
-        | Code::DataLoss => Kind::Unavailable,
-        Code::ResourceExhausted => Kind::Throttled,
-        Code::NotFound => Kind::Missing,
-        Code::PermissionDenied | Code::Unauthenticated => Kind::Denied,
+        | Code::DataLoss => ErrorKind::Unavailable,
+        Code::ResourceExhausted => ErrorKind::Throttled,
+        Code::NotFound => ErrorKind::Missing,
+        Code::PermissionDenied | Code::Unauthenticated => ErrorKind::Denied,
         Code::InvalidArgument
         | Code::AlreadyExists
         | Code::FailedPrecondition
         | Code::OutOfRange
-        | Code::Unimplemented => Kind::Sender,
+        | Code::Unimplemented => ErrorKind::Refused,
     }
 }
 
-/// Waits for a call for at most `limit`. Giving up drops the call, which resets its stream.
+/// Waits at most `limit` for a call. A timeout drops the call and resets its stream.
 pub(crate) async fn bounded<T>(
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
@@ -82,7 +67,7 @@ pub(crate) async fn bounded<T>(
     }
 }
 
-/// What an error of Google's library means.
+/// Classifies an error of Google's library.
 pub(crate) fn of_library(error: &Error) -> Fault {
     if let Some(status) = error.status() {
         return Status::new(Code::from(status.code as i32), &status.message).into();
@@ -92,13 +77,13 @@ pub(crate) fn of_library(error: &Error) -> Fault {
         source.is_some_and(CredentialsError::is_transient)
     };
     let kind = match error.http_status_code() {
-        Some(404) => Kind::Missing,
-        Some(401 | 403) => Kind::Denied,
-        Some(429) => Kind::Throttled,
-        Some(400..=499) => Kind::Sender,
-        _ if error.is_authentication() && !passes() => Kind::Denied,
-        _ if error.is_binding() || error.is_serialization() => Kind::Sender,
-        _ => Kind::Unavailable,
+        Some(404) => ErrorKind::Missing,
+        Some(401 | 403) => ErrorKind::Denied,
+        Some(429) => ErrorKind::Throttled,
+        Some(400..=499) => ErrorKind::Refused,
+        _ if error.is_authentication() && !passes() => ErrorKind::Denied,
+        _ if error.is_binding() || error.is_serialization() => ErrorKind::Refused,
+        _ => ErrorKind::Unavailable,
     };
     Fault { kind, text: with_causes(error), status: None }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use google_cloud_auth::credentials::Credentials;
 use google_cloud_gax::retry_policy::{NeverRetry, RetryPolicyExt};
-use google_cloud_pubsub::client::BasePublisher;
+use google_cloud_pubsub::client::{BasePublisher, SubscriptionAdmin, TopicAdmin};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
 use pumphouse_contract::ports::{Sink, Source};
@@ -13,7 +13,9 @@ use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
-use crate::calls::{Fault, Kind, bounded};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, bounded};
 use crate::provision::{self, Channelled};
 use crate::pull::PullSource;
 use crate::sink::PubsubSink;
@@ -26,28 +28,30 @@ use crate::{
 const GOOGLE: &str = "https://pubsub.googleapis.com";
 const EMULATOR: &str = "PUBSUB_EMULATOR_HOST";
 
-/// Pings tell a connection that is gone from one that is quiet.
+/// Pings detect dead connections.
 const PING_EVERY: Duration = Duration::from_secs(20);
 const PING_WAIT: Duration = Duration::from_secs(10);
 
-/// A pull of many messages of the largest size, which is 10 MB; the library's own limit is 4 MiB.
+/// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
 const LARGEST_ANSWER: usize = 64 << 20;
 
-/// The connection to Pub/Sub. A clone is the same connection.
+/// The connection to Pub/Sub. Clones share it.
 ///
-/// Pulls and streams have a connection of their own, so that they never keep a settlement waiting.
+/// Receives use a separate connection, so that they never delay a settlement.
 #[derive(Clone)]
 pub struct Pubsub {
     polls: Channel,
     work: Channel,
-    /// Made with the first publish, since it may ask the metadata server.
+    /// Created by the first publish, because that may ask the metadata server.
     publisher: Arc<OnceCell<BasePublisher>>,
+    /// Shared by the startup checks of all subscriptions.
+    pub(crate) admin: Arc<OnceCell<(TopicAdmin, SubscriptionAdmin)>>,
     pub(crate) credentials: Credentials,
-    /// Of names that have none.
+    /// The project for ids without one.
     project: Option<String>,
-    /// The address, with its scheme.
+    /// The URL of Pub/Sub.
     pub(crate) endpoint: String,
-    /// The address, where it is not Google's.
+    /// The URL of Resource Manager. `None` for Google's.
     pub(crate) resource_manager: Option<String>,
     pub(crate) timeouts: Timeouts,
     pub(crate) clock: Arc<dyn Clock>,
@@ -63,11 +67,11 @@ impl fmt::Debug for Pubsub {
 }
 
 impl Pubsub {
-    /// Reads the environment where our settings say nothing. Calls no Pub/Sub, but asks the machine's metadata
-    /// server for the project where nothing else names one, which takes up to 2 seconds where there is none.
+    /// Takes settings that are `None` from the environment. Doesn't call Pub/Sub. If no project is configured, it
+    /// asks the metadata server, which takes up to 2 seconds if there is none.
     ///
     /// # Errors
-    /// There are no credentials, or the endpoint is no address.
+    /// There are no credentials, or the endpoint isn't an HTTP URL.
     pub async fn connect(settings: PubsubSettings) -> Result<Self, PubsubError> {
         credentials::ensure_crypto();
         let endpoint = address(&settings);
@@ -85,6 +89,7 @@ impl Pubsub {
             polls,
             work,
             publisher: Arc::default(),
+            admin: Arc::default(),
             credentials,
             project,
             endpoint,
@@ -94,10 +99,10 @@ impl Pubsub {
         })
     }
 
-    /// Provisions a subscription as its specification says and gives it to read from.
+    /// Creates or checks a subscription as its specification says, and opens it for reading.
     ///
     /// # Errors
-    /// What is wrong or missing, each difference named; [`ProvisionError::is_retryable`] where Pub/Sub is away.
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
         let pubsub = self.beside(&spec.subscription)?;
         let found = provision::source(&pubsub, &spec).await?;
@@ -107,27 +112,27 @@ impl Pubsub {
         })
     }
 
-    /// Provisions a topic as its specification says and gives it to publish to. Under `Assume` it need not be
-    /// there.
+    /// Creates or checks a topic as its specification says, and opens it for publishing. Under `Assume` it may be
+    /// missing.
     ///
     /// # Errors
-    /// What is wrong or missing, each difference named; [`ProvisionError::is_retryable`] where Pub/Sub is away.
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         let pubsub = self.beside(&spec.topic)?;
         provision::sink(&pubsub, &spec).await?;
         Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))
     }
 
-    /// What the subscription itself says for the findings: its policy, its retention, its order.
+    /// Reads the subscription's dead-letter policy, retention and ordering.
     ///
     /// # Errors
-    /// The subscription can't be asked.
+    /// The subscription doesn't exist, or can't be read.
     pub async fn facts(&self, spec: &SourceSpec) -> Result<SubscriptionFacts, ProvisionError> {
         let pubsub = self.beside(&spec.subscription)?;
         provision::facts(&pubsub, &pubsub.subscription(&spec.subscription)).await
     }
 
-    /// Where no project is known, the ids beside a full name are of its project.
+    /// If no project is known, uses the one in this full name for the specification's other ids.
     fn beside(&self, spelled: &str) -> Result<Self, ProvisionError> {
         let known = self.project.as_deref();
         let Some(project) = known.or_else(|| name::project(spelled)) else {
@@ -147,17 +152,17 @@ impl Pubsub {
         name::topic(self.project.as_deref().unwrap_or_default(), spelled)
     }
 
-    /// What settles.
+    /// For settlements.
     pub(crate) fn work(&self) -> SubscriberClient<Channel> {
         SubscriberClient::new(self.work.clone()).max_decoding_message_size(LARGEST_ANSWER)
     }
 
-    /// What waits for messages.
+    /// For receives.
     pub(crate) fn polls(&self) -> SubscriberClient<Channel> {
         SubscriberClient::new(self.polls.clone()).max_decoding_message_size(LARGEST_ANSWER)
     }
 
-    /// What publishes, over a connection of its own. It gives up when we do, and never tries twice.
+    /// For publishes. Uses a separate connection, and doesn't retry.
     pub(crate) async fn publisher(&self) -> Result<BasePublisher, Fault> {
         let make = || {
             BasePublisher::builder()
@@ -168,32 +173,32 @@ impl Pubsub {
         };
         let made = self.publisher.get_or_try_init(make).await;
         made.cloned().map_err(|error| Fault {
-            kind: Kind::Sender,
+            kind: ErrorKind::Refused,
             text: with_causes(&error),
             status: None,
         })
     }
 
-    /// The connection for other services on the same address.
+    /// The connection for other services at the same URL.
     pub(crate) fn work_channel(&self) -> Channel {
         self.work.clone()
     }
 
-    /// Whether the service is there, by a call that changes nothing, where silence may mean either. These credentials
-    /// need not be allowed it: a refusal is an answer.
+    /// Checks whether Pub/Sub is available, with a call that changes nothing. The credentials may not allow this
+    /// call, but a refusal is an answer too.
     pub(crate) async fn confirm(&self, subscription: &str) -> Result<(), Fault> {
         let message = GetSubscriptionRequest { subscription: subscription.to_owned() };
         let request = self.request(message, ("subscription", subscription)).await?;
         match bounded(self.timeouts.settle, self.polls().get_subscription(request)).await {
             Ok(_) => Ok(()),
             Err(fault) => match fault.kind {
-                Kind::Denied | Kind::Sender => Ok(()),
-                Kind::Unavailable | Kind::Throttled | Kind::Missing => Err(fault),
+                ErrorKind::Denied | ErrorKind::Refused => Ok(()),
+                _ => Err(fault),
             },
         }
     }
 
-    /// A call about a resource, which Google routes by: `("subscription", name)`.
+    /// Creates a request. Google routes it by its resource, for example `("subscription", name)`.
     pub(crate) async fn request<T>(
         &self,
         message: T,
@@ -209,11 +214,11 @@ impl Pubsub {
     }
 }
 
-/// Our own endpoint, the emulator's, or Google's.
+/// The configured URL, the emulator's or Google's.
 fn address(settings: &PubsubSettings) -> String {
     let emulator = || {
         let host = std::env::var(EMULATOR).ok().filter(|host| !host.is_empty())?;
-        // Google's clients take a host and a port; some people write a scheme.
+        // Google's clients expect a host and a port, but some people add a scheme.
         Some(if host.contains("://") { host } else { format!("http://{host}") })
     };
     let given = settings.endpoint.clone().or_else(emulator).unwrap_or_else(|| GOOGLE.to_owned());
@@ -239,9 +244,8 @@ pub(crate) fn channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channel, Pu
     Ok(made.connect_lazy())
 }
 
-/// What provisioning found, for those who read.
 impl Channelled {
-    /// Where nothing was asked.
+    /// For `Provision::Assume`, which doesn't call Pub/Sub.
     pub(crate) fn assumed(spec: &SourceSpec) -> Self {
         Self { counts: spec.native.is_some(), ack_deadline: spec.lease, exactly_once: false }
     }

@@ -1,4 +1,4 @@
-//! Who calls: Application Default Credentials, a key of the configuration, or nobody in particular.
+//! Application Default Credentials, a configured credentials file, or none.
 
 use google_cloud_auth::credentials::{
     Builder, CacheableResource, Credentials, anonymous, external_account, impersonated,
@@ -8,28 +8,30 @@ use pumphouse_contract::with_causes;
 use serde_json::Value;
 use tonic::metadata::MetadataMap;
 
-use crate::PubsubError;
-use crate::calls::{Fault, Kind};
+use pumphouse_transport::ErrorKind;
 
-/// Makes the libraries of Google and our own connections use one cryptography, whatever else is linked.
+use crate::PubsubError;
+use crate::calls::Fault;
+
+/// Google's libraries and our connections need a default crypto provider. rustls can't choose one if several are
+/// linked.
 pub(crate) fn ensure_crypto() {
     if rustls::crypto::CryptoProvider::get_default().is_none() {
-        // An error means that another thread was quicker.
+        // It fails if another thread installed one first.
         let _ = rustls::crypto::ring::default_provider().install_default();
     }
 }
 
-/// For an emulator.
+/// Emulators need no credentials.
 pub(crate) fn nobody() -> Credentials {
     anonymous::Builder::new().build()
 }
 
-/// What the environment has: `GOOGLE_APPLICATION_CREDENTIALS`, the file of `gcloud auth`, the metadata server.
+/// Uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of `gcloud auth`, or the metadata server.
 pub(crate) fn of_the_environment() -> Result<Credentials, PubsubError> {
     Builder::default().build().map_err(failed)
 }
 
-/// The JSON of a key file.
 pub(crate) fn of_json(text: &str) -> Result<Credentials, PubsubError> {
     let json: Value = serde_json::from_str(text)
         .map_err(|_| PubsubError::Credentials("they are no JSON of a key file".to_owned()))?;
@@ -50,13 +52,13 @@ fn failed(error: impl std::error::Error) -> PubsubError {
     PubsubError::Credentials(with_causes(&error))
 }
 
-/// Puts what proves who we are into a call's metadata. A token is fetched where none is fresh.
+/// Adds an access token to a request. Fetches a new one if necessary.
 pub(crate) async fn authorise(
     credentials: &Credentials,
     metadata: &mut MetadataMap,
 ) -> Result<(), Fault> {
     let found = credentials.headers(http_extensions()).await.map_err(|error| Fault {
-        kind: if error.is_transient() { Kind::Unavailable } else { Kind::Denied },
+        kind: if error.is_transient() { ErrorKind::Unavailable } else { ErrorKind::Denied },
         text: format!("the credentials gave no token: {error}"),
         status: None,
     })?;

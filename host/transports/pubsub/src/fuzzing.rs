@@ -1,4 +1,4 @@
-//! The ways between the wire and a message, for fuzzing. Not for use.
+//! Conversions between Pub/Sub messages and ours, public only for fuzzing.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use pumphouse_contract::{Delivery, Lease, Mono, Outgoing};
 use crate::incoming::{Reading, delivery};
 use crate::outgoing::fit;
 
-/// The delivery of a message in Pub/Sub's own encoding; none where it is not in that.
+/// Converts an encoded `ReceivedMessage` to a delivery. `None` if it can't be decoded.
 #[must_use]
 pub fn received(bytes: &[u8], rejected: bool) -> Option<Delivery> {
     let message = ReceivedMessage::decode(bytes).ok()?;
@@ -17,7 +17,7 @@ pub fn received(bytes: &[u8], rejected: bool) -> Option<Delivery> {
     Some(delivery(message, lease, Reading { rejected }))
 }
 
-/// Whether a message can be made to fit a topic.
+/// Whether a message can be sent to a topic.
 #[must_use]
 pub fn fits(message: Outgoing) -> bool {
     fit(message).is_ok()

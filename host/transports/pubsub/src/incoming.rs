@@ -1,4 +1,4 @@
-//! A message of Pub/Sub as a delivery.
+//! Converts a Pub/Sub message to a delivery.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -6,33 +6,31 @@ use std::sync::Arc;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PubsubMessage, ReceivedMessage};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::{
-    Attempt, Counted, Delivery, HeaderValue, Headers, Lease, Message, Packed, Receipt, Timestamp,
+    BrokerCount, Delivery, HeaderValue, Headers, Lease, Message, Packed, Receipt, Timestamp,
 };
 
 use crate::outgoing::{EMPTY, Header};
 use crate::{CONTENT_TYPE, ENCODING, packed, trace};
 
-/// How a source reads.
+/// How a source interprets messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Reading {
-    /// Whether what is packed in a rejected copy is unpacked (C-7).
+    /// Whether to unpack rejected copies (C-7).
     pub(crate) rejected: bool,
 }
 
-/// The count of a message, from its own field and without allocating, which the conformance suite proves (C-6).
-/// A subscription without a dead-letter policy says 0, always.
+/// Reads the count from Pub/Sub's own field, without allocating (C-6). It is always 0 if the subscription has no
+/// dead-letter policy.
 #[must_use]
-pub fn counted(message: &ReceivedMessage) -> Counted {
-    Attempt::from_wire(message.delivery_attempt.into())
-        .map_or(Counted::Unreported, Counted::AtLeast)
+pub fn counted(message: &ReceivedMessage) -> BrokerCount {
+    BrokerCount::approximate(message.delivery_attempt.into())
 }
 
-/// Makes the delivery of a message.
 pub(crate) fn delivery(received: ReceivedMessage, lease: Lease, reading: Reading) -> Delivery {
-    let counted = counted(&received);
+    let broker_count = counted(&received);
     let message = received.message.unwrap_or_default();
     Delivery {
-        counted,
+        broker_count,
         first_received_at: None,
         lease,
         receipt: Receipt::from(received.ack_id),
@@ -66,7 +64,8 @@ fn millis(seconds: i64, nanos: i32) -> Option<Timestamp> {
     u64::try_from(millis).ok().map(Timestamp)
 }
 
-/// Sorted by name, since Pub/Sub keeps no order; then those that were packed, in theirs.
+/// Sorts attributes by name, because Pub/Sub returns them in any order. Packed headers follow in their original
+/// order.
 fn headers(mut attributes: HashMap<String, String>, packed: Packed) -> Vec<Header> {
     attributes.retain(|name, _| !names::COUNTERS.contains(&name.as_str()));
     trace::rename(&mut attributes);

@@ -2,14 +2,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use pumphouse_contract::copy::{is_routed_copy, stamped_count};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
 use pumphouse_contract::{Count, Mono, Outgoing};
 
 use super::*;
 use crate::PACKED;
 use crate::outgoing::{
     fit,
-    tests::{any_copy, stamp},
+    tests::{any_copy, rejection},
 };
 
 const PLAIN: Reading = Reading { rejected: false };
@@ -19,7 +19,7 @@ fn lease() -> Lease {
     Lease::from(Mono(Duration::from_secs(7)), Duration::from_secs(30))
 }
 
-/// What Pub/Sub hands over of a message that was sent so.
+/// Converts a sent message to the one that Pub/Sub returns.
 fn received_again(message: Outgoing) -> ReceivedMessage {
     let wire = fit(message).expect("it fits");
     received(PubsubMessage {
@@ -49,7 +49,7 @@ fn read(message: ReceivedMessage, reading: Reading) -> Message {
     Message::clone(&delivery(message, lease(), reading).message)
 }
 
-/// By name, since attributes have no order.
+/// Sorted by name, because attributes have no order.
 fn sorted<'a>(headers: impl Iterator<Item = (&'a str, &'a HeaderValue)>) -> Vec<(String, String)> {
     let mut all: Vec<_> =
         headers.map(|(name, value)| (name.to_owned(), format!("{value:?}"))).collect();
@@ -58,15 +58,15 @@ fn sorted<'a>(headers: impl Iterator<Item = (&'a str, &'a HeaderValue)>) -> Vec<
 }
 
 proptest! {
-    // Each is up to 160 headers.
+    // Few cases, because each has up to 160 headers.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// C-7, C-11: read where copies are honoured, a copy is the original and its metadata.
+    /// Also C-7.
     #[test]
     fn c_11_every_copy_is_read_as_the_original_with_its_metadata(sent in any_copy()) {
         let read = read(received_again(sent.clone()), REJECTED);
-        prop_assert!(is_routed_copy(&read.headers));
-        prop_assert_eq!(stamped_count(&read.headers), Count(3));
+        prop_assert!(is_rejected_copy(&read.headers));
+        prop_assert_eq!(count_in_copy(&read.headers), Count(3));
         let metadata = |name: &str| names::RESERVED.contains(&name);
         let own = read.headers.iter().filter(|(name, _)| !metadata(name));
         prop_assert_eq!(sorted(own), sorted(sent.headers.iter()));
@@ -79,13 +79,13 @@ proptest! {
 fn c_7_elsewhere_what_is_packed_is_an_ordinary_header() {
     let bytes = HeaderValue::Binary(Bytes::from_static(b"\0"));
     let headers: Headers = [("raw", bytes)].into_iter().collect();
-    let sent = Outgoing { headers, stamp: Some(stamp()), ..Outgoing::default() };
+    let sent = Outgoing { headers, rejection: Some(rejection()), ..Outgoing::default() };
     let read = read(received_again(sent), PLAIN);
     assert!(read.headers.text(PACKED).is_some_and(|text| text.contains("raw")));
     assert_eq!(read.headers.get("raw"), None);
 }
 
-/// C-7: the reason is what tells a copy; a foreign attribute of our name is left alone.
+/// C-7: a rejection reason identifies a copy.
 #[test]
 fn c_7_foreign_attributes_of_our_names_are_left_alone() {
     let packed = r#"{"headers":[["a","String","b"]]}"#;
@@ -103,29 +103,32 @@ fn c_7_foreign_attributes_of_our_names_are_left_alone() {
         ("rejectionReason", "None"),
     ];
     let copy = read(received(attributes(stamped)), REJECTED);
-    assert_eq!((copy.headers.len(), stamped_count(&copy.headers)), (1, Count(0)));
+    assert_eq!((copy.headers.len(), count_in_copy(&copy.headers)), (1, Count(0)));
 }
 
-/// C-6: the count is the field's.
 #[test]
 fn c_6_the_count_is_the_fields_and_no_attribute() {
-    for (wire, presented) in [(0, 0), (1, 0), (2, 1), (5, 4), (-3, 0), (i32::MAX, i32::MAX - 1)] {
+    for (wire, presented) in [(0, 0), (1, 0), (2, 1), (5, 4), (i32::MAX, i32::MAX - 1)] {
         let mut message = received(attributes([("googclient_deliveryattempt", "9")]));
         message.delivery_attempt = wire;
         let delivery = delivery(message, lease(), PLAIN);
-        assert_eq!(delivery.counted.count(), Count(u32::try_from(presented).expect("a count")));
+        assert_eq!(
+            delivery.broker_count.count(),
+            Count(u32::try_from(presented).expect("a count"))
+        );
         assert!(delivery.message.headers.is_empty());
-        assert_eq!(matches!(delivery.counted, Counted::Unreported), wire < 1);
+        assert_eq!(matches!(delivery.broker_count, BrokerCount::Unreported), wire < 1);
     }
+    let odd = ReceivedMessage { delivery_attempt: -3, ..ReceivedMessage::default() };
+    assert_eq!(counted(&odd), BrokerCount::Unreadable("-3".to_owned()));
 }
 
-/// C-15: what the broker moved by itself shows where it came from, and no metadata.
 #[test]
 fn c_15_a_message_that_pubsub_moved_shows_where_it_came_from() {
     let name = "CloudPubSubDeadLetterSourceSubscription";
     let moved = read(received(attributes([(name, "orders")])), REJECTED);
     assert_eq!(moved.headers.text(name), Some("orders"));
-    assert!(!is_routed_copy(&moved.headers));
+    assert!(!is_rejected_copy(&moved.headers));
 }
 
 #[test]
@@ -159,7 +162,6 @@ fn everything_that_pubsub_says_of_a_message_is_read() {
     assert_eq!(read(received(absurd), PLAIN).published_at, None);
 }
 
-/// What marks a message of nothing is taken off.
 #[test]
 fn a_message_of_nothing_has_no_headers() {
     let empty = read(received_again(Outgoing::default()), PLAIN);

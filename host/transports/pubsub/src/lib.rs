@@ -1,13 +1,14 @@
-//! Google Pub/Sub: pull and stream, with and without ordering keys.
+//! Google Pub/Sub subscriptions and topics, with pulls and streams, ordered and unordered.
 //!
-//! [`Pubsub`] is the connection; it makes the [`Source`](pumphouse_contract::ports::Source) of a subscription and
-//! the [`Sink`](pumphouse_contract::ports::Sink) of a topic, after making or checking them as [`Provision`] says.
-//! Nothing here retries a settlement or a publish: the pump does. Every call is bounded by [`Timeouts`].
+//! Start at [`Pubsub`], the connection. It creates the [`Source`](pumphouse_contract::ports::Source) of a
+//! subscription and the [`Sink`](pumphouse_contract::ports::Sink) of a topic, and first creates or checks them as
+//! [`Provision`] says. Settlements and publishes aren't retried here: the pump does that. [`Timeouts`] limit every
+//! call.
 //!
-//! - The delivery count is `delivery_attempt`, which Pub/Sub reports only where the subscription has a dead-letter
-//!   policy, and calls approximate: the n-th delivery says n or more (C-3).
-//! - A deferral is `ModifyAckDeadline`, of up to 600 seconds.
-//! - A rejected copy carries its metadata as attributes; [`PACKED`] says what becomes of headers that can't be any.
+//! - The delivery count is `delivery_attempt`. Pub/Sub reports it only for subscriptions with a dead-letter policy,
+//!   and it can be too high (C-3).
+//! - A release is `ModifyAckDeadline`, with a delay of at most 600 seconds.
+//! - A rejected copy carries its metadata as attributes. [`PACKED`] describes the headers that can't be attributes.
 
 mod calls;
 mod capabilities;
@@ -31,38 +32,38 @@ mod stream;
 mod trace;
 
 pub use capabilities::capabilities;
-pub use client::Pubsub;
-pub use error::{ProvisionError, PubsubError};
-pub use incoming::counted;
-pub use settings::{PubsubSettings, Timeouts};
-pub use spec::{
-    Mode, NativeDeadLetter, Provision, RetryPolicy, SinkSpec, SourceSpec, SubscriptionFacts,
-};
+pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
-/// The attribute that holds the media type of the body.
+pub use client::Pubsub;
+pub use error::PubsubError;
+pub use incoming::counted;
+pub use settings::PubsubSettings;
+pub use spec::{Mode, NativeDeadLetter, SinkSpec, SourceSpec, SubscriptionFacts};
+
+/// The attribute that contains the body's media type.
 pub const CONTENT_TYPE: &str = "content-type";
 
-/// The attribute that says that the body has no byte, with the value `empty`. It stands on messages that would
-/// otherwise have nothing at all, which Pub/Sub does not take, and is taken off on receive.
+/// The attribute that marks a message without a body, with the value `empty`. Only messages that would have no
+/// attributes either get it, because Pub/Sub rejects those. Sources remove it.
 pub const ENCODING: &str = "pumphouse-encoding";
 
-/// The attribute that holds, as JSON, what of a rejected copy can't be an attribute of Pub/Sub.
+/// The attribute that contains, as JSON, the headers of a rejected copy that can't be attributes in Pub/Sub.
 ///
-/// A message has at most 100 attributes, names of at most 256 bytes that don't begin with `goog`, and texts of at
-/// most 1024 bytes. A copy is made to fit, in this order:
+/// Pub/Sub accepts at most 100 attributes per message. Names have at most 256 bytes and don't begin with `goog`, and
+/// values are texts of at most 1024 bytes. A copy is changed to fit, in this order:
 ///
-/// 1. Left out: `CloudPubSubDeadLetterSource…`, which tells of an earlier move, and the counters of brokers.
-/// 2. Shortened on a character's border and ended in `…`: the metadata, each to 1024 bytes, and the description
-///    further where the whole would be more than 10 MB. The metadata are attributes of their own.
-/// 3. Encoded, as `["name", "String" | "Number" | "Binary", "text or base64"]` in the list `headers`: what has no
-///    name, a name that is too long, begins with `goog`, is ours or is there already, and what is no text or is
-///    too long. Then, where there are more than 100, the smallest of the others; `content-type`, `type`,
-///    `traceparent` and `tracestate` last. A number is an attribute with its name in the list `numbers`, and an
-///    ordering key of more than 1024 bytes is hashed and kept whole as `orderingKey`.
-/// 4. That JSON is continued in `pumphouse-2`, `pumphouse-3` and so on. Where there are not enough of them, it
-///    stands behind the body, and the attribute says `{"behindBody": n}`, with its length in bytes.
+/// 1. Removed: `CloudPubSubDeadLetterSource…`, which describes an earlier move, and the delivery counters of brokers.
+/// 2. Shortened, ending in `…`: each metadata value to 1024 bytes. The description is shortened further if the copy
+///    would be larger than 10 MB. Each metadata value has its own attribute.
+/// 3. Packed as `["name", "String" | "Number" | "Binary", "text or base64"]` in the list `headers`: headers that
+///    Pub/Sub doesn't accept, and duplicates. If there are still more than 100 attributes, the smallest are packed
+///    too, and `content-type`, `type`, `traceparent` and `tracestate` last. The list `numbers` names the attributes
+///    that are numbers. An ordering key of more than 1024 bytes is replaced by its hash, and `orderingKey` contains
+///    the original.
+/// 4. Split: the JSON continues in `pumphouse-2`, `pumphouse-3` and so on. If there aren't enough attributes left, it
+///    follows the body instead, and this attribute is `{"behindBody": n}` with its length in bytes.
 ///
-/// A source that knows rejected copies (C-7) undoes all of it but what was shortened or left out. A message that
-/// is no copy is sent as it is or refused, a number as its text; of it too, Google's own attributes
-/// (`googclient_…`, `CloudPubSubDeadLetterSource…`) are left out.
+/// A source that contains rejected copies (C-7) restores everything that was not removed or shortened. A message that
+/// isn't a copy is sent unchanged or refused, with its numbers as text. Google's own attributes (`googclient_…`,
+/// `CloudPubSubDeadLetterSource…`) are removed from it too.
 pub const PACKED: &str = "pumphouse";

@@ -1,11 +1,11 @@
-//! The names of resources.
+//! The names of topics and subscriptions.
 
-/// The full name of a topic that is spelled by id or in full.
+/// Accepts an id or a full name.
 pub(crate) fn topic(project: &str, spelled: &str) -> String {
     full(project, "topics", spelled)
 }
 
-/// The full name of a subscription that is spelled by id or in full.
+/// Accepts an id or a full name.
 pub(crate) fn subscription(project: &str, spelled: &str) -> String {
     full(project, "subscriptions", spelled)
 }
@@ -17,13 +17,13 @@ fn full(project: &str, collection: &str, spelled: &str) -> String {
     format!("projects/{project}/{collection}/{spelled}")
 }
 
-/// The project of a full name.
+/// `None` for an id.
 pub(crate) fn project(spelled: &str) -> Option<&str> {
     let (project, _) = spelled.strip_prefix("projects/")?.split_once('/')?;
     Some(project).filter(|project| !project.is_empty())
 }
 
-/// The last part of a full name, or an id as it is.
+/// Accepts an id or a full name.
 pub(crate) fn id(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or(name)
 }

@@ -1,52 +1,50 @@
-//! A message as Pub/Sub takes it: 100 attributes, short names and texts, 10 MB.
+//! Converts messages to what Pub/Sub accepts: 100 attributes with short names and values, and 10 MB.
 
 use bytes::{Bytes, BytesMut};
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::{HeaderValue, Outgoing, Packed, Stamp};
+use pumphouse_contract::{HeaderValue, Outgoing, Packed, RejectionMetadata};
 use sha2::{Digest, Sha256};
 
 use crate::packed::{self, LONGEST_VALUE};
 use crate::{CONTENT_TYPE, ENCODING};
 
-/// The most attributes of one message.
+/// Pub/Sub's maximum number of attributes per message.
 pub(crate) const MOST: usize = 100;
 
-/// The longest name of an attribute, in bytes.
+/// Pub/Sub's maximum length of an attribute's name, in bytes.
 pub(crate) const LONGEST_NAME: usize = 256;
 
-/// The longest ordering key, in bytes.
+/// Pub/Sub's maximum length of an ordering key, in bytes.
 pub(crate) const LONGEST_KEY: usize = 1_024;
 
-/// The most bytes of one publish.
+/// Pub/Sub's maximum size of a publish request, in bytes.
 pub(crate) const MOST_BYTES: usize = 10_000_000;
 
-/// What a publish has beside one message's own bytes, at most: the topic's name and what frames the fields.
+/// Room in a request for the topic's name and the encoding of the fields.
 const FRAME: usize = 2_048;
 
-/// The names that Google keeps for itself.
+/// Google reserves names with this prefix.
 const GOOGLE: &str = "goog";
 
-/// What Pub/Sub's clients add to a message, and add anew where it is needed again.
+/// Pub/Sub's client libraries add these attributes, and add them again when a message is published again.
 const CLIENT: &str = "googclient_";
 
-/// What Pub/Sub adds to a message that its own dead-letter policy moved.
+/// Pub/Sub adds these attributes to messages that its own dead-letter policy forwards.
 const MOVED: &str = "CloudPubSubDeadLetterSource";
 
-/// What stands for a message of nothing.
+/// Marks a message without a body and attributes, which Pub/Sub would reject.
 pub(crate) const EMPTY: &str = "empty";
 
-/// What other programs look at first stays an attribute of its own as long as anything else can be packed.
+/// Other programs read these attributes most often, so they are packed last.
 const KEPT: [&str; 4] = [CONTENT_TYPE, "type", "traceparent", "tracestate"];
 
-/// A header on its way.
 pub(crate) type Header = (String, HeaderValue);
 
-/// A message ready to be sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Wire {
     pub(crate) data: Bytes,
     pub(crate) attributes: Vec<(String, String)>,
-    /// Empty where there is none.
+    /// Empty if the message has none.
     pub(crate) key: String,
 }
 
@@ -57,38 +55,53 @@ impl Wire {
     }
 }
 
-/// Makes a message fit.
-///
 /// # Errors
-/// Says what can't be made to fit.
+/// Says what Pub/Sub would reject.
 pub(crate) fn fit(message: Outgoing) -> Result<Wire, String> {
-    let Outgoing { headers, content_type, ordering_key, body, stamp, .. } = message;
+    let is_bare_copy = message.is_bare_copy();
+    let Outgoing { headers, content_type, ordering_key, body, rejection, .. } = message;
     let key = ordering_key.unwrap_or_default();
     let content_type = content_type.map(|it| (CONTENT_TYPE.to_owned(), HeaderValue::Text(it)));
     let headers = headers.iter().map(|(name, value)| (name.to_owned(), value.clone()));
     let own = content_type.into_iter().chain(headers);
     let own = own.filter(|(name, _)| !name.starts_with(MOVED));
-    let wire = match stamp {
-        None => ordinary(own.filter(|(name, _)| !name.starts_with(CLIENT)), &key, body)?,
-        Some(stamp) => copy(own.collect(), &key, body, &stamp),
+    let (wire, most) = match rejection {
+        Some(rejection) if !is_bare_copy => {
+            (copy(own.collect(), &key, body, &rejection), MOST_BYTES - FRAME)
+        }
+        _ => {
+            let own = own.filter(|(name, _)| !name.starts_with(CLIENT));
+            (ordinary(own, &key, body, is_bare_copy)?, MOST_BYTES)
+        }
     };
     let size = wire.size();
-    if size > MOST_BYTES {
+    if size > most {
         return Err(format!(
-            "it has {size} bytes with its attributes, and Pub/Sub takes {MOST_BYTES}: send less"
+            "it has {size} bytes with its attributes, and Pub/Sub takes {most}: send less"
         ));
     }
     Ok(wire)
 }
 
-/// A message without metadata goes as it is or not at all: nobody would undo what is packed.
-fn ordinary(own: impl Iterator<Item = Header>, key: &str, data: Bytes) -> Result<Wire, String> {
+/// Sends a message without metadata unchanged or not at all, because its readers couldn't unpack headers. A copy may
+/// contain the packed headers of an earlier copy.
+fn ordinary(
+    own: impl Iterator<Item = Header>,
+    key: &str,
+    data: Bytes,
+    is_copy: bool,
+) -> Result<Wire, String> {
     let mut attributes: Vec<(String, String)> = Vec::new();
     for (name, value) in own {
         let taken = attributes.iter().any(|(other, _)| *other == name);
-        let text = text(&name, value, taken);
-        attributes
-            .push((name.clone(), text.map_err(|(_, why)| format!("header {name:?}: {why}"))?));
+        let text = match value {
+            HeaderValue::Text(text) if is_copy && !taken && packed::is_own(&name) => text,
+            value => {
+                let text = text(&name, value, taken);
+                text.map_err(|(_, why)| format!("header {name:?}: {why}"))?
+            }
+        };
+        attributes.push((name, text));
     }
     if attributes.len() > MOST {
         let count = attributes.len();
@@ -100,7 +113,7 @@ fn ordinary(own: impl Iterator<Item = Header>, key: &str, data: Bytes) -> Result
     Ok(Wire { data, attributes, key: identifier(key) })
 }
 
-/// The text of an attribute of that name; the value again, and why, where there can be none.
+/// Returns the attribute's value. If Pub/Sub would reject it, returns the header's value and the reason.
 fn text(
     name: &str,
     value: HeaderValue,
@@ -122,9 +135,9 @@ fn text(
     }
 }
 
-fn copy(own: Vec<Header>, key: &str, body: Bytes, stamp: &Stamp) -> Wire {
-    let metadata =
-        stamp.pairs().map(|(name, value)| (name.to_owned(), shorten(&value, LONGEST_VALUE)));
+fn copy(own: Vec<Header>, key: &str, body: Bytes, rejection: &RejectionMetadata) -> Wire {
+    let short = |(name, value): (&str, String)| (name.to_owned(), shorten(&value, LONGEST_VALUE));
+    let mut metadata: Vec<_> = rejection.pairs().into_iter().map(short).collect();
     let room = MOST - metadata.len();
     let wire_key = identifier(key);
     let sorted = Sorted::new(own, (wire_key != key).then(|| key.to_owned()));
@@ -138,31 +151,19 @@ fn copy(own: Vec<Header>, key: &str, body: Bytes, stamp: &Stamp) -> Wire {
             data.freeze()
         }
     };
-    let mut wire = Wire { data, attributes: metadata.into(), key: wire_key };
-    wire.attributes.extend(attributes);
-    shorten_description(&mut wire);
-    wire
+    metadata.extend(attributes);
+    Wire { data, attributes: metadata, key: wire_key }
 }
 
-/// Gives way where the whole would be too large.
-fn shorten_description(wire: &mut Wire) {
-    let excess = (wire.size() + FRAME).saturating_sub(MOST_BYTES);
-    for (name, value) in &mut wire.attributes {
-        if name == names::REJECTION_MESSAGE && excess > 0 {
-            *value = shorten(value, value.len().saturating_sub(excess));
-        }
-    }
-}
-
-/// The headers of a copy: those that can be attributes, what is packed last coming first, and those that can't.
+/// The headers of a copy.
 #[derive(Debug, Clone)]
 struct Sorted {
-    /// With whether it is a number.
+    /// Name, value, and whether it is a number. The last one is packed first.
     placed: Vec<(String, String, bool)>,
     packed: Packed,
 }
 
-/// Attributes, and the text that stands behind the body where there is one.
+/// The attributes, and the packed text if it follows the body.
 type Arranged = (Vec<(String, String)>, Option<String>);
 
 impl Sorted {
@@ -182,14 +183,14 @@ impl Sorted {
                 Err((value, _)) => sorted.packed.headers.push((name, value)),
             }
         }
-        // The smallest takes least room in the JSON.
+        // Small attributes take the least room in the JSON, so they are packed first.
         sorted.placed.sort_by_key(|(name, value, _)| {
             (!KEPT.contains(&name.as_str()), std::cmp::Reverse(name.len() + value.len()))
         });
         sorted
     }
 
-    /// With what is packed in attributes; none where there is not room enough for it.
+    /// Puts the packed text into attributes. `None` if there is no room for it.
     fn beside(mut self, room: usize) -> Option<Arranged> {
         loop {
             let text = self.text();
@@ -199,7 +200,7 @@ impl Sorted {
             }
             if self.placed.len() + parts <= room {
                 let parts = packed::attributes(&text);
-                // A part may end before a character that takes several bytes.
+                // Characters can't be split, so the text may need one more attribute.
                 if self.placed.len() + parts.len() <= room {
                     return Some((self.attributes(parts), None));
                 }
@@ -208,7 +209,7 @@ impl Sorted {
         }
     }
 
-    /// With what is packed behind the body.
+    /// Puts the packed text after the body.
     fn behind(mut self, room: usize) -> Arranged {
         while self.placed.len() >= room && self.pack_one().is_some() {}
         let text = self.text();
@@ -222,7 +223,7 @@ impl Sorted {
         Some(())
     }
 
-    /// What is packed; empty where nothing is.
+    /// Returns an empty string if nothing is packed.
     fn text(&mut self) -> String {
         let numbers = self.placed.iter().filter(|(.., number)| *number);
         self.packed.numbers = numbers.map(|(name, ..)| name.clone()).collect();
@@ -234,7 +235,7 @@ impl Sorted {
     }
 }
 
-/// The key itself where Pub/Sub takes it, else its hash.
+/// Returns the key if Pub/Sub accepts its length, and otherwise its hash.
 fn identifier(key: &str) -> String {
     if key.len() <= LONGEST_KEY {
         return key.to_owned();

@@ -6,8 +6,8 @@ use pumphouse_contract::{Headers, Reason, Timestamp};
 use super::*;
 use crate::PACKED;
 
-pub(crate) fn stamp() -> Stamp {
-    Stamp {
+pub(crate) fn rejection() -> RejectionMetadata {
+    RejectionMetadata {
         original_topic: "orders".into(),
         original_message_type: "order".into(),
         reason: Reason::DeliveryError,
@@ -16,6 +16,7 @@ pub(crate) fn stamp() -> Stamp {
         original_message_id: "m-1".into(),
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
+        kept: 8,
     }
 }
 
@@ -26,7 +27,7 @@ fn copy_of(headers: Headers, body: &'static [u8]) -> Outgoing {
         ordering_key: Some("key".into()),
         deduplication_id: Some("orders/m-1/DeliveryError".into()),
         body: Bytes::from_static(body),
-        stamp: Some(stamp()),
+        rejection: Some(rejection()),
     }
 }
 
@@ -64,7 +65,7 @@ fn is_taken(wire: &Wire) -> Result<(), String> {
     if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
 }
 
-/// Takes out what was packed, as a source does.
+/// Unpacks a copy as a source does.
 fn unpack(wire: &Wire) -> (HashMap<String, String>, Bytes, Packed) {
     let mut attributes: HashMap<_, _> = wire.attributes.iter().cloned().collect();
     let mut body = wire.data.clone();
@@ -72,20 +73,19 @@ fn unpack(wire: &Wire) -> (HashMap<String, String>, Bytes, Packed) {
     (attributes, body, packed)
 }
 
-/// C-11: the metadata are plain attributes, whatever else there is.
 #[test]
 fn c_11_the_metadata_are_attributes_of_their_own() {
     let wire = fit(copy_of(numbered(3), b"body")).expect("it fits");
     is_taken(&wire).expect("taken");
     let attributes: HashMap<_, _> = wire.attributes.iter().cloned().collect();
-    for (name, value) in stamp().pairs() {
+    for (name, value) in rejection().pairs() {
         assert_eq!(attributes.get(name), Some(&value), "{name}");
     }
     assert_eq!(attributes.len(), 8 + 3 + 1);
     assert_eq!((&wire.data[..], wire.key.as_str()), (&b"body"[..], "key"));
 }
 
-/// C-11: an original may have a hundred attributes of its own.
+/// C-11: the original may have 100 attributes itself.
 #[test]
 fn c_11_what_is_more_than_a_hundred_is_packed_and_the_body_stays() {
     for count in 90..=100 {
@@ -103,7 +103,7 @@ fn c_11_what_is_more_than_a_hundred_is_packed_and_the_body_stays() {
     }
 }
 
-/// C-11: the largest original that Pub/Sub knows.
+/// C-11: no message in Pub/Sub can have larger attributes.
 #[test]
 fn c_11_a_hundred_of_the_largest_attributes_stand_behind_the_body() {
     let one = |at: usize| (format!("{at:0>256}"), HeaderValue::Text("v".repeat(LONGEST_VALUE)));
@@ -148,7 +148,7 @@ fn c_11_a_header_that_can_be_no_attribute_is_packed() {
     assert_eq!(body, "body");
 }
 
-/// C-11: what would mislead stays behind, and what an earlier rejection left is never carried on.
+/// C-11: old metadata and counters would be misleading.
 #[test]
 fn c_11_what_an_earlier_move_left_does_not_travel() {
     let headers: Headers = [
@@ -171,12 +171,15 @@ fn c_11_what_an_earlier_move_left_does_not_travel() {
     assert_eq!(sent.attributes, [("own".to_owned(), "x".to_owned())]);
 }
 
-/// C-11: shortened on a character's border.
+/// C-11: characters aren't split.
 #[test]
 fn c_11_metadata_are_shortened_to_what_an_attribute_takes() {
-    let long =
-        Stamp { message: "ä".repeat(800), original_message_type: "t".repeat(2_000), ..stamp() };
-    let message = Outgoing { stamp: Some(long), ..copy_of(Headers::new(), b"body") };
+    let long = RejectionMetadata {
+        message: "ä".repeat(800),
+        original_message_type: "t".repeat(2_000),
+        ..rejection()
+    };
+    let message = Outgoing { rejection: Some(long), ..copy_of(Headers::new(), b"body") };
     let wire = fit(message).expect("it fits");
     is_taken(&wire).expect("taken");
     let attributes: HashMap<_, _> = wire.attributes.iter().cloned().collect();
@@ -185,27 +188,29 @@ fn c_11_metadata_are_shortened_to_what_an_attribute_takes() {
     assert_eq!(attributes.get(names::ORIGINAL_MESSAGE_TYPE).map(String::len), Some(LONGEST_VALUE));
 }
 
-/// C-11: the description gives way to a body that is almost too large.
+/// C-11: if nothing else fits, the copy has only what the original had.
 #[test]
-fn c_11_the_description_gives_way_to_the_body() {
-    let sized = |size: usize| Outgoing {
-        body: Bytes::from(vec![b'b'; size]),
-        stamp: Some(Stamp { message: "d".repeat(1_000), ..stamp() }),
-        ..Outgoing::default()
-    };
-    let description = |wire: &Wire| {
-        let found = wire.attributes.iter().find(|(name, _)| name == names::REJECTION_MESSAGE);
-        found.map_or(0, |(_, text)| text.len())
-    };
-    let whole = fit(sized(MOST_BYTES - 5_000)).expect("it fits");
-    assert_eq!(description(&whole), 1_000);
-    let shortened = fit(sized(MOST_BYTES - FRAME - 900)).expect("it fits");
-    assert!((100..1_000).contains(&description(&shortened)), "{}", description(&shortened));
-    let text = fit(sized(MOST_BYTES)).expect_err("too large");
+fn c_11_metadata_give_way_to_a_body_that_is_almost_too_large() {
+    for (room, names) in [(0, 0), (FRAME + 40, 1), (FRAME + 2_000, 8)] {
+        let mut message = Outgoing {
+            body: Bytes::from(vec![b'b'; MOST_BYTES - room]),
+            rejection: Some(RejectionMetadata { message: "d".repeat(1_000), ..rejection() }),
+            ..Outgoing::default()
+        };
+        let wire = loop {
+            match fit(message.clone()) {
+                Ok(wire) => break wire,
+                Err(text) => assert!(message.reduce_metadata(), "{text}"),
+            }
+        };
+        assert_eq!((wire.attributes.len(), wire.data), (names, message.body));
+    }
+    let body = Bytes::from(vec![b'b'; MOST_BYTES + 1]);
+    let text = fit(Outgoing { body, ..Outgoing::default() }).expect_err("too large");
     assert!(text.contains("10000000"), "{text}");
 }
 
-/// A key from another transport.
+/// Other transports allow longer keys.
 #[test]
 fn c_11_a_key_that_is_too_long_is_hashed_and_kept() {
     let key = "k".repeat(LONGEST_KEY + 1);
@@ -235,7 +240,7 @@ fn an_ordinary_message_goes_as_it_is_or_is_refused_by_name() {
     assert_eq!(sent(number).map(|wire| wire.attributes), Ok(vec![("n".into(), "7".into())]));
 }
 
-/// Pub/Sub takes no message of nothing, but handlers may.
+/// Pub/Sub rejects empty messages, but handlers may publish them.
 #[test]
 fn a_message_of_nothing_is_marked() {
     let wire = fit(Outgoing::default()).expect("it fits");
@@ -276,16 +281,15 @@ pub(crate) fn any_copy() -> impl Strategy<Value = Outgoing> {
             ordering_key,
             deduplication_id: None,
             body: Bytes::from(body),
-            stamp: Some(Stamp { message: description, ..stamp() }),
+            rejection: Some(RejectionMetadata { message: description, ..rejection() }),
         }
     })
 }
 
 proptest! {
-    // Each is up to 160 headers.
+    // Few cases, because each has up to 160 headers.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// C-11: whatever the original carries, its copy is one that Pub/Sub takes.
     #[test]
     fn c_11_every_copy_fits(message in any_copy()) {
         let wire = fit(message).map_err(TestCaseError::fail)?;

@@ -1,4 +1,4 @@
-//! The project of names that have none.
+//! Finds the project for ids without one.
 
 use std::env;
 use std::path::PathBuf;
@@ -8,31 +8,30 @@ use serde_json::Value;
 
 use crate::PubsubSettings;
 
-/// The emulator's own, then those of Google's tools.
+/// The emulator's variable, then those of Google's tools.
 const VARIABLES: [&str; 3] = ["PUBSUB_PROJECT_ID", "GOOGLE_CLOUD_PROJECT", "GCLOUD_PROJECT"];
 
-/// The path of a key file or another file of credentials.
 const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 
-/// Where `gcloud auth application-default login` puts its file.
+/// Where `gcloud auth application-default login` saves its file.
 const USER_FILE: &str = "gcloud/application_default_credentials.json";
 
-/// In a file of credentials: the project of a service account, then the one that a user's calls are charged to.
+/// In a credentials file: a service account's project, or the project that pays for a user's calls.
 const FIELDS: [&str; 2] = ["project_id", "quota_project_id"];
 
-/// The host of the metadata server, where it is not the usual one.
+/// Overrides the metadata server's host.
 const METADATA_HOST: &str = "GCE_METADATA_HOST";
 const USUAL_METADATA_HOST: &str = "metadata.google.internal";
 const METADATA_PATH: &str = "computeMetadata/v1/project/project-id";
 
-/// The header of a question to the metadata server, and of its answers.
+/// Requests to the metadata server need this header, and its responses have it too.
 const FLAVOR: (&str, &str) = ("Metadata-Flavor", "Google");
 
-/// On a machine without one the name is unknown, or nobody answers.
+/// Short, because there is no metadata server outside Google Cloud.
 const METADATA_WAIT: Duration = Duration::from_secs(2);
 
-/// The first that is named: by the settings, by the environment, by the credentials, by the metadata server. Where
-/// there are no credentials, as with an emulator, the last two are not asked.
+/// Tries the settings, the environment, the credentials and the metadata server, in this order. An emulator needs no
+/// credentials, so the last two are skipped.
 pub(crate) async fn find(settings: &PubsubSettings, plain: bool) -> Option<String> {
     let variable = || VARIABLES.iter().find_map(|name| variable(name));
     let named = settings.project.clone().filter(|it| !it.is_empty()).or_else(variable);
@@ -59,7 +58,7 @@ fn of_json(text: &str) -> Option<String> {
     FIELDS.iter().find_map(named).map(str::to_owned)
 }
 
-/// The file that Google's tools would take: the one that is named, else the user's.
+/// Reads the file that Google's tools would use.
 async fn of_files() -> Option<String> {
     let path = variable(KEY_FILE).map(PathBuf::from).or_else(user_file)?;
     let text = tokio::fs::read_to_string(path).await.ok()?;
@@ -80,7 +79,7 @@ async fn of_metadata() -> Option<String> {
     let question =
         client.get(format!("http://{host}/{METADATA_PATH}")).header(FLAVOR.0, FLAVOR.1).send();
     let answer = question.await.ok()?.error_for_status().ok()?;
-    // Some networks answer for every name.
+    // Some networks answer for every host name.
     let theirs = answer.headers().get(FLAVOR.0).is_some_and(|it| it == FLAVOR.1);
     let text = if theirs { answer.text().await.ok()? } else { return None };
     Some(text.trim().to_owned()).filter(|it| !it.is_empty())

@@ -1,34 +1,35 @@
-//! One `Pull` after another.
+//! Receives messages with `Pull` requests.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PullRequest, ReceivedMessage};
 use pumphouse_contract::ports::{
-    Action, Ask, BoxFuture, Capabilities, Ordering, ReceiveError, Settlement, Source, Unsettled,
+    Action, BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Clock, Delivery, Lease};
+use pumphouse_contract::{Clock, Delivery, Lease, Receipt};
 use tokio::time::Instant;
 use tonic::Code;
 
-use crate::calls::{Fault, Kind, bounded};
+use crate::calls::{Fault, bounded};
 use crate::incoming::{Reading, delivery};
 use crate::provision::Channelled;
 use crate::settle::Settler;
 use crate::{Pubsub, SourceSpec, capabilities};
 
-/// How long a released head of a key stays away at least. Where it is free at once, the emulator gives out the one
-/// behind it first; while it is away its key is blocked.
+/// The minimum delay when the first message of a key is released. The emulator blocks the key during the delay.
+/// Without one, it would deliver the next message first.
 pub(crate) const SHORTEST_ORDERED_DELAY: Duration = Duration::from_secs(1);
 
-/// How much earlier than a call's deadline the emulator ends a wait by itself, with an empty answer. A wait that we ended could lease a message to nobody, whose delivery would count all the same.
-/// That remains possible for a message that arrives when an answer takes longer than this on its way.
+/// Lets the emulator end a wait before our timeout, with an empty response. If we ended it, the emulator could lease
+/// a message to the abandoned request and count a delivery. That can still happen if a response takes longer than
+/// this to arrive.
 const ENDS_EARLY: Duration = Duration::from_secs(1);
 
-/// How long a wait goes on at most that the service ended early, so that nobody asks without a pause.
+/// The maximum pause after an empty response that came early, so that the pump doesn't poll in a tight loop.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A subscription that is asked.
 pub(crate) struct PullSource {
     settler: Settler,
     clock: Arc<dyn Clock>,
@@ -53,32 +54,31 @@ impl PullSource {
         }
     }
 
-    async fn poll(&self, ask: Ask) -> Result<Vec<Delivery>, ReceiveError> {
+    async fn poll(&self, ask: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
         let subscription = &self.settler.subscription;
-        let wait = ask.wait.min(self.capabilities.longest_wait);
+        let wait = ask.wait.min(self.capabilities.max_wait);
         let begun = Instant::now();
-        let before = self.clock.mono();
         let received = match self.ask(ask.max, wait).await {
             Ok(received) => received,
             Err(fault) if is_end_of_wait(&fault) && !wait.is_zero() => {
-                // The deadline is kept on our side too, so the service may not have answered at all (FR-33).
+                // Our side enforces the timeout too, so the service may not have answered at all.
                 let there = self.settler.pubsub.confirm(subscription).await;
-                there.map_err(|fault| receive_error(subscription, fault))?;
+                there.map_err(|fault| fault.kind.receive_error(subscription, fault.text))?;
                 Vec::new()
             }
-            Err(fault) => return Err(receive_error(subscription, fault)),
+            Err(fault) => return Err(fault.kind.receive_error(subscription, fault.text)),
         };
         if received.is_empty() {
             let left = wait.saturating_sub(begun.elapsed());
             tokio::time::sleep(left.min(PAUSE)).await;
         }
-        let lease = Lease::from(before, self.lease);
+        let lease = Lease::from(self.clock.mono(), self.lease);
         Ok(received.into_iter().map(|one| delivery(one, lease, self.reading)).collect())
     }
 
     async fn ask(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, Fault> {
         let Settler { pubsub, subscription } = &self.settler;
-        // With one, the service itself keeps a key's next message back.
+        // If only one message is requested, the service itself keeps back the next one of its key.
         let max = if self.is_ordered() { 1 } else { max.max(1) };
         #[expect(
             deprecated,
@@ -103,7 +103,7 @@ impl PullSource {
     }
 }
 
-/// With no delay that would let another message of the key go first.
+/// Extends delays so short that another message of the key could go first.
 pub(crate) fn in_order(settlement: Settlement) -> Settlement {
     let action = match settlement.action {
         Action::Ack => Action::Ack,
@@ -112,20 +112,10 @@ pub(crate) fn in_order(settlement: Settlement) -> Settlement {
     Settlement { action, ..settlement }
 }
 
-/// How a pull ends that found nothing.
+/// Whether a pull ended because no message arrived.
 fn is_end_of_wait(fault: &Fault) -> bool {
     let code = fault.status.as_ref().map(|status| status.code());
     matches!(code, Some(Code::DeadlineExceeded | Code::Cancelled))
-}
-
-pub(crate) fn receive_error(subscription: &str, fault: Fault) -> ReceiveError {
-    let (source, text) = (subscription.to_owned(), fault.text);
-    match fault.kind {
-        Kind::Unavailable | Kind::Throttled => ReceiveError::Unavailable(source, text),
-        Kind::Missing => ReceiveError::Missing(source, text),
-        Kind::Denied => ReceiveError::Denied(source, text),
-        Kind::Sender => ReceiveError::Other(source, text),
-    }
 }
 
 impl Source for PullSource {
@@ -133,19 +123,23 @@ impl Source for PullSource {
         &self.capabilities
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         Box::pin(self.poll(ask))
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        Box::pin(extend_by_release(self, receipt, lease))
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         let batch =
             if self.is_ordered() { batch.into_iter().map(in_order).collect() } else { batch };
         Box::pin(self.settler.settle(batch))
     }
 
-    // No `interrupt`: a pull that is cut may have leased a message. A pump's waits are short.
+    // No `interrupt`: a cancelled pull may have leased a message, and the pump's waits are short.
 
-    /// Connections are shared with other subscriptions and are closed with the last of them.
+    /// Does nothing: subscriptions share the connections, which close when the last client is dropped.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

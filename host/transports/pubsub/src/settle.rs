@@ -1,4 +1,4 @@
-//! Settling many at once, where what is said of each is looked at (FR-34).
+//! Settles deliveries in batches. Each message of a batch can fail separately.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -8,32 +8,31 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
     AcknowledgeRequest, ModifyAckDeadlineRequest,
 };
 use pumphouse_contract::Receipt;
-use pumphouse_contract::ports::{Action, Failure, Settlement, Unsettled};
+use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
 use tonic_types::StatusExt;
 
 use crate::Pubsub;
-use crate::calls::{Fault, Kind, bounded};
+use crate::calls::{Fault, bounded};
 
-/// The most entries of one settlement.
+/// The maximum number of messages per settlement request.
 pub(crate) const BATCH: usize = 1_000;
 
-/// The most bytes of the ids of one request, which may have 512 KiB. An id has about 200 bytes, and more where
-/// delivery is exactly once.
+/// The maximum size of the ack ids in a request. Pub/Sub allows 512 KiB for the whole request. An id has about 200
+/// bytes, and more with exactly-once delivery.
 const BATCH_BYTES: usize = 480 * 1_024;
 
-/// What an id takes beside its own bytes.
+/// The bytes that the encoding adds to each id.
 const ID_FRAME: usize = 4;
 
-/// The longest delay, and the longest extension.
+/// Pub/Sub's maximum delay and lease extension.
 pub(crate) const LONGEST_DELAY: Duration = Duration::from_secs(600);
 
-/// How an exactly-once subscription says that an id is no longer ours.
+/// The error of an exactly-once subscription if the lease has ended.
 const LOST: &str = "PERMANENT_FAILURE_INVALID_ACK_ID";
 
-/// How it begins to say that asking again won't help.
+/// The prefix of errors that a retry can't fix.
 const PERMANENT: &str = "PERMANENT_FAILURE_";
 
-/// Settles the deliveries of one subscription.
 #[derive(Clone)]
 pub(crate) struct Settler {
     pub(crate) pubsub: Pubsub,
@@ -41,12 +40,11 @@ pub(crate) struct Settler {
     pub(crate) subscription: String,
 }
 
-/// Why an id was not settled.
-pub(crate) type Refusal = (Failure, String);
+pub(crate) type Refusal = (SettleFailure, String);
 
 impl Settler {
-    /// Settles each, and answers for each in their order.
-    pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), Unsettled>> {
+    /// Returns the results in the order of the batch.
+    pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         let (mut acks, mut releases) = (Vec::new(), BTreeMap::<u64, Vec<&Receipt>>::new());
         for Settlement { receipt, action } in &batch {
             match *action {
@@ -68,13 +66,13 @@ impl Settler {
             let refusal = refusals.get(&*settlement.receipt.as_text()).cloned();
             match refusal {
                 None => Ok(()),
-                Some((failure, text)) => Err(Unsettled { settlement, failure, text }),
+                Some((failure, text)) => Err(SettleError { settlement, failure, text }),
             }
         };
         batch.into_iter().map(one).collect()
     }
 
-    /// Acknowledges, in one request. What is not named in the answer was done.
+    /// Returns the messages that failed.
     async fn acknowledge(&self, receipts: Vec<&Receipt>) -> HashMap<String, Refusal> {
         let call = async {
             let subscription = self.subscription.clone();
@@ -83,12 +81,12 @@ impl Settler {
                 self.pubsub.request(message, ("subscription", &self.subscription)).await?;
             bounded(self.pubsub.timeouts.settle, self.pubsub.work().acknowledge(request)).await
         };
-        // Nearly always there is nothing to look up, and the ids are not needed again.
+        // Errors are rare, so the ids are copied again only after one.
         call.await.err().map_or_else(HashMap::new, |fault| refusals(&ids(&receipts), fault))
     }
 
-    /// Sets how long messages stay away, in one request and in this order: 0 gives them back at once. What is
-    /// not named in the answer was done.
+    /// Sets the delays of messages with one request, in this order. 0 releases them immediately. Returns the messages
+    /// that failed.
     pub(crate) async fn modify(&self, ids: Vec<String>, seconds: u64) -> HashMap<String, Refusal> {
         let call = async {
             let message = ModifyAckDeadlineRequest {
@@ -105,7 +103,7 @@ impl Settler {
     }
 }
 
-/// Receipts in their order, in as few requests as take them.
+/// Splits receipts into as few requests as possible, without changing their order.
 fn parts(receipts: Vec<&Receipt>) -> Vec<Vec<&Receipt>> {
     let (mut parts, mut bytes) = (Vec::<Vec<&Receipt>>::new(), 0);
     for receipt in receipts {
@@ -132,13 +130,13 @@ pub(crate) fn ack_id(receipt: &Receipt) -> String {
     receipt.as_text().into_owned()
 }
 
-/// A delay in whole seconds, rounded up, and no longer than Pub/Sub takes.
+/// Rounds up to whole seconds, up to Pub/Sub's maximum.
 pub(crate) fn seconds(after: Duration) -> u64 {
     let whole = after.as_secs().saturating_add(u64::from(after.subsec_nanos() > 0));
     whole.min(LONGEST_DELAY.as_secs())
 }
 
-/// What became of each id of a request that failed. Where the answer names some, the others were done.
+/// Collects the messages that failed. If the response names some, the others were settled.
 fn refusals(ids: &[String], fault: Fault) -> HashMap<String, Refusal> {
     let named = fault.status.as_ref().and_then(|status| status.get_details_error_info());
     if let Some(info) = named.filter(|info| ids.iter().any(|id| info.metadata.contains_key(id))) {
@@ -149,20 +147,15 @@ fn refusals(ids: &[String], fault: Fault) -> HashMap<String, Refusal> {
             .map(|(id, why)| (id, (of_reason(&why), why)))
             .collect();
     }
-    let failure = match fault.kind {
-        Kind::Unavailable | Kind::Throttled => Failure::Retry,
-        // A subscription that is gone took its deliveries with it.
-        Kind::Missing => Failure::Gone,
-        Kind::Denied | Kind::Sender => Failure::Refused,
-    };
+    let failure = fault.kind.settle_failure();
     ids.iter().map(|id| (id.clone(), (failure, fault.text.clone()))).collect()
 }
 
-fn of_reason(why: &str) -> Failure {
+fn of_reason(why: &str) -> SettleFailure {
     match why {
-        LOST => Failure::Gone,
-        _ if why.starts_with(PERMANENT) => Failure::Refused,
-        _ => Failure::Retry,
+        LOST => SettleFailure::Gone,
+        _ if why.starts_with(PERMANENT) => SettleFailure::Refused,
+        _ => SettleFailure::Retry,
     }
 }
 

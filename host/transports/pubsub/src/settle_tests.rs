@@ -13,7 +13,7 @@ fn sizes(parts: &[Vec<&Receipt>]) -> Vec<usize> {
     parts.iter().map(Vec::len).collect()
 }
 
-/// What an exactly-once subscription answers.
+/// The error of an exactly-once subscription.
 fn told(pairs: &[(&str, &str)]) -> Fault {
     let metadata: HashMap<String, String> =
         pairs.iter().map(|(id, why)| ((*id).to_owned(), (*why).to_owned())).collect();
@@ -21,9 +21,9 @@ fn told(pairs: &[(&str, &str)]) -> Fault {
     Status::with_error_details(Code::FailedPrecondition, "some failed", details).into()
 }
 
-/// Exactly-once subscriptions: each id has a result of its own, and the others were done.
+/// Messages without a result were settled.
 #[test]
-fn fr_34_the_results_of_an_exactly_once_subscription_are_read_one_by_one() {
+fn the_results_of_an_exactly_once_subscription_are_read_one_by_one() {
     let fault = told(&[
         ("lost", "PERMANENT_FAILURE_INVALID_ACK_ID"),
         ("later", "TRANSIENT_FAILURE_SERVICE_UNAVAILABLE"),
@@ -35,21 +35,25 @@ fn fr_34_the_results_of_an_exactly_once_subscription_are_read_one_by_one() {
         refusals.iter().map(|(id, (failure, _))| (id.as_str(), *failure)).collect();
     assert_eq!(
         failures,
-        [("lost", Failure::Gone), ("later", Failure::Retry), ("never", Failure::Refused)].into()
+        [
+            ("lost", SettleFailure::Gone),
+            ("later", SettleFailure::Retry),
+            ("never", SettleFailure::Refused)
+        ]
+        .into()
     );
     assert!(refusals.get("lost").is_some_and(|(_, text)| text.contains("INVALID_ACK_ID")));
 }
 
-/// FR-34: a request that fails as a whole fails for each.
 #[test]
-fn fr_34_a_request_that_fails_as_a_whole_fails_for_each() {
+fn a_request_that_fails_as_a_whole_fails_for_each() {
     for (code, failure) in [
-        (Code::Unavailable, Failure::Retry),
-        (Code::DeadlineExceeded, Failure::Retry),
-        (Code::ResourceExhausted, Failure::Retry),
-        (Code::NotFound, Failure::Gone),
-        (Code::PermissionDenied, Failure::Refused),
-        (Code::InvalidArgument, Failure::Refused),
+        (Code::Unavailable, SettleFailure::Retry),
+        (Code::DeadlineExceeded, SettleFailure::Retry),
+        (Code::ResourceExhausted, SettleFailure::Retry),
+        (Code::NotFound, SettleFailure::Gone),
+        (Code::PermissionDenied, SettleFailure::Refused),
+        (Code::InvalidArgument, SettleFailure::Refused),
     ] {
         let refusals = refusals(&texts(&["a", "b"]), Status::new(code, "why").into());
         let found: Vec<_> = ["a", "b"].map(|id| refusals.get(id).map(|(it, _)| *it)).into();
@@ -75,9 +79,8 @@ fn requests_hold_no_more_than_the_service_takes_and_keep_the_order() {
     assert_eq!(sizes(&parts(huge.iter().collect())), [1, 1]);
 }
 
-/// FR-32: never shorter than asked, never longer than Pub/Sub takes.
 #[test]
-fn fr_32_a_delay_is_rounded_up_to_seconds() {
+fn a_delay_is_rounded_up_to_seconds() {
     let cases = [(0, 0), (1, 1), (999, 1), (1_000, 1), (1_001, 2), (600_000, 600), (900_000, 600)];
     for (millis, expected) in cases {
         assert_eq!(seconds(Duration::from_millis(millis)), expected, "{millis}");

@@ -1,5 +1,3 @@
-//! A topic, written to.
-
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use google_cloud_pubsub::error::PublishError as Unpublished;
@@ -7,19 +5,20 @@ use google_cloud_pubsub::model;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Outgoing, with_causes};
 
-use crate::calls::{Fault, Kind, of_library};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, of_library};
 use crate::outgoing::{Wire, fit};
 use crate::{ProvisionError, Pubsub, SinkSpec, provision};
 
-/// One topic, written to.
 pub(crate) struct PubsubSink {
     /// As configured.
     name: String,
     /// The full name.
     topic: String,
     pubsub: Pubsub,
-    /// It was not there. Whoever makes it then makes its subscription a moment later, and what is published in
-    /// between would be confirmed and kept by nobody.
+    /// The topic was missing. After someone creates it, it has no subscription for a moment. Pub/Sub would confirm
+    /// and discard messages that are published then.
     missed: AtomicBool,
 }
 
@@ -31,21 +30,26 @@ impl PubsubSink {
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
-        let refused = |text: String| PublishError::Refused(self.name.clone(), text);
+        let refusal = PublishError::refusal(&message);
+        let refused = |text: String| refusal(self.name.clone(), text);
         let message = model_of(fit(message).map_err(refused)?);
         let limit = self.pubsub.timeouts.publish;
         let answer = async {
             if self.missed.load(Ordering::Relaxed) {
                 self.is_kept().await?;
             }
-            self.ask(message).await.map_err(|fault| self.error(fault))
+            self.ask(message).await.map_err(|fault| match fault.kind {
+                ErrorKind::Refused => refused(fault.text),
+                _ => self.error(fault),
+            })
         };
         tokio::time::timeout(limit, answer).await.unwrap_or_else(|_| {
             Err(self.error(Fault::unavailable(format!("no confirmation within {limit:?}"))))
         })
     }
 
-    /// Whether a topic that was missing has a subscription by now. Credentials that may not ask publish all the same.
+    /// Checks that a topic that was missing now has a subscription. If the credentials don't allow this check,
+    /// publishing continues.
     async fn is_kept(&self) -> Result<(), PublishError> {
         let limit = self.pubsub.timeouts.publish / 2;
         let kept = tokio::time::timeout(limit, provision::is_kept(&self.pubsub, &self.topic)).await;
@@ -67,22 +71,17 @@ impl PubsubSink {
 
     async fn ask(&self, message: model::Message) -> Result<String, Fault> {
         let publisher = self.pubsub.publisher().await?;
-        // One for each message. The library keeps a task for every ordering key that a publisher ever saw, and
-        // after a failure takes nothing more of that key; messages of a key would also wait for one another.
+        // Create a publisher for each message. The library's publishers keep a task for every ordering key, and
+        // reject a key after an error. Messages with the same key would also wait for each other.
         let publisher = publisher.publisher(&self.topic).set_message_count_threshold(1_u32);
         publisher.build().publish(message).await.map_err(fault_of)
     }
 
     fn error(&self, fault: Fault) -> PublishError {
-        let (topic, text) = (self.name.clone(), fault.text);
-        match fault.kind {
-            Kind::Unavailable | Kind::Throttled => PublishError::Unavailable(topic, text),
-            Kind::Missing => {
-                self.missed.store(true, Ordering::Relaxed);
-                PublishError::Missing(topic, text)
-            }
-            Kind::Denied | Kind::Sender => PublishError::Refused(topic, text),
+        if fault.kind == ErrorKind::Missing {
+            self.missed.store(true, Ordering::Relaxed);
         }
+        fault.kind.publish_error(&self.name, fault.text)
     }
 }
 
@@ -96,7 +95,7 @@ fn model_of(wire: Wire) -> model::Message {
 fn fault_of(error: Unpublished) -> Fault {
     match &error {
         Unpublished::Rpc(error) => of_library(error),
-        // It stopped, as at the end of the process, or it answered without an id.
+        // The publisher stopped, for example because the process ends, or the response has no id.
         _ => Fault::unavailable(with_causes(&error)),
     }
 }
@@ -110,7 +109,7 @@ impl Sink for PubsubSink {
         Box::pin(self.send(message))
     }
 
-    /// Pub/Sub's API does not tell; the host's own rate stands in (S-7).
+    /// Pub/Sub's API doesn't report the depth (S-7).
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(std::future::ready(Ok(Depth::default())))
     }

@@ -1,6 +1,6 @@
-//! The trace context as Google's clients write it.
+//! Trace context from Google's client libraries.
 
-/// What Google's clients put before the names of W3C trace context.
+/// The prefix that Google's client libraries add to the names of W3C trace context.
 const PREFIX: &str = "googclient_";
 
 const TRACEPARENT: &str = pumphouse_contract::trace::TRACEPARENT;
@@ -8,7 +8,7 @@ const TRACESTATE: &str = "tracestate";
 
 use std::collections::HashMap;
 
-/// Gives a context of Google's clients its usual names, where the message has no other.
+/// Removes the prefix, unless the message has a `traceparent` without it.
 pub(crate) fn rename(attributes: &mut HashMap<String, String>) {
     if attributes.contains_key(TRACEPARENT) {
         return;

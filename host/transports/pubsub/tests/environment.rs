@@ -1,8 +1,8 @@
-//! Endpoint, project and credentials from where every Google tool takes them.
+//! Endpoint, project and credentials from the usual Google Cloud sources.
 //!
-//! A process can't change its own environment safely, so each test runs itself again as a child that has another.
-//! What is called with credentials is called with TLS, for which there is no server here: that they are found is
-//! shown, not that they are accepted.
+//! A process can't safely change its own environment, so each test runs itself again in a child process. Calls with
+//! credentials need TLS, and there is no test server with TLS. The tests therefore show that credentials are found,
+//! not that they are accepted.
 
 #![allow(
     clippy::expect_used,
@@ -23,21 +23,21 @@ use pumphouse_pubsub::{Provision, ProvisionError, Pubsub, PubsubError, PubsubSet
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-/// Tells a child what it is to find.
+/// Set only in child processes, to the expected result.
 const CHILD: &str = "PUMPHOUSE_TEST_EXPECTED";
 
-/// What stands there where no project is to be found.
+/// The expected result if there is no project.
 const NONE: &str = "none";
 
 const USER: &str = r#"{"type":"authorized_user","client_id":"i","client_secret":"s","refresh_token":"r","quota_project_id":"payer"}"#;
 
-/// Runs a test of this binary again as a child with exactly these variables.
+/// Runs a test of this binary again in a child process, with only these variables.
 async fn again(test: &str, expected: &str, variables: &[(&str, &str)]) {
     let own = std::env::current_exe().expect("this binary");
     let mut child = Command::new(own);
     child.args(["--exact", test, "--nocapture"]).env_clear();
     child.env("PATH", std::env::var_os("PATH").unwrap_or_default()).env(CHILD, expected);
-    // No machine is asked unless a test says which.
+    // By default, no metadata server is reachable.
     child.env("GCE_METADATA_HOST", "127.0.0.1:9").envs(variables.iter().copied());
     let ran = tokio::task::spawn_blocking(move || child.output());
     let output = ran.await.expect("a thread").expect("the child ran");
@@ -50,12 +50,11 @@ fn expected() -> Option<String> {
     std::env::var(CHILD).ok()
 }
 
-/// Everything from the environment but the clock.
 fn from_environment() -> PubsubSettings {
     PubsubSettings { project: None, endpoint: None, credentials: None, ..settings("http://unused") }
 }
 
-/// Whether names without a project belong to the expected one. Nothing is called.
+/// Checks the project of ids without one, without calling Pub/Sub.
 async fn has_project(settings: PubsubSettings, expected: &str) {
     let pubsub = Pubsub::connect(settings).await.expect("a connection");
     let sink = pubsub.sink(SinkSpec::new("orders", Provision::Assume)).await;
@@ -85,7 +84,6 @@ fn file(folder: &Path, name: &str, text: &str) -> String {
     path.display().to_string()
 }
 
-/// As Google's own clients.
 #[tokio::test]
 async fn the_usual_variables_are_enough_for_the_emulator() {
     if expected().is_some() {
@@ -103,7 +101,7 @@ async fn the_usual_variables_are_enough_for_the_emulator() {
     }
 }
 
-/// What is configured, then the variables in their order.
+/// The configuration comes first, and then the variables in their order.
 #[tokio::test]
 async fn a_project_is_configured_or_in_a_variable() {
     if let Some(expected) = expected() {
@@ -146,7 +144,8 @@ async fn a_project_is_in_the_credentials() {
 
 const UNKNOWN: &str = "HTTP/1.1 404 Not Found\r\nmetadata-flavor: Google\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
 
-/// Answers every question for the project so, and hands those questions over. Google's library has others.
+/// Gives this answer to every request for the project, and returns those requests. Google's library also sends
+/// others.
 async fn metadata_server(answer: &'static str) -> (String, tokio::sync::mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let host = listener.local_addr().expect("an address").to_string();
@@ -185,7 +184,7 @@ async fn a_project_is_told_by_the_metadata_server() {
     let question = questions.recv().await.expect("a question");
     assert!(question.starts_with("get /computemetadata/v1/project/project-id "), "{question}");
     assert!(question.contains("metadata-flavor: google"), "{question}");
-    // Someone else's server, one that knows no project, one that never answers, and nobody.
+    // The server isn't Google's, knows no project, never answers, or doesn't exist.
     for answer in
         ["HTTP/1.1 200 OK\r\ncontent-length: 5\r\nconnection: close\r\n\r\nwrong", UNKNOWN]
     {
@@ -198,7 +197,6 @@ async fn a_project_is_told_by_the_metadata_server() {
     again(test, NONE, &[]).await;
 }
 
-/// Refused before anything is called.
 #[tokio::test]
 async fn wrong_settings_are_told_by_name() {
     let connect =
@@ -216,7 +214,6 @@ async fn wrong_settings_are_told_by_name() {
     }
 }
 
-/// No log line shows a secret.
 #[tokio::test]
 async fn a_secret_is_never_shown() {
     let mut settings = settings("http://unused");

@@ -1,5 +1,5 @@
-//! Streams against a server that follows a script: what is held, what goes back with what, and how a stream that
-//! ends goes on.
+//! Streams against a scripted server: which messages are buffered, which are released together, and how a stream
+//! continues after it ends.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod scripted;
@@ -7,14 +7,14 @@ mod streaming;
 
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Action, Failure, ReceiveError};
+use pumphouse_contract::ports::{Action, ReceiveError, SettleFailure};
 use scripted::{End, Script, Scripted};
 use streaming::{Reader, S, text, texts};
 use tonic::Code;
 
 const NOW: Duration = Duration::ZERO;
 
-/// The first question: 20 messages on 3 permits. C-6: with a handler for each in time, no call but its ack.
+/// C-6: buffered messages need no calls except acknowledgements, if handlers are free in time.
 #[tokio::test]
 async fn twenty_messages_on_three_permits_are_held_and_cost_no_call() {
     let server = Scripted::start().await;
@@ -52,7 +52,7 @@ async fn what_is_past_the_bound_goes_back_in_order_and_not_at_once() {
     server.until("the surplus is back", |server| !server.modified().is_empty()).await;
     assert_eq!(server.modified(), vec![(vec!["5".into(), "6".into(), "7".into()], 10)]);
     assert_eq!(reader.source.held(), 4);
-    // What is published now may not go before those that went back.
+    // New messages must not overtake those that were released.
     server.shared.model().eager = true;
     server.publish("k", &["8"]);
     server.until("it goes behind them", |server| server.modified().len() == 2).await;
@@ -62,8 +62,7 @@ async fn what_is_past_the_bound_goes_back_in_order_and_not_at_once() {
     reader.ack(vec![head]).await;
 }
 
-/// ADR 8, and the second question: a key whose head defers. The followers' counts advance with the head's,
-/// although no handler saw them: the listed exception of ordered streams (C-17).
+/// The counts of later messages go up too, although no handler saw them.
 #[tokio::test]
 async fn a_head_that_defers_takes_its_followers_along_and_their_counts_advance() {
     let server = Scripted::start().await;
@@ -84,7 +83,7 @@ async fn a_head_that_defers_takes_its_followers_along_and_their_counts_advance()
     for name in ["a", "b", "c"] {
         let next = reader.one().await;
         assert_eq!(text(&next), name, "S-6: nothing overtakes");
-        assert_eq!(next.counted.count().0, 3, "the followers were delivered as often");
+        assert_eq!(next.broker_count.count().0, 3, "the followers were delivered as often");
         reader.ack(vec![next]).await;
     }
     assert_eq!(server.modified().len(), 3, "one request for each time that the group went back");
@@ -112,8 +111,7 @@ async fn a_stream_that_closes_in_mid_lane_goes_on_where_it_was() {
     assert!(server.sent().iter().all(|(_, count)| *count == 1));
 }
 
-/// A reset in mid-batch, after which the service sends everything again: what is held is replaced, and what is
-/// handled is counted and waits.
+/// After a connection error, the service may send everything again. New deliveries replace the buffered ones.
 #[tokio::test]
 async fn what_is_sent_again_while_it_is_handled_is_counted_and_waits() {
     let server = Scripted::start().await;
@@ -128,7 +126,7 @@ async fn what_is_sent_again_while_it_is_handled_is_counted_and_waits() {
     server.until("it is counted", |_| reader.source.duplicates() == 1).await;
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0, "the first is still handled");
     assert_eq!(reader.source.held(), 3);
-    // The service has a newer delivery, so that this acknowledgement does nothing there.
+    // The service has a newer delivery and ignores this acknowledgement.
     reader.ack(vec![first]).await;
     for name in ["a", "b", "c"] {
         let next = reader.one().await;
@@ -153,7 +151,7 @@ async fn a_duplicate_without_a_key_waits_for_the_first_too() {
     assert_eq!(server.left(), Vec::<String>::new());
 }
 
-/// FR-34: an answer that was lost is no success, and the next of the key waits for one.
+/// If the response was lost, the next message of the key must wait.
 #[tokio::test]
 async fn the_next_of_a_key_waits_for_the_confirmed_acknowledgement() {
     let server = Scripted::start().await;
@@ -162,7 +160,7 @@ async fn the_next_of_a_key_waits_for_the_confirmed_acknowledgement() {
     let head = reader.one().await;
     server.acknowledge_goes(Script::DoneBut(Code::Unavailable));
     let answer = reader.settle(vec![(&head, Action::Ack)]).await;
-    assert_eq!(answer[0].as_ref().unwrap_err().failure, Failure::Retry);
+    assert_eq!(answer[0].as_ref().unwrap_err().failure, SettleFailure::Retry);
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0);
     reader.ack(vec![head]).await;
     assert_eq!(text(&reader.one().await), "b");
@@ -176,7 +174,7 @@ async fn followers_go_back_when_the_acknowledgement_of_their_head_fails_for_good
     let head = reader.one().await;
     server.acknowledge_goes(Script::Fails(Code::PermissionDenied));
     let answer = reader.settle(vec![(&head, Action::Ack)]).await;
-    assert_eq!(answer[0].as_ref().unwrap_err().failure, Failure::Refused);
+    assert_eq!(answer[0].as_ref().unwrap_err().failure, SettleFailure::Refused);
     let (data, seconds) = server.modified()[0].clone();
     assert_eq!(data, ["b", "c"]);
     assert!(
@@ -193,11 +191,11 @@ async fn a_release_that_may_be_tried_again_keeps_the_followers_behind_it() {
     let head = reader.one().await;
     server.modify_goes(Script::Fails(Code::Unavailable));
     let answer = reader.settle(vec![(&head, Action::Release(NOW))]).await;
-    assert_eq!(answer[0].as_ref().unwrap_err().failure, Failure::Retry);
+    assert_eq!(answer[0].as_ref().unwrap_err().failure, SettleFailure::Retry);
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0);
     assert_eq!(reader.source.held(), 1);
     reader.release(vec![head], NOW).await;
-    // At once, the emulator would put them behind what else the key has.
+    // Without a delay, the emulator would put them behind other messages of the key.
     assert_eq!(server.modified(), vec![(vec!["a".into(), "b".into()], 1)]);
     for name in ["a", "b"] {
         let next = reader.one().await;
@@ -206,7 +204,7 @@ async fn a_release_that_may_be_tried_again_keeps_the_followers_behind_it() {
     }
 }
 
-/// The emulator sends what is published while the head of its key is away.
+/// The emulator sends new messages although an earlier one of their key was released.
 #[tokio::test]
 async fn what_is_pushed_before_its_head_is_back_goes_behind_it() {
     let server = Scripted::start().await;
@@ -225,7 +223,7 @@ async fn what_is_pushed_before_its_head_is_back_goes_behind_it() {
     }
 }
 
-/// Held messages are extended openly, in one request, and what is handed over is not.
+/// One request extends all buffered messages. The pump extends the message that it is handling.
 #[tokio::test]
 async fn what_is_held_is_extended_before_its_lease_ends() {
     let server = Scripted::start().await;
@@ -241,7 +239,7 @@ async fn what_is_held_is_extended_before_its_lease_ends() {
     assert_eq!(server.modified(), vec![(vec!["b".into(), "c".into()], 40)]);
     tokio::time::sleep(S(2)).await;
     assert_eq!(server.modified().len(), 1, "once");
-    // Now the lease of the one that is handled ends, without a settlement.
+    // The lease of the message being handled ends without a settlement.
     reader.clock.advance(S(12));
     server.until("its followers go back", |server| server.modified().len() == 2).await;
     assert_eq!(server.modified()[1], (vec!["b".into(), "c".into()], 0));
@@ -259,7 +257,7 @@ async fn nothing_is_handed_over_with_less_than_the_lease_that_is_asked_for() {
     assert_eq!(texts(&got), ["b"]);
     assert!(got[0].lease.left(reader.clock.now()) >= S(35));
     assert_eq!(server.modified(), vec![(vec!["b".into()], 40)]);
-    // Where that fails, it is not handed over: it comes again when the service says so.
+    // If the extension fails, the message isn't delivered. The service sends it again later.
     reader.release(vec![first], NOW).await;
     server.until("sent again", |_| reader.source.held() == 1).await;
     reader.clock.advance(S(10));
@@ -268,7 +266,7 @@ async fn nothing_is_handed_over_with_less_than_the_lease_that_is_asked_for() {
     assert_eq!(reader.source.held(), 0);
 }
 
-/// FR-33: a server that takes connections and says nothing is not there.
+/// The server accepts connections but never answers.
 #[tokio::test]
 async fn a_silent_server_is_reported_and_found_again() {
     let server = Scripted::start().await;
@@ -281,7 +279,7 @@ async fn a_silent_server_is_reported_and_found_again() {
     assert_eq!(text(&reader.one().await), "a");
 }
 
-/// An idle subscription is answered with nothing, and the first receive does not wait for a message.
+/// The first receive doesn't wait for a message to find out that the service is available.
 #[tokio::test]
 async fn a_stream_without_messages_is_known_to_be_there() {
     let server = Scripted::start().await;
@@ -331,7 +329,6 @@ async fn every_status_is_told_and_tried_again() {
     }
 }
 
-/// FR-36: a drain gives back what is held, in order, and hands over nothing.
 #[tokio::test]
 async fn a_drain_gives_back_what_is_held_at_once() {
     let server = Scripted::start().await;
@@ -340,7 +337,8 @@ async fn a_drain_gives_back_what_is_held_at_once() {
     let head = reader.one().await;
     server.until("all held", |_| reader.source.held() == 2).await;
     let waiting = reader.source.clone();
-    let wait = tokio::spawn(async move { waiting.receive(streaming::ask(1, S(10), S(10))).await });
+    let wait =
+        tokio::spawn(async move { waiting.receive(streaming::request(1, S(10), S(10))).await });
     tokio::time::sleep(Duration::from_millis(50)).await;
     reader.source.interrupt();
     let answer = tokio::time::timeout(S(1), wait).await.expect("at once").unwrap();

@@ -1,5 +1,5 @@
-//! Streams against Google's emulator, which ignores flow control, keeps nothing over a restart, and answers a stream
-//! with its first message.
+//! Streams against Google's emulator. It ignores flow control, loses everything when it restarts, and answers a
+//! stream only with the first message.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod streaming;
@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 const TOPIC: &str = "projects/project/topics/work";
 const DEAD: &str = "projects/project/topics/dead";
 
-/// Topics, and the subscription `sub`, which counts.
+/// Creates topics and the subscription `sub`, which counts deliveries.
 async fn channels(emulator: &PubsubEmulator) {
     let channel = Channel::from_shared(emulator.endpoint()).unwrap().connect().await.unwrap();
     let mut publisher = PublisherClient::new(channel.clone());
@@ -59,27 +59,27 @@ async fn until_held(reader: &Reader, held: usize) {
     }
 }
 
-/// S-6 on the real emulator, and what ADR 8 says of the followers' counts.
+/// S-6. The counts of later messages of the key go up with each release of the first one.
 #[tokio::test]
 async fn a_deferring_head_keeps_its_order_and_its_followers_count_with_it() {
     let emulator = PubsubEmulator::start().await.unwrap();
     channels(&emulator).await;
     let reader = Reader::new(&emulator.endpoint(), |spec| spec.ordered = true).await;
-    // Readiness does not wait for a message.
+    // An idle stream is ready too.
     assert_eq!(reader.receive_for(1, S(0)).await.unwrap().len(), 0);
     publish(&emulator, "k", &["a", "b", "c"]).await;
     let mut seen = Vec::new();
     for delay in [S(0), S(2)] {
         let head = reader.one().await;
-        seen.push((text(&head), head.counted.count().0));
+        seen.push((text(&head), head.broker_count.count().0));
         until_held(&reader, 2).await;
         reader.release(vec![head], delay).await;
     }
-    // The emulator sends it at once, although the head of its key is away.
+    // The emulator sends it immediately, although the first message of its key was released.
     publish(&emulator, "k", &["d"]).await;
     for _ in 0..4 {
         let next = reader.one().await;
-        seen.push((text(&next), next.counted.count().0));
+        seen.push((text(&next), next.broker_count.count().0));
         reader.ack(vec![next]).await;
     }
     let expected = [("a", 0), ("a", 1), ("a", 2), ("b", 2), ("c", 2), ("d", 1)];
@@ -87,7 +87,6 @@ async fn a_deferring_head_keeps_its_order_and_its_followers_count_with_it() {
     assert_eq!(reader.receive_for(1, S(1)).await.unwrap().len(), 0);
 }
 
-/// What is held is ours for longer than a lease: the emulator sends none of it again.
 #[tokio::test]
 async fn what_is_held_is_extended_over_more_than_a_lease() {
     let emulator = PubsubEmulator::start().await.unwrap();
@@ -101,7 +100,7 @@ async fn what_is_held_is_extended_over_more_than_a_lease() {
     tokio::time::sleep(S(44)).await;
     assert_eq!(reader.source.held(), 2, "the stream's lease is 40 s");
     let rest = reader.receive(10).await.unwrap();
-    assert!(rest.iter().all(|one| one.counted.count().0 == 0), "{rest:?}");
+    assert!(rest.iter().all(|one| one.broker_count.count().0 == 0), "{rest:?}");
     assert!(rest.iter().all(|one| one.lease.left(reader.clock.now()) >= S(10)));
     let mut handled = texts(&rest);
     handled.sort();
@@ -109,7 +108,7 @@ async fn what_is_held_is_extended_over_more_than_a_lease() {
     reader.ack(rest).await;
 }
 
-/// FR-31: the emulator is killed while a message is handled, and comes back with nothing.
+/// The emulator is killed while a message is handled, and loses everything.
 #[tokio::test]
 async fn a_restart_is_told_and_survived() {
     let mut emulator = PubsubEmulator::start().await.unwrap();
@@ -126,7 +125,7 @@ async fn a_restart_is_told_and_survived() {
     }
     emulator.restart().await.unwrap();
     channels(&emulator).await;
-    // Before there is another: the emulator gives the same ids anew, and this would acknowledge the new message.
+    // Must happen before the next publish: the emulator reuses ids, so this could acknowledge the new message.
     reader.ack(vec![head]).await;
     publish(&emulator, "l", &["x"]).await;
     let mut handled = Vec::new();

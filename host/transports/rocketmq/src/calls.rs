@@ -1,57 +1,42 @@
-//! One request: its bound, and what its failure means.
+//! Calls to RocketMQ servers, their time limits and their errors.
 
 use std::future::Future;
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
 use pumphouse_contract::with_causes;
+use pumphouse_transport::ErrorKind;
 use rocketmq_client_rust::{ClientError, ClientResult};
 use rocketmq_protocol::protocol::remoting_command::RemotingCommand;
 
 use crate::Rocketmq;
 
-/// The code of an answer that the request was done.
 pub(crate) const SUCCESS: i32 = 0;
 
-/// How the client calls how far a request got, and what it says of those that did not leave.
+/// The client's name for the field that says how far a failed request got, and its values for requests that weren't
+/// sent.
 const PHASE: &str = "phase";
 const UNSENT: [&str; 2] = ["connect", "before_write"];
 
-/// What a failed request means for whoever made it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Meaning {
-    /// No answer, or the broker's own fault.
-    Unavailable,
-    /// The broker has too much to do.
-    Busy,
-    /// No such topic or group.
-    Missing,
-    /// This access key may not.
-    Denied,
-    /// The broker will not take this request.
-    Refused,
-}
-
-/// A failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
-    pub(crate) meaning: Meaning,
+    pub(crate) kind: ErrorKind,
     pub(crate) text: String,
-    /// The broker's response code; none where it did not answer.
+    /// The broker's response code. `None` if the broker didn't answer.
     pub(crate) code: Option<i32>,
 }
 
 impl Fault {
     pub(crate) fn unavailable(text: impl Into<String>) -> Self {
-        Self { meaning: Meaning::Unavailable, text: text.into(), code: None }
+        Self { kind: ErrorKind::Unavailable, text: text.into(), code: None }
     }
 
-    /// What an answer means that is no success.
+    /// The fault for an answer with an error code.
     pub(crate) fn of(answer: &RemotingCommand) -> Self {
         let code = answer.code();
         let remark = answer.remark().map(CheetahString::as_str).filter(|text| !text.is_empty());
         let text = format!("code {code}: {}", remark.unwrap_or("the broker gives no reason"));
-        Self { meaning: meaning(code), text, code: Some(code) }
+        Self { kind: kind(code), text, code: Some(code) }
     }
 }
 
@@ -62,27 +47,27 @@ impl From<ClientError> for Fault {
             Some(phase) => format!("{} ({phase})", with_causes(&error)),
             None => with_causes(&error),
         };
-        Self { meaning: code.map_or(Meaning::Unavailable, meaning), text, code }
+        Self { kind: code.map_or(ErrorKind::Unavailable, kind), text, code }
     }
 }
 
-/// What a response code means (`ResponseCode`, `RemotingSysResponseCode`). What the broker calls its own fault, and
-/// what may pass, is `Unavailable`.
-pub(crate) fn meaning(code: i32) -> Meaning {
+/// Classifies a response code (`ResponseCode`, `RemotingSysResponseCode`). Internal errors and temporary ones are
+/// `Unavailable`.
+pub(crate) fn kind(code: i32) -> ErrorKind {
     match code {
         // SYSTEM_BUSY, FLOW_CONTROL, POLLING_FULL
-        2 | 215 | 209 => Meaning::Busy,
+        2 | 215 | 209 => ErrorKind::Throttled,
         // NO_PERMISSION
-        16 => Meaning::Denied,
+        16 => ErrorKind::Denied,
         // TOPIC_NOT_EXIST, SUBSCRIPTION_NOT_EXIST, SUBSCRIPTION_GROUP_NOT_EXIST
-        17 | 24 | 26 => Meaning::Missing,
+        17 | 24 | 26 => ErrorKind::Missing,
         // REQUEST_CODE_NOT_SUPPORTED, MESSAGE_ILLEGAL, SUBSCRIPTION_PARSE_FAILED, INVALID_PARAMETER
-        3 | 13 | 23 | 29 => Meaning::Refused,
-        _ => Meaning::Unavailable,
+        3 | 13 | 23 | 29 => ErrorKind::Refused,
+        _ => ErrorKind::Unavailable,
     }
 }
 
-/// Waits for a request for at most `limit`. The client goes on with a request that is given up.
+/// Limits how long the caller waits. The client doesn't cancel the request when the time is up.
 pub(crate) async fn bounded<T>(
     limit: Duration,
     call: impl Future<Output = ClientResult<T>>,
@@ -94,8 +79,8 @@ pub(crate) async fn bounded<T>(
     }
 }
 
-/// Asks a server and gives its answer, whatever the code: the client's own methods for a receipt tell every failure as
-/// the same, and lose what can't be read.
+/// Sends a request and returns the answer, even if it has an error code. The client's own receive methods report every
+/// failure in the same way, and lose messages that can't be decoded.
 pub(crate) async fn exchange(
     rocketmq: &Rocketmq,
     address: &CheetahString,
@@ -106,19 +91,18 @@ pub(crate) async fn exchange(
     bounded(limit, handle.invoke_remoting(address, request, millis(limit))).await
 }
 
-/// Whether a request failed before anything of it was sent.
+/// Whether a request failed before anything was sent.
 pub(crate) fn is_unsent(error: &ClientError) -> bool {
     phase(error).is_some_and(|phase| UNSENT.contains(&phase.as_str()))
 }
 
-/// How far a request got that failed, where the client says.
+/// How far the failed request got, if the client knows.
 fn phase(error: &ClientError) -> Option<String> {
     let view = error.shared_error().diagnostic_view().ok()?;
     let field = view.fields().find(|field| field.name() == PHASE)?;
     Some(format!("{:?}", field.value()).trim_matches('"').to_owned())
 }
 
-/// A limit as the client spells it.
 pub(crate) fn millis(limit: Duration) -> u64 {
     u64::try_from(limit.as_millis()).unwrap_or(u64::MAX)
 }

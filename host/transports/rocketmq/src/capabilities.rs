@@ -1,26 +1,26 @@
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Capabilities, Counter, LeaseSetting, Ordering};
+use pumphouse_contract::ports::{Capabilities, Counter, Ordering};
 
 use crate::Kind;
 
-/// The most messages of one pop.
+/// Maximum number of messages in one pop.
 pub(crate) const RECEIVE: usize = 32;
 
-/// The most settlements at once. RocketMQ answers for each, so each is a request of its own.
+/// Maximum number of concurrent settlements. Each is a separate request, because RocketMQ answers each one.
 pub(crate) const SETTLE: usize = 32;
 
-/// How long a pop waits for handlers that are about to be free: one for many costs the broker little more than one for
-/// few.
+/// How long a receive waits for more handlers to become free. Popping many messages costs the broker little more than
+/// popping few.
 const LINGER: Duration = Duration::from_millis(5);
 
-/// A pop in progress can't be called off, and a drain waits for it.
+/// Short, because a pop can't be cancelled and a shutdown waits for it.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(3);
 
-/// The broker's timer wheel holds a message back for three days at most (`timerMaxDelaySec`).
+/// The maximum delay of the broker's timer: three days (`timerMaxDelaySec`).
 pub(crate) const LONGEST_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 
-/// What a topic of that kind can do.
+/// The capabilities of a topic of this kind.
 #[must_use]
 pub const fn capabilities(kind: Kind) -> Capabilities {
     Capabilities {
@@ -29,18 +29,18 @@ pub const fn capabilities(kind: Kind) -> Capabilities {
         settle_batch: SETTLE,
         settle_linger: Duration::ZERO,
         receive_linger: LINGER,
-        longest_wait: LONGEST_WAIT,
-        longest_delay: LONGEST_DELAY,
+        max_wait: LONGEST_WAIT,
+        max_delay: LONGEST_DELAY,
         delay_counts_from_receive: false,
-        longest_lease: LONGEST_DELAY,
-        lease_setting: LeaseSetting::OnReceive,
-        undispatched_release_counts: true,
+        max_lease: LONGEST_DELAY,
+        // The broker counts an extension as a delivery.
+        extends_lease: false,
         counter: Counter::Approximate,
         count_advances: true,
         ordering: match kind {
             Kind::Normal => Ordering::None,
             Kind::Fifo => Ordering::Key,
         },
-        batch_may_hold_followers: matches!(kind, Kind::Fifo),
+        batch_may_share_key: matches!(kind, Kind::Fifo),
     }
 }

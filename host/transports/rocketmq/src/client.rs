@@ -20,22 +20,22 @@ use crate::{
     Timeouts, Tls, names,
 };
 
-/// The client's own threads. They only move bytes: what is decoded and handled is on the host's.
+/// The client's own threads only do I/O. Messages are decoded and handled on the host's threads.
 const THREADS: usize = 2;
 
-/// After it, what is left of the client is dropped.
+/// How long the client may take to shut down. Afterwards, the rest of it is dropped.
 const CLOSE: Duration = Duration::from_secs(3);
 
-/// The most handles that are kept for later requests. There are more only while more requests than that are made at once.
+/// Maximum number of idle handles. There are more handles only while more requests than this run concurrently.
 const IDLE: usize = 256;
 
-/// One client for the process; its handles share the connections to each server.
+/// The process has one client. Its handles share the connections to each server.
 const DOMAIN: u64 = 1;
 
-/// The connection to RocketMQ. A clone is the same connection.
+/// The connection to RocketMQ. Clones share it.
 ///
-/// The client lets one request at a time through a handle, also while it polls. So each request in progress has a
-/// handle of its own, and none waits behind a poll.
+/// A handle of the client allows only one request at a time, even while it polls. Each request therefore uses a
+/// separate handle, so that it doesn't wait for a poll.
 #[derive(Clone)]
 pub struct Rocketmq {
     client: Arc<Client>,
@@ -44,7 +44,7 @@ pub struct Rocketmq {
     pub(crate) clock: Arc<dyn Clock>,
 }
 
-/// The client's runtime, and the handles that nobody uses at the moment.
+/// The client's runtime and the idle handles.
 struct Client {
     owner: Mutex<Option<RuntimeOwner>>,
     runtime: Arc<ClientRuntime>,
@@ -63,10 +63,10 @@ impl fmt::Debug for Rocketmq {
 }
 
 impl Rocketmq {
-    /// Starts the client, with threads of its own. Calls neither name server nor broker.
+    /// Starts the client and its threads. Doesn't call name servers or brokers.
     ///
     /// # Errors
-    /// No name server is named, or the client can't be started.
+    /// There is no name server in the settings, or the client can't start.
     pub async fn connect(settings: RocketmqSettings) -> Result<Self, RocketmqError> {
         if settings.name_servers.is_empty() {
             return Err(RocketmqError::NoNameServer);
@@ -80,34 +80,35 @@ impl Rocketmq {
         Ok(Self { client: Arc::new(client), namespace: namespace.map(Into::into), timeouts, clock })
     }
 
-    /// Provisions a topic and a group as their specification says and gives them to read from.
+    /// Provisions a topic and a consumer group according to `spec`, and returns the source that reads them.
     ///
     /// # Errors
-    /// What is wrong or missing, each difference named; [`ProvisionError::is_retryable`] where RocketMQ is away.
+    /// The topic or the group is missing or differs from `spec`. [`ProvisionError::is_retryable`] if RocketMQ is
+    /// unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
         provision::source(self, &spec).await?;
         Ok(Arc::new(PopSource::new(self, &spec)))
     }
 
-    /// Provisions a topic as its specification says and gives it to publish to. Under `Assume` it need not be
-    /// there.
+    /// Provisions a topic according to `spec`, and returns the sink that publishes to it. With `Assume`, the topic may
+    /// be missing.
     ///
     /// # Errors
-    /// What is wrong or missing, each difference named; [`ProvisionError::is_retryable`] where RocketMQ is away.
+    /// The topic is missing or differs from `spec`. [`ProvisionError::is_retryable`] if RocketMQ is unavailable.
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         provision::sink(self, &spec).await?;
         Ok(Arc::new(TopicSink::new(self, &spec)))
     }
 
-    /// What the brokers say of the topic and the group for the findings.
+    /// Asks the brokers for the facts about a topic and its group that findings need.
     ///
     /// # Errors
-    /// The brokers can't be asked.
+    /// The topic is missing, or the brokers can't be asked.
     pub async fn facts(&self, spec: &SourceSpec) -> Result<GroupFacts, ProvisionError> {
         provision::facts(self, spec).await
     }
 
-    /// Ends the client, its connections and its threads, within 3 seconds. What is asked afterwards fails.
+    /// Stops the client, its connections and its threads within 3 seconds. Later calls fail.
     pub async fn close(&self) {
         let deadline = ShutdownDeadline::after(CLOSE);
         let idle = std::mem::take(&mut *self.client.idle());
@@ -116,19 +117,19 @@ impl Rocketmq {
         }
         let report = self.client.runtime.shutdown_until(deadline).await;
         if !report.is_healthy() {
-            tracing::debug!(report = %report.to_json(), "rocketmq's client did not end in time");
+            tracing::debug!(report = %report.to_json(), "client not closed in time");
         }
         let Some(owner) = self.client.take_owner() else { return };
         let _ = owner.shutdown_tasks_until(deadline).await;
         let _ = owner.shutdown_background();
     }
 
-    /// A topic or a group as it is on the wire.
+    /// The name of a topic or a group with its namespace.
     pub(crate) fn name(&self, name: &str) -> String {
         names::within(self.namespace.as_deref(), name)
     }
 
-    /// A handle for one request at a time.
+    /// Takes a handle for one request.
     pub(crate) fn lease(&self) -> Result<Leased, Fault> {
         let idle = self.client.idle().pop();
         let handle = match idle {
@@ -178,7 +179,7 @@ impl Client {
             return;
         }
         drop(idle);
-        // The client wants to be told of a handle's end, which takes a runtime.
+        // A handle must be shut down explicitly, which needs a runtime.
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move { handle.shutdown_owned().await });
         }
@@ -194,7 +195,7 @@ impl Client {
 }
 
 impl Drop for Client {
-    /// A connection that nobody closed takes its threads with it.
+    /// Stops the threads of a connection that wasn't closed.
     fn drop(&mut self) {
         if let Some(owner) = self.take_owner() {
             let _ = owner.shutdown_background();
@@ -202,7 +203,7 @@ impl Drop for Client {
     }
 }
 
-/// A handle that one request uses, and that goes back afterwards.
+/// A handle for one request. Returns to the idle handles when dropped.
 pub(crate) struct Leased {
     handle: Arc<ClientInstanceHandle>,
     client: Arc<Client>,
@@ -226,7 +227,7 @@ fn config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
     let mut config = ClientConfig::builder()
         .namesrv_addr(settings.name_servers.join(";"))
         .instance_name(format!("pumphouse-{}", std::process::id()))
-        // The broker's second port, which RocketMQ 5 no longer asks clients to use.
+        // RocketMQ 5 no longer wants clients to use the broker's second port.
         .enable_vip_channel(false)
         .enable_trace(false)
         .build()?;
@@ -253,7 +254,7 @@ fn hook(access: &Access) -> Arc<ClientRpcHook> {
     Arc::new(AclClientRPCHook::new(credentials))
 }
 
-/// The client takes the process's cryptography, and panics where there are two and none was named.
+/// The client uses the process's default crypto provider. It panics if two are compiled in and none is installed.
 fn ensure_crypto() {
     if rustls::crypto::CryptoProvider::get_default().is_none() {
         let _ = rustls::crypto::ring::default_provider().install_default();

@@ -1,17 +1,17 @@
-//! Which releases were sent and not answered.
+//! Remembers releases that were sent but not confirmed.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-/// The most that are remembered. A release that fails is rare, and is asked again within seconds.
+/// Failed releases are rare and are retried within seconds, so few have to be remembered.
 const MOST: usize = 1_024;
 
-/// The receipts of releases that were sent; the oldest are forgotten.
+/// The receipts of releases that were sent. Forgets the oldest ones if there are too many.
 #[derive(Default)]
 pub(crate) struct Doubts(Mutex<VecDeque<String>>);
 
 impl Doubts {
-    /// Takes note of one; false where it is there already.
+    /// Returns false if the receipt is already known.
     pub(crate) fn add(&self, receipt: &str) -> bool {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.iter().any(|it| it == receipt) {
@@ -24,10 +24,9 @@ impl Doubts {
         true
     }
 
-    /// Forgets one.
     pub(crate) fn remove(&self, receipt: &str) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // The last ones are those in progress.
+        // Search from the end, because requests in progress were added last.
         if let Some(at) = known.iter().rposition(|it| it == receipt) {
             known.remove(at);
         }

@@ -1,4 +1,4 @@
-//! The ways between the wire and a message, for fuzzing. Not for use.
+//! Entry points for fuzzing the conversion between RocketMQ's format and messages. Not a public API.
 
 use std::time::Duration;
 
@@ -9,26 +9,26 @@ use crate::incoming::Reading;
 use crate::outgoing::fit;
 use crate::{Kind, inflate, pop, receipt};
 
-/// An answer to a pop.
+/// A broker's answer to a pop.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Popped<'a> {
-    /// Where the queues began.
+    /// The first offset of each queue.
     pub starts: Option<&'a str>,
-    /// Which messages there are.
+    /// The offsets of the messages.
     pub offsets: Option<&'a str>,
-    /// How often each of an ordered topic was given before.
+    /// The delivery counts of a FIFO topic.
     pub counts: Option<&'a str>,
-    /// When, by the broker's clock.
+    /// The time of the pop, by the broker's clock.
     pub pop_time: u64,
-    /// Whether the topic is an ordered one.
+    /// Whether it's a FIFO topic.
     pub fifo: bool,
-    /// Whether it is a rejection destination.
+    /// Whether the source unpacks rejected copies.
     pub rejected: bool,
-    /// The messages.
+    /// The encoded messages.
     pub body: &'a [u8],
 }
 
-/// The deliveries of an answer.
+/// Decodes the deliveries in an answer.
 #[must_use]
 pub fn popped(answer: Popped<'_>) -> Vec<Delivery> {
     let reading = Reading { kind: kind(answer.fifo), rejected: answer.rejected };
@@ -45,19 +45,19 @@ pub fn popped(answer: Popped<'_>) -> Vec<Delivery> {
     pop::deliveries(header, "broker", lease, reading, Bytes::copy_from_slice(answer.body))
 }
 
-/// Whether a receipt is read as one.
+/// Whether the text is a valid receipt.
 #[must_use]
 pub fn is_receipt(text: &str) -> bool {
     receipt::Receipt::read(text).is_some()
 }
 
-/// How long a body becomes that its sender compressed; none where it can't be had.
+/// The length of the decompressed body. `None` if it can't be decompressed.
 #[must_use]
 pub fn inflated(body: &[u8], flags: i32) -> Option<usize> {
     inflate::inflate(Bytes::copy_from_slice(body), flags).ok().map(|body| body.len())
 }
 
-/// Whether a message can be made to fit a topic, ordered or not.
+/// Whether the message can be sent to a normal or a FIFO topic.
 #[must_use]
 pub fn fits(message: Outgoing, fifo: bool) -> bool {
     fit(message, kind(fifo), "id").is_ok()

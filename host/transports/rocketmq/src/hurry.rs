@@ -1,4 +1,4 @@
-//! The end of waits once somebody is in a hurry.
+//! Limits how long requests may take during a shutdown.
 
 use std::future::Future;
 use std::time::Duration;
@@ -8,19 +8,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::calls::Fault;
 
-/// How long a request is still waited for, beyond the time that it waits for messages itself. A broker answers within
-/// milliseconds of that.
+/// Additional time for an answer after the request's own wait. A broker normally needs only milliseconds.
 const MARGIN: Duration = Duration::from_secs(1);
 
-/// Whether somebody is in a hurry. It stays so.
+/// Whether the host is shutting down.
 ///
-/// The client does not tell of a connection that the other side closed: who waits for an answer on it waits until its
-/// own limit, which allows for a broker that is slow. A drain can't.
+/// The client doesn't notice when the server closes a connection, so a request on it waits until its time limit. That
+/// limit allows for slow brokers and is too long for a shutdown.
 #[derive(Debug, Default)]
 pub(crate) struct Hurry(CancellationToken);
 
 impl Hurry {
-    /// From now on nobody waits longer than needed.
     pub(crate) fn begin(&self) {
         self.0.cancel();
     }
@@ -29,9 +27,9 @@ impl Hurry {
         self.0.is_cancelled()
     }
 
-    /// Waits for a request that is to be answered by `due`. In a hurry, it is given up a second after that or, where
-    /// it is past already, a second from now. What an answer brings that comes still later lapses with its lease, as
-    /// does that of any pop whose answer is lost: a delivery more is counted, and no message is lost.
+    /// Waits for a request that should be answered by `due`. During a shutdown, gives up a second after `due`, or a
+    /// second from now if `due` has passed. If an answer with messages comes later, their leases end and they are
+    /// delivered again. No message is lost, but each gets one more delivery.
     pub(crate) async fn bound<T>(
         &self,
         due: Instant,
@@ -41,7 +39,7 @@ impl Hurry {
             self.0.cancelled().await;
             sleep_until(due.max(Instant::now()) + MARGIN).await;
         };
-        // An answer that is there goes before the limit. Whichever is dropped holds no message yet.
+        // Prefer an answer that has arrived over the time limit, because it may contain messages.
         tokio::select! {
             biased;
             answer = request => answer,
@@ -58,7 +56,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// How long a request without an answer is waited for that is due in 3 s, where the hurry begins after this.
+    /// How long `bound` waits for a request that is never answered and is due in 3 s. The shutdown starts after
+    /// `begins`.
     async fn waited(begins: Duration) -> Duration {
         let (hurry, begun) = (Hurry::default(), Instant::now());
         let request = hurry.bound(begun + 3 * SECOND, pending::<Result<(), Fault>>());
@@ -80,7 +79,7 @@ mod tests {
         }
     }
 
-    /// Without one, whoever makes the request bounds it.
+    /// The caller has to limit the request.
     #[tokio::test(start_paused = true)]
     async fn without_a_hurry_nothing_is_given_up() {
         let hurry = Hurry::default();
@@ -89,7 +88,6 @@ mod tests {
         assert!(!hurry.is_on());
     }
 
-    /// What is answered is handed over, however late it is.
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_is_there_is_not_lost() {
         let hurry = Hurry::default();

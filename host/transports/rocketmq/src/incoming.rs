@@ -1,4 +1,4 @@
-//! A message of RocketMQ as a delivery.
+//! Converts RocketMQ messages to deliveries.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use cheetah_string::CheetahString;
 use pumphouse_contract::copy::names as metadata;
 use pumphouse_contract::trace::{TRACEPARENT, TraceContext};
 use pumphouse_contract::{
-    Attempt, Counted, Delivery, HeaderValue, Headers, Lease, Message, Receipt, Timestamp,
+    BrokerCount, Delivery, HeaderValue, Headers, Lease, Message, Receipt, Timestamp,
 };
 use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
 use rocketmq_protocol::protocol::body::message_codec::DecodedMessageFrame as Frame;
@@ -20,42 +20,44 @@ use crate::{CONTENT_TYPE, Kind, names, packed};
 const FIRST_POP_TIME: &str = "1ST_POP_TIME";
 const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
 
-/// A message that holds several in its body, which only topics of batches have.
+/// The flags of a message that contains several messages. Only batch topics have them.
 const BATCH: i32 = MessageSysFlag::INNER_BATCH_FLAG | MessageSysFlag::NEED_UNWRAP_FLAG;
 
-/// How a source reads.
+/// How a source reads messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Reading {
     pub(crate) kind: Kind,
-    /// Whether what is packed in a rejected copy is unpacked (C-7).
+    /// Whether rejected copies are unpacked (C-7).
     pub(crate) rejected: bool,
 }
 
-/// The count of a message from its reconsume times, which are 0 on the first delivery; without allocating (C-6). A
-/// negative number says nothing.
+/// Converts RocketMQ's number of redeliveries, which starts at 0, to a delivery count. Doesn't allocate if the number
+/// is valid (C-6).
 #[must_use]
-pub fn counted(reconsume_times: i32) -> Counted {
-    Attempt::from_wire(i64::from(reconsume_times) + 1).map_or(Counted::Unreported, Counted::AtLeast)
+pub fn counted(reconsume_times: i32) -> BrokerCount {
+    if reconsume_times < 0 {
+        return BrokerCount::Unreadable(reconsume_times.to_string());
+    }
+    BrokerCount::approximate(i64::from(reconsume_times) + 1)
 }
 
-/// A message as it was popped.
+/// A popped message.
 pub(crate) struct Popped {
     pub(crate) frame: Frame,
-    /// By the message itself, or by the answer that brought it (FIFO).
-    pub(crate) reconsume_times: i32,
+    /// From the message itself. On a FIFO topic, from the answer if it has a count.
+    pub(crate) counted: BrokerCount,
     pub(crate) receipt: String,
 }
 
 impl Popped {
-    /// Makes the delivery of it.
     pub(crate) fn delivery(self, lease: Lease, reading: Reading) -> Delivery {
-        let Self { frame, reconsume_times, receipt } = self;
-        let first = self::first_received_at(&frame, reconsume_times, reading.kind);
+        let Self { frame, counted, receipt } = self;
+        let first = first_received_at(&frame, reading.kind);
         let (message, undecodable) = message(frame, reading);
         Delivery {
             message: Arc::new(message),
             undecodable,
-            counted: counted(reconsume_times),
+            broker_count: counted,
             first_received_at: first,
             lease,
             receipt: Receipt::from(receipt),
@@ -63,27 +65,27 @@ impl Popped {
     }
 }
 
-/// A delivery of what can't be read: its bytes are the body.
+/// A delivery for a message that can't be decoded. Its bytes become the body.
 pub(crate) fn unreadable(frame: Bytes, id: String, receipt: String, lease: Lease) -> Delivery {
     Delivery {
         message: Arc::new(Message { id, body: frame, ..Message::default() }),
         undecodable: Some("the message is not laid out as RocketMQ's are".to_owned()),
-        counted: Counted::Unreported,
+        broker_count: BrokerCount::Unreported,
         first_received_at: None,
         lease,
         receipt: Receipt::from(receipt),
     }
 }
 
-/// When a normal topic's message was first popped, or first given back: the broker writes it at the first redelivery,
-/// and never for a FIFO topic.
-fn first_received_at(frame: &Frame, reconsume_times: i32, kind: Kind) -> Option<Timestamp> {
+/// The broker writes this time at the first redelivery. It's the time of the first pop, or of the first release if
+/// there was one. Messages on FIFO topics don't have it.
+fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
     let text = frame.properties.get(FIRST_POP_TIME)?;
-    let written = kind == Kind::Normal && reconsume_times > 0;
+    let written = kind == Kind::Normal && frame.reconsume_times > 0;
     written.then(|| text.parse().ok()).flatten().map(Timestamp)
 }
 
-/// The message, and why its body is not what its sender gave.
+/// The message. If its body can't be decoded, the body stays as received, and the second value is the reason.
 fn message(frame: Frame, reading: Reading) -> (Message, Option<String>) {
     let id = id(&frame);
     let Frame { mut properties, body: received, sys_flag, born_timestamp, .. } = frame;
@@ -106,8 +108,8 @@ fn message(frame: Frame, reading: Reading) -> (Message, Option<String>) {
     (Message { id, headers, content_type, ordering_key, published_at, body }, undecodable)
 }
 
-/// The id that stays over redeliveries. Where its sender gave none, the place where this delivery of it is stored, as
-/// RocketMQ spells it: that of a normal topic is stored anew for each redelivery.
+/// The sender's id, which stays the same for all deliveries. Without one, uses the position in the broker's store, in
+/// RocketMQ's format. On a normal topic, that position changes with each redelivery.
 fn id(frame: &Frame) -> String {
     match frame.properties.get(names::ID) {
         Some(id) => id.to_string(),
@@ -123,7 +125,7 @@ fn offset_id(host: SocketAddr, offset: i64) -> String {
     }
 }
 
-/// Sorted by name, since RocketMQ keeps no order.
+/// Sorts the headers by name, because RocketMQ doesn't keep their order.
 fn headers(mut properties: HashMap<CheetahString, CheetahString>) -> Headers {
     properties
         .retain(|name, _| !names::is_system(name) && !metadata::COUNTERS.contains(&name.as_str()));
@@ -136,7 +138,7 @@ fn headers(mut properties: HashMap<CheetahString, CheetahString>) -> Headers {
     sorted.into_iter().collect()
 }
 
-/// Gives the trace context of RocketMQ's own clients its usual name, where the message has no other.
+/// Renames the trace context of RocketMQ's own clients to `traceparent`, if the message has none.
 fn rename_trace_context(properties: &mut HashMap<CheetahString, CheetahString>) {
     let theirs = properties.get(TRACE_CONTEXT).and_then(|text| TraceContext::parse(text));
     if theirs.is_none() || properties.contains_key(TRACEPARENT) {

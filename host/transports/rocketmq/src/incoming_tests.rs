@@ -31,29 +31,26 @@ pub(crate) fn frame(properties: &[(&str, &str)], body: &str) -> Frame {
 }
 
 fn read(frame: Frame, reconsume_times: i32, reading: Reading) -> Delivery {
-    Popped { frame, reconsume_times, receipt: "receipt".into() }.delivery(LEASE, reading)
+    let frame = Frame { reconsume_times, ..frame };
+    Popped { frame, counted: counted(reconsume_times), receipt: "receipt".into() }
+        .delivery(LEASE, reading)
 }
 
 const NORMAL: Reading = Reading { kind: Kind::Normal, rejected: false };
 
-/// C-2, C-3, C-6: reconsume times are the count; what is no number of deliveries is 0.
 #[test]
 fn c_6_reconsume_times_and_1_is_the_attempt() {
-    for (wire, presented, reported) in [
-        (0, 0, true),
-        (1, 1, true),
-        (16, 16, true),
-        (i32::MAX, 2_147_483_647, true),
-        (-1, 0, false),
-        (i32::MIN, 0, false),
-    ] {
+    for (wire, presented) in [(0, 0), (1, 1), (16, 16), (i32::MAX, 2_147_483_647)] {
         let counted = counted(wire);
         assert_eq!(counted.count(), Count(presented), "{wire}");
-        assert_eq!(matches!(counted, Counted::AtLeast(_)), reported, "{wire}");
+        assert!(matches!(counted, BrokerCount::Approximate(_)), "{wire}");
+    }
+    for odd in [-1, i32::MIN] {
+        assert_eq!(counted(odd), BrokerCount::Unreadable(odd.to_string()));
     }
 }
 
-/// C-6: a counter among the properties is neither read nor shown, nor is anything else of RocketMQ's.
+/// C-6: counters and RocketMQ's own properties aren't headers.
 #[test]
 fn c_6_the_broker_s_own_properties_are_no_headers() {
     let properties = [
@@ -82,11 +79,11 @@ fn c_6_the_broker_s_own_properties_are_no_headers() {
     assert_eq!(message.content_type.as_deref(), Some("text/plain"));
     assert_eq!(message.ordering_key.as_deref(), Some("group"));
     assert_eq!(message.published_at, Some(Timestamp(1_700_000_000_000)));
-    assert_eq!((got.counted.count(), got.undecodable), (Count(2), None));
+    assert_eq!((got.broker_count.count(), got.undecodable), (Count(2), None));
     assert_eq!(got.receipt, Receipt::from("receipt".to_owned()));
 }
 
-/// S-3: the broker writes the time of the first delivery of a normal topic's message, at its first redelivery.
+/// S-3: the broker writes the time of the first delivery when it redelivers a message of a normal topic.
 #[test]
 fn s_3_the_first_delivery_s_time_is_told_where_it_is_the_same_on_each() {
     let fifo = Reading { kind: Kind::Fifo, rejected: false };
@@ -126,20 +123,23 @@ fn a_trace_context_of_rocketmq_s_clients_gets_its_usual_name() {
     assert_eq!(both, [format!("TRACE_CONTEXT={CONTEXT}"), "traceparent=mine".to_owned()]);
 }
 
-/// FR-06: what can't be read is handed over as such, with its properties and the body as received.
+/// The delivery has the properties, and the body as received.
 #[test]
-fn fr_06_a_body_that_can_t_be_read_is_undecodable() {
+fn a_body_that_can_t_be_read_is_undecodable() {
     let compressed = MessageSysFlag::COMPRESSED_FLAG | MessageSysFlag::COMPRESSION_ZLIB_TYPE;
     for sys_flag in [compressed, BATCH] {
         let frame = Frame { sys_flag, ..frame(&[("UNIQ_KEY", "the-id"), ("a", "1")], "nonsense") };
         let got = read(frame, 1, NORMAL);
         assert!(got.undecodable.is_some(), "{sys_flag}");
         assert_eq!((&*got.message.id, &*got.message.body), ("the-id", b"nonsense".as_slice()));
-        assert_eq!((got.message.headers.text("a"), got.counted.count()), (Some("1"), Count(1)));
+        assert_eq!(
+            (got.message.headers.text("a"), got.broker_count.count()),
+            (Some("1"), Count(1))
+        );
     }
 }
 
-/// C-7: what is packed in a rejected copy is unpacked where copies are known, and else an ordinary header.
+/// C-7: other sources keep the packed property as a normal header.
 #[test]
 fn c_7_a_copy_is_unpacked_where_copies_are_known() {
     let properties = [

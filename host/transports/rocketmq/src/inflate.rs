@@ -1,21 +1,21 @@
-//! Bodies that their sender's client compressed, as it does with large ones.
+//! Decompresses message bodies. RocketMQ's clients compress large ones.
 
 use std::io::{self, Read};
 
 use bytes::Bytes;
 use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
 
-/// The most bytes that a body may become. RocketMQ's own clients send 4 MiB unless they are told otherwise; a body of
-/// nothing but zeros becomes a thousand times as long.
+/// Maximum length of a decompressed body. RocketMQ's clients send up to 4 MiB by default, but a body of zeros can grow
+/// a thousandfold.
 const MOST: usize = 64 * 1024 * 1024;
 
-/// The same as a power of two, for the window of zstd.
+/// [`MOST`] as a power of two, for zstd's window.
 const WINDOW_LOG: u32 = 26;
 
-/// The body as it was before it was compressed; the same one where it was not.
+/// Returns the decompressed body, or the same one if it isn't compressed.
 ///
 /// # Errors
-/// Says why it can't be had.
+/// Why the body can't be decompressed.
 pub(crate) fn inflate(body: Bytes, sys_flag: i32) -> Result<Bytes, String> {
     if sys_flag & MessageSysFlag::COMPRESSED_FLAG == 0 {
         return Ok(body);
@@ -24,7 +24,7 @@ pub(crate) fn inflate(body: Bytes, sys_flag: i32) -> Result<Bytes, String> {
     let result = match way {
         1 => read(lz4_flex::frame::FrameDecoder::new(body.as_ref())),
         2 => zstd(&body),
-        // Clients of before 5.0 name none.
+        // Clients before 5.0 don't name the algorithm.
         0 | 3 => read(flate2::read::ZlibDecoder::new(body.as_ref())),
         other => return Err(format!("the body is compressed in an unknown way ({other})")),
     };
@@ -84,14 +84,14 @@ mod tests {
     }
 
     #[test]
-    fn fr_06_what_can_t_be_decompressed_is_told() {
+    fn what_can_t_be_decompressed_is_told() {
         for way in 0..8 {
             let error = inflate(Bytes::from_static(b"nonsense"), COMPRESSED | way << 8);
             assert!(error.expect_err("nonsense").starts_with("the body"), "{way}");
         }
     }
 
-    /// A small body can't fill the memory.
+    /// A small body must not exhaust the memory.
     #[test]
     fn a_body_that_becomes_too_long_is_not_read_to_its_end() {
         let bomb = zlib(&vec![0; MOST + 1]);

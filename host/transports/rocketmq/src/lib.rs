@@ -1,14 +1,14 @@
-//! Apache RocketMQ 5: normal topics and FIFO topics, received by POP.
+//! Reads and writes normal and FIFO topics of Apache RocketMQ 5, with its POP protocol.
 //!
-//! [`Rocketmq`] is the connection; it makes the [`Source`](pumphouse_contract::ports::Source) of a topic and a
-//! consumer group, and the [`Sink`](pumphouse_contract::ports::Sink) of a topic, after making or checking them as
-//! [`Provision`] says. Nothing here retries a settlement or a publish: the pump does. Every call is bounded by
-//! [`Timeouts`].
+//! [`Rocketmq`] is the connection. It creates the [`Source`](pumphouse_contract::ports::Source) for a topic and a
+//! consumer group, and the [`Sink`](pumphouse_contract::ports::Sink) for a topic. [`Provision`] says whether it creates
+//! or checks them first. The pump retries settlements and publishes, this crate doesn't. [`Timeouts`] limit all calls.
 //!
-//! - The delivery count is the broker's reconsume times; the attempt is that number and 1.
-//! - A lease is the pop's invisible time. It is never renewed: RocketMQ counts a renewal as a delivery.
-//! - A deferral is a change of the invisible time.
+//! - The delivery count is the broker's number of redeliveries plus one.
+//! - A lease is the pop's invisible time. It's never extended, because RocketMQ counts an extension as a delivery.
+//! - A deferral changes the invisible time.
 
+mod attempts;
 mod calls;
 mod capabilities;
 mod client;
@@ -36,40 +36,41 @@ mod source;
 mod spec;
 
 pub use capabilities::capabilities;
-pub use client::Rocketmq;
-pub use error::{ProvisionError, RocketmqError};
-pub use incoming::counted;
-pub use settings::{Access, RocketmqSettings, Timeouts, Tls};
-pub use spec::{GroupFacts, Kind, Provision, SinkSpec, SourceSpec};
+pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
-/// The property that holds the media type of the body.
+pub use client::Rocketmq;
+pub use error::RocketmqError;
+pub use incoming::counted;
+pub use settings::{Access, RocketmqSettings, Tls};
+pub use spec::{GroupFacts, Kind, SinkSpec, SourceSpec};
+
+/// The property for the media type of the body.
 pub const CONTENT_TYPE: &str = "content-type";
 
-/// The property that says that the message has a body of no byte, with the value `empty`. RocketMQ takes no such
-/// message; it is sent with one space as its body, which is taken off on receive.
+/// The property that marks an empty body, with the value `empty`. RocketMQ doesn't accept empty bodies, so the message
+/// is sent with a space as its body. The source removes it.
 pub const ENCODING: &str = "pumphouse-encoding";
 
-/// The property that holds, as JSON, what of a rejected copy can't be a property of RocketMQ.
+/// The property with the parts of a rejected copy that RocketMQ can't store as properties, as JSON.
 ///
-/// The properties of a message have at most 32,767 bytes, of which 1,024 are left for what the broker adds. They are
-/// texts without the characters U+0001 and U+0002; empty ones are dropped; some names are RocketMQ's own. A copy is
-/// made to fit, in this order:
+/// The properties of a message have at most 32,767 bytes together. 1,024 of them are reserved for the broker's own
+/// properties. Properties are texts without the characters U+0001 and U+0002. RocketMQ drops empty ones and reserves
+/// some names. A copy is therefore changed in these steps:
 ///
-/// 1. Left out: the counters that brokers write into headers, as on every transport. Empty metadata, which a source
-///    that knows copies puts in again. What RocketMQ itself wrote to route, delay and trace the original (`POP_CK`,
-///    `DELAY`, `REAL_TOPIC`, …) is not a header of it, and so not of the copy.
-/// 2. Shortened on a character's border and ended in `…`: the metadata to 1,024 bytes each; the description to
-///    15,871, and to 1,024 where the headers need the room. The metadata are properties of their own; U+0001 and
-///    U+0002 in them become U+FFFD.
-/// 3. Encoded, as `["name", "String" | "Number" | "Binary", "text or base64"]` in the list `headers`: what has no
-///    name or no value, has a name of RocketMQ's or of ours or one that is there already, has U+0001 or U+0002, or
-///    is of bytes. A number is a property with its name in the list `numbers`. A message group of more than 1,024
-///    bytes or with U+0001 or U+0002 is hashed, and kept whole as `orderingKey`; that is empty where the original
-///    had none and the copy for a FIFO topic needs one, which is the original's id.
-/// 4. Where the properties are too many, the largest are encoded, too; `KEYS`, `TAGS`, `content-type`, `type`,
-///    `traceparent` and `tracestate` last. The JSON then stands behind the body, and the property says
-///    `{"behindBody": n}`, with its length in bytes.
+/// 1. Some parts are omitted: delivery counters of other brokers, and empty metadata. A source that reads rejected
+///    copies adds the empty metadata again. The properties with which RocketMQ routed, delayed and traced the original
+///    (`POP_CK`, `DELAY`, `REAL_TOPIC`, …) aren't headers, so the copy doesn't have them.
+/// 2. Long metadata is shortened and ends with `…`: the description has at most 4,096 bytes, each other text 1,024.
+///    U+0001 and U+0002 become U+FFFD.
+/// 3. Some headers are packed into the list `headers`, as `["name", "String" | "Number" | "Binary", "text or base64"]`:
+///    binary ones, empty ones, those with U+0001 or U+0002, and those without a name or with a reserved or repeated
+///    name. Numbers that aren't packed are properties, and the list `numbers` has their names. A message group that has
+///    U+0001 or U+0002 or more than 1,024 bytes is replaced by its hash, and `orderingKey` has the original. On a FIFO
+///    topic, the copy of a message without a group gets the original's id as its group, and `orderingKey` is empty.
+/// 4. If the properties are still too large, the largest headers are packed as well. `KEYS`, `TAGS`, `content-type`,
+///    `type`, `traceparent` and `tracestate` are packed last. The JSON then follows the body, and the property is
+///    `{"behindBody": n}` with its length in bytes.
 ///
-/// A source that knows rejected copies (C-7) undoes all of it but what was shortened, replaced or left out. A
-/// message that is no copy is sent as it is or refused, a number as its text.
+/// A source that reads rejected copies (C-7) restores everything that wasn't shortened, replaced or omitted. Other
+/// messages are never packed: they are sent unchanged or refused. Their numbers are sent as texts.
 pub const PACKED: &str = "pumphouse";

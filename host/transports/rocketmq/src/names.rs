@@ -1,17 +1,17 @@
-//! Names on the wire: of topics and groups, and of the properties that RocketMQ keeps for itself.
+//! Names of topics, groups and RocketMQ's own properties.
 
-/// The words by which a message is looked for.
+/// Keywords for finding a message.
 pub(crate) const KEYS: &str = "KEYS";
-/// What subscriptions choose by.
+/// Subscriptions can filter by tag.
 pub(crate) const TAGS: &str = "TAGS";
 /// The message group.
 pub(crate) const GROUP: &str = "__SHARDINGKEY";
-/// The id that its sender gave the message, which stays over redeliveries.
+/// The id from the sender's client. It stays the same for all deliveries.
 pub(crate) const ID: &str = "UNIQ_KEY";
 
-/// What RocketMQ and its clients write to route, delay, count and trace a message. On what is received none of it is a
-/// header. A header of that name, of another transport, is none of these on a copy: a delay would delay the copy, and a
-/// receipt would mislead.
+/// Properties with which RocketMQ and its clients route, delay, count and trace a message. They aren't headers of a
+/// received message. If an original from another transport has a header with such a name, its copy can't have it as a
+/// property, because RocketMQ would act on it. For example, it would delay the copy.
 pub(crate) const SYSTEM: [&str; 60] = [
     GROUP,
     ID,
@@ -75,8 +75,9 @@ pub(crate) const SYSTEM: [&str; 60] = [
     "__STARTDELIVERTIME",
 ];
 
-/// What RocketMQ lets nobody set, and a sender's client or the broker's own dead-lettering does. They are headers
-/// of what is received (C-11, C-15); what RocketMQ would do on seeing them, a copy must not cause.
+/// Other properties that RocketMQ reserves. Senders' clients and the broker's own dead-lettering set them, so they are
+/// headers of a received message (C-11, C-15). A copy can't have them as properties, because RocketMQ would act on
+/// them.
 const RESERVED: [&str; 14] = [
     "BUYER_ID",
     "CORRELATION_ID",
@@ -94,10 +95,10 @@ const RESERVED: [&str; 14] = [
     "__transactionId__",
 ];
 
-/// Properties of names that begin so are not stored.
+/// The broker doesn't store properties with this prefix.
 const TRANSIENT: &str = "__RMQ.TRANSIENT.";
 
-/// A topic or a group in its namespace.
+/// Adds the namespace to the name of a topic or a group.
 pub(crate) fn within(namespace: Option<&str>, name: &str) -> String {
     match namespace {
         Some(namespace) => format!("{namespace}%{name}"),
@@ -105,12 +106,12 @@ pub(crate) fn within(namespace: Option<&str>, name: &str) -> String {
     }
 }
 
-/// Whether a property is RocketMQ's own, and no header of the message.
+/// Whether this is one of RocketMQ's own properties and not a header.
 pub(crate) fn is_system(property: &str) -> bool {
     SYSTEM.contains(&property) || property.starts_with(TRANSIENT)
 }
 
-/// Whether a property of that name can't be set by a sender.
+/// Whether senders can't set this property.
 pub(crate) fn is_reserved(property: &str) -> bool {
     is_system(property) || RESERVED.contains(&property)
 }
@@ -125,7 +126,7 @@ mod tests {
         assert_eq!(within(Some("acme"), "orders"), "acme%orders");
     }
 
-    /// Everything that RocketMQ's own client refuses as a sender's property, but keys and tags, which are headers.
+    /// Compares with the list in RocketMQ's own client. Keys and tags are on it, but are headers here.
     #[test]
     fn what_rocketmq_reserves_is_reserved() {
         let theirs = &*rocketmq_model::common::message::STRING_HASH_SET;

@@ -1,49 +1,47 @@
-//! A message as RocketMQ takes it: texts as properties, 32 kB of them in all, and a body.
+//! Converts messages to RocketMQ's format: a body, and up to 32 kB of properties, which are texts.
 
 use bytes::{Bytes, BytesMut};
 use pumphouse_contract::copy::{names as metadata, shorten};
 use pumphouse_contract::packed::behind;
-use pumphouse_contract::{HeaderValue, Outgoing, Packed, Stamp};
+use pumphouse_contract::{HeaderValue, Outgoing, Packed, RejectionMetadata};
 use sha2::{Digest, Sha256};
 
 use crate::names::{self, GROUP};
 use crate::packed::{EMPTY, EMPTY_BODY};
 use crate::{CONTENT_TYPE, ENCODING, Kind, PACKED};
 
-/// The most bytes of a message's properties: what RocketMQ's store takes (32,767), less what it adds to them by and
-/// by. A message that has no room for the time of its first pop would never be delivered again.
+/// Maximum size of a message's properties. RocketMQ stores up to 32,767 bytes, but adds more properties later.
+/// Without room for the time of the first pop, it would never redeliver the message.
 pub(crate) const MOST: usize = i16::MAX as usize - 1_024;
 
-/// The most bytes of a body. The broker's own limit is its configuration's (4 MiB); beyond a frame of 16 MiB it cuts
-/// the connection, which all requests share.
+/// Maximum length of a body. The broker has a lower limit, 4 MiB by default. If a frame exceeds 16 MiB, the broker
+/// closes the connection, which all requests share.
 pub(crate) const MOST_BODY: usize = 16 * 1024 * 1024 - 512 * 1024;
 
-/// The longest metadata, and what is always left of the description, in bytes.
-const LONGEST_METADATA: usize = 1_024;
+/// Maximum length of the description in bytes. Leaves room for the headers.
+const MAX_DESCRIPTION: usize = 4_096;
 
-/// The longest message group, in bytes.
+/// Maximum length of a message group in bytes.
 const LONGEST_GROUP: usize = 1_024;
 
-/// What parts a property's name from its value, and one property from the next.
+/// They separate a property's name from its value, and one property from the next.
 const SEPARATORS: [char; 2] = ['\u{1}', '\u{2}'];
 
-/// What other programs look at first stays a property of its own as long as anything else can be packed.
+/// These headers are packed last, because other programs use them.
 const KEPT: [&str; 6] =
     [names::KEYS, names::TAGS, CONTENT_TYPE, "type", "traceparent", "tracestate"];
 
-/// A message ready to be sent.
+/// A message in RocketMQ's format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Wire {
     pub(crate) body: Bytes,
     pub(crate) properties: Vec<Property>,
-    /// Among the properties, too.
+    /// The message group. It's also one of the properties.
     pub(crate) group: Option<String>,
 }
 
-/// A name and its value.
 type Property = (String, String);
 
-/// A header on its way.
 type Header = (String, HeaderValue);
 
 impl Wire {
@@ -55,7 +53,7 @@ impl Wire {
         wire
     }
 
-    /// The properties as one text.
+    /// The properties in RocketMQ's text format.
     pub(crate) fn text(&self) -> String {
         let mut text = String::with_capacity(size(&self.properties));
         for (name, value) in &self.properties {
@@ -65,7 +63,6 @@ impl Wire {
     }
 }
 
-/// How many bytes properties take.
 fn size(properties: &[Property]) -> usize {
     properties.iter().map(|(name, value)| property_size(name, value)).sum()
 }
@@ -74,23 +71,26 @@ fn property_size(name: &str, value: &str) -> usize {
     name.len() + value.len() + SEPARATORS.len()
 }
 
-/// Makes a message fit. `id` becomes the message's own; it stands for the group of a copy for an ordered topic that
-/// has none, and of an ordinary message for such a topic.
+/// Converts a message to RocketMQ's format. On a FIFO topic, `id` becomes the message group if the message has none.
+/// Copies with metadata use the original's id instead.
 ///
 /// # Errors
-/// Says what can't be made to fit.
+/// Why RocketMQ can't store the message.
 pub(crate) fn fit(message: Outgoing, kind: Kind, id: &str) -> Result<Wire, String> {
-    let Outgoing { headers, content_type, ordering_key, body, stamp, .. } = message;
+    let is_bare_copy = message.is_bare_copy();
+    let Outgoing { headers, content_type, ordering_key, body, rejection, .. } = message;
     let content_type = content_type.map(|it| (CONTENT_TYPE.to_owned(), HeaderValue::Text(it)));
     let headers = headers.iter().map(|(name, value)| (name.to_owned(), value.clone()));
     let own = content_type.into_iter().chain(headers);
     let group = ordering_key.filter(|key| !key.is_empty());
-    let wire = match stamp {
-        None => {
-            let group = group.or_else(|| (kind == Kind::Fifo).then(|| id.to_owned()));
-            ordinary(own, group, body)?
+    let wire = match rejection {
+        Some(rejection) if !is_bare_copy => {
+            copy(own.collect(), Group::new(group, kind, &rejection), body, &rejection)
         }
-        Some(stamp) => copy(own.collect(), Group::new(group, kind, &stamp), body, &stamp),
+        _ => {
+            let group = group.or_else(|| (kind == Kind::Fifo).then(|| id.to_owned()));
+            ordinary(own, group, body, is_bare_copy)?
+        }
     };
     let Wire { body, .. } = &wire;
     if body.len() > MOST_BODY {
@@ -100,11 +100,13 @@ pub(crate) fn fit(message: Outgoing, kind: Kind, id: &str) -> Result<Wire, Strin
     Ok(wire)
 }
 
-/// A message without metadata goes as it is or not at all: nobody would undo what is packed.
+/// Converts a message without metadata. Nothing is packed, because no receiver would unpack it. The exception is a copy
+/// that already has a packed property from an earlier rejection.
 fn ordinary(
     own: impl Iterator<Item = Header>,
     group: Option<String>,
     body: Bytes,
+    is_copy: bool,
 ) -> Result<Wire, String> {
     if group.as_deref().is_some_and(|group| group.contains(SEPARATORS)) {
         return Err("its ordering key has a control character 1 or 2, which part properties".into());
@@ -112,8 +114,13 @@ fn ordinary(
     let mut properties: Vec<Property> = Vec::new();
     for (name, value) in own {
         let taken = properties.iter().any(|(other, _)| *other == name);
-        let text = text(&name, value, taken);
-        let text = text.map_err(|(_, why)| format!("header {name:?}: {why}"))?;
+        let text = match value {
+            HeaderValue::Text(text) if is_copy && !taken && name == PACKED => text,
+            value => {
+                let text = text(&name, value, taken);
+                text.map_err(|(_, why)| format!("header {name:?}: {why}"))?
+            }
+        };
         properties.push((name, text));
     }
     let body = if body.is_empty() {
@@ -130,7 +137,7 @@ fn ordinary(
     Ok(wire)
 }
 
-/// The text of a property of that name; the value again, and why, where there can be none.
+/// The header's value as the text of a property. If that's impossible, returns the value and the reason.
 fn text(
     name: &str,
     value: HeaderValue,
@@ -155,19 +162,18 @@ fn text(
     }
 }
 
-/// The message group of a copy.
 struct Group {
-    /// On the wire.
+    /// The group that RocketMQ gets.
     wire: Option<String>,
-    /// The original's, where it is another.
+    /// The original's group, if it's different. Empty if the original had none.
     packed: Option<String>,
 }
 
 impl Group {
-    fn new(original: Option<String>, kind: Kind, stamp: &Stamp) -> Self {
+    fn new(original: Option<String>, kind: Kind, rejection: &RejectionMetadata) -> Self {
         let Some(original) = original else {
             let ordered = kind == Kind::Fifo;
-            let wire = ordered.then(|| identifier(&stamp.original_message_id));
+            let wire = ordered.then(|| identifier(&rejection.original_message_id));
             return Self { packed: wire.as_ref().map(|_| String::new()), wire };
         };
         let wire = identifier(&original);
@@ -176,7 +182,7 @@ impl Group {
     }
 }
 
-/// The text itself where it can be a message group, else its hash.
+/// The text itself if it can be a message group, otherwise its hash.
 fn identifier(text: &str) -> String {
     if (1..=LONGEST_GROUP).contains(&text.len()) && !text.contains(SEPARATORS) {
         return text.to_owned();
@@ -184,46 +190,26 @@ fn identifier(text: &str) -> String {
     Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn copy(own: Vec<Header>, group: Group, body: Bytes, stamp: &Stamp) -> Wire {
-    let mut properties = pairs(stamp);
+fn copy(own: Vec<Header>, group: Group, body: Bytes, rejection: &RejectionMetadata) -> Wire {
+    let mut properties = pairs(rejection);
     if body.is_empty() {
         properties.push((ENCODING.to_owned(), EMPTY.to_owned()));
     }
     let fixed =
         size(&properties) + group.wire.as_deref().map_or(0, |group| property_size(GROUP, group));
     let mut sorted = Sorted::new(own, group.packed);
-    // The description gives way before a header does.
-    let excess = (fixed + sorted.size()).saturating_sub(MOST);
-    let cut = shorten_description(&mut properties, excess);
-    let behind_body = sorted.arrange(MOST.saturating_sub(fixed - cut));
+    let behind_body = sorted.arrange(MOST.saturating_sub(fixed));
     properties.extend(sorted.properties());
     let body = if body.is_empty() { Bytes::from_static(EMPTY_BODY.as_bytes()) } else { body };
     let body = behind_body.map_or(body.clone(), |text| joined(&body, &text));
     Wire::new(body, properties, group.wire)
 }
 
-/// The metadata as properties. What is empty can be none, and is put in again by who knows copies.
-fn pairs(stamp: &Stamp) -> Vec<Property> {
-    let whole = |name: &str, value: String| {
-        let most = if name == metadata::REJECTION_MESSAGE { MOST / 2 } else { LONGEST_METADATA };
-        shorten(&value.replace(SEPARATORS, "\u{fffd}"), most)
-    };
-    let pairs = stamp.pairs().map(|(name, value)| (name.to_owned(), whole(name, value)));
-    pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect()
-}
-
-/// Shortens the description by so many bytes where it has them; gives how many it was.
-fn shorten_description(properties: &mut [Property], excess: usize) -> usize {
-    let mut cut = 0;
-    for (name, value) in properties {
-        let most = value.len().saturating_sub(excess).max(LONGEST_METADATA);
-        if name == metadata::REJECTION_MESSAGE && most < value.len() {
-            let short = shorten(value, most);
-            cut = value.len() - short.len();
-            *value = short;
-        }
-    }
-    cut
+/// The metadata as properties. Empty ones are omitted, because RocketMQ drops them. Sources that read rejected copies
+/// add them again.
+fn pairs(rejection: &RejectionMetadata) -> Vec<Property> {
+    let pairs = rejection.pairs().into_iter().filter(|(_, value)| !value.is_empty());
+    pairs.map(|(name, value)| (name.to_owned(), shorten(&value, MAX_DESCRIPTION))).collect()
 }
 
 fn joined(body: &Bytes, text: &str) -> Bytes {
@@ -233,12 +219,12 @@ fn joined(body: &Bytes, text: &str) -> Bytes {
     whole.freeze()
 }
 
-/// The headers of a copy: those that can be properties, what is packed last coming first, and those that can't.
+/// The headers of a copy.
 struct Sorted {
-    /// With whether it is a number.
+    /// Headers that can be properties: name, value, and whether it's a number. The last one is packed first.
     placed: Vec<(String, String, bool)>,
     packed: Packed,
-    /// The property of what is packed.
+    /// The value of the property [`PACKED`].
     property: Option<String>,
 }
 
@@ -252,7 +238,7 @@ impl Sorted {
             }
             sorted.add(name, value);
         }
-        // The largest is packed first: then the fewest are.
+        // Put the largest headers last. They are packed first, so that few have to be.
         sorted.placed.sort_by_key(|(name, value, _)| {
             (!KEPT.contains(&name.as_str()), name.len() + value.len())
         });
@@ -269,7 +255,7 @@ impl Sorted {
         }
     }
 
-    /// What is packed; none where nothing is.
+    /// The packed parts as JSON. `None` if there are none.
     fn text(&mut self) -> Option<String> {
         let numbers = self.placed.iter().filter(|(.., number)| *number);
         self.packed.numbers = numbers.map(|(name, ..)| name.clone()).collect();
@@ -282,12 +268,12 @@ impl Sorted {
         placed.sum::<usize>() + property
     }
 
-    /// Makes the properties fit in so many bytes; gives what then stands behind the body.
+    /// Packs headers until the properties fit into `room` bytes. Returns the JSON that has to follow the body, if any.
     fn arrange(&mut self, room: usize) -> Option<String> {
         if self.size() <= room {
             return None;
         }
-        // The longest that it gets.
+        // Reserve room for the longest possible value.
         self.property = Some(behind(usize::MAX));
         while self.size() > room {
             let Some((name, text, number)) = self.placed.pop() else { break };

@@ -6,8 +6,8 @@ use crate::packed;
 
 pub(crate) const MESSAGE_ID: &str = "7F000001000100000000000000000001";
 
-pub(crate) fn stamp() -> Stamp {
-    Stamp {
+pub(crate) fn rejection() -> RejectionMetadata {
+    RejectionMetadata {
         original_topic: "orders".into(),
         original_message_type: "order".into(),
         reason: Reason::DeliveryError,
@@ -16,6 +16,7 @@ pub(crate) fn stamp() -> Stamp {
         original_message_id: "m-1".into(),
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
+        kept: 8,
     }
 }
 
@@ -26,7 +27,7 @@ pub(crate) fn copy_of(headers: Headers, body: &'static [u8]) -> Outgoing {
         ordering_key: Some("key".into()),
         deduplication_id: Some("orders/m-1/DeliveryError".into()),
         body: Bytes::from_static(body),
-        stamp: Some(stamp()),
+        rejection: Some(rejection()),
     }
 }
 
@@ -38,8 +39,8 @@ fn normal(message: Outgoing) -> Result<Wire, String> {
     fit(message, Kind::Normal, MESSAGE_ID)
 }
 
-/// What RocketMQ keeps of properties: by `MessageDecoder.string2messageProperties`, which drops what is empty, and
-/// keeps the last of a name.
+/// The properties that RocketMQ stores. Like `MessageDecoder.string2messageProperties`, drops empty ones and keeps the
+/// last one of each name.
 pub(crate) fn stored(text: &str) -> Vec<Property> {
     let mut kept: Vec<Property> = Vec::new();
     for part in text.split('\u{2}') {
@@ -52,7 +53,7 @@ pub(crate) fn stored(text: &str) -> Vec<Property> {
     kept
 }
 
-/// A message that RocketMQ keeps as it was sent.
+/// Checks that RocketMQ stores the message unchanged.
 fn is_taken(wire: &Wire) -> Result<(), String> {
     let text = wire.text();
     let reserved = wire.properties.iter().find(|(n, _)| n != GROUP && names::is_reserved(n));
@@ -65,7 +66,7 @@ fn is_taken(wire: &Wire) -> Result<(), String> {
     }
 }
 
-/// What a source that knows copies makes of it.
+/// The message that a source for rejected copies returns.
 pub(crate) fn received(wire: &Wire) -> Outgoing {
     let stored = stored(&wire.text());
     let plain = stored.iter().filter(|(name, _)| !names::is_system(name)).cloned();
@@ -80,14 +81,13 @@ fn property<'a>(wire: &'a Wire, name: &str) -> Option<&'a str> {
     wire.properties.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
 }
 
-/// C-11: the metadata are plain properties, whatever else there is.
 #[test]
 fn c_11_the_metadata_are_properties_of_their_own() {
     let headers: Headers =
         [("KEYS", "o-1 o-2"), ("TAGS", "paid"), ("own", "x")].into_iter().collect();
     let wire = normal(copy_of(headers, b"body")).expect("it fits");
     is_taken(&wire).expect("taken");
-    for (name, value) in stamp().pairs() {
+    for (name, value) in rejection().pairs() {
         assert_eq!(property(&wire, name), Some(value.as_str()), "{name}");
     }
     let own = ["KEYS", "TAGS", "own", "content-type", GROUP].map(|name| property(&wire, name));
@@ -124,8 +124,7 @@ fn c_11_a_header_that_can_be_no_property_is_packed_and_undone() {
     assert_eq!((&read.body[..], read.ordering_key.as_deref()), (&b"body"[..], Some("key")));
 }
 
-/// C-11: a header of another transport with a name of RocketMQ's is none of RocketMQ's properties on the copy, which
-/// would delay it or settle with it; who knows copies finds it again. A counter travels nowhere.
+/// C-11: RocketMQ would act on these properties, for example delay the copy. Counters are dropped.
 #[test]
 fn c_11_a_header_with_a_name_of_rocketmqs_is_packed_and_undone() {
     let system = names::SYSTEM.into_iter().chain(["__RMQ.TRANSIENT.X", "BUYER_ID", "TTL"]);
@@ -137,7 +136,7 @@ fn c_11_a_header_with_a_name_of_rocketmqs_is_packed_and_undone() {
     }
     let wire = normal(copy_of(headers, b"body")).expect("it fits");
     is_taken(&wire).expect("taken");
-    // The metadata, the content type, the group, and what is packed.
+    // The metadata, the content type, the group and the packed headers.
     assert_eq!((wire.properties.len(), &wire.body[..]), (8 + 3, &b"body"[..]));
     assert_eq!(property(&wire, "deliveryCount"), Some("3"));
     let read = received(&wire);
@@ -149,31 +148,41 @@ fn c_11_a_header_with_a_name_of_rocketmqs_is_packed_and_undone() {
     assert_eq!(read.ordering_key.as_deref(), Some("key"), "the header is no group");
 }
 
-/// C-11: the description gives way before a header does.
+/// C-11: a long description must leave room for the headers.
 #[test]
-fn c_11_the_description_gives_way_to_the_headers() {
-    let sized = |size: usize| {
-        let headers = [("large", "v".repeat(size))].into_iter().collect();
-        let stamp = Stamp { message: "ä".repeat(7_000), ..stamp() };
-        let wire = normal(Outgoing { stamp: Some(stamp), ..copy_of(headers, b"body") });
-        let wire = wire.expect("it fits");
-        is_taken(&wire).expect("taken");
-        wire
-    };
-    let description = |wire: &Wire| property(wire, metadata::REJECTION_MESSAGE).map(str::len);
-    assert_eq!(description(&sized(10_000)), Some(14_000));
-    let shortened = sized(25_000);
-    let length = description(&shortened).expect("a description");
-    assert!((5_000..7_000).contains(&length), "{length}");
-    assert!(property(&shortened, metadata::REJECTION_MESSAGE).expect("one").ends_with("ä…"));
-    assert_eq!(shortened.body, "body");
-    let shortest = sized(31_000);
-    assert!(description(&shortest).is_some_and(|length| length <= LONGEST_METADATA));
-    assert!(shortest.body.starts_with(b"body{"));
-    assert_eq!(received(&shortest).body, "body");
+fn c_11_a_long_description_is_shortened() {
+    let headers = [("large", "v".repeat(25_000))].into_iter().collect();
+    let rejection = RejectionMetadata { message: "ä".repeat(7_000), ..rejection() };
+    let wire = normal(Outgoing { rejection: Some(rejection), ..copy_of(headers, b"body") });
+    let wire = wire.expect("it fits");
+    is_taken(&wire).expect("taken");
+    let description = property(&wire, metadata::REJECTION_MESSAGE).expect("a description");
+    assert!(description.len() > 4_000 && description.ends_with("ä…"), "{}", description.len());
+    assert_eq!(wire.body, "body");
 }
 
-/// C-11: the most that an original can have stands behind the body, and what others look at first does not.
+/// C-11: the headers leave no room for the metadata, and the body leaves no room for the headers.
+#[test]
+fn c_11_metadata_give_way_to_a_message_that_is_full() {
+    let headers = [("large", "v".repeat(MOST - 100)), (PACKED, "of an earlier copy".to_owned())];
+    let mut message = Outgoing {
+        headers: headers.into_iter().collect(),
+        body: Bytes::from(vec![b'b'; MOST_BODY]),
+        rejection: Some(rejection()),
+        ..Outgoing::default()
+    };
+    let wire = loop {
+        match normal(message.clone()) {
+            Ok(wire) => break wire,
+            Err(text) => assert!(message.reduce_metadata(), "{text}"),
+        }
+    };
+    assert!(message.is_bare_copy());
+    assert_eq!((property(&wire, PACKED), wire.properties.len()), (Some("of an earlier copy"), 2));
+    assert_eq!(wire.body, message.body);
+}
+
+/// C-11: the largest possible headers move behind the body, except those that other programs use.
 #[test]
 fn c_11_too_many_headers_stand_behind_the_body() {
     let numbered = (0..300).map(|at| (format!("h{at:0>3}"), HeaderValue::from("v".repeat(95))));
@@ -189,7 +198,6 @@ fn c_11_too_many_headers_stand_behind_the_body() {
     assert_eq!(read.body, "body");
 }
 
-/// C-11: to a FIFO topic it carries the original's group, or its id.
 #[test]
 fn c_11_every_copy_for_an_ordered_topic_has_a_group() {
     let long = "k".repeat(LONGEST_GROUP + 1);
@@ -222,11 +230,15 @@ fn c_11_every_copy_for_an_ordered_topic_has_a_group() {
     }
 }
 
-/// An empty property is dropped by the broker, and C-11 wants all eight.
+/// The broker drops empty properties, but C-11 requires all eight.
 #[test]
 fn c_11_empty_metadata_are_put_in_again() {
-    let stamp = Stamp { original_message_type: String::new(), message: String::new(), ..stamp() };
-    let message = Outgoing { stamp: Some(stamp), ..copy_of(Headers::new(), b"body") };
+    let rejection = RejectionMetadata {
+        original_message_type: String::new(),
+        message: String::new(),
+        ..rejection()
+    };
+    let message = Outgoing { rejection: Some(rejection), ..copy_of(Headers::new(), b"body") };
     let wire = normal(message).expect("it fits");
     is_taken(&wire).expect("taken");
     let read = received(&wire).headers;
@@ -234,12 +246,9 @@ fn c_11_empty_metadata_are_put_in_again() {
         (read.text("originalMessageType"), read.text("rejectionMessage")),
         (Some(""), Some(""))
     );
-    let odd = Stamp { message: "a\u{1}b\u{2}".into(), ..self::stamp() };
-    let wire = normal(Outgoing { stamp: Some(odd), ..copy_of(Headers::new(), b"body") });
-    assert_eq!(property(&wire.expect("it fits"), "rejectionMessage"), Some("a\u{fffd}b\u{fffd}"));
 }
 
-/// C-7: the reason is what tells a copy; a foreign property of our name is left alone.
+/// C-7: only messages with a rejection reason are copies. A sender's own property with our name stays unchanged.
 #[test]
 fn c_7_foreign_properties_of_our_names_are_left_alone() {
     let undone = |pairs: &[(&str, &str)], body: &'static str| {
@@ -287,14 +296,13 @@ fn an_ordinary_message_goes_as_it_is_or_is_refused_by_name() {
     assert!(normal(odd).expect_err("refused").contains("ordering key"));
 }
 
-/// To an ordered topic, what has no key has its own.
 #[test]
 fn an_ordinary_message_for_an_ordered_topic_has_a_group() {
     let wire = fit(message_of(Headers::new()), Kind::Fifo, MESSAGE_ID).expect("it fits");
     assert_eq!(wire.group.as_deref(), Some(MESSAGE_ID));
 }
 
-/// RocketMQ takes no message without a body, but handlers may.
+/// RocketMQ doesn't accept empty bodies.
 #[test]
 fn a_message_of_nothing_is_marked() {
     for message in [Outgoing::default(), copy_of(Headers::new(), b"")] {
@@ -307,7 +315,7 @@ fn a_message_of_nothing_is_marked() {
     assert!(normal(large).expect_err("refused").contains("16252928"));
 }
 
-/// C-11: the mark of an empty body is told from the original's own header of its name.
+/// C-11: the original can have a header with the same name as the marker for an empty body.
 #[test]
 fn c_11_a_header_named_as_the_mark_is_kept_beside_it() {
     for body in ["", EMPTY_BODY, "body"] {
@@ -321,7 +329,7 @@ fn c_11_a_header_named_as_the_mark_is_kept_beside_it() {
     }
 }
 
-/// By name: properties have no order.
+/// Sorts by name, because properties have no order.
 fn sorted(headers: &Headers) -> Vec<(String, String)> {
     let metadata = |name: &str| metadata::RESERVED.contains(&name);
     let own = headers.iter().filter(|(name, _)| !metadata(name));
@@ -331,7 +339,7 @@ fn sorted(headers: &Headers) -> Vec<(String, String)> {
     all
 }
 
-/// What of a message is headers on its way.
+/// The headers that the message has when it's received.
 fn headers_of(message: &Outgoing) -> Headers {
     let content_type = message.content_type.iter();
     let content_type = content_type.map(|it| (CONTENT_TYPE.to_owned(), it.as_str().into()));
@@ -375,16 +383,16 @@ pub(crate) fn any_copy() -> impl Strategy<Value = Outgoing> {
             ordering_key,
             deduplication_id: None,
             body: Bytes::from(body),
-            stamp: Some(Stamp { message: description, ..stamp() }),
+            rejection: Some(RejectionMetadata { message: description, ..rejection() }),
         }
     })
 }
 
 proptest! {
-    // Each is up to 160 headers.
+    // Few cases, because each has up to 160 headers.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// C-7, C-11: whatever the original carries, its copy is one that RocketMQ takes, and is read as the original.
+    /// C-7, C-11: RocketMQ accepts every copy, and a source for rejected copies restores the original.
     #[test]
     fn c_11_every_copy_fits_and_is_read_as_the_original(sent in any_copy(), fifo in any::<bool>()) {
         let kind = if fifo { Kind::Fifo } else { Kind::Normal };

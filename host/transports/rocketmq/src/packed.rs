@@ -1,22 +1,20 @@
-//! What of a message can't be a property, or no body of RocketMQ's: [`PACKED`](crate::PACKED) and
-//! [`ENCODING`](crate::ENCODING).
+//! Restores messages that were changed for RocketMQ. See [`PACKED`](crate::PACKED) and [`ENCODING`](crate::ENCODING).
 
 use bytes::Bytes;
-use pumphouse_contract::copy::{is_routed_copy, names};
+use pumphouse_contract::copy::{is_rejected_copy, names};
 use pumphouse_contract::{HeaderValue, Headers, Packed};
 
 use crate::{ENCODING, PACKED};
 
-/// What stands for a body of nothing, which RocketMQ does not take.
+/// RocketMQ doesn't accept empty bodies. These are the marker property's value and the replacement body.
 pub(crate) const EMPTY: &str = "empty";
 pub(crate) const EMPTY_BODY: &str = " ";
 
-/// The metadata that may be empty, which no property can be.
+/// Metadata that can be empty. RocketMQ drops empty properties.
 const MAYBE_EMPTY: [&str; 2] = [names::ORIGINAL_MESSAGE_TYPE, names::REJECTION_MESSAGE];
 
-/// Makes a message what it was before it was sent. The headers are all properties that are none of RocketMQ's own,
-/// `content-type` included. What was packed in a rejected copy is undone for a source that knows them (C-7); nothing is
-/// touched where it is no copy, or the property none of ours.
+/// Restores the message that was sent. Unpacks rejected copies only if `knows_copies` is true (C-7). `headers` must
+/// contain all properties except RocketMQ's own, including `content-type`.
 pub(crate) fn restore(
     knows_copies: bool,
     headers: &mut Headers,
@@ -24,14 +22,15 @@ pub(crate) fn restore(
     body: &mut Bytes,
 ) {
     let packed = if knows_copies { take(headers, body) } else { None };
-    // Behind the body nothing is left by now, and the original's own header of that name is not there yet.
+    // This comes after `take`, which removes the JSON behind the body, and before `unpack`, which can restore a header
+    // of the original with the same name.
     uncover(headers, body);
     if let Some(packed) = packed {
         unpack(headers, ordering_key, packed);
     }
 }
 
-/// Takes off what marks a body of nothing.
+/// Restores an empty body.
 fn uncover(headers: &mut Headers, body: &mut Bytes) {
     if headers.text(ENCODING) == Some(EMPTY) && body == EMPTY_BODY.as_bytes() {
         headers.remove(ENCODING);
@@ -39,9 +38,9 @@ fn uncover(headers: &mut Headers, body: &mut Bytes) {
     }
 }
 
-/// What was packed in a copy, taken off its body.
+/// Returns the packed parts of a rejected copy and removes them from its body.
 fn take(headers: &mut Headers, body: &mut Bytes) -> Option<Packed> {
-    if !is_routed_copy(headers) {
+    if !is_rejected_copy(headers) {
         return None;
     }
     for name in MAYBE_EMPTY {

@@ -1,9 +1,11 @@
-//! One pop at one broker.
+//! Receives messages from one broker.
+
+use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use cheetah_string::CheetahString;
-use pumphouse_contract::ports::Ask;
-use pumphouse_contract::{Delivery, Lease};
+use pumphouse_contract::ports::ReceiveRequest;
+use pumphouse_contract::{BrokerCount, Delivery, Lease};
 use rocketmq_protocol::code::request_code::RequestCode;
 use rocketmq_protocol::protocol::body::message_codec::{
     DecodedMessageFrame as Frame, decode_message_frame,
@@ -12,38 +14,79 @@ use rocketmq_protocol::protocol::header::pop_message_request_header::PopMessageR
 pub(crate) use rocketmq_protocol::protocol::header::pop_message_response_header::PopMessageResponseHeader as Header;
 use rocketmq_protocol::protocol::remoting_command::RemotingCommand;
 
+use crate::attempts::{ALL, LostAttempts, Pop, new_id};
 use crate::calls::{Fault, SUCCESS, exchange, millis};
-use crate::incoming::{Popped, Reading, unreadable};
+use crate::incoming::{Popped, Reading, counted, unreadable};
 use crate::receipt::{Place, Receipt, with_end};
 use crate::routes::Broker;
 use crate::{Kind, Rocketmq};
 
-/// The answers that there was nothing: PULL_NOT_FOUND, POLLING_TIMEOUT.
+/// Response codes for "no messages": PULL_NOT_FOUND, POLLING_TIMEOUT.
 const NOTHING: [i32; 2] = [19, 210];
 
 const POP_CK: &str = "POP_CK";
 const RETRY_PREFIX: &str = "%RETRY%";
 
-/// Where a message's queue and its offset in it stand in the message's own bytes.
+/// Positions of the queue and its offset in an encoded message.
 const QUEUE_AT: usize = 12;
 const OFFSET_AT: usize = 20;
 
-/// What is popped.
+/// Pops messages of one topic for one consumer group.
 pub(crate) struct Popper {
     pub(crate) rocketmq: Rocketmq,
-    /// This and the group as they are on the wire.
+    /// The names of the topic and the group include the namespace.
     pub(crate) topic: CheetahString,
     pub(crate) group: CheetahString,
-    /// `*` for all.
+    /// `*` for all tags.
     pub(crate) tags: CheetahString,
     pub(crate) reading: Reading,
+    pub(crate) lost: LostAttempts,
 }
 
 impl Popper {
-    /// Takes up to `ask.max` messages of one broker, and waits for the first as long as asked. Not cancel-safe.
-    pub(crate) async fn pop(&self, broker: &Broker, ask: Ask) -> Result<Vec<Delivery>, Fault> {
-        let lease = Lease::from(self.rocketmq.clock.mono(), ask.lease);
-        let header = self.header(ask);
+    /// Receives up to `ask.max` messages from one broker, and waits up to `ask.wait` for the first. If the answer is
+    /// lost, the messages on a normal topic stay leased. On a FIFO topic, the next pop gets them.
+    pub(crate) async fn pop(
+        &self,
+        broker: &Broker,
+        ask: ReceiveRequest,
+    ) -> Result<Vec<Delivery>, Fault> {
+        if self.reading.kind == Kind::Normal {
+            return self.request(broker, ask, ALL, new_id()).await;
+        }
+        while let Some(lost) = self.lost.repeat(broker) {
+            let ask = ReceiveRequest { wait: Duration::ZERO, ..ask };
+            let deliveries = self.pop_fifo(broker, ask, lost).await?;
+            if !deliveries.is_empty() {
+                return Ok(deliveries);
+            }
+        }
+        self.pop_fifo(broker, ask, self.lost.start(broker, ask)).await
+    }
+
+    async fn pop_fifo(
+        &self,
+        broker: &Broker,
+        ask: ReceiveRequest,
+        pop: Pop<'_>,
+    ) -> Result<Vec<Delivery>, Fault> {
+        let answer = self.request(broker, ask, pop.queue, pop.id()).await;
+        match &answer {
+            Ok(deliveries) => pop.answered(!deliveries.is_empty()),
+            Err(fault) if fault.code.is_some() => pop.answered(false),
+            Err(_) => drop(pop),
+        }
+        answer
+    }
+
+    async fn request(
+        &self,
+        broker: &Broker,
+        ask: ReceiveRequest,
+        queue: i32,
+        attempt_id: CheetahString,
+    ) -> Result<Vec<Delivery>, Fault> {
+        let header = self.header(ask, queue, attempt_id);
         let request = RemotingCommand::create_request_command(RequestCode::PopMessage, header);
         let limit = ask.wait + self.rocketmq.timeouts.poll_margin;
         let mut answer = exchange(&self.rocketmq, &broker.address, request, limit).await?;
@@ -56,33 +99,38 @@ impl Popper {
             Fault::unavailable(format!("the answer of a pop can't be read: {error}"))
         })?;
         let body = answer.take_body().unwrap_or_default();
+        let lease = Lease::from(self.rocketmq.clock.mono(), ask.lease);
         Ok(deliveries(header, &broker.name, lease, self.reading, body))
     }
 
-    fn header(&self, ask: Ask) -> PopMessageRequestHeader {
+    fn header(
+        &self,
+        ask: ReceiveRequest,
+        queue_id: i32,
+        attempt_id: CheetahString,
+    ) -> PopMessageRequestHeader {
         PopMessageRequestHeader {
             consumer_group: self.group.clone(),
             topic: self.topic.clone(),
-            // All queues of the broker.
-            queue_id: -1,
+            queue_id,
             max_msg_nums: u32::try_from(ask.max).unwrap_or(u32::MAX),
             invisible_time: millis(ask.lease),
             poll_time: millis(ask.wait),
-            // The broker puts its own time in. With ours, clocks half a second apart would end each pop with nothing.
+            // The broker replaces 0 by its own time. If we sent ours and the clocks differed by half a second, pops
+            // could return nothing.
             born_time: 0,
-            // A new group begins with the oldest message.
+            // A new group starts with the oldest message.
             init_mode: 0,
             exp_type: Some(CheetahString::from_static_str("TAG")),
             exp: Some(self.tags.clone()),
             order: Some(self.reading.kind == Kind::Fifo),
-            // One that was used before is given the messages that it was given then.
-            attempt_id: Some(format!("{:032x}", rand::random::<u128>()).into()),
+            attempt_id: Some(attempt_id),
             topic_request_header: None,
         }
     }
 }
 
-/// Every message of a broker's answer that can be settled.
+/// Decodes the messages in a broker's answer.
 pub(crate) fn deliveries(
     header: Header,
     broker: &str,
@@ -93,7 +141,6 @@ pub(crate) fn deliveries(
     Answer { header, broker, lease, reading }.deliveries(body)
 }
 
-/// What a broker answered.
 struct Answer<'a> {
     header: Header,
     broker: &'a str,
@@ -102,7 +149,7 @@ struct Answer<'a> {
 }
 
 impl Answer<'_> {
-    /// Every message that can be settled. What can't is said; its lease lapses.
+    /// Decodes all messages. Skips and logs those that can't be settled: they come back when their lease ends.
     fn deliveries(&self, mut body: Bytes) -> Vec<Delivery> {
         let (mut deliveries, mut lost) = (Vec::new(), 0_usize);
         while let Some(bytes) = next(&mut body) {
@@ -122,7 +169,7 @@ impl Answer<'_> {
                 broker,
                 messages = lost,
                 bytes = cut,
-                "messages were popped that can't be settled: they come again"
+                "unreadable response: its messages come back later"
             );
         }
         deliveries
@@ -136,11 +183,15 @@ impl Answer<'_> {
             None => self.receipt(place?, frame.queue_id, frame.queue_offset)?,
         };
         let ordered = self.reading.kind == Kind::Fifo;
-        let counted = place.filter(|_| ordered);
-        let counted = counted.and_then(|it| self.times(it, frame.queue_id, frame.queue_offset));
-        let reconsume_times = counted.unwrap_or(frame.reconsume_times);
+        let times = place.filter(|_| ordered);
+        let times = times.and_then(|it| self.times(it, frame.queue_id, frame.queue_offset));
+        let counted = match times.map(|text| text.parse().map_err(|_| text)) {
+            None => counted(frame.reconsume_times),
+            Some(Ok(times)) => counted(times),
+            Some(Err(text)) => BrokerCount::Unreadable(text.to_owned()),
+        };
         let receipt = with_end(&receipt, self.lease.until);
-        Some(Popped { frame, reconsume_times, receipt }.delivery(self.lease, self.reading))
+        Some(Popped { frame, counted, receipt }.delivery(self.lease, self.reading))
     }
 
     fn unreadable(&self, bytes: Bytes) -> Option<Delivery> {
@@ -152,8 +203,8 @@ impl Answer<'_> {
         Some(unreadable(bytes, id, receipt, self.lease))
     }
 
-    /// The receipt that the broker wrote into the message, as it does for a retry topic. One of another pop is a
-    /// sender's, who copied a message with all of its properties.
+    /// The receipt that the broker wrote into the message, as it does for retry topics. Ignores receipts of other pops:
+    /// a sender may have copied a message with all its properties.
     fn stored(&self, frame: &Frame) -> Option<String> {
         let text = frame.properties.get(POP_CK)?;
         let receipt = Receipt::read(text)?;
@@ -172,7 +223,8 @@ impl Answer<'_> {
         ))
     }
 
-    /// Which topic a message lies in: the one of which the answer names it. Both may have one of that queue and offset.
+    /// Finds the topic that contains the message. The topic and its retry topic can both have a message at the same
+    /// queue and offset, so `again` decides where to look first.
     fn place(&self, queue: i32, offset: i64, again: bool) -> Option<Place> {
         let offsets = self.header.msg_offset_info.as_deref()?;
         let places = if again {
@@ -186,27 +238,25 @@ impl Answer<'_> {
         })
     }
 
-    /// How often a FIFO topic's message was given before: its own number, else its queue's; none where it is the
-    /// first time.
-    fn times(&self, place: Place, queue: i32, offset: i64) -> Option<i32> {
+    /// The number of earlier deliveries of a FIFO topic's message. The broker gives it for the message or for its
+    /// queue. `None` for the first delivery.
+    fn times(&self, place: Place, queue: i32, offset: i64) -> Option<&str> {
         let counts = self.header.order_count_info.as_deref()?;
         let own = |key: &str| {
             let parts = key.strip_prefix("qo").and_then(|key| key.split_once('%'));
             parts.is_some_and(|(q, o)| q.parse() == Ok(queue) && o.parse() == Ok(offset))
         };
-        let count = entry(counts, place, own)
-            .or_else(|| entry(counts, place, |key| key.parse() == Ok(queue)))?;
-        count.parse().ok()
+        entry(counts, place, own).or_else(|| entry(counts, place, |key| key.parse() == Ok(queue)))
     }
 }
 
-/// One message's bytes.
+/// The bytes of the next message.
 fn next(body: &mut Bytes) -> Option<Bytes> {
     let length = usize::try_from(body.as_ref().try_get_i32().ok()?).ok()?;
     (4..=body.len()).contains(&length).then(|| body.split_to(length))
 }
 
-/// The value of a list of entries `place key value`, parted by `;`.
+/// Finds a value in a list of entries `place key value`, separated by `;`.
 fn entry(list: &str, place: Place, is_it: impl Fn(&str) -> bool) -> Option<&str> {
     list.split(';').find_map(|entry| {
         let (sign, rest) = entry.split_once(' ')?;

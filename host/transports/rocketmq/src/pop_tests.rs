@@ -7,7 +7,8 @@ use super::*;
 
 const LEASE: Lease = Lease { received: Mono(Duration::ZERO), until: Mono(Duration::from_secs(30)) };
 
-/// What a broker says beside the messages: queue 0 of the topic from offset 5 on, queue 0 of the retry topic from 2 on.
+/// The header of a broker's answer. Queue 0 of the topic starts at offset 5, and queue 0 of the retry topic at offset
+/// 2.
 fn header(order_counts: Option<&str>) -> Header {
     Header {
         pop_time: 1_700_000_000_123,
@@ -68,7 +69,7 @@ fn a_message_of_the_topic_gets_its_receipt_from_the_answer() {
     let got = answer(header(None), Kind::Normal).deliveries(body);
     let expected = [5, 8].map(|offset| format!("5 1700000000123 30000 4 0 broker-0 0 {offset}"));
     assert_eq!(receipts(&got), expected);
-    assert!(got.iter().all(|one| one.counted.count() == Count(0)));
+    assert!(got.iter().all(|one| one.broker_count.count() == Count(0)));
 }
 
 #[test]
@@ -76,10 +77,10 @@ fn a_message_of_the_retry_topic_brings_its_receipt() {
     let stored = "2 1700000000123 30000 4 1 broker-0 0 5";
     let body = bytes(5, 3, &format!("POP_CK\u{1}{stored}\u{2}"));
     let got = answer(header(None), Kind::Normal).deliveries(body);
-    assert_eq!((receipts(&got), got[0].counted.count()), (vec![stored.to_owned()], Count(3)));
+    assert_eq!((receipts(&got), got[0].broker_count.count()), (vec![stored.to_owned()], Count(3)));
 }
 
-/// A sender that copied a message with all of its properties sent its receipt along; it would settle another message.
+/// A sender may have copied a message with all its properties. The receipt in them would settle another message.
 #[test]
 fn a_receipt_of_another_pop_is_not_taken() {
     let foreign = "POP_CK\u{1}9 1600000000000 1 7 1 broker-9 0 5\u{2}";
@@ -92,7 +93,7 @@ fn a_receipt_of_another_pop_is_not_taken() {
     assert_eq!(receipts(&got), expected);
 }
 
-/// What the answer does not name can't be settled. It lapses and comes again; the others are handed over.
+/// The answer's header must name a message, or there is no receipt for it. The message comes back when its lease ends.
 #[test]
 fn a_message_that_can_t_be_settled_is_left_to_its_lease() {
     let body = joined(&[bytes(7, 0, ""), bytes(6, 0, "")]);
@@ -101,9 +102,9 @@ fn a_message_that_can_t_be_settled_is_left_to_its_lease() {
     assert!(answer(silent, Kind::Normal).deliveries(bytes(5, 0, "")).is_empty());
 }
 
-/// FR-06: a message that is not laid out as it should be is handed over with the bytes that came.
+/// The delivery has the received bytes as its body.
 #[test]
-fn fr_06_a_message_that_can_t_be_read_is_undecodable() {
+fn a_message_that_can_t_be_read_is_undecodable() {
     let mut broken = BytesMut::from(&*bytes(6, 0, ""));
     // The length of the topic's name.
     let at = broken.len() - 9;
@@ -113,10 +114,7 @@ fn fr_06_a_message_that_can_t_be_read_is_undecodable() {
         answer(header(None), Kind::Normal).deliveries(joined(&[broken.clone(), bytes(8, 0, "")]));
     assert_eq!(got.len(), 2);
     assert!(got[0].undecodable.is_some() && got[1].undecodable.is_none());
-    assert_eq!(
-        (&got[0].message.body, got[0].counted),
-        (&broken, pumphouse_contract::Counted::Unreported)
-    );
+    assert_eq!((&got[0].message.body, &got[0].broker_count), (&broken, &BrokerCount::Unreported));
     assert_eq!(receipts(&got)[0], "5 1700000000123 30000 4 0 broker-0 0 6");
 }
 
@@ -137,7 +135,7 @@ fn nonsense_gives_no_message_and_no_panic() {
     }
 }
 
-/// C-6: a FIFO topic's counts come with the answer, for a message or for its queue, never from a message's property.
+/// C-6: the answer has a count for the message or for its queue. The message's own properties are ignored.
 #[test]
 fn c_6_a_fifo_topic_s_count_is_in_the_answer() {
     for (counts, expected) in [
@@ -148,11 +146,14 @@ fn c_6_a_fifo_topic_s_count_is_in_the_answer() {
         (Some("0 0 2;0 qo0%5 3"), 3),
         (Some("0 qo0%6 3;0 1 2"), 0),
         (Some("1 0 2"), 0),
-        (Some("0 0 -1"), 0),
-        (Some("0 0 x"), 0),
     ] {
         let body = bytes(5, 0, "RECONSUME_TIME\u{1}9\u{2}");
         let got = answer(header(counts), Kind::Fifo).deliveries(body);
-        assert_eq!(got[0].counted.count(), Count(expected), "{counts:?}");
+        assert_eq!(got[0].broker_count.count(), Count(expected), "{counts:?}");
+    }
+    for odd in ["-1", "x", "2147483648"] {
+        let got =
+            answer(header(Some(&format!("0 0 {odd}"))), Kind::Fifo).deliveries(bytes(5, 0, ""));
+        assert_eq!(got[0].broker_count, BrokerCount::Unreadable(odd.to_owned()));
     }
 }

@@ -1,4 +1,4 @@
-//! Which queue of a topic a message goes to.
+//! Chooses the queue for a message.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,14 +9,15 @@ use rocketmq_client_rust::JavaHashCode;
 use rocketmq_protocol::protocol::route::topic_route_data::TopicRouteData;
 use tokio::time::Instant;
 
-use crate::calls::{Fault, Meaning, bounded, millis};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, bounded, millis};
 use crate::resting::{Resting, reach};
 use crate::routes::{AGAIN, FRESH, MASTER, PATIENCE};
 use crate::{Rocketmq, request};
 
 pub(crate) const WRITABLE: u32 = 2;
 
-/// One queue of a topic on one broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Queue {
     pub(crate) broker: CheetahString,
@@ -25,13 +26,13 @@ pub(crate) struct Queue {
     pub(crate) number: i32,
 }
 
-/// The queues that a topic can be written to, as the name server last said.
+/// The writable queues of a topic, as last reported by the name server.
 pub(crate) struct Queues {
     rocketmq: Rocketmq,
-    /// As it is on the wire.
+    /// With its namespace.
     topic: CheetahString,
     known: Mutex<Known>,
-    /// Held while the name server is asked, so that it is asked once.
+    /// Ensures that only one call at a time asks the name server.
     asking: tokio::sync::Mutex<()>,
     next: AtomicUsize,
 }
@@ -39,7 +40,7 @@ pub(crate) struct Queues {
 #[derive(Default)]
 struct Known {
     queues: Arc<[Queue]>,
-    /// When the name server is to be asked again; none for at once.
+    /// When to ask the name server again. `None` means immediately.
     due: Option<Instant>,
     resting: Resting,
 }
@@ -51,14 +52,14 @@ impl Queues {
             topic,
             known: Mutex::default(),
             asking: tokio::sync::Mutex::default(),
-            // Hosts that start together don't begin with the same queue.
+            // Hosts that start together should begin with different queues.
             next: AtomicUsize::new(rand::random::<u16>().into()),
         }
     }
 
-    /// The queue of a message group: Java's hash of it modulo the queues, in the order of the brokers' names and
-    /// their numbers, as `SelectMessageQueueByHash` of the Java client chooses. It is another where the route has
-    /// other queues, as once a broker is gone.
+    /// The queue of a message group, chosen like `SelectMessageQueueByHash` in the Java client: the group's hash modulo
+    /// the number of queues. The group moves to another queue if the number changes, for example because a broker is
+    /// down.
     pub(crate) async fn of_group(&self, group: &str) -> Result<Queue, Fault> {
         let queues = self.current().await?;
         let hash = usize::try_from(i64::from(group.java_hash_code()).unsigned_abs());
@@ -66,8 +67,7 @@ impl Queues {
         at.and_then(|at| queues.get(at).cloned()).ok_or_else(unwritable)
     }
 
-    /// The next queue, one after the other over all brokers; those that failed a moment ago are passed over where
-    /// there are others.
+    /// The next queue in turn, over all brokers. Skips brokers that failed recently, unless all did.
     pub(crate) async fn next(&self) -> Result<Queue, Fault> {
         let queues = self.current().await?;
         let known = self.known();
@@ -76,21 +76,20 @@ impl Queues {
         at.and_then(|at| awake.get(at).map(|&queue| queue.clone())).ok_or_else(unwritable)
     }
 
-    /// Takes note that a publish to a broker failed, which asks for the route anew.
+    /// Records that a publish failed. The next one asks the name server again.
     pub(crate) fn failed(&self, queue: &Queue, fault: &Fault) {
         let mut known = self.known();
         known.due = None;
-        if matches!(fault.meaning, Meaning::Unavailable | Meaning::Busy | Meaning::Denied) {
+        if matches!(fault.kind, ErrorKind::Unavailable | ErrorKind::Throttled | ErrorKind::Denied) {
             known.resting.add(&queue.broker);
         }
     }
 
-    /// Takes note that a broker answered.
     pub(crate) fn answered(&self, queue: &Queue) {
         self.known().resting.remove(&queue.broker);
     }
 
-    /// Whether a broker that failed can be connected to again. One that did not fail is not tried.
+    /// Checks whether a broker that failed accepts connections again. Doesn't check other brokers.
     pub(crate) async fn reach(&self, queue: &Queue) -> Result<(), Fault> {
         let failed = self.known().resting.has(&queue.broker);
         if failed { reach(&queue.address).await } else { Ok(()) }
@@ -117,8 +116,8 @@ impl Queues {
                 known.queues = Arc::clone(&queues);
                 Ok(queues)
             }
-            // A broker may be back where it was, before the name server knows.
-            Err(fault) if fault.meaning != Meaning::Missing && !known.is_empty() => {
+            // Keep the old route: a broker may be back at the same address before the name server knows.
+            Err(fault) if fault.kind != ErrorKind::Missing && !known.is_empty() => {
                 self.known().due = Some(Instant::now() + AGAIN);
                 Ok(known)
             }
@@ -142,7 +141,8 @@ impl Queues {
         }
     }
 
-    /// Whether a topic without a route is missing: a name server forgets the topics of a broker that is gone.
+    /// Explains why a topic has no route. It may exist on a broker that is down, because the name server forgets the
+    /// topics of such a broker.
     async fn absent(&self, limit: Duration, before: &[Queue]) -> Fault {
         let there = match brokers(&self.rocketmq, limit).await {
             Ok(there) => there,
@@ -153,7 +153,7 @@ impl Queues {
             Some(queue) => Fault::unavailable(format!("broker {} is away", queue.broker)),
             None if there.is_empty() => Fault::unavailable("no broker is known to the name server"),
             None => Fault {
-                meaning: Meaning::Missing,
+                kind: ErrorKind::Missing,
                 text: format!("the name server has no topic {}", self.topic),
                 code: None,
             },
@@ -165,7 +165,7 @@ impl Queues {
     }
 }
 
-/// The names of the brokers that the name server knows.
+/// The names of all brokers that the name server knows.
 pub(crate) async fn brokers(
     rocketmq: &Rocketmq,
     limit: Duration,
@@ -176,7 +176,7 @@ pub(crate) async fn brokers(
     Ok(table.into_keys().collect())
 }
 
-/// The queues that can be written to, in the order of the Java client.
+/// The writable queues, in the same order as in the Java client.
 fn writable(route: &TopicRouteData) -> Result<Vec<Queue>, Fault> {
     let mut data: Vec<_> = route.queue_datas.iter().collect();
     data.retain(|it| it.perm() & WRITABLE != 0 && it.write_queue_nums() > 0);
@@ -204,5 +204,5 @@ fn writable(route: &TopicRouteData) -> Result<Vec<Queue>, Fault> {
 
 fn unwritable() -> Fault {
     let text = "it has no queue that can be written to: let the topic be written".to_owned();
-    Fault { meaning: Meaning::Refused, text, code: None }
+    Fault { kind: ErrorKind::Refused, text, code: None }
 }

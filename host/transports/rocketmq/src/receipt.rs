@@ -1,9 +1,9 @@
-//! What settles a delivery: RocketMQ's own receipt (`POP_CK`), which holds all that a settlement needs, and until when
-//! the lease is ours, by our own clock.
+//! Receipts contain everything that a settlement needs: RocketMQ's own receipt (`POP_CK`), and the end of the lease by
+//! our own clock.
 //!
-//! RocketMQ's parts, with a space between them: the queue's offset where the pop began, the time of the pop, the invisible
-//! time, the revive queue, which topic, the broker's name, the queue, and the message's offset in it. Times are in
-//! milliseconds and the broker's.
+//! RocketMQ's receipt has these parts, separated by spaces: the queue's first offset in the pop, the time of the pop,
+//! the invisible time, the revive queue, the kind of topic, the broker's name, the queue, and the message's offset.
+//! Times are in milliseconds, by the broker's clock.
 
 use std::time::Duration;
 
@@ -12,22 +12,22 @@ use rocketmq_model::common::key_builder::KeyBuilder;
 
 const PARTS: usize = 8;
 
-/// What parts RocketMQ's receipt from what is ours.
+/// Separates RocketMQ's receipt from the end of the lease.
 const OURS: char = '|';
 
-/// Which topic a message lies in. What is redelivered of a normal topic lies in a retry topic of the group.
+/// The topic that contains a message. Redeliveries of a normal topic are in a retry topic of the group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// The topic itself.
+    /// The subscribed topic.
     Topic,
-    /// The group's retry topic, as `%RETRY%group_topic`.
+    /// The group's retry topic, `%RETRY%group_topic`.
     Retry,
-    /// The same where the broker has `enableRetryTopicV2`: `%RETRY%group+topic`.
+    /// The group's retry topic on brokers with `enableRetryTopicV2`, `%RETRY%group+topic`.
     RetryPlus,
 }
 
 impl Place {
-    /// By its sign in receipts and in the answers of a pop.
+    /// Parses the sign in receipts and pop answers.
     pub(crate) fn from_sign(sign: &str) -> Option<Self> {
         match sign {
             "0" => Some(Self::Topic),
@@ -37,7 +37,7 @@ impl Place {
         }
     }
 
-    /// As receipts and the answers of a pop spell it.
+    /// The sign in receipts and pop answers.
     pub(crate) fn sign(self) -> &'static str {
         match self {
             Self::Topic => "0",
@@ -46,7 +46,7 @@ impl Place {
         }
     }
 
-    /// The topic's name; both as they are on the wire.
+    /// The name of the topic that contains the message. All names include the namespace.
     pub(crate) fn name(self, topic: &str, group: &str) -> String {
         match self {
             Self::Topic => topic.to_owned(),
@@ -56,14 +56,14 @@ impl Place {
     }
 }
 
-/// A receipt that was read.
+/// A parsed receipt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Receipt<'a> {
-    /// RocketMQ's own.
+    /// RocketMQ's own receipt.
     pub(crate) theirs: &'a str,
-    /// Until when the message is ours, to the millisecond; none where nothing was said.
+    /// The end of the lease, in whole milliseconds. `None` if the receipt doesn't contain it.
     pub(crate) until: Option<Mono>,
-    /// When it was popped, in milliseconds by the broker's clock.
+    /// The time of the pop, in milliseconds by the broker's clock.
     pub(crate) pop_time: u64,
     pub(crate) place: Place,
     pub(crate) broker: &'a str,
@@ -72,7 +72,7 @@ pub(crate) struct Receipt<'a> {
 }
 
 impl<'a> Receipt<'a> {
-    /// Reads one; none where it is no receipt of RocketMQ's.
+    /// Parses a receipt. `None` if it's invalid.
     pub(crate) fn read(text: &'a str) -> Option<Self> {
         let (theirs, until) = match text.rsplit_once(OURS) {
             Some((theirs, until)) => (theirs, Some(until.parse().ok()?)),
@@ -98,7 +98,7 @@ impl<'a> Receipt<'a> {
     }
 }
 
-/// RocketMQ's receipt, and until when the message is ours.
+/// Adds the end of the lease to RocketMQ's receipt.
 pub(crate) fn with_end(theirs: &str, until: Mono) -> String {
     format!("{theirs}{OURS}{}", until.0.as_millis())
 }
@@ -121,7 +121,7 @@ mod tests {
             offset: 42,
         };
         assert_eq!(read, expected);
-        // Other brokers put more behind it.
+        // Some brokers add more parts.
         let longer = format!("{text} 7");
         assert_eq!(Receipt::read(&longer), Some(Receipt { theirs: &longer, ..expected }));
         let until = Mono(Duration::from_millis(1_500));

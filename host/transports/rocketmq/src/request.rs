@@ -1,4 +1,4 @@
-//! One request to one broker, or to the name server, that succeeds or not.
+//! Requests to brokers and name servers.
 
 use std::time::Duration;
 
@@ -6,10 +6,12 @@ use cheetah_string::CheetahString;
 use rocketmq_protocol::RemotingCommand;
 use rocketmq_protocol::protocol::route::topic_route_data::TopicRouteData;
 
-use crate::Rocketmq;
-use crate::calls::{Fault, Meaning, SUCCESS, bounded, exchange, millis};
+use pumphouse_transport::ErrorKind;
 
-/// Asks a broker, `host:port`. Any answer but success is a fault, with the broker's code and words.
+use crate::Rocketmq;
+use crate::calls::{Fault, SUCCESS, bounded, exchange, millis};
+
+/// Sends a request to a broker at `host:port`. An answer with an error code is a fault.
 pub(crate) async fn ask(
     rocketmq: &Rocketmq,
     broker: &CheetahString,
@@ -20,7 +22,7 @@ pub(crate) async fn ask(
     if answer.code() == SUCCESS { Ok(answer) } else { Err(Fault::of(&answer)) }
 }
 
-/// Asks the name server for the route of a topic; none where it has none.
+/// Asks the name server for a topic's route. `None` if it has none.
 pub(crate) async fn route(
     rocketmq: &Rocketmq,
     topic: &CheetahString,
@@ -28,7 +30,7 @@ pub(crate) async fn route(
 ) -> Result<Option<TopicRouteData>, Fault> {
     let handle = rocketmq.lease()?;
     match bounded(limit, handle.topic_route(topic, millis(limit))).await {
-        Err(fault) if fault.meaning == Meaning::Missing => Ok(None),
+        Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
         answer => answer,
     }
 }

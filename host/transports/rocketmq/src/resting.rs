@@ -1,4 +1,4 @@
-//! Brokers that failed a moment ago, and how it is seen that one of them is back.
+//! Remembers brokers that failed, and checks whether they are reachable again.
 
 use std::time::Duration;
 
@@ -8,42 +8,42 @@ use tokio::time::Instant;
 
 use crate::calls::Fault;
 
-/// How long a broker that failed is left out at most.
+/// How long requests avoid a broker after a failure.
 const REST: Duration = Duration::from_secs(5);
 
-/// How long a connection to one that failed may take.
+/// Time limit for connecting to a broker that failed.
 const CONNECT: Duration = Duration::from_secs(2);
 
-/// Brokers that failed and did not answer since, by name, and until when each is left out.
+/// Brokers that have failed and not answered since, and until when requests avoid them.
 #[derive(Debug, Default)]
 pub(crate) struct Resting(Vec<(CheetahString, Instant)>);
 
 impl Resting {
-    /// Takes note that a broker failed; true where it had not before.
+    /// Records a failure. Returns true if the broker was working before.
     pub(crate) fn add(&mut self, broker: &CheetahString) -> bool {
         let new = !self.remove(broker);
         self.0.push((broker.clone(), Instant::now() + REST));
         new
     }
 
-    /// Takes note that a broker answered; true where it had failed.
+    /// Records an answer. Returns true if the broker had failed.
     pub(crate) fn remove(&mut self, broker: &CheetahString) -> bool {
         let before = self.0.len();
         self.0.retain(|(name, _)| name != broker);
         self.0.len() < before
     }
 
-    /// Whether a broker failed and did not answer since.
+    /// Whether the broker has failed and not answered since.
     pub(crate) fn has(&self, broker: &CheetahString) -> bool {
         self.0.iter().any(|(name, _)| name == broker)
     }
 
-    /// Whether a broker failed so shortly ago that others go before it.
+    /// Whether requests should avoid the broker for now.
     pub(crate) fn rests(&self, broker: &CheetahString) -> bool {
         self.0.iter().any(|(name, until)| name == broker && *until > Instant::now())
     }
 
-    /// Those whose broker does not rest; all of them where every one does.
+    /// The items whose brokers needn't be avoided. All items if every broker failed.
     pub(crate) fn awake<'a, T>(
         &self,
         all: &'a [T],
@@ -54,11 +54,11 @@ impl Resting {
     }
 }
 
-/// Whether a broker that failed can be connected to again, at `host:port`. The client is not asked: after five
-/// connections that failed it would try none for half a minute.
+/// Checks whether a broker that failed accepts connections again. Doesn't use the client, because after five failed
+/// connections it wouldn't try another for 30 seconds.
 ///
 /// # Errors
-/// It can't be connected to within 2 seconds.
+/// The broker at `host:port` doesn't accept a connection within 2 seconds.
 pub(crate) async fn reach(address: &CheetahString) -> Result<(), Fault> {
     let why = match tokio::time::timeout(CONNECT, TcpStream::connect(address.as_str())).await {
         Ok(Ok(_)) => return Ok(()),
@@ -72,8 +72,9 @@ pub(crate) async fn reach(address: &CheetahString) -> Result<(), Fault> {
 mod tests {
     use tokio::net::TcpListener;
 
+    use pumphouse_transport::ErrorKind;
+
     use super::*;
-    use crate::calls::Meaning;
 
     static ALL: [CheetahString; 2] =
         [CheetahString::from_static_str("a"), CheetahString::from_static_str("b")];
@@ -82,7 +83,7 @@ mod tests {
         resting.awake(&ALL, |it| it).into_iter().map(CheetahString::as_str).collect()
     }
 
-    /// One that failed is left out for five seconds, and is known to have failed until it answers.
+    /// Requests avoid the broker for five seconds. The failure is remembered until it answers.
     #[tokio::test(start_paused = true)]
     async fn a_broker_that_failed_rests_and_is_remembered() {
         let [a, b] = &ALL;
@@ -98,7 +99,6 @@ mod tests {
         assert!(resting.remove(a) && !resting.has(a) && !resting.rests(a));
     }
 
-    /// A failure anew lets it rest anew, from then on.
     #[tokio::test(start_paused = true)]
     async fn a_rest_is_counted_from_the_last_failure() {
         let [a, _] = &ALL;
@@ -112,7 +112,7 @@ mod tests {
         assert!(!resting.rests(a));
     }
 
-    /// Where all of them failed, all are tried: one may be back.
+    /// One of them may be back.
     #[tokio::test(start_paused = true)]
     async fn where_all_rest_none_is_left_out() {
         let mut resting = Resting::default();
@@ -128,7 +128,7 @@ mod tests {
         assert_eq!(reach(&address).await, Ok(()));
         drop(listener);
         let fault = reach(&address).await.expect_err("nobody listens");
-        assert_eq!((fault.meaning, fault.code), (Meaning::Unavailable, None));
+        assert_eq!((fault.kind, fault.code), (ErrorKind::Unavailable, None));
         assert!(fault.text.contains(address.as_str()), "{}", fault.text);
     }
 }

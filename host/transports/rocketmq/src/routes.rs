@@ -1,4 +1,4 @@
-//! Which brokers a topic is read from.
+//! Finds the brokers of a topic that a source reads.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -7,48 +7,51 @@ use cheetah_string::CheetahString;
 use rocketmq_protocol::protocol::route::topic_route_data::TopicRouteData;
 use tokio::time::Instant;
 
-use crate::calls::{Fault, Meaning};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::Fault;
 use crate::resting::{Resting, reach};
 use crate::{Rocketmq, request};
 
-/// How old a route gets before the name server is asked again.
+/// Maximum age of a route before the name server is asked again.
 pub(crate) const FRESH: Duration = Duration::from_secs(30);
 
-/// How soon it is asked again where it could not be.
+/// How soon the name server is asked again after a failure.
 pub(crate) const AGAIN: Duration = Duration::from_secs(5);
 
-/// How long a call waits for a new route while it has an old one.
+/// How long a call waits for a new route if it has an old one.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The number of a broker that is no copy of another.
+/// The id of a master. Replicas have higher ids.
 pub(crate) const MASTER: u64 = 0;
 
 const READABLE: u32 = 4;
 
-/// A broker that a topic can be read from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Broker {
     pub(crate) name: CheetahString,
     /// `host:port`.
     pub(crate) address: CheetahString,
+    /// The number of the topic's queues on this broker.
+    pub(crate) queues: i32,
 }
 
-/// The route of one topic, as the name server last gave it.
+/// The brokers of one topic, as last reported by the name server.
 pub(crate) struct Routes {
     rocketmq: Rocketmq,
-    /// As it is on the wire.
+    /// With its namespace.
     topic: CheetahString,
     known: Mutex<Known>,
-    /// Held while the name server is asked, so that it is asked once.
+    /// Ensures that only one call at a time asks the name server.
     asking: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
 struct Known {
     brokers: Arc<[Broker]>,
-    /// When the name server is to be asked again; none where it was never asked.
+    /// When to ask the name server again. `None` if it was never asked.
     due: Option<Instant>,
-    /// Whether a broker failed since it was asked.
+    /// Whether a broker has failed since the last answer.
     doubted: bool,
     resting: Resting,
 }
@@ -63,21 +66,20 @@ impl Routes {
         }
     }
 
-    /// The brokers to read from: those of the route, less those that failed a moment ago where others did not. At
-    /// least one.
+    /// The brokers to read from, at least one. Omits those that failed recently, unless all did.
     ///
     /// # Errors
-    /// There is no route, and none that was known before.
+    /// The name server has no route, and none is known from before.
     pub(crate) async fn to_read(self: &Arc<Self>) -> Result<Vec<Broker>, Fault> {
         let brokers = self.current().await?;
         let known = self.known();
         Ok(known.resting.awake(&brokers, |it| &it.name).into_iter().cloned().collect())
     }
 
-    /// The broker of that name.
+    /// Finds a broker by name.
     ///
     /// # Errors
-    /// The route does not lead to it.
+    /// The broker isn't in the topic's route.
     pub(crate) async fn broker(self: &Arc<Self>, name: &str) -> Result<Broker, Fault> {
         let find = |brokers: &[Broker]| brokers.iter().find(|it| it.name == name).cloned();
         let found = find(&self.current().await?);
@@ -89,16 +91,16 @@ impl Routes {
         find(&self.current().await?).ok_or_else(unknown)
     }
 
-    /// Whether a broker that failed can be connected to again.
+    /// Checks whether a broker that failed accepts connections again. Doesn't check other brokers.
     ///
     /// # Errors
-    /// It can't be connected to. One that did not fail is not tried.
+    /// The broker doesn't accept a connection.
     pub(crate) async fn reach(&self, broker: &Broker) -> Result<(), Fault> {
         let failed = self.known().resting.has(&broker.name);
         if failed { reach(&broker.address).await } else { Ok(()) }
     }
 
-    /// Takes note that a broker did not answer: the name server is asked before the next use.
+    /// Records that a broker didn't answer. The next call asks the name server again.
     pub(crate) fn failed(&self, broker: &Broker) {
         let new = {
             let mut known = self.known();
@@ -106,24 +108,24 @@ impl Routes {
             known.resting.add(&broker.name)
         };
         if new {
-            tracing::warn!(topic = %self.topic, broker = %broker.name, "a broker does not answer");
+            tracing::warn!(topic = %self.topic, broker = %broker.name, "broker not answering");
         }
     }
 
-    /// Takes note that it answered.
     pub(crate) fn answered(&self, broker: &Broker) {
         let again = self.known().resting.remove(&broker.name);
         if again {
-            tracing::info!(topic = %self.topic, broker = %broker.name, "the broker answers again");
+            tracing::info!(topic = %self.topic, broker = %broker.name, "broker answering again");
         }
     }
 
-    /// Has the name server asked before the next use.
+    /// Makes the next call ask the name server again.
     pub(crate) fn doubt(&self) {
         self.known().doubted = true;
     }
 
-    /// The route: the one that is known while it is fresh, and while no other is to be had.
+    /// The current route. If a broker has failed, waits briefly for a new one. If the route is only old, renews it in
+    /// the background.
     async fn current(self: &Arc<Self>) -> Result<Arc<[Broker]>, Fault> {
         let (brokers, due, doubted) = {
             let known = self.known();
@@ -143,13 +145,13 @@ impl Routes {
     }
 
     fn ask_meanwhile(self: &Arc<Self>) {
-        // Whoever comes next does not ask as well.
+        // Later calls must not ask too.
         self.known().due = Some(Instant::now() + AGAIN);
         let routes = Arc::clone(self);
         tokio::spawn(async move { routes.ask(routes.rocketmq.timeouts.admin).await });
     }
 
-    /// Asks the name server, or waits for who does already.
+    /// Asks the name server, or waits for a call that is already asking.
     async fn ask(&self, limit: Duration) -> Result<(), Fault> {
         let before = self.known().due;
         let asking = tokio::time::timeout(limit, self.asking.lock()).await;
@@ -166,7 +168,8 @@ impl Routes {
         known.doubted = false;
         match answer {
             Ok(brokers) if !brokers.is_empty() => known.brokers = brokers.into(),
-            // The name server forgets a broker whose connection ended: it may come back where it was.
+            // The name server forgets a broker when their connection ends. The broker may come back at the same
+            // address.
             Ok(_) if !known.brokers.is_empty() => {}
             Ok(_) => return Err(self.missing()),
             Err(fault) => return Err(fault),
@@ -181,7 +184,7 @@ impl Routes {
 
     fn missing(&self) -> Fault {
         Fault {
-            meaning: Meaning::Missing,
+            kind: ErrorKind::Missing,
             text: format!("the name server has no readable queue of topic {}", self.topic),
             code: None,
         }
@@ -192,16 +195,21 @@ impl Routes {
     }
 }
 
-/// The brokers that have a readable queue and can be written to, which a pop does.
+/// The masters that have readable queues. Replicas can't serve a pop, because it also writes.
 fn readable(route: &TopicRouteData) -> Vec<Broker> {
     let queues = route.queue_datas.iter();
-    let read = queues.filter(|it| it.perm() & READABLE != 0 && it.read_queue_nums() > 0);
-    let names: Vec<&CheetahString> = read.map(|queue| queue.broker_name()).collect();
-    let brokers = route.broker_datas.iter().filter(|it| names.contains(&it.broker_name()));
-    let mut brokers: Vec<Broker> = brokers
+    let read: Vec<_> =
+        queues.filter(|it| it.perm() & READABLE != 0 && it.read_queue_nums() > 0).collect();
+    let mut brokers: Vec<Broker> = route
+        .broker_datas
+        .iter()
         .filter_map(|it| {
-            let address = it.broker_addrs().get(&MASTER)?.clone();
-            Some(Broker { name: it.broker_name().clone(), address })
+            let queue = read.iter().find(|queue| queue.broker_name() == it.broker_name())?;
+            Some(Broker {
+                name: it.broker_name().clone(),
+                address: it.broker_addrs().get(&MASTER)?.clone(),
+                queues: i32::try_from(queue.read_queue_nums()).unwrap_or(i32::MAX),
+            })
         })
         .collect();
     brokers.sort_by(|one, other| one.name.cmp(&other.name));

@@ -11,7 +11,7 @@ fn broker(name: &str, ids: &[u64]) -> BrokerData {
     BrokerData::new("cluster".into(), name.into(), addresses, None)
 }
 
-/// The masters that have a queue to read, in an order of their own.
+/// Only masters with readable queues, sorted by name.
 #[test]
 fn a_route_names_the_brokers_to_read_from() {
     let route = TopicRouteData {
@@ -34,7 +34,7 @@ fn a_route_names_the_brokers_to_read_from() {
     };
     let brokers = readable(&route);
     let brokers: Vec<_> =
-        brokers.iter().map(|it| (it.name.as_str(), it.address.as_str())).collect();
-    assert_eq!(brokers, [("a", "a:0"), ("b", "b:0")]);
+        brokers.iter().map(|it| (it.name.as_str(), it.address.as_str(), it.queues)).collect();
+    assert_eq!(brokers, [("a", "a:0", 1), ("b", "b:0", 8)]);
     assert!(readable(&TopicRouteData::default()).is_empty());
 }

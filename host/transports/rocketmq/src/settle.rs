@@ -1,64 +1,65 @@
-//! Settling many at once, each with a request of its own whose answer is looked at (FR-34).
+//! Acknowledges and releases deliveries.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
 use futures_util::stream::{self, StreamExt};
-use pumphouse_contract::ports::{Action, Failure, Settlement, Unsettled};
+use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
 use rocketmq_protocol::code::request_code::RequestCode;
 use rocketmq_protocol::protocol::header::ack_message_request_header::AckMessageRequestHeader;
 use rocketmq_protocol::protocol::header::change_invisible_time_request_header::ChangeInvisibleTimeRequestHeader;
 use rocketmq_protocol::protocol::remoting_command::RemotingCommand;
 
-use crate::calls::{Fault, Meaning, SUCCESS, is_unsent, millis};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, SUCCESS, is_unsent, millis};
 use crate::capabilities::{LONGEST_DELAY, SETTLE};
 use crate::doubts::Doubts;
 use crate::receipt::Receipt;
 use crate::routes::Routes;
 use crate::{Kind, Rocketmq};
 
-/// NO_MESSAGE: the store has none at that offset any more.
+/// NO_MESSAGE: the store no longer has a message at that offset.
 const NO_MESSAGE: i32 = 208;
 
 /// SERVICE_NOT_AVAILABLE.
 const NOT_NOW: i32 = 14;
 
-/// What a release that can't be asked is told with.
+/// Why a release isn't sent.
 const OVER: &str = "the lease is over, so the message comes again by itself";
 const TWICE: &str = "a release was sent and not confirmed: sent twice, the message would come twice. It comes again \
     when its lease is over";
 
-/// Settles the deliveries of one group and topic.
+/// Settles the deliveries of one topic and group.
 ///
-/// An acknowledgement may be repeated. A release of a normal topic's message may not: the broker stores it anew for
-/// each that it gets, whether the receipt is good or not, and hands it out as often. So one is sent for a lease, and
-/// none after it.
+/// An acknowledgement can be repeated. On a normal topic, a release can't: for each one, the broker stores another copy
+/// of the message and delivers it, even if the receipt is no longer valid. So each lease gets at most one release.
 pub(crate) struct Settler {
     pub(crate) rocketmq: Rocketmq,
-    /// This and the group as they are on the wire.
+    /// The names of the topic and the group include the namespace.
     pub(crate) topic: String,
     pub(crate) group: String,
     pub(crate) kind: Kind,
     pub(crate) routes: Arc<Routes>,
-    /// Receipts whose release was sent and not answered.
+    /// Receipts whose release was sent but not confirmed.
     pub(crate) doubts: Doubts,
 }
 
-/// A request that was not answered with success.
+/// A failed request.
 struct Failed {
-    failure: Failure,
+    failure: SettleFailure,
     text: String,
-    /// Whether the broker may have done it all the same.
+    /// Whether the broker may have done it anyway.
     doubtful: bool,
 }
 
 impl From<Fault> for Failed {
     fn from(fault: Fault) -> Self {
         let failure = failure(&fault);
-        // What the broker refuses by name it did not do; what it calls its own failure it may have done.
+        // If the broker refuses a request, it did nothing. After an internal error, it may have done it.
         let known = fault.code.is_some_and(|code| {
-            fault.meaning != Meaning::Unavailable || [NOT_NOW, NO_MESSAGE].contains(&code)
+            fault.kind != ErrorKind::Unavailable || [NOT_NOW, NO_MESSAGE].contains(&code)
         });
         Self { failure, text: fault.text, doubtful: !known }
     }
@@ -66,7 +67,7 @@ impl From<Fault> for Failed {
 
 impl Failed {
     fn gone(text: &str) -> Self {
-        Self { failure: Failure::Gone, text: text.to_owned(), doubtful: false }
+        Self { failure: SettleFailure::Gone, text: text.to_owned(), doubtful: false }
     }
 
     fn unsent(fault: Fault) -> Self {
@@ -75,16 +76,16 @@ impl Failed {
 }
 
 impl Settler {
-    /// Settles each, up to 32 at once, and answers for each in their order.
-    pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), Unsettled>> {
+    /// Settles up to 32 deliveries concurrently. The results have the order of the batch.
+    pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         stream::iter(batch).map(|settlement| self.one(settlement)).buffered(SETTLE).collect().await
     }
 
-    async fn one(&self, settlement: Settlement) -> Result<(), Unsettled> {
+    async fn one(&self, settlement: Settlement) -> Result<(), SettleError> {
         let text = settlement.receipt.as_text();
         let result = match (Receipt::read(&text), settlement.action) {
             (None, _) => Err(Failed {
-                failure: Failure::Refused,
+                failure: SettleFailure::Refused,
                 text: "the receipt is none of rocketmq's".to_owned(),
                 doubtful: false,
             }),
@@ -92,7 +93,7 @@ impl Settler {
             (Some(receipt), Action::Release(after)) => self.release(receipt, after).await,
         };
         drop(text);
-        result.map_err(|Failed { failure, text, .. }| Unsettled { settlement, failure, text })
+        result.map_err(|Failed { failure, text, .. }| SettleError { settlement, failure, text })
     }
 
     async fn release(&self, receipt: Receipt<'_>, after: Duration) -> Result<(), Failed> {
@@ -103,14 +104,14 @@ impl Settler {
         if self.kind == Kind::Fifo {
             return self.send(receipt, action).await;
         }
-        // It stays in doubt where this call is given up.
+        // If this call is cancelled, the receipt stays in `doubts`.
         if !self.doubts.add(receipt.theirs) {
             return Err(Failed::gone(TWICE));
         }
         let result = self.send(receipt, action).await;
         match result {
             Err(Failed { doubtful: true, text, .. }) => Err(Failed {
-                failure: Failure::Gone,
+                failure: SettleFailure::Gone,
                 text: format!("{text}; {TWICE}"),
                 doubtful: true,
             }),
@@ -135,7 +136,7 @@ impl Settler {
             Ok(Err(error)) => Fault::from(error).into(),
             Err(_) => Fault::unavailable(format!("no answer within {limit:?}")).into(),
         };
-        // It may have been started elsewhere.
+        // Look up the route again, because the broker may have moved.
         self.routes.failed(&broker);
         Err(failed)
     }
@@ -174,20 +175,14 @@ impl Settler {
     }
 }
 
-/// A delay in whole milliseconds, rounded up, and no longer than RocketMQ takes.
+/// The delay in milliseconds, rounded up and limited to RocketMQ's maximum.
 fn delay(after: Duration) -> i64 {
     let whole = after.min(LONGEST_DELAY).as_nanos().div_ceil(1_000_000);
     i64::try_from(whole).unwrap_or(i64::MAX)
 }
 
-fn failure(fault: &Fault) -> Failure {
-    match fault.meaning {
-        _ if fault.code == Some(NO_MESSAGE) => Failure::Gone,
-        Meaning::Unavailable | Meaning::Busy => Failure::Retry,
-        // A topic or a group that is gone took its deliveries with it.
-        Meaning::Missing => Failure::Gone,
-        Meaning::Denied | Meaning::Refused => Failure::Refused,
-    }
+fn failure(fault: &Fault) -> SettleFailure {
+    if fault.code == Some(NO_MESSAGE) { SettleFailure::Gone } else { fault.kind.settle_failure() }
 }
 
 #[cfg(test)]

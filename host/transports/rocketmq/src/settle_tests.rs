@@ -1,27 +1,27 @@
 use super::*;
-use crate::calls::meaning;
+use crate::calls::kind;
 
 #[test]
-fn fr_34_what_a_failed_settlement_means() {
+fn what_a_failed_settlement_means() {
     for (code, expected) in [
-        (Some(1), Failure::Retry),
-        (Some(2), Failure::Retry),
-        (Some(215), Failure::Retry),
-        (Some(14), Failure::Retry),
-        (None, Failure::Retry),
-        (Some(17), Failure::Gone),
-        (Some(26), Failure::Gone),
-        (Some(208), Failure::Gone),
-        (Some(13), Failure::Refused),
-        (Some(16), Failure::Refused),
+        (Some(1), SettleFailure::Retry),
+        (Some(2), SettleFailure::Retry),
+        (Some(215), SettleFailure::Retry),
+        (Some(14), SettleFailure::Retry),
+        (None, SettleFailure::Retry),
+        (Some(17), SettleFailure::Gone),
+        (Some(26), SettleFailure::Gone),
+        (Some(208), SettleFailure::Gone),
+        (Some(13), SettleFailure::Refused),
+        (Some(16), SettleFailure::Refused),
     ] {
-        let meaning = code.map_or(Meaning::Unavailable, meaning);
-        let fault = Fault { meaning, text: String::new(), code };
+        let kind = code.map_or(ErrorKind::Unavailable, kind);
+        let fault = Fault { kind, text: String::new(), code };
         assert_eq!(failure(&fault), expected, "{code:?}");
     }
 }
 
-/// What the broker refuses by name was not done and may be asked again; anything else may have been.
+/// If the broker refuses a release, it can be repeated. After other errors, the broker may have done it.
 #[test]
 fn a_release_that_may_have_been_done_is_in_doubt() {
     for (code, doubtful) in [
@@ -34,8 +34,8 @@ fn a_release_that_may_have_been_done_is_in_doubt() {
         (Some(999), true),
         (None, true),
     ] {
-        let meaning = code.map_or(Meaning::Unavailable, meaning);
-        let failed = Failed::from(Fault { meaning, text: String::new(), code });
+        let kind = code.map_or(ErrorKind::Unavailable, kind);
+        let failed = Failed::from(Fault { kind, text: String::new(), code });
         assert_eq!(failed.doubtful, doubtful, "{code:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! A topic, written to.
+//! Publishes messages to a topic.
 
 use cheetah_string::CheetahString;
 use pumphouse_contract::Outgoing;
@@ -7,26 +7,27 @@ use rocketmq_model::common::message::message_client_id_setter::MessageClientIDSe
 use rocketmq_protocol::protocol::header::message_operation_header::send_message_request_header_v2::SendMessageRequestHeaderV2;
 use rocketmq_protocol::{RemotingCommand, RequestCode};
 
-use crate::calls::{Fault, Meaning};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::Fault;
 use crate::names::ID;
 use crate::outgoing::{Wire, fit};
 use crate::queues::{Queue, Queues};
 use crate::{Kind, Rocketmq, SinkSpec, request};
 
-/// Who sends; it matters to transactions alone.
+/// The producer group. RocketMQ only uses it for transactions.
 const PRODUCER: &str = "pumphouse";
 
-/// The broker stored the message, and did not flush or replicate it as its configuration asks. That is no
-/// confirmation (C-9): the broker or its disk may be lost with it.
+/// With these codes, the broker has stored the message but not flushed or replicated it as configured. That doesn't
+/// count as a confirmation (C-9), because the message could still be lost.
 const FLUSH_DISK_TIMEOUT: i32 = 10;
 const SLAVE_NOT_AVAILABLE: i32 = 11;
 const FLUSH_SLAVE_TIMEOUT: i32 = 12;
 
-/// One topic, written to.
 pub(crate) struct TopicSink {
-    /// As configured.
+    /// The name in the configuration.
     name: String,
-    /// As it is on the wire.
+    /// The name with its namespace.
     topic: CheetahString,
     kind: Kind,
     rocketmq: Rocketmq,
@@ -48,11 +49,17 @@ impl TopicSink {
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
         let limit = self.rocketmq.timeouts.publish;
         let id = MessageClientIDSetter::create_uniq_id();
-        let refused = |text: String| PublishError::Refused(self.name.clone(), text);
+        let (refusal, length) = (PublishError::refusal(&message), message.body.len());
+        let refused = |text: String| refusal(self.name.clone(), text);
         let mut wire = fit(message, self.kind, &id).map_err(refused)?;
+        // The broker only limits the body. Less metadata helps only if headers had to be moved behind the body.
+        let has_grown = wire.body.len() > length;
         wire.properties.push((ID.to_owned(), id.clone()));
         match tokio::time::timeout(limit, self.ask(wire)).await {
             Ok(Ok(())) => Ok(id),
+            Ok(Err(fault)) if has_grown && fault.kind == ErrorKind::Refused => {
+                Err(refused(fault.text))
+            }
             Ok(Err(fault)) => Err(self.error(fault)),
             Err(_) => {
                 let fault = Fault::unavailable(format!("no confirmation within {limit:?}"));
@@ -83,7 +90,8 @@ impl TopicSink {
         let header = SendMessageRequestHeaderV2 {
             a: PRODUCER.into(),
             b: self.topic.clone(),
-            // What a missing topic would be made after, which is missing then, too: a publish makes nothing (C-13).
+            // The template for creating a missing topic. It's the topic itself, so it's missing too, and the broker
+            // creates nothing (C-13).
             c: self.topic.clone(),
             d: 0,
             e: queue.number,
@@ -103,16 +111,11 @@ impl TopicSink {
     }
 
     fn error(&self, fault: Fault) -> PublishError {
-        let (topic, text) = (self.name.clone(), fault.text);
-        match fault.meaning {
-            Meaning::Unavailable | Meaning::Busy => PublishError::Unavailable(topic, text),
-            Meaning::Missing => PublishError::Missing(topic, text),
-            Meaning::Denied | Meaning::Refused => PublishError::Refused(topic, text),
-        }
+        fault.kind.publish_error(&self.name, fault.text)
     }
 }
 
-/// A request to a broker in progress. Given up, it counts as failed.
+/// A request in progress. If it's dropped without an answer, its broker counts as failed.
 struct Unanswered<'a> {
     queues: &'a Queues,
     queue: &'a Queue,
@@ -156,7 +159,8 @@ impl Sink for TopicSink {
         Box::pin(self.send(message))
     }
 
-    /// A topic has messages per group, and the copies no group of ours; the host's own rate stands in (S-7).
+    /// Unknown, because RocketMQ only counts waiting messages for each consumer group, and the host has no group here
+    /// (S-7).
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(std::future::ready(Ok(Depth::default())))
     }

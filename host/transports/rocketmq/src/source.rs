@@ -3,13 +3,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{
-    Ask, BoxFuture, Capabilities, ReceiveError, Settlement, Source, Unsettled,
+    Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, SettleFailure,
+    Settlement, Source,
 };
+use pumphouse_contract::{Delivery, Receipt};
 use tokio::time::Instant;
 
-use crate::calls::{Fault, Meaning};
+use crate::attempts::LostAttempts;
+use crate::calls::Fault;
 use crate::capabilities::{LONGEST_DELAY, LONGEST_WAIT, RECEIVE};
 use crate::doubts::Doubts;
 use crate::hurry::Hurry;
@@ -19,33 +21,34 @@ use crate::routes::{Broker, Routes};
 use crate::settle::Settler;
 use crate::{Rocketmq, SourceSpec, capabilities};
 
-/// How long one broker is waited at while there are others.
+/// How long to wait at one broker before trying the next one.
 const SLICE: Duration = Duration::from_secs(1);
 
-/// How long a wait goes on at most that a broker ended early, so that nobody asks without a pause.
+/// Pause after a broker ended a wait early, to avoid polling it in a tight loop.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Reads a topic as a consumer group, from all brokers that it lies on.
+/// Reads a topic as a consumer group, from all brokers that have it.
 ///
-/// Each receive begins at another broker. With one broker it is one pop, which waits. With several, all are looked at
-/// first without waiting, and what was asked for is shared among them; where nothing came, they are waited at in turn
-/// for up to a second each. So a message may wait a second for each other broker, and none starves.
+/// Each receive starts with the next broker. If there is only one, a single pop waits for messages. If there are
+/// several, the source first pops from all of them without waiting, and splits the requested number of messages between
+/// them. If there are no messages, it waits at one broker after the other, up to a second each. A message may therefore
+/// wait a second for each other broker.
 pub(crate) struct PopSource {
     popper: Popper,
     routes: Arc<Routes>,
     settler: Settler,
     capabilities: Capabilities,
     turn: AtomicUsize,
-    /// A pop can't be called off; once somebody is in a hurry, none that is sent waits any more.
+    /// A pop can't be cancelled. During a shutdown, new pops don't wait for messages.
     hurry: Hurry,
 }
 
-/// The messages of several pops, and the failure of one.
+/// The results of several pops.
 #[derive(Default)]
 struct Caught {
     deliveries: Vec<Delivery>,
     fault: Option<Fault>,
-    /// How many pops were answered.
+    /// The number of pops that were answered.
     answers: usize,
 }
 
@@ -60,7 +63,7 @@ impl Caught {
         }
     }
 
-    /// A failure is told where nobody answered. One broker of several is missed in the logs.
+    /// Fails only if no broker answered.
     fn into_result(self) -> Result<Vec<Delivery>, Fault> {
         match self.fault {
             Some(fault) if self.answers == 0 => Err(fault),
@@ -79,6 +82,7 @@ impl PopSource {
             group: group.clone().into(),
             tags: spec.tags.as_deref().unwrap_or("*").into(),
             reading: Reading { kind: spec.kind, rejected: spec.rejected },
+            lost: LostAttempts::default(),
         };
         let settler = Settler {
             rocketmq: rocketmq.clone(),
@@ -98,12 +102,13 @@ impl PopSource {
         }
     }
 
-    async fn poll(&self, ask: Ask) -> Result<Vec<Delivery>, ReceiveError> {
+    async fn poll(&self, ask: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
         let wait = ask.wait.min(LONGEST_WAIT);
         let (max, lease) = (ask.max.clamp(1, RECEIVE), ask.lease.min(LONGEST_DELAY));
         let until = Instant::now() + wait;
-        let result = self.receive_by(until, Ask { max, wait, lease }).await;
-        let deliveries = result.map_err(|fault| receive_error(&self.popper.topic, fault))?;
+        let result = self.receive_by(until, ReceiveRequest { max, wait, lease }).await;
+        let deliveries =
+            result.map_err(|fault| fault.kind.receive_error(&*self.popper.topic, fault.text))?;
         if deliveries.is_empty() && !self.hurry.is_on() {
             let left = until.saturating_duration_since(Instant::now());
             tokio::time::sleep(left.min(PAUSE)).await;
@@ -111,7 +116,11 @@ impl PopSource {
         Ok(deliveries)
     }
 
-    async fn receive_by(&self, until: Instant, ask: Ask) -> Result<Vec<Delivery>, Fault> {
+    async fn receive_by(
+        &self,
+        until: Instant,
+        ask: ReceiveRequest,
+    ) -> Result<Vec<Delivery>, Fault> {
         let mut brokers = self.hurry.bound(Instant::now(), self.routes.to_read()).await?;
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         let first = turn.checked_rem(brokers.len()).unwrap_or(0);
@@ -126,13 +135,14 @@ impl PopSource {
         self.wait_in_turn(&brokers, until, ask, looked).await
     }
 
-    /// Looks at each broker, at as many at once as there may be messages.
-    async fn look(&self, brokers: &[Broker], ask: Ask) -> Caught {
+    /// Pops from all brokers without waiting. Asks at most `ask.max` of them concurrently, so that each can return a
+    /// message.
+    async fn look(&self, brokers: &[Broker], ask: ReceiveRequest) -> Caught {
         let mut caught = Caught::default();
         for some in brokers.chunks(ask.max) {
-            let pops = shares(ask.max, some.len())
-                .zip(some)
-                .map(|(max, broker)| self.pop(broker, Ask { max, wait: Duration::ZERO, ..ask }));
+            let pops = shares(ask.max, some.len()).zip(some).map(|(max, broker)| {
+                self.pop(broker, ReceiveRequest { max, wait: Duration::ZERO, ..ask })
+            });
             join_all(pops).await.into_iter().for_each(|result| caught.add(result));
             if !caught.deliveries.is_empty() || self.hurry.is_on() {
                 break;
@@ -145,7 +155,7 @@ impl PopSource {
         &self,
         brokers: &[Broker],
         until: Instant,
-        ask: Ask,
+        ask: ReceiveRequest,
         mut caught: Caught,
     ) -> Result<Vec<Delivery>, Fault> {
         for broker in brokers.iter().cycle() {
@@ -154,7 +164,7 @@ impl PopSource {
                 break;
             }
             let asked = Instant::now();
-            caught.add(self.pop(broker, Ask { wait: left.min(SLICE), ..ask }).await);
+            caught.add(self.pop(broker, ReceiveRequest { wait: left.min(SLICE), ..ask }).await);
             if !caught.deliveries.is_empty() || caught.answers == 0 {
                 break;
             }
@@ -164,11 +174,11 @@ impl PopSource {
         caught.into_result()
     }
 
-    async fn pop(&self, broker: &Broker, ask: Ask) -> Result<Vec<Delivery>, Fault> {
+    async fn pop(&self, broker: &Broker, ask: ReceiveRequest) -> Result<Vec<Delivery>, Fault> {
         let wait = if self.hurry.is_on() { Duration::ZERO } else { ask.wait };
         let request = async {
             self.routes.reach(broker).await?;
-            self.popper.pop(broker, Ask { wait, ..ask }).await
+            self.popper.pop(broker, ReceiveRequest { wait, ..ask }).await
         };
         let result = self.hurry.bound(Instant::now() + wait, request).await;
         match &result {
@@ -180,21 +190,11 @@ impl PopSource {
     }
 }
 
-/// So many messages in so many parts, none of which differs from another by more than one.
+/// Splits a number of messages into parts that differ by at most one.
 fn shares(messages: usize, parts: usize) -> impl Iterator<Item = usize> {
     let each = messages.checked_div(parts).unwrap_or(0);
     let more = messages.checked_rem(parts).unwrap_or(0);
     (0..parts).map(move |part| each + usize::from(part < more))
-}
-
-fn receive_error(topic: &str, fault: Fault) -> ReceiveError {
-    let (source, text) = (topic.to_owned(), fault.text);
-    match fault.meaning {
-        Meaning::Unavailable | Meaning::Busy => ReceiveError::Unavailable(source, text),
-        Meaning::Missing => ReceiveError::Missing(source, text),
-        Meaning::Denied => ReceiveError::Denied(source, text),
-        Meaning::Refused => ReceiveError::Other(source, text),
-    }
 }
 
 impl Source for PopSource {
@@ -202,21 +202,30 @@ impl Source for PopSource {
         &self.capabilities
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         Box::pin(self.poll(ask))
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    /// Always fails, because the broker counts an extension as a delivery.
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        let settlement = Settlement { receipt, action: Action::Release(lease) };
+        let text = "RocketMQ counts an extension as a delivery".to_owned();
+        let refused = SettleError { settlement, failure: SettleFailure::Refused, text };
+        Box::pin(std::future::ready(Err(refused)))
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(self.settler.settle(batch))
     }
 
-    /// A pop in progress goes on for as long as it was to wait, and a second: given up sooner, it would lease messages to
-    /// nobody. One that is not answered by then is given up; what it may bring still lapses, and is counted once more.
+    /// Lets a pop in progress finish its wait, and gives it one more second. If it were dropped earlier, it could still
+    /// lease messages. If there is no answer by then, its messages come back when their lease ends, with a higher
+    /// count.
     fn interrupt(&self) {
         self.hurry.begin();
     }
 
-    /// Connections are shared with other subscriptions and are closed with the last of them.
+    /// Does nothing, because other subscriptions share the connections.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

@@ -10,7 +10,6 @@ fn what_is_asked_for_is_shared() {
     assert_eq!(shares(3, 0).count(), 0);
 }
 
-/// A failure is told where nobody answered, and never instead of messages.
 #[test]
 fn one_of_several_that_fails_does_not_hide_the_others() {
     let failed = || Err(Fault::unavailable("away"));
@@ -21,19 +20,4 @@ fn one_of_several_that_fails_does_not_hide_the_others() {
     caught.add(Ok(Vec::new()));
     caught.add(failed());
     assert_eq!(caught.into_result().map(|it| it.len()), Ok(0));
-}
-
-#[test]
-fn what_a_failed_receive_means() {
-    for (meaning, label) in [
-        (Meaning::Unavailable, "unavailable"),
-        (Meaning::Busy, "unavailable"),
-        (Meaning::Missing, "missing"),
-        (Meaning::Denied, "denied"),
-        (Meaning::Refused, "other"),
-    ] {
-        let error = receive_error("orders", Fault { meaning, text: "why".into(), code: None });
-        assert_eq!(error.label(), label);
-        assert!(error.to_string().contains("orders") && error.to_string().contains("why"));
-    }
 }

@@ -1,53 +1,43 @@
 use std::time::Duration;
 
-/// What a topic promises, as RocketMQ 5 calls it (`message.type`).
+use pumphouse_transport::Provision;
+
+/// The kind of a topic, which is its `message.type` in RocketMQ 5.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Kind {
-    /// No order.
+    /// The messages have no order.
     #[default]
     Normal,
-    /// Messages of one group come in order.
+    /// The messages of a group stay in order.
     Fifo,
 }
 
-/// What is done about topics and consumer groups before they are used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Provision {
-    /// What is missing is made; what exists is checked as by `Validate`, and nothing of it is edited.
-    Create,
-    /// Everything must exist and fit; every difference is named.
-    #[default]
-    Validate,
-    /// Nothing is called.
-    Assume,
-}
-
-/// A topic to read from, as a consumer group.
+/// A topic to read as a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceSpec {
     /// The topic, without the namespace.
     pub topic: String,
     /// The consumer group, without the namespace.
     pub group: String,
-    /// What the topic promises.
+    /// The kind of the topic.
     pub kind: Kind,
-    /// Which tags are read, as `a || b`; none for all.
+    /// The tags to read, as `a || b`. `None` for all messages.
     pub tags: Option<String>,
-    /// How many queues the topic has on each broker where it is made.
+    /// The number of queues on each broker, if the topic is created.
     pub queues: u32,
-    /// What is done before it is read.
+    /// What to do before reading.
     pub provision: Provision,
-    /// How long a message must be ours.
+    /// The subscription's lease. The source doesn't use it, because each receive call has a lease.
     pub lease: Duration,
-    /// Whether rejected copies are known again here (C-7).
+    /// Whether the topic contains rejected copies, which the source unpacks (C-7).
     pub rejected: bool,
 }
 
 impl SourceSpec {
-    /// What [`SourceSpec::queues`] is where nothing else is said.
+    /// The default for [`SourceSpec::queues`].
     pub const QUEUES: u32 = 8;
 
-    /// A normal topic without demands of its own.
+    /// A normal topic with default settings.
     #[must_use]
     pub fn new(topic: impl Into<String>, group: impl Into<String>, provision: Provision) -> Self {
         Self {
@@ -68,28 +58,28 @@ impl SourceSpec {
 pub struct SinkSpec {
     /// The topic, without the namespace.
     pub topic: String,
-    /// What the topic promises.
+    /// The kind of the topic.
     pub kind: Kind,
-    /// How many queues it has on each broker where it is made.
+    /// The number of queues on each broker, if the topic is created.
     pub queues: u32,
-    /// What is done at start-up. A publish never makes the topic.
+    /// What to do at the start. Publishing never creates the topic.
     pub provision: Provision,
 }
 
 impl SinkSpec {
-    /// A normal topic without demands of its own.
+    /// A normal topic with default settings.
     #[must_use]
     pub fn new(topic: impl Into<String>, provision: Provision) -> Self {
         Self { topic: topic.into(), kind: Kind::Normal, queues: SourceSpec::QUEUES, provision }
     }
 }
 
-/// What the brokers say of a topic and a group that the findings need.
+/// Facts about a topic and its group that findings need.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupFacts {
-    /// The group's own retry maximum and 1, which are deliveries. The broker does not act on it where messages are
-    /// received by POP; other clients of the group do.
+    /// The maximum number of deliveries according to the group's `retryMaxTimes`. The broker doesn't apply it to POP,
+    /// but other clients of the group do.
     pub retry_limit: Option<u32>,
-    /// What the topic promises; none where the broker does not say.
+    /// The kind of the topic. `None` if the broker doesn't report it.
     pub kind: Option<Kind>,
 }

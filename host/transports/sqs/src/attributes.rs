@@ -1,4 +1,4 @@
-//! Message attributes: what SQS takes, and how they stand for headers.
+//! Message attributes: SQS's rules for them, and their conversion from and to headers.
 
 use aws_sdk_sqs::error::BuildError;
 use aws_sdk_sqs::primitives::Blob;
@@ -6,36 +6,34 @@ use aws_sdk_sqs::types::MessageAttributeValue;
 use bytes::Bytes;
 use pumphouse_contract::HeaderValue;
 
-/// The most attributes of one message.
+/// SQS's maximum number of attributes per message.
 pub(crate) const MOST: usize = 10;
 
-/// The longest name and the longest data type.
+/// SQS's maximum length of an attribute's name and of its data type.
 const LONGEST_NAME: usize = 256;
 
-/// The most digits of a number.
+/// SQS's maximum number of digits in a number.
 const MOST_DIGITS: usize = 38;
 
-/// One attribute on its way to SQS.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Attribute {
     pub(crate) name: String,
-    /// `String`, `Number` or `Binary`, maybe with a custom label after a dot.
+    /// `String`, `Number` or `Binary`, optionally with a dot and a custom label.
     pub(crate) data_type: String,
     pub(crate) value: HeaderValue,
 }
 
 impl Attribute {
-    /// A header as an attribute of the basic type of its value.
     pub(crate) fn new(name: impl Into<String>, value: HeaderValue) -> Self {
         Self { name: name.into(), data_type: base_type(&value).to_owned(), value }
     }
 
-    /// What counts towards the message's size.
+    /// What SQS counts towards the message's size.
     pub(crate) fn size(&self) -> usize {
         self.name.len() + self.data_type.len() + self.value.len()
     }
 
-    /// Why SQS would not take it; none where it would.
+    /// Why SQS would reject the attribute, if it would.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         if !is_name(&self.name) {
             return Some("its name is not allowed for an SQS attribute");
@@ -62,7 +60,6 @@ impl Attribute {
     }
 }
 
-/// The basic data type of a value.
 pub(crate) fn base_type(value: &HeaderValue) -> &'static str {
     match value {
         HeaderValue::Text(_) => "String",
@@ -71,7 +68,7 @@ pub(crate) fn base_type(value: &HeaderValue) -> &'static str {
     }
 }
 
-/// A received attribute as a header's value, and its data type where it is not the basic one.
+/// Converts a received attribute. Also returns its data type if it has a custom label.
 pub(crate) fn received(value: MessageAttributeValue) -> (HeaderValue, Option<String>) {
     let text = value.string_value;
     let bytes = value.binary_value.map(Blob::into_inner).unwrap_or_default();
@@ -85,19 +82,19 @@ pub(crate) fn received(value: MessageAttributeValue) -> (HeaderValue, Option<Str
     (read, label)
 }
 
-/// The part of a data type before its label.
+/// The data type without its custom label.
 pub(crate) fn basic(data_type: &str) -> &str {
     data_type.split('.').next().unwrap_or(data_type)
 }
 
-/// Whether a data type may stand for a value: of the value's basic type, with a label or without.
+/// Whether a data type, with or without a label, matches the value.
 pub(crate) fn fits(data_type: &str, value: &HeaderValue) -> bool {
     basic(data_type) == base_type(value)
         && data_type.len() <= LONGEST_NAME
         && data_type.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-/// Whether every character is one that SQS takes.
+/// Whether SQS accepts every character.
 pub(crate) fn is_allowed(text: &str) -> bool {
     text.chars().all(|c| {
         matches!(c, '\t' | '\n' | '\r' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..)

@@ -1,4 +1,4 @@
-//! A body of any bytes in a queue that takes texts only.
+//! Encodes message bodies, because SQS accepts only text.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -6,13 +6,12 @@ use bytes::Bytes;
 
 use crate::attributes::is_allowed;
 
-/// The body is base64.
 const BASE64: &str = "base64";
-/// The body has no byte; SQS does not take that, so something stands for it.
+/// SQS rejects empty bodies, so a placeholder is sent.
 const EMPTY: &str = "empty";
 const STAND_IN: &str = "(empty)";
 
-/// The body as SQS takes it, and how it is encoded where it is.
+/// Returns the text to send, and its encoding unless it is the body itself.
 pub(crate) fn encode(body: &Bytes) -> (String, Option<&'static str>) {
     if body.is_empty() {
         return (STAND_IN.to_owned(), Some(EMPTY));
@@ -23,10 +22,8 @@ pub(crate) fn encode(body: &Bytes) -> (String, Option<&'static str>) {
     }
 }
 
-/// The body that was encoded so.
-///
 /// # Errors
-/// Says why it can't be decoded, and gives the body back as it is.
+/// Returns the unchanged body and the reason if it can't be decoded.
 pub(crate) fn decode(body: Bytes, encoding: &str) -> Result<Bytes, (Bytes, String)> {
     match encoding {
         EMPTY => Ok(Bytes::new()),

@@ -1,4 +1,4 @@
-//! One call of the API: its bound, and what its failure means.
+//! Limits the time of API calls and classifies their errors.
 
 use std::error::Error;
 use std::future::Future;
@@ -7,34 +7,17 @@ use std::time::Duration;
 use aws_sdk_sqs::config::http::HttpResponse;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
 use pumphouse_contract::with_causes;
+use pumphouse_transport::ErrorKind;
 
-/// What a failed call means for whoever made it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    /// No answer, or the service's own fault.
-    Unavailable,
-    /// Too many calls.
-    Throttled,
-    /// No such queue, topic or subscription.
-    Missing,
-    /// These credentials may not.
-    Denied,
-    /// The receipt is no longer good.
-    Gone,
-    /// The service will not take this request.
-    Sender,
-}
-
-/// A failed call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
-    pub(crate) kind: Kind,
-    /// The service's name for it; empty where it said nothing.
+    pub(crate) kind: ErrorKind,
+    /// The service's error code. Empty if there is none.
     pub(crate) code: String,
     pub(crate) text: String,
 }
 
-/// Waits for a call for at most `limit`. Giving up drops the call, and with it its connection.
+/// Waits at most `limit` for a call. A timeout drops the call and closes its connection.
 pub(crate) async fn bounded<T, E>(
     limit: Duration,
     call: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
@@ -46,7 +29,7 @@ where
         Ok(Ok(answer)) => Ok(answer),
         Ok(Err(error)) => Err(fault(&error)),
         Err(_) => Err(Fault {
-            kind: Kind::Unavailable,
+            kind: ErrorKind::Unavailable,
             code: String::new(),
             text: format!("no answer within {limit:?}"),
         }),
@@ -59,20 +42,19 @@ where
 {
     let SdkError::ServiceError(service) = error else {
         let text = with_causes(error);
-        return Fault { kind: Kind::Unavailable, code: String::new(), text };
+        return Fault { kind: ErrorKind::Unavailable, code: String::new(), text };
     };
     let code = service.err().code().unwrap_or_default();
     let message = service.err().message().unwrap_or_default();
     let kind = match (classify(code, message), service.raw().status().as_u16()) {
-        (Kind::Sender, 500..) => Kind::Unavailable,
-        (Kind::Sender, 429) => Kind::Throttled,
-        (Kind::Sender, 403) => Kind::Denied,
+        (ErrorKind::Refused, 500..) => ErrorKind::Unavailable,
+        (ErrorKind::Refused, 429) => ErrorKind::Throttled,
+        (ErrorKind::Refused, 403) => ErrorKind::Denied,
         (kind, _) => kind,
     };
     Fault { kind, code: code.to_owned(), text: said(code, message) }
 }
 
-/// Code and message of the service in one line.
 pub(crate) fn said(code: &str, message: &str) -> String {
     match (code, message) {
         ("", "") => "the service gave no reason".to_owned(),
@@ -82,17 +64,17 @@ pub(crate) fn said(code: &str, message: &str) -> String {
     }
 }
 
-/// What an error code means. Servers spell the same one with and without a namespace.
-pub(crate) fn classify(code: &str, message: &str) -> Kind {
+/// Classifies an error code. Servers return the same code with and without a namespace.
+pub(crate) fn classify(code: &str, message: &str) -> ErrorKind {
     match code.rsplit(['.', '#']).next().unwrap_or_default() {
-        // It is the key that is missing, not the queue.
-        "NotFoundException" if code.contains("KMS.") => Kind::Sender,
+        // The encryption key is missing, not the queue.
+        "NotFoundException" if code.contains("KMS.") => ErrorKind::Refused,
         "QueueDoesNotExist"
         | "NonExistentQueue"
         | "NotFound"
         | "NotFoundException"
         | "ResourceNotFound"
-        | "ResourceNotFoundException" => Kind::Missing,
+        | "ResourceNotFoundException" => ErrorKind::Missing,
         "AccessDenied"
         | "AccessDeniedException"
         | "AuthorizationError"
@@ -101,14 +83,15 @@ pub(crate) fn classify(code: &str, message: &str) -> Kind {
         | "UnrecognizedClientException"
         | "SignatureDoesNotMatch"
         | "InvalidSecurity"
-        | "OptInRequired" => Kind::Denied,
+        | "OptInRequired" => ErrorKind::Denied,
         "RequestThrottled"
         | "Throttling"
         | "ThrottlingException"
         | "Throttled"
         | "TooManyRequestsException"
-        | "KmsThrottled" => Kind::Throttled,
-        // The credentials are fetched anew for the next call; a queue's name is free again after a minute.
+        | "KmsThrottled" => ErrorKind::Throttled,
+        // These errors pass: the next call gets new credentials, and a deleted queue's name is available again after
+        // a minute.
         "ExpiredToken"
         | "ExpiredTokenException"
         | "RequestExpired"
@@ -116,16 +99,16 @@ pub(crate) fn classify(code: &str, message: &str) -> Kind {
         | "InternalError"
         | "InternalFailure"
         | "ServiceUnavailable"
-        | "RequestTimeout" => Kind::Unavailable,
-        "ReceiptHandleIsInvalid" | "MessageNotInflight" => Kind::Gone,
+        | "RequestTimeout" => ErrorKind::Unavailable,
+        "ReceiptHandleIsInvalid" | "MessageNotInflight" => ErrorKind::Gone,
         "InvalidParameterValue" | "InvalidParameterValueException" if is_about_receipt(message) => {
-            Kind::Gone
+            ErrorKind::Gone
         }
-        _ => Kind::Sender,
+        _ => ErrorKind::Refused,
     }
 }
 
-/// Whether an unspecific code is about a receipt whose time is over.
+/// Whether the message of a general error code is about an expired receipt.
 fn is_about_receipt(message: &str) -> bool {
     let message = message.to_ascii_lowercase();
     message.contains("expired") || message.contains("does not exist or is not available")
@@ -138,18 +121,18 @@ mod tests {
     #[test]
     fn an_error_code_is_known_in_every_spelling() {
         let table = [
-            ("AWS.SimpleQueueService.NonExistentQueue", "", Kind::Missing),
-            ("com.amazonaws.sqs#QueueDoesNotExist", "", Kind::Missing),
-            ("QueueDoesNotExist", "", Kind::Missing),
-            ("AccessDeniedException", "", Kind::Denied),
-            ("KMS.AccessDeniedException", "", Kind::Denied),
-            ("KMS.NotFoundException", "", Kind::Sender),
-            ("KMS.ThrottlingException", "", Kind::Throttled),
-            ("ExpiredToken", "", Kind::Unavailable),
-            ("ReceiptHandleIsInvalid", "", Kind::Gone),
-            ("InvalidParameterValue", "Reason: The receipt handle has expired.", Kind::Gone),
-            ("InvalidParameterValue", "Value for parameter DelaySeconds", Kind::Sender),
-            ("", "", Kind::Sender),
+            ("AWS.SimpleQueueService.NonExistentQueue", "", ErrorKind::Missing),
+            ("com.amazonaws.sqs#QueueDoesNotExist", "", ErrorKind::Missing),
+            ("QueueDoesNotExist", "", ErrorKind::Missing),
+            ("AccessDeniedException", "", ErrorKind::Denied),
+            ("KMS.AccessDeniedException", "", ErrorKind::Denied),
+            ("KMS.NotFoundException", "", ErrorKind::Refused),
+            ("KMS.ThrottlingException", "", ErrorKind::Throttled),
+            ("ExpiredToken", "", ErrorKind::Unavailable),
+            ("ReceiptHandleIsInvalid", "", ErrorKind::Gone),
+            ("InvalidParameterValue", "Reason: The receipt handle has expired.", ErrorKind::Gone),
+            ("InvalidParameterValue", "Value for parameter DelaySeconds", ErrorKind::Refused),
+            ("", "", ErrorKind::Refused),
         ];
         for (code, message, kind) in table {
             assert_eq!(classify(code, message), kind, "{code} {message}");

@@ -12,7 +12,7 @@ use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Sink, Source};
 
 use crate::incoming::Reading;
-use crate::provision;
+use crate::provision::{self, Origin};
 use crate::sink::SqsSink;
 use crate::source::SqsSource;
 use crate::{
@@ -20,12 +20,12 @@ use crate::{
     Timeouts,
 };
 
-/// A connection that is not used is closed after this long, before what is between us and the broker forgets it.
+/// Closes idle connections before a firewall or load balancer silently drops them.
 const IDLE: Duration = Duration::from_secs(30);
 
-/// The connection to SQS and SNS of one region or endpoint. A clone is the same connection.
+/// The connection to SQS and SNS in one region or at one endpoint. Clones share it.
 ///
-/// Polls have connections of their own, so that many long polls never keep a settlement waiting.
+/// Receives use separate connections, so that many long polls never delay a settlement.
 #[derive(Debug, Clone)]
 pub struct Sqs {
     pub(crate) polls: aws_sdk_sqs::Client,
@@ -46,11 +46,11 @@ impl std::fmt::Debug for SharedClock {
 }
 
 impl Sqs {
-    /// Reads the settings of the environment where ours are not set. Calls neither SQS nor SNS, but asks the
-    /// instance for its region where nothing else names one, which takes some seconds where there is none.
+    /// Takes settings that are `None` from the AWS environment. Calls neither SQS nor SNS. If no region is
+    /// configured, it asks the instance metadata service, which takes seconds if there is none.
     ///
     /// # Errors
-    /// No region is known, or the endpoint is no address.
+    /// No region is configured, or the endpoint isn't an HTTP URL.
     pub async fn connect(settings: SqsSettings) -> Result<Self, SqsError> {
         if let Some(wrong) = settings.endpoint.as_deref().filter(|it| !is_address(it)) {
             return Err(SqsError::Endpoint(wrong.to_owned()));
@@ -68,39 +68,52 @@ impl Sqs {
         })
     }
 
-    /// Provisions a queue as its specification says and gives it to read from.
+    /// Creates or checks a queue as its specification says, and opens it for reading.
     ///
     /// # Errors
-    /// What is wrong or missing, each difference named; [`ProvisionError::is_retryable`] where SQS or SNS is
-    /// away.
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS or SNS is
+    /// unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        let url = provision::source(self, &spec).await?;
-        Ok(Arc::new(SqsSource::new(self, &spec, url, Arc::clone(&self.clock.0))))
+        self.source_with_facts(spec).await.map(|(source, _)| source)
     }
 
-    /// Provisions a queue as its specification says and gives it to publish to. Under `Assume` it need not be
-    /// there: each publish looks for it, until it is found.
+    /// Like [`source`](Self::source), but also returns the queue's [`facts`](Self::facts), without another request.
+    /// They are empty under `Assume`.
     ///
     /// # Errors
-    /// What is wrong or missing, each difference named; [`ProvisionError::is_retryable`] where SQS is away.
+    /// The same as [`source`](Self::source).
+    pub async fn source_with_facts(
+        &self,
+        spec: SourceSpec,
+    ) -> Result<(Arc<dyn Source>, QueueFacts), ProvisionError> {
+        let Origin { url, facts } = provision::source(self, &spec).await?;
+        let source = SqsSource::new(self, &spec, url, Arc::clone(&self.clock.0));
+        Ok((Arc::new(source), facts))
+    }
+
+    /// Creates or checks a queue as its specification says, and opens it for publishing. Under `Assume` it may be
+    /// missing: each publish looks for it until it exists.
+    ///
+    /// # Errors
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS is unavailable.
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         let target = provision::sink(self, &spec).await?;
         Ok(Arc::new(SqsSink::new(self, spec.queue, target)))
     }
 
-    /// What the queue itself says for the findings: its redrive policy and its retention.
+    /// Reads the queue's redrive policy and retention.
     ///
     /// # Errors
-    /// The queue can't be asked.
+    /// The queue doesn't exist, or can't be read.
     pub async fn facts(&self, spec: &SourceSpec) -> Result<QueueFacts, ProvisionError> {
         provision::facts(self, &spec.queue).await
     }
 
-    /// M: the most deliveries, the first included, before the queue's redrive policy moves a message
-    /// (`maxReceiveCount`: SQS moves it instead of delivering it once more); none without a policy.
+    /// The redrive policy's `maxReceiveCount`: how often SQS delivers a message, including the first time, before it
+    /// moves the message. `None` if the queue has no policy.
     ///
     /// # Errors
-    /// The queue can't be asked.
+    /// The queue doesn't exist, or can't be read.
     pub async fn native_limit(&self, spec: &SourceSpec) -> Result<Option<u32>, ProvisionError> {
         self.facts(spec).await.map(|facts| facts.native_limit)
     }
@@ -118,7 +131,7 @@ fn is_address(endpoint: &str) -> bool {
     })
 }
 
-/// What is the same for every client. The pump retries, and every call has a bound of ours.
+/// Disables the SDK's retries, because the pump retries.
 async fn load(settings: &SqsSettings) -> SdkConfig {
     let timeouts = TimeoutConfig::builder().connect_timeout(settings.timeouts.connect).build();
     let mut loader = aws_config::defaults(BehaviorVersion::latest())
@@ -161,7 +174,7 @@ fn topics(shared: &SdkConfig, settings: &SqsSettings, plain: bool) -> aws_sdk_sn
     aws_sdk_sns::Client::from_conf(builder.build())
 }
 
-/// Connections of their own. Without TLS no certificates are needed, and a machine may have none.
+/// Each call creates a separate connection pool. Plain HTTP needs no certificates, and some machines have none.
 fn http(plain: bool) -> SharedHttpClient {
     let mut builder =
         Builder::new().pool_idle_timeout(IDLE).tls_provider(Provider::Rustls(CryptoMode::Ring));

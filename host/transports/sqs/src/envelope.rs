@@ -1,4 +1,4 @@
-//! The JSON envelope that SNS puts around a message where raw delivery is off.
+//! The JSON envelope that SNS puts around a message if raw delivery is disabled.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,10 @@ use serde::Deserialize;
 
 use crate::attributes::{Attribute, base_type, basic};
 
-/// The header that holds the subject of a notification that has one.
+/// The header for a notification's subject.
 const SUBJECT: &str = "Subject";
 
-/// The one type of envelope that holds a message.
+/// The only type of envelope that contains a message.
 const NOTIFICATION: &str = "Notification";
 
 #[derive(Deserialize)]
@@ -36,7 +36,6 @@ struct Enveloped {
     value: String,
 }
 
-/// What was inside an envelope.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Opened {
     pub(crate) body: String,
@@ -44,10 +43,8 @@ pub(crate) struct Opened {
     pub(crate) published_at: Option<Timestamp>,
 }
 
-/// Takes a message out of its envelope.
-///
 /// # Errors
-/// Says why the text is no envelope with a message.
+/// Says why the text isn't an envelope with a message.
 pub(crate) fn open(text: &str) -> Result<Opened, String> {
     let envelope: Notification = serde_json::from_str(text)
         .map_err(|error| format!("the body is no envelope of SNS: {error}"))?;
@@ -111,9 +108,8 @@ mod tests {
         assert_eq!(opened.attributes, expected);
     }
 
-    /// FR-06: what can't be decoded says why.
     #[test]
-    fn fr_06_what_is_no_envelope_is_told_so() {
+    fn what_is_no_envelope_is_told_so() {
         for (text, why) in [
             ("plain", "no envelope"),
             (r#"{"Message": "m"}"#, "Type"),

@@ -1,4 +1,4 @@
-//! The ways between the wire and a message, for fuzzing. Not for use.
+//! Conversions between SQS messages and ours, public only for fuzzing.
 
 use std::time::Duration;
 
@@ -8,26 +8,26 @@ use aws_sdk_sqs::types::{
 };
 use pumphouse_contract::{Delivery, Lease, Mono, Outgoing};
 
-use crate::incoming::{Reading, delivery, lacking};
+use crate::incoming::{Reading, delivery, is_identified};
 use crate::outgoing::{Shape, fit};
 use crate::{Envelope, receipt};
 
-/// A message as SQS gives it.
+/// A message as SQS returns it.
 #[derive(Debug, Clone, Default)]
 pub struct Received {
     /// The body.
     pub body: String,
-    /// Each with its name, its data type and its value, which is text where it is UTF-8 and not said to be binary.
+    /// Name, data type and value. Values are sent as text if they are UTF-8 and their type isn't `Binary`.
     pub attributes: Vec<(String, String, Vec<u8>)>,
-    /// SQS's own, by name.
+    /// SQS's system attributes.
     pub system: Vec<(String, String)>,
-    /// Whether SNS put an envelope around it.
+    /// Whether the body is an SNS envelope.
     pub enveloped: bool,
-    /// Whether it was read from a rejection destination.
+    /// Whether the source contains rejected copies.
     pub rejected: bool,
 }
 
-/// The delivery of a message; none where it lacks what every delivery needs.
+/// Converts a message to a delivery. `None` if its id or receipt is unusable.
 #[must_use]
 pub fn received(received: Received) -> Option<Delivery> {
     let mut message = SqsMessage::builder().message_id("m").receipt_handle("r").body(received.body);
@@ -40,7 +40,7 @@ pub fn received(received: Received) -> Option<Delivery> {
         message = message.attributes(MessageSystemAttributeName::from(name.as_str()), value);
     }
     let message = message.build();
-    if lacking(&message).is_some() {
+    if !is_identified(&message) {
         return None;
     }
     let envelope = if received.enveloped { Envelope::Enveloped } else { Envelope::Raw };
@@ -61,7 +61,7 @@ fn attribute(data_type: &str, value: Vec<u8>) -> Option<MessageAttributeValue> {
     builder.build().ok()
 }
 
-/// Whether a message can be made to fit a queue, ordered or not.
+/// Whether a message can be sent to a queue.
 #[must_use]
 pub fn fits(message: Outgoing, fifo: bool) -> bool {
     fit(message, Shape { fifo, limit: None }).is_ok()

@@ -1,4 +1,4 @@
-//! A message of SQS as a delivery.
+//! Converts an SQS message to a delivery.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,48 +7,32 @@ use aws_sdk_sqs::types::{
     Message as SqsMessage, MessageAttributeValue, MessageSystemAttributeName,
 };
 use bytes::Bytes;
-use pumphouse_contract::{
-    Attempt, Counted, Delivery, HeaderValue, Headers, Lease, Message, Timestamp,
-};
+use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::{BrokerCount, Delivery, HeaderValue, Headers, Lease, Message, Timestamp};
 
 use crate::attributes::{Attribute, base_type, received};
 use crate::labels::{self, Labels};
 use crate::{CONTENT_TYPE, ENCODING, Envelope, PACKED, body, envelope, packed, receipt, trace};
 
-const TRACEPARENT: &str = "traceparent";
-
-/// How a source reads.
+/// How a source interprets messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Reading {
     pub(crate) envelope: Envelope,
-    /// Whether packed metadata is unpacked (C-7).
+    /// Whether to restore the metadata of rejected copies (C-7).
     pub(crate) rejected: bool,
 }
 
-/// A delivery can't be made of a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lacking {
-    /// It has no delivery count.
-    Count,
-    /// It has no id, or no receipt handle.
-    Identity,
+/// Whether a message has the id and the receipt handle that every delivery needs.
+pub(crate) fn is_identified(message: &SqsMessage) -> bool {
+    message.message_id().is_some() && message.receipt_handle().is_some()
 }
 
-/// Says what a message lacks that every delivery needs.
-pub(crate) fn lacking(message: &SqsMessage) -> Option<Lacking> {
-    if message.message_id().is_none() || message.receipt_handle().is_none() {
-        return Some(Lacking::Identity);
-    }
-    let count = system(message, &MessageSystemAttributeName::ApproximateReceiveCount);
-    if count.is_none() { Some(Lacking::Count) } else { None }
-}
-
-/// The count of a message, from its own field and without allocating, which the conformance suite proves (C-6).
+/// Reads the count from SQS's own field, without allocating (C-6). Every receive requests this field, so a message
+/// without it is [`BrokerCount::Unreadable`].
 #[must_use]
-pub fn counted(message: &SqsMessage) -> Counted {
+pub fn counted(message: &SqsMessage) -> BrokerCount {
     system(message, &MessageSystemAttributeName::ApproximateReceiveCount)
-        .and_then(Attempt::parse)
-        .map_or(Counted::Unreported, Counted::AtLeast)
+        .map_or_else(|| BrokerCount::Unreadable("missing".to_owned()), BrokerCount::parse)
 }
 
 fn system<'a>(message: &'a SqsMessage, name: &MessageSystemAttributeName) -> Option<&'a str> {
@@ -59,7 +43,7 @@ fn instant(message: &SqsMessage, name: &MessageSystemAttributeName) -> Option<Ti
     system(message, name)?.parse().ok().map(Timestamp)
 }
 
-/// Makes the delivery of a message that lacks nothing.
+/// The message must have an id and a receipt handle.
 pub(crate) fn delivery(mut message: SqsMessage, lease: Lease, reading: Reading) -> Delivery {
     let raw = message.body.take().unwrap_or_default();
     let attributes = from_sdk(message.message_attributes.take());
@@ -73,7 +57,7 @@ pub(crate) fn delivery(mut message: SqsMessage, lease: Lease, reading: Reading) 
     }
     let handle = message.receipt_handle().unwrap_or_default();
     Delivery {
-        counted: counted(&message),
+        broker_count: counted(&message),
         first_received_at: instant(
             &message,
             &MessageSystemAttributeName::ApproximateFirstReceiveTimestamp,
@@ -85,7 +69,7 @@ pub(crate) fn delivery(mut message: SqsMessage, lease: Lease, reading: Reading) 
     }
 }
 
-/// Sorted by name, since SQS keeps no order.
+/// Sorts by name, because SQS returns attributes in any order.
 fn from_sdk(attributes: Option<HashMap<String, MessageAttributeValue>>) -> Vec<Attribute> {
     let mut all: Vec<Attribute> = attributes
         .into_iter()
@@ -100,7 +84,7 @@ fn from_sdk(attributes: Option<HashMap<String, MessageAttributeValue>>) -> Vec<A
     all
 }
 
-/// A message as far as it is read.
+/// A message that is being converted.
 #[derive(Default)]
 struct Read {
     attributes: Vec<Attribute>,
@@ -108,7 +92,8 @@ struct Read {
     ordering_key: Option<String>,
     published_at: Option<Timestamp>,
     metadata: Vec<(&'static str, String)>,
-    /// What was packed beside the metadata. Nothing of it says how this message is encoded.
+    /// Attributes that were packed with the metadata. They stay separate during decoding: a packed
+    /// `pumphouse-encoding` is a sender's header and doesn't describe this body.
     unpacked: Vec<Attribute>,
     problem: Option<String>,
 }
@@ -118,7 +103,7 @@ impl Read {
         Self { attributes, ..Self::default() }
     }
 
-    /// Takes the message out of what is around it: the envelope, the packed metadata, the encoding.
+    /// Removes the packed metadata, the envelope and the encoding.
     fn open(&mut self, raw: String, reading: Reading) {
         if reading.rejected {
             self.unpack();
@@ -169,7 +154,7 @@ impl Read {
         }
     }
 
-    /// Takes out an attribute that is a plain text.
+    /// Removes an attribute and returns it, if it is plain text.
     fn take_text(&mut self, name: &str) -> Option<String> {
         let plain = |one: &Attribute| one.name == name && one.data_type == "String";
         let at = self.attributes.iter().position(plain)?;

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use aws_sdk_sqs::primitives::Blob;
-use pumphouse_contract::copy::{is_routed_copy, stamped_count};
-use pumphouse_contract::{Count, Mono, Outgoing, Reason, Stamp};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
+use pumphouse_contract::{Count, Mono, Outgoing, Reason, RejectionMetadata};
 
 use super::*;
 use crate::TYPES;
@@ -15,7 +15,7 @@ fn lease() -> Lease {
     Lease::from(Mono(Duration::from_secs(7)), Duration::from_secs(30))
 }
 
-/// What SQS hands over of a message that was sent so.
+/// Converts a sent message to the one that SQS returns.
 fn received_again(message: Outgoing, fifo: bool) -> SqsMessage {
     let wire = fit(message, Shape { fifo, limit: None }).expect("it fits");
     let attributes = wire.attributes.into_iter().map(|one| one.into_sdk().expect("an attribute"));
@@ -57,7 +57,7 @@ fn copy() -> Outgoing {
         ordering_key: Some("a key".into()),
         deduplication_id: Some("id".into()),
         body: Bytes::from_static(b"plain"),
-        stamp: Some(Stamp {
+        rejection: Some(RejectionMetadata {
             original_topic: "orders".into(),
             original_message_type: String::new(),
             reason: Reason::None,
@@ -66,18 +66,19 @@ fn copy() -> Outgoing {
             original_message_id: "m-1".into(),
             rejected_by: "orders/acme/orders@abc".into(),
             deliveries: 3,
+            kept: 8,
         }),
     }
 }
 
-/// C-7, C-11: read where copies are honoured, a copy is the original and its metadata.
+/// Also C-7.
 #[test]
 fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
     for fifo in [false, true] {
         let sent = copy();
         let read = read(received_again(sent.clone(), fifo), REJECTED);
-        assert!(is_routed_copy(&read.headers));
-        assert_eq!(stamped_count(&read.headers), Count(3));
+        assert!(is_rejected_copy(&read.headers));
+        assert_eq!(count_in_copy(&read.headers), Count(3));
         for (name, value) in sent.headers.iter() {
             assert_eq!(read.headers.get(name), Some(value), "{name}");
         }
@@ -87,22 +88,22 @@ fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
     }
 }
 
-/// C-7: elsewhere a sender can't choose its own count.
+/// C-7: senders can't choose their own count.
 #[test]
 fn c_7_elsewhere_the_metadata_is_an_ordinary_header() {
     let read = read(received_again(copy(), false), RAW);
-    assert!(!is_routed_copy(&read.headers));
+    assert!(!is_rejected_copy(&read.headers));
     assert!(read.headers.text(PACKED).is_some_and(|text| text.contains("rejectionReason")));
 }
 
 #[test]
 fn c_7_the_plain_form_is_recognised_too_and_other_json_left_alone() {
     let mut message = copy();
-    message.stamp = None;
+    message.rejection = None;
     message.headers = [("rejectionReason", "None"), ("deliveryCount", "2")].into_iter().collect();
     let plain = read(received_again(message, false), REJECTED);
-    assert!(is_routed_copy(&plain.headers));
-    assert_eq!(stamped_count(&plain.headers), Count(2));
+    assert!(is_rejected_copy(&plain.headers));
+    assert_eq!(count_in_copy(&plain.headers), Count(2));
     let attribute = |text: &str| {
         MessageAttributeValue::builder().data_type("String").string_value(text).build().expect("ok")
     };
@@ -110,7 +111,6 @@ fn c_7_the_plain_form_is_recognised_too_and_other_json_left_alone() {
     assert_eq!(read(other, REJECTED).headers.text(PACKED), Some("{\"a\":1}"));
 }
 
-/// C-6: the count is the broker's own field.
 #[test]
 fn c_6_the_count_is_the_brokers_and_no_attribute() {
     let number = MessageAttributeValue::builder().data_type("Number").string_value("9");
@@ -121,12 +121,14 @@ fn c_6_the_count_is_the_brokers_and_no_attribute() {
             .message_attributes("ApproximateReceiveCount", number.clone())
             .build()
     };
-    for (wire, presented) in [("1", 0), ("3", 2), ("0", 0), ("-4", 0), ("many", 0)] {
-        assert_eq!(lacking(&message(wire)), None);
-        assert_eq!(delivery(message(wire), lease(), RAW).counted.count(), Count(presented));
+    for (wire, presented) in [("1", 0), ("3", 2), ("0", 0)] {
+        assert_eq!(delivery(message(wire), lease(), RAW).broker_count.count(), Count(presented));
     }
-    assert_eq!(lacking(&text("b").build()), Some(Lacking::Count));
-    assert_eq!(lacking(&SqsMessage::builder().build()), Some(Lacking::Identity));
+    for odd in ["-4", "many", "4294967296"] {
+        assert_eq!(counted(&message(odd)), BrokerCount::Unreadable(odd.to_owned()));
+    }
+    assert_eq!(counted(&text("b").build()), BrokerCount::Unreadable("missing".to_owned()));
+    assert!(is_identified(&text("b").build()) && !is_identified(&SqsMessage::builder().build()));
 }
 
 #[test]
@@ -161,9 +163,8 @@ fn a_foreign_message_is_read_with_everything_that_sqs_says_of_it() {
     assert_eq!(receipt::open(&delivery.receipt), Some((lease().received, "handle")));
 }
 
-/// FR-06: what can't be decoded is handed over with its reason and its body.
 #[test]
-fn fr_06_what_cannot_be_decoded_is_handed_over_with_its_reason() {
+fn what_cannot_be_decoded_is_handed_over_with_its_reason() {
     let enveloped = Reading { envelope: Envelope::Enveloped, rejected: false };
     let unwrapped = delivery(text("plain").build(), lease(), enveloped);
     assert!(unwrapped.undecodable.is_some_and(|why| why.contains("envelope")));
@@ -175,7 +176,6 @@ fn fr_06_what_cannot_be_decoded_is_handed_over_with_its_reason() {
     assert_eq!(decoded.message.body, "%");
 }
 
-/// A body that looks like an envelope is none where the configuration says raw.
 #[test]
 fn an_envelope_is_opened_only_where_the_configuration_says_so() {
     let body = r#"{"Type":"Notification","TopicArn":"t","Message":"inside","MessageAttributes":

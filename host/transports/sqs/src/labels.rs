@@ -1,4 +1,4 @@
-//! Custom data types of attributes, kept beside the headers in one header ([`TYPES`]).
+//! Keeps the custom data types of attributes in a separate header ([`TYPES`]).
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,20 @@ use pumphouse_contract::Headers;
 use crate::TYPES;
 use crate::attributes::{Attribute, fits};
 
-/// Data types by the name of their attribute.
+/// Data types by attribute name.
 pub(crate) type Labels = BTreeMap<String, String>;
 
-/// Puts the labels among the headers; nothing where there are none.
 pub(crate) fn store(headers: &mut Headers, labels: &Labels) {
     if labels.is_empty() {
         return;
     }
-    // A map of texts always has a JSON text.
+    // Serializing a map of strings can't fail.
     if let Ok(text) = serde_json::to_string(labels) {
         headers.set(TYPES, text);
     }
 }
 
-/// The headers as attributes, with the labels that they were received with. Duplicates of a name stay.
+/// Converts headers to attributes with their original data types. Keeps duplicate names.
 pub(crate) fn apply(headers: Headers) -> Vec<Attribute> {
     let labels = headers.text(TYPES).and_then(|text| serde_json::from_str::<Labels>(text).ok());
     headers

@@ -1,13 +1,13 @@
-//! Amazon SQS and SNS to SQS: standard and FIFO queues, fed directly or through a topic.
+//! Amazon SQS queues, standard and FIFO, filled directly or through an SNS topic.
 //!
-//! [`Sqs`] is the connection; it makes the [`Source`](pumphouse_contract::ports::Source) of a queue and the
-//! [`Sink`](pumphouse_contract::ports::Sink) of a destination, after making or checking them as
-//! [`Provision`] says. Nothing here retries: the pump does. Every call is bounded by [`Timeouts`].
+//! Start at [`Sqs`], the connection. It creates the [`Source`](pumphouse_contract::ports::Source) of a queue and the
+//! [`Sink`](pumphouse_contract::ports::Sink) of a destination, and first creates or checks the queues as
+//! [`Provision`] says. Nothing here retries: the pump does. [`Timeouts`] limit every call.
 //!
-//! - The delivery count is `ApproximateReceiveCount`, asked for on every receive: the n-th delivery says n or
-//!   more, since a receive whose answer was lost is counted too (C-3).
-//! - A deferral is `ChangeMessageVisibility` within what is left of the 12 hours that begin at the receive.
-//! - A rejected copy carries its metadata in one attribute; see [`PACKED`].
+//! - The delivery count is `ApproximateReceiveCount`. It can be too high, because SQS also counts a receive whose
+//!   response was lost (C-3).
+//! - A release is `ChangeMessageVisibility`. SQS allows a message to stay invisible for 12 hours after its receive.
+//! - A rejected copy carries its metadata in one attribute, [`PACKED`].
 
 mod attributes;
 mod body;
@@ -31,23 +31,25 @@ mod source;
 mod spec;
 mod trace;
 
+pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
+
 pub use client::Sqs;
-pub use error::{ProvisionError, SqsError};
+pub use error::SqsError;
 pub use incoming::counted;
 pub use name::queue_name;
-pub use settings::{SqsSettings, StaticCredentials, Timeouts};
+pub use settings::{SqsSettings, StaticCredentials};
 pub use source::CAPABILITIES;
-pub use spec::{Envelope, NativeRedrive, Provision, QueueFacts, SinkSpec, SourceSpec};
+pub use spec::{Envelope, NativeRedrive, QueueFacts, SinkSpec, SourceSpec};
 
-/// The attribute that holds a rejected copy's metadata as JSON.
+/// The attribute that contains a rejected copy's metadata as JSON.
 pub const PACKED: &str = "pumphouse";
 
-/// The attribute that says how the body is encoded: `base64`, or `empty` for a body of no bytes.
+/// The attribute that says how the body is encoded: `base64`, or `empty` if it has no bytes.
 pub const ENCODING: &str = "pumphouse-encoding";
 
-/// The header that keeps the custom data types of attributes (`String.uuid`) as JSON, name to data type. It is
-/// never an attribute on the wire.
+/// The header that keeps custom attribute types (`String.uuid`) as a JSON object of names and types. It is never sent
+/// as an attribute.
 pub const TYPES: &str = "pumphouse-types";
 
-/// The attribute that holds the media type of the body.
+/// The attribute that contains the body's media type.
 pub const CONTENT_TYPE: &str = "content-type";

@@ -1,6 +1,6 @@
-//! How the configuration names a queue or a topic.
+//! Parses the names, URLs and ARNs of queues and topics.
 
-/// The bare name of a queue that is given by name, URL or ARN, so that its spellings can be compared.
+/// The queue's name without the rest of its URL or ARN, to compare queues that are configured differently.
 #[must_use]
 pub fn queue_name(spelling: &str) -> &str {
     if spelling.starts_with("arn:") {
@@ -9,7 +9,6 @@ pub fn queue_name(spelling: &str) -> &str {
     spelling.trim_end_matches('/').rsplit('/').next().unwrap_or(spelling)
 }
 
-/// A queue as the configuration names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum QueueName {
     Name(String),
@@ -19,7 +18,7 @@ pub(crate) enum QueueName {
 
 impl QueueName {
     /// # Errors
-    /// Says why the text names no queue.
+    /// Says why the text isn't a queue's name, URL or ARN.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let name = queue_name(text).to_owned();
         check_name("queue", &name, 80)?;
@@ -49,7 +48,6 @@ impl QueueName {
     }
 }
 
-/// A topic as the configuration names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TopicName {
     Name(String),
@@ -58,7 +56,7 @@ pub(crate) enum TopicName {
 
 impl TopicName {
     /// # Errors
-    /// Says why the text names no topic.
+    /// Says why the text isn't a topic's name or ARN.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         check_name("topic", queue_name(text), 256)?;
         if text.starts_with("arn:") {
@@ -91,7 +89,7 @@ fn check_name(what: &str, name: &str, longest: usize) -> Result<(), String> {
     ))
 }
 
-/// Region and account of `arn:PARTITION:SERVICE:REGION:ACCOUNT:NAME`.
+/// Returns region and account of `arn:PARTITION:SERVICE:REGION:ACCOUNT:NAME`.
 fn arn_parts(arn: &str, service: &str) -> Result<(String, String), String> {
     let parts: Vec<&str> = arn.split(':').collect();
     match parts.as_slice() {

@@ -1,37 +1,32 @@
-//! A message as SQS takes it: ten attributes, allowed characters, and the queue's own size limit.
+//! Converts messages to what SQS accepts: ten attributes, its character set, and the queue's size limit.
 
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{HeaderValue, Outgoing};
 use sha2::{Digest, Sha256};
 
 use crate::attributes::{Attribute, MOST};
-use crate::packed::{Packed, entry_length, length};
+use crate::packed::{Packed, entry_length};
 use crate::{CONTENT_TYPE, ENCODING, PACKED, body, labels};
 
-/// The group in a FIFO queue of messages that have no key.
+/// The message group for messages without an ordering key. FIFO queues require a group.
 const DEFAULT_GROUP: &str = "pumphouse";
 
-/// The longest group and deduplication id.
+/// SQS's maximum length of message group ids and deduplication ids.
 const LONGEST_ID: usize = 128;
 
-/// How much of a type is kept in the metadata where its whole length is too much, in bytes.
-const SHORT_TYPE: usize = 256;
+/// The maximum message size that SQS allows for a queue.
+const LARGEST: usize = 1_048_576;
 
-/// The size limits that a queue may have, smallest first, where its own was not asked for.
-pub(crate) const USUAL_LIMITS: [usize; 2] = [262_144, 1_048_576];
-
-/// What other programs look at first stays an attribute of its own as long as anything else can be packed.
+/// Other programs read these attributes most often, so they are packed last.
 const KEPT: [&str; 4] = [CONTENT_TYPE, "type", "traceparent", "tracestate"];
 
-/// What is known of the queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shape {
     pub(crate) fifo: bool,
-    /// The most bytes of one message; none where it was not asked for.
+    /// The maximum message size in bytes. `None` if it wasn't requested.
     pub(crate) limit: Option<usize>,
 }
 
-/// A message ready to be sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Wire {
     pub(crate) body: String,
@@ -46,14 +41,13 @@ impl Wire {
     }
 }
 
-/// Makes a message fit the queue.
-///
 /// # Errors
-/// Says what can't be made to fit, and what would.
+/// Says what SQS or the queue would reject.
 pub(crate) fn fit(message: Outgoing, shape: Shape) -> Result<Wire, String> {
     let (text, encoding) = body::encode(&message.body);
     let group = shape.fifo.then(|| group_id(message.ordering_key.as_deref()));
     let deduplication = shape.fifo.then(|| deduplication_id(message.deduplication_id.as_deref()));
+    let is_bare_copy = message.is_bare_copy();
     let mut own = labels::apply(message.headers);
     if let Some(content_type) = message.content_type {
         own.insert(0, Attribute::new(CONTENT_TYPE, HeaderValue::from(content_type)));
@@ -61,26 +55,41 @@ pub(crate) fn fit(message: Outgoing, shape: Shape) -> Result<Wire, String> {
     let fixed: Vec<_> =
         encoding.map(|it| Attribute::new(ENCODING, HeaderValue::from(it))).into_iter().collect();
     let mut wire = Wire { body: text, attributes: fixed, group, deduplication };
-    let Some(stamp) = message.stamp else {
-        return ordinary(wire, own, shape);
+    if is_bare_copy {
+        return bare_copy(wire, own, shape);
+    }
+    let Some(rejection) = message.rejection else {
+        return ordinary(wire, own, shape, false);
     };
-    let mut packed = Packed::new(&stamp);
+    let mut packed = Packed::new(&rejection);
     packed.ordering_key = message.ordering_key.filter(|key| wire.group.as_ref() != Some(key));
     let (attributes, rest) = place(own, MOST - 1 - wire.attributes.len());
     wire.attributes.extend(attributes);
     packed.headers = rest;
-    with_metadata(wire.clone(), &packed, shape).or_else(|_| {
-        // The type stands among the headers too.
-        packed.shorten_type(SHORT_TYPE);
-        with_metadata(wire, &packed, shape)
+    wire.attributes.push(Attribute::new(PACKED, HeaderValue::from(packed.text())));
+    within_limit(wire, shape)
+}
+
+/// A copy without metadata keeps the original's attributes, even if they are the metadata of an earlier copy.
+fn bare_copy(wire: Wire, mut own: Vec<Attribute>, shape: Shape) -> Result<Wire, String> {
+    ordinary(wire.clone(), own.clone(), shape, true).or_else(|_| {
+        // The source may have derived it from a system attribute, which doesn't count towards the size.
+        own.retain(|one| one.name != TRACEPARENT);
+        ordinary(wire, own, shape, true)
     })
 }
 
-/// A message without metadata goes as it is or not at all: nobody would undo what is packed.
-fn ordinary(mut wire: Wire, own: Vec<Attribute>, shape: Shape) -> Result<Wire, String> {
+/// Sends a message unchanged or not at all. Its readers couldn't unpack attributes.
+fn ordinary(
+    mut wire: Wire,
+    own: Vec<Attribute>,
+    shape: Shape,
+    is_copy: bool,
+) -> Result<Wire, String> {
     for (at, one) in own.iter().enumerate() {
         let taken = own.iter().take(at).any(|other| other.name == one.name);
-        if let Some(problem) = problem(one, taken) {
+        let is_metadata = is_copy && !taken && one.name == PACKED;
+        if let Some(problem) = problem(one, taken).filter(|_| !is_metadata) {
             return Err(format!("header {:?}: {problem}", one.name));
         }
     }
@@ -91,11 +100,22 @@ fn ordinary(mut wire: Wire, own: Vec<Attribute>, shape: Shape) -> Result<Wire, S
             "it needs {count} attributes with those for the body's type and encoding, and SQS takes {MOST}"
         ));
     }
-    let (size, most) = (wire.size(), largest(shape));
-    if size > most { Err(too_large(size, most)) } else { Ok(wire) }
+    within_limit(wire, shape)
 }
 
-/// The attributes that have a place of their own among `room`, and those to pack.
+fn within_limit(wire: Wire, shape: Shape) -> Result<Wire, String> {
+    let (size, most) = (wire.size(), shape.limit.unwrap_or(LARGEST));
+    if size <= most {
+        return Ok(wire);
+    }
+    let encoded = wire.attributes.iter().any(|one| one.name == ENCODING);
+    let base64 = if encoded { " and its binary body as base64" } else { "" };
+    Err(format!(
+        "it has {size} bytes with its attributes{base64}, and the queue takes {most}; raise the queue's MaximumMessageSize or send less"
+    ))
+}
+
+/// Separates the attributes to send as they are, at most `room`, from those to pack.
 fn place(own: Vec<Attribute>, room: usize) -> (Vec<Attribute>, Vec<Attribute>) {
     let mut placed: Vec<Attribute> = Vec::with_capacity(own.len());
     let mut packed = Vec::new();
@@ -104,7 +124,7 @@ fn place(own: Vec<Attribute>, room: usize) -> (Vec<Attribute>, Vec<Attribute>) {
         let to = if problem(&attribute, taken).is_none() { &mut placed } else { &mut packed };
         to.push(attribute);
     }
-    // What grows least by being packed goes first.
+    // Pack those first that add the least to the JSON text.
     placed.sort_by_cached_key(|one| (!KEPT.contains(&one.name.as_str()), entry_length(one)));
     let kept = placed.iter().filter(|one| KEPT.contains(&one.name.as_str())).count();
     let excess = placed.len().saturating_sub(room);
@@ -123,52 +143,16 @@ fn problem(attribute: &Attribute, taken: bool) -> Option<&'static str> {
     attribute.problem()
 }
 
-/// Adds the metadata, with as much of its description as fits.
-fn with_metadata(mut wire: Wire, packed: &Packed, shape: Shape) -> Result<Wire, String> {
-    let mut attribute = Attribute::new(PACKED, HeaderValue::from(packed.text("")));
-    let least = wire.size() + attribute.size();
-    let limits = shape.limit.map_or(USUAL_LIMITS.to_vec(), |limit| vec![limit]);
-    let Some(room) = limits.iter().find_map(|limit| limit.checked_sub(least)) else {
-        return Err(too_large(least, largest(shape)));
-    };
-    attribute.value = packed.text(&shortened(packed.description(), room)).into();
-    wire.attributes.push(attribute);
-    Ok(wire)
-}
-
-/// The longest beginning of a text that takes at most `room` bytes in JSON.
-fn shortened(text: &str, room: usize) -> String {
-    if length(text) <= room {
-        return text.to_owned();
-    }
-    let (mut fits, mut too_long) = (0, text.len());
-    while fits + 1 < too_long {
-        let middle = fits.midpoint(too_long);
-        if length(&shorten(text, middle)) <= room { fits = middle } else { too_long = middle }
-    }
-    shorten(text, fits)
-}
-
-fn largest(shape: Shape) -> usize {
-    shape.limit.unwrap_or(USUAL_LIMITS[1])
-}
-
-fn too_large(size: usize, most: usize) -> String {
-    format!(
-        "it has {size} bytes with its attributes and the queue takes {most}; raise the queue's MaximumMessageSize or send less"
-    )
-}
-
 fn group_id(key: Option<&str>) -> String {
     key.map_or_else(|| DEFAULT_GROUP.to_owned(), identifier)
 }
 
-/// One of its own for a message that names none, so that equal bodies are two messages.
+/// Messages without an id get a random one, so that SQS doesn't drop a message with the same body.
 fn deduplication_id(id: Option<&str>) -> String {
     id.map_or_else(|| format!("{:032x}", rand::random::<u128>()), identifier)
 }
 
-/// The text itself where a FIFO queue takes it as an id, else its hash.
+/// Returns the text if a FIFO queue accepts it as an id, and otherwise its hash.
 fn identifier(text: &str) -> String {
     let allowed = text.bytes().all(|byte| byte.is_ascii_graphic());
     if allowed && (1..=LONGEST_ID).contains(&text.len()) {

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use proptest::prelude::*;
-use pumphouse_contract::{Headers, Reason, Stamp, Timestamp};
+use pumphouse_contract::{Headers, Reason, RejectionMetadata, Timestamp};
 
 use super::*;
 use crate::attributes::is_allowed;
@@ -9,8 +9,8 @@ use crate::packed::unpack;
 const QUEUE: Shape = Shape { fifo: false, limit: Some(262_144) };
 const FIFO: Shape = Shape { fifo: true, limit: Some(262_144) };
 
-fn stamp() -> Stamp {
-    Stamp {
+fn rejection() -> RejectionMetadata {
+    RejectionMetadata {
         original_topic: "orders".into(),
         original_message_type: "order".into(),
         reason: Reason::DeliveryError,
@@ -19,6 +19,7 @@ fn stamp() -> Stamp {
         original_message_id: "m-1".into(),
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
+        kept: 8,
     }
 }
 
@@ -29,7 +30,7 @@ fn copy(headers: Headers, body: &'static [u8]) -> Outgoing {
         ordering_key: Some("key".into()),
         deduplication_id: Some("orders/m-1/DeliveryError".into()),
         body: Bytes::from_static(body),
-        stamp: Some(stamp()),
+        rejection: Some(rejection()),
     }
 }
 
@@ -42,9 +43,9 @@ fn packed_in(wire: &Wire) -> Packed {
     unpack(attribute.value.as_str().expect("a text")).expect("metadata")
 }
 
-/// FR-08: own attributes from seven to ten, with a media type and a trace beside them.
+/// The copy also has a media type and a trace header.
 #[test]
-fn fr_08_a_copy_has_at_most_ten_attributes_and_loses_none() {
+fn a_copy_has_at_most_ten_attributes_and_loses_none() {
     for count in 7..=10 {
         let mut headers = numbered(count);
         headers.set("traceparent", "00-…-01");
@@ -76,7 +77,7 @@ fn c_11_a_header_that_sqs_does_not_take_is_packed() {
     assert_eq!(packed, ["no name", "empty", "control", "n", "fine", PACKED]);
 }
 
-/// C-11: a key survives a destination that has no groups.
+/// C-11: the key isn't lost if the destination has no message groups.
 #[test]
 fn c_11_the_key_is_the_group_of_a_fifo_queue_and_packed_elsewhere() {
     let wire = fit(copy(Headers::new(), b"text"), FIFO).expect("it fits");
@@ -88,9 +89,9 @@ fn c_11_the_key_is_the_group_of_a_fifo_queue_and_packed_elsewhere() {
     assert_eq!(packed_in(&wire).ordering_key.as_deref(), Some("key"));
 }
 
-/// FR-09: stable, different for different moves, and never too long.
+/// The same text always has the same hash.
 #[test]
-fn fr_09_ids_that_a_fifo_queue_does_not_take_are_hashed() {
+fn ids_that_a_fifo_queue_does_not_take_are_hashed() {
     let ids = |key: &str, id: &str| {
         let mut message = copy(Headers::new(), b"text");
         message.ordering_key = Some(key.to_owned());
@@ -133,39 +134,58 @@ fn an_ordinary_message_goes_as_it_is_or_is_refused_by_name() {
     assert!(text.contains("4 bytes") && text.contains("takes 3"), "{text}");
 }
 
-/// C-11: the description gives way, on a character's border.
+/// C-11: if nothing else fits, the copy has only what the original had.
 #[test]
-fn c_11_a_description_is_shortened_to_what_fits() {
-    let mut message = copy(numbered(2), b"text");
-    message.stamp = Some(Stamp { message: "ä\0".repeat(5_000), ..stamp() });
-    let shape = Shape { fifo: false, limit: Some(1_500) };
-    let wire = fit(message.clone(), shape).expect("it fits");
-    assert!(wire.size() <= 1_500 && wire.size() > 1_480, "{}", wire.size());
-    let description = packed_in(&wire).description().to_owned();
-    assert!(description.ends_with('…') && description.starts_with('ä'));
-    let text = fit(message, Shape { fifo: false, limit: Some(100) }).expect_err("too large");
-    assert!(text.contains("takes 100"), "{text}");
+fn c_11_metadata_give_way_to_a_body_that_fills_the_queue() {
+    let plain = Outgoing { rejection: None, ..copy(numbered(2), b"text") };
+    let original = fit(plain.clone(), QUEUE).expect("it fits");
+    for (room, names) in [(0, 0), (80, 1), (1_000, 8)] {
+        let shape = Shape { fifo: false, limit: Some(original.size() + room) };
+        let long = RejectionMetadata { message: "d".repeat(5_000), ..rejection() };
+        let mut message = Outgoing { rejection: Some(long), ..plain.clone() };
+        let wire = loop {
+            match fit(message.clone(), shape) {
+                Ok(wire) => break wire,
+                Err(text) => assert!(message.reduce_metadata(), "{text}"),
+            }
+        };
+        assert_eq!((&wire.body, &wire.attributes[..3]), (&original.body, &original.attributes[..]));
+        let kept = if names == 0 { 0 } else { packed_in(&wire).metadata.len() };
+        assert_eq!((kept, wire.attributes.len()), (names, 3 + names.min(1)), "{room}");
+    }
 }
 
-/// C-11: a type that is most of the message is not carried twice.
+/// C-11: a source may add headers that don't count towards the original's size, and the original may be a copy
+/// itself.
 #[test]
-fn c_11_a_long_type_is_shortened_in_the_metadata_alone() {
-    let long = "t".repeat(1_000);
-    let headers: Headers = [("type", long.as_str())].into_iter().collect();
-    let mut message = copy(headers, b"text");
-    message.stamp = Some(Stamp { original_message_type: long.clone(), ..stamp() });
-    let wire = fit(message, Shape { fifo: false, limit: Some(2_000) }).expect("it fits");
-    assert!(wire.attributes.iter().any(|one| one.value.as_str() == Some(&long)));
+fn c_11_a_copy_without_metadata_is_no_larger_than_its_original() {
+    let earlier = r#"{"rejectionReason":"None"}"#;
+    let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+    let sent = [(PACKED, earlier), ("traceparent", traceparent)];
+    for limit in [45, 45 + 72] {
+        let headers: Headers = sent.into_iter().collect();
+        let body = Bytes::from_static(b"text");
+        let mut message =
+            Outgoing { headers, body, rejection: Some(rejection()), ..Outgoing::default() };
+        let wire = loop {
+            match fit(message.clone(), Shape { fifo: false, limit: Some(limit) }) {
+                Ok(wire) => break wire,
+                Err(text) => assert!(message.reduce_metadata(), "{text}"),
+            }
+        };
+        assert!(message.is_bare_copy());
+        assert_eq!(wire.size(), limit);
+        assert_eq!(wire.attributes[0].value.as_str(), Some(earlier));
+    }
 }
 
+/// Base64 makes a body a third larger.
 #[test]
-fn where_the_limit_is_unknown_the_smaller_usual_one_is_kept_if_it_can_be() {
-    let unknown = Shape { fifo: false, limit: None };
-    let mut message = copy(Headers::new(), b"text");
-    message.stamp = Some(Stamp { message: "d".repeat(300_000), ..stamp() });
-    assert!(fit(message.clone(), unknown).is_ok_and(|wire| wire.size() <= USUAL_LIMITS[0]));
-    message.body = Bytes::from(vec![b'b'; 300_000]);
-    assert!(fit(message, unknown).is_ok_and(|wire| wire.size() > USUAL_LIMITS[0]));
+fn a_body_that_is_too_large_once_encoded_is_refused_with_the_reason() {
+    let body = Bytes::from(vec![0xff; 900_000]);
+    let message = Outgoing { body, ..Outgoing::default() };
+    let text = fit(message, Shape { fifo: false, limit: None }).expect_err("too large");
+    assert!(text.contains("1200030 bytes") && text.contains("base64"), "{text}");
 }
 
 fn header() -> impl Strategy<Value = (String, HeaderValue)> {
@@ -177,12 +197,11 @@ fn header() -> impl Strategy<Value = (String, HeaderValue)> {
     ("[ -~]{0,12}|[a-z]{1,12}", value)
 }
 
-/// More than the metadata but its description, and than ten packed names and types, ever need.
+/// Enough for the metadata without its description, and for the names and types of the packed attributes.
 const OVERHEAD: usize = 4_096;
 
 proptest! {
-    /// C-11, FR-08: whatever the original carries, its copy fits a queue that has room for the metadata, and
-    /// nothing is lost.
+    /// C-11: a copy keeps everything, and fits if the queue has room for the metadata.
     #[test]
     fn c_11_every_copy_fits(
         headers in proptest::collection::vec(header(), 0..12),
@@ -192,11 +211,11 @@ proptest! {
     ) {
         let count = headers.len();
         let size: usize = headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-        // What is packed may grow: six bytes for a control character.
+        // A packed control character takes six bytes.
         let limit = body.len() * 2 + size * 6 + OVERHEAD;
         let mut message = copy(headers.into_iter().collect(), b"");
         message.body = Bytes::from(body);
-        message.stamp = Some(Stamp { message: description.clone(), ..stamp() });
+        message.rejection = Some(RejectionMetadata { message: description.clone(), ..rejection() });
         let wire = fit(message, Shape { fifo, limit: Some(limit) }).map_err(TestCaseError::fail)?;
         prop_assert!(wire.attributes.len() <= MOST);
         prop_assert!(wire.size() <= limit);
@@ -207,7 +226,7 @@ proptest! {
         let packed = packed_in(&wire);
         let encoding = wire.attributes.iter().filter(|one| one.name == ENCODING).count();
         prop_assert_eq!(wire.attributes.len() - 1 - encoding + packed.headers.len(), count + 1);
-        let kept = packed.description();
-        prop_assert!(kept == description || kept.ends_with('…') || kept.is_empty());
+        let kept = packed.metadata.iter().find(|(name, _)| *name == "rejectionMessage");
+        prop_assert_eq!(kept.map(|(_, text)| text), Some(&description));
     }
 }

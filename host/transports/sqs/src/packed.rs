@@ -1,42 +1,41 @@
-//! The attribute [`PACKED`](crate::PACKED): a rejected copy's metadata, and what else finds no place among ten
-//! attributes, as one JSON text.
+//! The attribute [`PACKED`](crate::PACKED). Its JSON contains a rejected copy's metadata, and everything that doesn't
+//! fit into SQS's ten attributes.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::{HeaderValue, Stamp};
+use pumphouse_contract::copy::names;
+use pumphouse_contract::{HeaderValue, RejectionMetadata};
 use serde_json::{Map, Value};
 
 use crate::attributes::{Attribute, basic};
 
-/// Ours beside the metadata: the ordering key where the queue has no group for it.
+/// An extra field next to the metadata: the ordering key, if the queue can't use it as its message group.
 const ORDERING_KEY: &str = "orderingKey";
-/// Ours beside the metadata: the attributes without a place of their own, each as name, data type and value.
+/// An extra field next to the metadata: the packed attributes, each as name, data type and value.
 const HEADERS: &str = "headers";
 
-/// What goes into the attribute.
+/// The attribute's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Packed {
-    /// The metadata by name.
+    /// Names and values.
     pub(crate) metadata: Vec<(&'static str, String)>,
     pub(crate) ordering_key: Option<String>,
     pub(crate) headers: Vec<Attribute>,
 }
 
 impl Packed {
-    pub(crate) fn new(stamp: &Stamp) -> Self {
-        Self { metadata: stamp.pairs().into(), ordering_key: None, headers: Vec::new() }
+    pub(crate) fn new(rejection: &RejectionMetadata) -> Self {
+        Self { metadata: rejection.pairs(), ordering_key: None, headers: Vec::new() }
     }
 
-    /// The JSON text, made of characters that SQS takes, with this description.
-    pub(crate) fn text(&self, description: &str) -> String {
+    /// The JSON text, with only characters that SQS accepts.
+    pub(crate) fn text(&self) -> String {
         let mut fields: Map<String, Value> = self
             .metadata
             .iter()
             .map(|(name, value)| ((*name).to_owned(), Value::from(value.as_str())))
             .collect();
-        fields.insert(names::REJECTION_MESSAGE.to_owned(), description.into());
         if let Some(key) = &self.ordering_key {
             fields.insert(ORDERING_KEY.to_owned(), key.as_str().into());
         }
@@ -45,33 +44,14 @@ impl Packed {
         }
         escaped(&Value::Object(fields).to_string())
     }
-
-    /// Shortens the copy of the type to at most `most` bytes.
-    pub(crate) fn shorten_type(&mut self, most: usize) {
-        for (name, value) in &mut self.metadata {
-            if *name == names::ORIGINAL_MESSAGE_TYPE {
-                *value = shorten(value, most);
-            }
-        }
-    }
-
-    pub(crate) fn description(&self) -> &str {
-        let own = self.metadata.iter().find(|(name, _)| *name == names::REJECTION_MESSAGE);
-        own.map_or("", |(_, text)| text)
-    }
 }
 
-/// How many bytes a text takes inside the JSON text, without its quotes.
-pub(crate) fn length(text: &str) -> usize {
-    escaped(&Value::from(text).to_string()).len().saturating_sub(2)
-}
-
-/// How many bytes an attribute takes inside the JSON text, with the comma after it.
+/// How many bytes an attribute adds to the JSON text, including a comma.
 pub(crate) fn entry_length(attribute: &Attribute) -> usize {
     escaped(&entry(attribute).to_string()).len() + 1
 }
 
-/// Control characters are escaped by JSON itself; these two are not, and SQS takes neither.
+/// SQS rejects these two characters, and JSON doesn't escape them as it escapes control characters.
 fn escaped(json: &str) -> String {
     json.replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff")
 }
@@ -84,7 +64,7 @@ fn entry(attribute: &Attribute) -> Value {
     Value::from(vec![attribute.name.clone(), attribute.data_type.clone(), value])
 }
 
-/// What such an attribute says; none where the text is no metadata of a rejected copy.
+/// `None` if the text isn't the metadata of a rejected copy.
 pub(crate) fn unpack(text: &str) -> Option<Packed> {
     let Value::Object(fields) = serde_json::from_str(text).ok()? else { return None };
     let metadata: Vec<_> = names::RESERVED
@@ -135,16 +115,15 @@ mod tests {
         }
     }
 
-    /// C-11: whatever the characters.
     #[test]
     fn c_11_what_is_packed_is_unpacked_and_has_allowed_characters_only() {
         let packed = sample();
-        let text = packed.text(packed.description());
+        let text = packed.text();
         assert!(is_allowed(&text), "{text}");
         assert_eq!(unpack(&text), Some(packed));
     }
 
-    /// C-7: the reason is what tells a copy.
+    /// C-7: a rejection reason identifies a copy.
     #[test]
     fn c_7_a_text_without_a_reason_is_no_metadata() {
         for foreign in ["", "7", "{}", "not json", r#"{"deliveryCount":"3"}"#] {
@@ -155,13 +134,10 @@ mod tests {
     }
 
     #[test]
-    fn lengths_are_those_of_the_json_text() {
+    fn a_length_is_that_in_the_json_text() {
         let mut packed = sample();
-        let whole = packed.text("").len();
-        for description in ["plain", "\0\"\u{ffff}ä"] {
-            assert_eq!(packed.text(description).len(), whole + length(description));
-        }
+        let whole = packed.text().len();
         let last = packed.headers.pop().expect("a header");
-        assert_eq!(packed.text("").len(), whole - entry_length(&last));
+        assert_eq!(packed.text().len(), whole - entry_length(&last));
     }
 }

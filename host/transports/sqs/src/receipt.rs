@@ -1,15 +1,14 @@
-//! A receipt holds when its message was received, since the 12 hours of a delay begin there.
+//! A receipt contains the handle and the time of the receive, because SQS limits delays to 12 hours after it.
 
 use std::time::Duration;
 
 use pumphouse_contract::{Mono, Receipt};
 
-/// The receipt of a message that was received at `received` under this handle.
 pub(crate) fn seal(received: Mono, handle: &str) -> Receipt {
     Receipt::from(format!("{} {handle}", received.0.as_millis()))
 }
 
-/// When the message was received, and the handle; none where the receipt is not one of ours.
+/// `None` if this transport didn't create the receipt.
 pub(crate) fn open(receipt: &Receipt) -> Option<(Mono, &str)> {
     let text = std::str::from_utf8(&receipt.0).ok()?;
     let (millis, handle) = text.split_once(' ')?;

@@ -1,28 +1,28 @@
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use pumphouse_contract::Clock;
+use pumphouse_transport::Timeouts;
 
-/// How to reach SQS and SNS. What is not set comes from the usual places of the AWS tools: environment,
-/// profile, container, instance.
+/// How to reach SQS and SNS. Missing settings come from the same places as for other AWS tools: environment, profile,
+/// container and instance.
 #[derive(Clone)]
 pub struct SqsSettings {
-    /// The region; else `AWS_REGION`, the profile's, or the instance's.
+    /// The region. By default, from `AWS_REGION`, the profile or the instance.
     pub region: Option<String>,
-    /// The address of SQS and of SNS; else `AWS_ENDPOINT_URL_SQS`, `AWS_ENDPOINT_URL_SNS`, `AWS_ENDPOINT_URL`,
-    /// or AWS.
+    /// The URL of SQS and SNS. By default, from `AWS_ENDPOINT_URL_SQS`, `AWS_ENDPOINT_URL_SNS` or `AWS_ENDPOINT_URL`,
+    /// or AWS itself.
     pub endpoint: Option<String>,
-    /// Credentials; else the default chain, which refreshes them.
+    /// Static credentials. By default, the SDK finds and refreshes them.
     pub credentials: Option<StaticCredentials>,
     /// How long calls may take.
     pub timeouts: Timeouts,
-    /// What leases are measured with.
+    /// The clock that measures leases.
     pub clock: Arc<dyn Clock>,
 }
 
 impl SqsSettings {
-    /// Everything from the usual places.
+    /// Takes everything from the AWS environment.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
@@ -46,7 +46,7 @@ impl fmt::Debug for SqsSettings {
     }
 }
 
-/// Credentials that do not change.
+/// Credentials that are never refreshed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct StaticCredentials {
     /// The access key's id.
@@ -62,33 +62,5 @@ impl fmt::Debug for StaticCredentials {
         f.debug_struct("StaticCredentials")
             .field("access_key_id", &self.access_key_id)
             .finish_non_exhaustive()
-    }
-}
-
-/// How long calls may take. A call that takes longer is given up with its connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Timeouts {
-    /// Making a connection.
-    pub connect: Duration,
-    /// A receive, beyond the time that it waits for messages.
-    pub poll_margin: Duration,
-    /// A settlement.
-    pub settle: Duration,
-    /// A publish.
-    pub publish: Duration,
-    /// One call of provisioning, and asking for a depth.
-    pub admin: Duration,
-}
-
-impl Default for Timeouts {
-    /// 3 s to connect, 8 s beyond a poll's wait, 5 s to settle, 10 s to publish, 10 s for a call of provisioning.
-    fn default() -> Self {
-        Self {
-            connect: Duration::from_secs(3),
-            poll_margin: Duration::from_secs(8),
-            settle: Duration::from_secs(5),
-            publish: Duration::from_secs(10),
-            admin: Duration::from_secs(10),
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! Settling in batches, where every entry of an answer is looked at (FR-34).
+//! Settles deliveries in batches. Each entry of a batch can fail separately.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,17 +9,18 @@ use aws_sdk_sqs::types::{
     BatchResultErrorEntry, ChangeMessageVisibilityBatchRequestEntry, DeleteMessageBatchRequestEntry,
 };
 use futures_util::future::{join, join_all};
-use pumphouse_contract::ports::{Action, Failure, Settlement, Unsettled};
+use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
 use pumphouse_contract::{Clock, Mono};
 
-use crate::calls::{Fault, Kind, bounded, classify, said};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, bounded, classify, said};
 use crate::receipt;
 use crate::source::{BATCH, LONGEST_LEASE, at_most, whole_seconds};
 
-/// For the way of a request to SQS, which counts its 12 hours when the request arrives.
+/// The time a request takes to reach SQS, which checks the 12 hours on arrival.
 const TRAVEL: Duration = Duration::from_secs(1);
 
-/// Settles the deliveries of one queue.
 pub(crate) struct Settler {
     pub(crate) client: Client,
     pub(crate) url: String,
@@ -27,22 +28,21 @@ pub(crate) struct Settler {
     pub(crate) clock: Arc<dyn Clock>,
 }
 
-/// Why an entry was not settled.
-type Refusal = (Failure, String);
+type Refusal = (SettleFailure, String);
 
-/// What became of one batch, by the position in what was asked. What is not named was done.
+/// The entries that were not settled, by their position in the batch.
 type Refusals = HashMap<usize, Refusal>;
 
-/// A receipt handle, and the position in what was asked.
+/// The position in the batch, and the receipt handle.
 type Entry<'a> = (usize, &'a str);
 
 impl Settler {
-    /// Settles each, and answers for each in their order.
-    pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), Unsettled>> {
+    /// Returns the results in the order of the batch.
+    pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         let mut refusals = self.ask(&batch).await;
         let one = |(at, settlement)| match refusals.remove(&at) {
             None => Ok(()),
-            Some((failure, text)) => Err(Unsettled { settlement, failure, text }),
+            Some((failure, text)) => Err(SettleError { settlement, failure, text }),
         };
         batch.into_iter().enumerate().map(one).collect()
     }
@@ -57,7 +57,8 @@ impl Settler {
                     releases.push(((at, handle), visible_in(after, received, now)));
                 }
                 (None, _) => {
-                    refusals.insert(at, (Failure::Refused, "the receipt is not of SQS".into()));
+                    refusals
+                        .insert(at, (SettleFailure::Refused, "the receipt is not of SQS".into()));
                 }
             }
         }
@@ -127,14 +128,14 @@ fn positions<'a>(entries: impl Iterator<Item = &'a Entry<'a>>) -> Vec<usize> {
     entries.map(|(at, _)| *at).collect()
 }
 
-/// The delay in whole seconds, rounded up, within what is left of the 12 hours since the receive (FR-32).
+/// The delay in whole seconds, rounded up, but no more than remains of the 12 hours after the receive.
 fn visible_in(after: Duration, received: Mono, now: Mono) -> u64 {
     let gone = now.since(received).saturating_add(TRAVEL);
     let left = LONGEST_LEASE.as_secs().saturating_sub(whole_seconds(gone));
     whole_seconds(after).min(left)
 }
 
-/// What an answer says about each entry. One that it does not mention is asked again.
+/// Collects the failed entries. Those that the response doesn't mention are retried.
 fn refusals<'a>(
     asked: &[usize],
     done: impl Iterator<Item = &'a str>,
@@ -143,7 +144,7 @@ fn refusals<'a>(
     let position = |id: &str| id.parse::<usize>().ok();
     let unmentioned = "the answer does not mention the entry";
     let mut refusals: Refusals =
-        asked.iter().map(|at| (*at, (Failure::Retry, unmentioned.to_owned()))).collect();
+        asked.iter().map(|at| (*at, (SettleFailure::Retry, unmentioned.to_owned()))).collect();
     for at in done.filter_map(position) {
         refusals.remove(&at);
     }
@@ -159,24 +160,15 @@ fn refusals<'a>(
 fn refusal_of(entry: &BatchResultErrorEntry) -> Refusal {
     let message = entry.message().unwrap_or_default();
     let failure = match classify(entry.code(), message) {
-        Kind::Sender if !entry.sender_fault() => Failure::Retry,
-        kind => failure(kind),
+        ErrorKind::Refused if !entry.sender_fault() => SettleFailure::Retry,
+        kind => kind.settle_failure(),
     };
     (failure, said(entry.code(), message))
 }
 
-/// A request that fails as a whole fails for each of its entries.
+/// If the whole request fails, every entry fails.
 fn all(asked: &[usize], fault: &Fault) -> Refusals {
-    asked.iter().map(|at| (*at, (failure(fault.kind), fault.text.clone()))).collect()
-}
-
-fn failure(kind: Kind) -> Failure {
-    match kind {
-        Kind::Unavailable | Kind::Throttled => Failure::Retry,
-        // A queue that is gone took its messages with it.
-        Kind::Gone | Kind::Missing => Failure::Gone,
-        Kind::Denied | Kind::Sender => Failure::Refused,
-    }
+    asked.iter().map(|at| (*at, (fault.kind.settle_failure(), fault.text.clone()))).collect()
 }
 
 #[cfg(test)]

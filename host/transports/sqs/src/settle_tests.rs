@@ -5,9 +5,8 @@ fn failed(id: &str, code: &str, message: &str, senders: bool) -> BatchResultErro
     entry.sender_fault(senders).build().expect("an entry")
 }
 
-/// FR-34: every entry of an answer is looked at.
 #[test]
-fn fr_34_every_entry_of_an_answer_is_told_apart() {
+fn every_entry_of_an_answer_is_told_apart() {
     let entries = [
         failed("1", "InternalError", "", false),
         failed("2", "ReceiptHandleIsInvalid", "", true),
@@ -23,13 +22,13 @@ fn fr_34_every_entry_of_an_answer_is_told_apart() {
     let kinds: Vec<_> = asked.iter().map(|at| found.get(at).map(|(kind, _)| *kind)).collect();
     let expected = [
         None,
-        Some(Failure::Retry),
-        Some(Failure::Gone),
-        Some(Failure::Gone),
-        Some(Failure::Refused),
-        Some(Failure::Retry),
-        Some(Failure::Retry),
-        Some(Failure::Retry),
+        Some(SettleFailure::Retry),
+        Some(SettleFailure::Gone),
+        Some(SettleFailure::Gone),
+        Some(SettleFailure::Refused),
+        Some(SettleFailure::Retry),
+        Some(SettleFailure::Retry),
+        Some(SettleFailure::Retry),
     ];
     assert_eq!(kinds, expected);
     assert_eq!(
@@ -38,9 +37,8 @@ fn fr_34_every_entry_of_an_answer_is_told_apart() {
     );
 }
 
-/// FR-32: twelve hours from the receive, whatever is asked.
 #[test]
-fn fr_32_a_delay_stays_within_what_is_left_of_twelve_hours() {
+fn a_delay_stays_within_what_is_left_of_twelve_hours() {
     let at = |seconds| Mono(Duration::from_secs(seconds));
     let hours = Duration::from_secs(43_200);
     assert_eq!(visible_in(Duration::ZERO, at(0), at(5)), 0);

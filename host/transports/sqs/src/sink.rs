@@ -4,27 +4,27 @@ use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use aws_sdk_sqs::types::QueueAttributeName;
 use tokio::sync::OnceCell;
 
-use crate::calls::{Fault, Kind, bounded};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, bounded};
 use crate::name::QueueName;
 use crate::outgoing::{Shape, Wire, fit};
 use crate::provision::{self, Target};
 use crate::{Sqs, Timeouts};
 
-/// What counts as a message of the destination.
+/// The messages that count towards a destination's depth.
 const COUNTED: [QueueAttributeName; 3] = [
     QueueAttributeName::ApproximateNumberOfMessages,
     QueueAttributeName::ApproximateNumberOfMessagesNotVisible,
     QueueAttributeName::ApproximateNumberOfMessagesDelayed,
 ];
 
-/// One queue, written to.
 pub(crate) struct SqsSink {
     client: aws_sdk_sqs::Client,
-    /// As configured.
     queue: String,
     name: QueueName,
     shape: Shape,
-    /// Looked up by the first publish where it was not there at start-up.
+    /// The first publish looks it up if the queue was missing at startup.
     url: OnceCell<String>,
     timeouts: Timeouts,
 }
@@ -51,11 +51,15 @@ impl SqsSink {
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
-        let refused = |text: String| PublishError::Refused(self.queue.clone(), text);
+        let refusal = PublishError::refusal(&message);
+        let refused = |text: String| refusal(self.queue.clone(), text);
         let wire = fit(message, self.shape).map_err(refused)?;
         let request = self.request(self.url().await?, wire).map_err(refused)?;
         let answer = bounded(self.timeouts.publish, request.send()).await;
-        let answer = answer.map_err(|fault| self.error(fault))?;
+        let answer = answer.map_err(|fault| match fault.kind {
+            ErrorKind::Refused => refused(fault.text),
+            _ => self.error(fault),
+        })?;
         answer.message_id.ok_or_else(|| {
             let text = "the answer has no message id".to_owned();
             PublishError::Unavailable(self.queue.clone(), text)
@@ -93,17 +97,12 @@ impl SqsSink {
         let found = answer.map_err(|fault| self.error(fault))?.attributes.unwrap_or_default();
         let counts = COUNTED.iter().filter_map(|name| found.get(name)?.parse::<u64>().ok());
         let messages = counts.reduce(u64::saturating_add);
-        // SQS tells the age of the oldest message to CloudWatch alone.
+        // SQS reports the oldest message's age only to CloudWatch.
         Ok(Depth { messages, oldest_age: None })
     }
 
     fn error(&self, fault: Fault) -> PublishError {
-        let (queue, text) = (self.queue.clone(), fault.text);
-        match fault.kind {
-            Kind::Unavailable | Kind::Throttled => PublishError::Unavailable(queue, text),
-            Kind::Missing => PublishError::Missing(queue, text),
-            Kind::Denied | Kind::Gone | Kind::Sender => PublishError::Refused(queue, text),
-        }
+        fault.kind.publish_error(&self.queue, fault.text)
     }
 }
 

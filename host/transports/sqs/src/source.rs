@@ -3,30 +3,29 @@ use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
 use pumphouse_contract::ports::{
-    Action, Ask, BoxFuture, Capabilities, Counter, LeaseSetting, Ordering, ReceiveError,
-    Settlement, Source, Unsettled,
+    Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
+    Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Clock, Delivery, Lease};
+use pumphouse_contract::{Clock, Delivery, Lease, Receipt};
 
-use crate::calls::{Fault, Kind, bounded};
-use crate::incoming::{Lacking, Reading, delivery, lacking};
+use crate::calls::bounded;
+use crate::incoming::{Reading, delivery, is_identified};
 use crate::name::queue_name;
 use crate::settle::Settler;
 use crate::{SourceSpec, Sqs, Timeouts, receipt};
 
-/// The most messages of one receive, and the most entries of one settlement.
+/// SQS's maximum number of messages per receive, and of entries per settlement request.
 pub(crate) const BATCH: usize = 10;
 
 const LONGEST_WAIT: Duration = Duration::from_secs(20);
 
-/// The longest lease, and how long after its receive a message can be kept back at all.
+/// The maximum lease. SQS also never hides a message for longer than this after its receive.
 pub(crate) const LONGEST_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// A full batch of settlements is rare; this is how long one waits to become one.
+/// How long settlements and small receives wait for others to share a request.
 const LINGER: Duration = Duration::from_millis(5);
 
-/// What is read of a message beside its body and its own attributes. The rest of `All` would travel, and be parsed,
-/// for nothing.
+/// The system attributes that deliveries need. Requesting `All` would transfer and parse more.
 const READ: [MessageSystemAttributeName; 5] = [
     MessageSystemAttributeName::ApproximateReceiveCount,
     MessageSystemAttributeName::ApproximateFirstReceiveTimestamp,
@@ -35,7 +34,6 @@ const READ: [MessageSystemAttributeName; 5] = [
     MessageSystemAttributeName::AwsTraceHeader,
 ];
 
-/// One queue, read.
 pub(crate) struct SqsSource {
     polls: aws_sdk_sqs::Client,
     settler: Settler,
@@ -66,15 +64,15 @@ impl SqsSource {
         }
     }
 
-    async fn poll(&self, ask: Ask) -> Result<Vec<Delivery>, ReceiveError> {
-        let wait = ask.wait.min(LONGEST_WAIT);
-        let visible_after = whole_seconds(ask.lease.clamp(Duration::from_secs(1), LONGEST_LEASE));
-        let before = self.clock.mono();
+    async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
+        let wait = request.wait.min(LONGEST_WAIT);
+        let visible_after =
+            whole_seconds(request.lease.clamp(Duration::from_secs(1), LONGEST_LEASE));
         let call = self
             .polls
             .receive_message()
             .queue_url(&self.url)
-            .max_number_of_messages(at_most(ask.max.clamp(1, BATCH)))
+            .max_number_of_messages(at_most(request.max.clamp(1, BATCH)))
             .wait_time_seconds(at_most(wait.as_secs()))
             .visibility_timeout(at_most(visible_after))
             .set_message_system_attribute_names(Some(READ.to_vec()))
@@ -82,13 +80,13 @@ impl SqsSource {
             .send();
         let answer = bounded(wait + self.timeouts.poll_margin, call)
             .await
-            .map_err(|fault| receive_error(&self.queue, fault))?;
+            .map_err(|fault| fault.kind.receive_error(&self.queue, fault.text))?;
         let messages = answer.messages.unwrap_or_default();
         if messages.is_empty() && wait.as_secs() == 0 {
-            // SQS waits whole seconds; the pump must not ask all the time where it wants to wait for less.
+            // SQS waits for whole seconds only. Waiting here keeps the pump from polling without a pause.
             tokio::time::sleep(wait).await;
         }
-        let lease = Lease::from(before, Duration::from_secs(visible_after));
+        let lease = Lease::from(self.clock.mono(), Duration::from_secs(visible_after));
         self.deliver(messages, lease).await
     }
 
@@ -97,14 +95,15 @@ impl SqsSource {
         messages: Vec<SqsMessage>,
         lease: Lease,
     ) -> Result<Vec<Delivery>, ReceiveError> {
-        if let Some(lacking) = messages.iter().find_map(lacking) {
+        if !messages.iter().all(is_identified) {
             self.give_back(&messages, lease).await;
-            return Err(lacking_error(&self.queue, lacking));
+            let text = "the answer has a message without an id or a receipt handle".to_owned();
+            return Err(ReceiveError::Other(self.queue.clone(), text));
         }
         Ok(messages.into_iter().map(|it| delivery(it, lease, self.reading)).collect())
     }
 
-    /// Best effort: what is not given back comes back when its lease lapses.
+    /// Best effort: messages that aren't released come back when their leases end.
     async fn give_back(&self, messages: &[SqsMessage], lease: Lease) {
         let batch: Vec<Settlement> = messages
             .iter()
@@ -116,7 +115,7 @@ impl SqsSource {
             .collect();
         let left = self.settler.settle(batch).await.into_iter().filter(Result::is_err).count();
         if left > 0 {
-            tracing::warn!(queue = %self.queue, messages = left, "messages could not be given back");
+            tracing::warn!(queue = %self.queue, messages = left, "messages not released: they come back when their leases end");
         }
     }
 }
@@ -126,77 +125,59 @@ impl Source for SqsSource {
         &self.capabilities
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
-        Box::pin(self.poll(ask))
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(self.poll(request))
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        Box::pin(extend_by_release(self, receipt, lease))
+    }
+
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(self.settler.settle(batch))
     }
 
-    /// Connections are shared with other queues and are closed with the last of them.
+    /// Does nothing: queues share the connections, which close when the last client is dropped.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
 }
 
-/// What a standard queue can do. A FIFO queue also keeps order among the messages of one group, and one receive
-/// may bring several of them.
+/// The capabilities of a standard queue. A FIFO queue also keeps the order within each message group, and one receive
+/// may return several messages of a group.
 pub const CAPABILITIES: Capabilities = Capabilities {
     system: "aws_sqs",
     receive_batch: BATCH,
     settle_batch: BATCH,
     settle_linger: LINGER,
     receive_linger: LINGER,
-    longest_wait: LONGEST_WAIT,
-    longest_delay: LONGEST_LEASE,
+    max_wait: LONGEST_WAIT,
+    max_delay: LONGEST_LEASE,
     delay_counts_from_receive: true,
-    longest_lease: LONGEST_LEASE,
-    lease_setting: LeaseSetting::OnReceive,
-    undispatched_release_counts: true,
+    max_lease: LONGEST_LEASE,
+    extends_lease: true,
     counter: Counter::Approximate,
     count_advances: true,
     ordering: Ordering::None,
-    batch_may_hold_followers: false,
+    batch_may_share_key: false,
 };
 
 fn capabilities(fifo: bool) -> Capabilities {
     let ordering = if fifo { Ordering::Key } else { Ordering::None };
-    Capabilities { ordering, batch_may_hold_followers: fifo, ..CAPABILITIES }
+    Capabilities { ordering, batch_may_share_key: fifo, ..CAPABILITIES }
 }
 
-/// Seconds as SQS takes them, rounded up.
+/// Rounds up, because SQS takes whole seconds.
 pub(crate) fn whole_seconds(time: Duration) -> u64 {
     time.as_secs().saturating_add(u64::from(time.subsec_nanos() > 0))
 }
 
-/// A number of which it is known that it is small, as the SDK takes it.
+/// For numbers that are known to be small.
 pub(crate) fn at_most(number: impl TryInto<i32>) -> i32 {
     number.try_into().unwrap_or(i32::MAX)
-}
-
-fn receive_error(queue: &str, fault: Fault) -> ReceiveError {
-    let (queue, text) = (queue.to_owned(), fault.text);
-    match fault.kind {
-        Kind::Unavailable | Kind::Throttled => ReceiveError::Unavailable(queue, text),
-        Kind::Missing => ReceiveError::Missing(queue, text),
-        Kind::Denied => ReceiveError::Denied(queue, text),
-        Kind::Gone | Kind::Sender => ReceiveError::Other(queue, text),
-    }
-}
-
-fn lacking_error(queue: &str, lacking: Lacking) -> ReceiveError {
-    let queue = queue.to_owned();
-    match lacking {
-        Lacking::Count => {
-            let text = "the answer has a message without ApproximateReceiveCount".to_owned();
-            ReceiveError::CounterMissing(queue, text)
-        }
-        Lacking::Identity => {
-            let text = "the answer has a message without an id or a receipt handle".to_owned();
-            ReceiveError::Other(queue, text)
-        }
-    }
 }
 
 #[cfg(test)]

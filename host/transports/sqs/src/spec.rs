@@ -1,57 +1,47 @@
 use std::time::Duration;
 
-/// What a body holds.
+use pumphouse_transport::Provision;
+
+/// The form of a queue's message bodies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Envelope {
-    /// The message itself. A topic's subscription has raw delivery on.
+    /// The body is the message. A topic's subscription has raw delivery enabled.
     #[default]
     Raw,
-    /// The JSON envelope of SNS with the message inside. A body that is none can't be decoded.
+    /// The body is SNS's JSON envelope with the message inside. Any other body can't be decoded.
     Enveloped,
 }
 
-/// What is done about queues, topics and subscriptions before they are used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Provision {
-    /// What is missing is made; what exists is checked as by `Validate`, and nothing of it is edited.
-    Create,
-    /// Everything must exist and fit; every difference is named.
-    #[default]
-    Validate,
-    /// Nothing is asked but the URL of a queue that is given by name or ARN.
-    Assume,
-}
-
-/// The queue's own redrive policy. A rejection destination never implies one (C-15).
+/// The queue's own redrive policy. Configuring a `dead_letter` destination never creates one (C-15).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NativeRedrive {
-    /// M: the most deliveries, the first included, before SQS moves a message itself.
+    /// How often SQS delivers a message, including the first time, before it moves the message.
     pub max_receive_count: u32,
-    /// Where to: name, URL or ARN of a queue of the same kind.
+    /// The dead-letter queue's name, URL or ARN. Both queues must be standard, or both FIFO.
     pub dead_letter: String,
 }
 
 /// A queue to read from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceSpec {
-    /// Name, URL or ARN. A name that ends in `.fifo` is a FIFO queue.
+    /// The queue's name, URL or ARN. The names of FIFO queues end in `.fifo`.
     pub queue: String,
-    /// Name or ARN of the SNS topic that feeds it.
+    /// The name or ARN of the SNS topic that the queue is subscribed to.
     pub topic: Option<String>,
-    /// What bodies hold.
+    /// The form of its message bodies.
     pub envelope: Envelope,
-    /// What is done before it is read.
+    /// What to do before reading from it.
     pub provision: Provision,
-    /// The redrive policy that it must have; none leaves a policy that is found as it is.
+    /// The redrive policy that the queue must have. `None` accepts any policy.
     pub native: Option<NativeRedrive>,
-    /// Whether rejected copies are known again here (C-7).
+    /// Whether the queue contains rejected copies, whose metadata is restored (C-7).
     pub rejected: bool,
-    /// How long it keeps a message, from 60 s to 14 days; none leaves it as it is.
+    /// How long the queue keeps messages, from 60 s to 14 days. `None` accepts any retention.
     pub retention: Option<Duration>,
 }
 
 impl SourceSpec {
-    /// A queue that is fed directly, without demands of its own.
+    /// A queue that isn't subscribed to a topic, with default settings.
     #[must_use]
     pub fn new(queue: impl Into<String>, provision: Provision) -> Self {
         Self {
@@ -69,30 +59,30 @@ impl SourceSpec {
 /// A queue to publish to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SinkSpec {
-    /// Name, URL or ARN. A name that ends in `.fifo` is a FIFO queue.
+    /// The queue's name, URL or ARN. The names of FIFO queues end in `.fifo`.
     pub queue: String,
-    /// What is done at start-up. A publish never makes the queue.
+    /// What to do at startup. Publishing never creates the queue.
     pub provision: Provision,
-    /// How long it keeps a message, from 60 s to 14 days. None: a queue that is made keeps it for 14 days, one
-    /// that exists stays as it is.
+    /// How long the queue keeps messages, from 60 s to 14 days. `None` accepts any retention, and creates new queues
+    /// with 14 days.
     pub retention: Option<Duration>,
 }
 
 impl SinkSpec {
-    /// A queue without demands of its own.
+    /// A queue with the default retention.
     #[must_use]
     pub fn new(queue: impl Into<String>, provision: Provision) -> Self {
         Self { queue: queue.into(), provision, retention: None }
     }
 }
 
-/// What a queue itself says that the findings need (F-2, F-7).
+/// The queue settings that the configuration's findings need (F-2, F-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QueueFacts {
-    /// M, where there is a redrive policy.
+    /// `maxReceiveCount` of the redrive policy, if there is one.
     pub native_limit: Option<u32>,
-    /// The ARN of the queue that the policy moves messages to.
+    /// The ARN of the redrive policy's dead-letter queue.
     pub native_dead_letter: Option<String>,
-    /// How long it keeps a message.
+    /// How long the queue keeps messages.
     pub retention: Option<Duration>,
 }

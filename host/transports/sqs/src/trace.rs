@@ -1,7 +1,6 @@
-//! The trace header of AWS X-Ray as W3C trace context.
+//! Converts the AWS X-Ray trace header to W3C trace context.
 
-/// The `traceparent` that stands for `Root=1-…;Parent=…;Sampled=…`; none where a part is missing or no
-/// hexadecimal number of the right length.
+/// Converts `Root=1-…;Parent=…;Sampled=…` to a `traceparent`. `None` if an id is missing or malformed.
 pub(crate) fn traceparent(header: &str) -> Option<String> {
     let field = |name: &str| {
         header.split(';').filter_map(|part| part.trim().split_once('=')).find(|(n, _)| *n == name)

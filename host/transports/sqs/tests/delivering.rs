@@ -13,11 +13,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use common::{
-    LEASE, ack, ask, connect, count, is_empty, one, outgoing, release, send, settle, sink, source,
-    unique,
+    LEASE, ack, connect, count, is_empty, one, outgoing, release, request, send, settle, sink,
+    source, unique,
 };
 use pumphouse_contract::ports::{Action, Ordering, Settlement};
-use pumphouse_contract::{Count, Counted, HeaderValue, Headers, Outgoing};
+use pumphouse_contract::{BrokerCount, Count, HeaderValue, Headers, Outgoing};
 use serde_json::json;
 
 against_both!(
@@ -27,7 +27,7 @@ against_both!(
     c_6_a_counter_among_the_attributes_is_not_read,
     a_delayed_release_comes_back_after_the_delay_and_not_before,
     a_stale_receipt_harms_nothing,
-    fr_34_a_batch_answers_for_each_in_order,
+    a_batch_answers_for_each_in_order,
     an_empty_queue_is_waited_for_no_longer_than_asked,
     s_6_a_fifo_group_is_kept_in_order,
 );
@@ -83,7 +83,7 @@ async fn plain_messages_of_other_programs_are_read(endpoint: &str) {
     let got = one(source.as_ref(), LEASE).await;
     assert_eq!(got.message.headers.text("id"), Some("u"));
     assert_eq!(got.message.headers.get("n"), Some(&HeaderValue::Number("7".into())));
-    // The custom types survive a copy.
+    // Copies keep the custom types.
     let sink = sink(&sqs, &queue).await;
     let copy = Outgoing { headers: got.message.headers.clone(), ..outgoing("copy") };
     sink.publish(copy).await.expect("published");
@@ -92,7 +92,7 @@ async fn plain_messages_of_other_programs_are_read(endpoint: &str) {
     assert_eq!(again.message.headers, got.message.headers);
 }
 
-/// C-1, C-3: strictly more each time, whether given back or left to lapse.
+/// Also C-3: the count goes up by one, whether a message is released or its lease ends.
 async fn c_1_the_count_goes_up_with_releases_and_lapses(endpoint: &str) {
     for stem in ["counts", "counts.fifo"] {
         let (sqs, queue) = (connect(endpoint).await, unique(stem));
@@ -101,7 +101,7 @@ async fn c_1_the_count_goes_up_with_releases_and_lapses(endpoint: &str) {
         let mut seen = Vec::new();
         for _ in 0..3 {
             let got = one(source.as_ref(), LEASE).await;
-            assert!(matches!(got.counted, Counted::AtLeast(_)));
+            assert!(matches!(got.broker_count, BrokerCount::Approximate(_)));
             seen.push(count(&got));
             release(source.as_ref(), &got).await;
         }
@@ -136,9 +136,9 @@ async fn a_delayed_release_comes_back_after_the_delay_and_not_before(endpoint: &
     assert_eq!((back.message.id.as_str(), count(&back)), (got.message.id.as_str(), Count(1)));
 }
 
-/// Servers differ in what they answer; none may lose the message, and none may make the host try for ever.
+/// The servers answer differently. Neither may lose the message or make the host retry forever.
 async fn a_stale_receipt_harms_nothing(endpoint: &str) {
-    use pumphouse_contract::ports::Failure;
+    use pumphouse_contract::ports::SettleFailure;
     let (sqs, queue) = (connect(endpoint).await, unique("stale"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &queue).await);
     sink.publish(outgoing("stale")).await.expect("published");
@@ -147,20 +147,20 @@ async fn a_stale_receipt_harms_nothing(endpoint: &str) {
     assert_ne!(stale.receipt, current.receipt);
     let released = settle(source.as_ref(), &stale, Action::Release(Duration::from_secs(30))).await;
     if let Err(unsettled) = released {
-        assert_eq!(unsettled.failure, Failure::Gone, "{}", unsettled.text);
+        assert_eq!(unsettled.failure, SettleFailure::Gone, "{}", unsettled.text);
     }
     ack(source.as_ref(), &current).await;
     for action in [Action::Ack, Action::Release(Duration::ZERO)] {
         if let Err(unsettled) = settle(source.as_ref(), &stale, action).await {
-            assert_eq!(unsettled.failure, Failure::Gone, "{}", unsettled.text);
+            assert_eq!(unsettled.failure, SettleFailure::Gone, "{}", unsettled.text);
         }
     }
     assert!(is_empty(source.as_ref()).await);
 }
 
-async fn fr_34_a_batch_answers_for_each_in_order(endpoint: &str) {
+async fn a_batch_answers_for_each_in_order(endpoint: &str) {
     use pumphouse_contract::Receipt;
-    use pumphouse_contract::ports::Failure;
+    use pumphouse_contract::ports::SettleFailure;
     let (sqs, queue) = (connect(endpoint).await, unique("batch"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &queue).await);
     for at in 0..4 {
@@ -168,7 +168,7 @@ async fn fr_34_a_batch_answers_for_each_in_order(endpoint: &str) {
     }
     let mut got = Vec::new();
     while got.len() < 4 {
-        got.extend(source.receive(ask(10, common::SOON, LEASE)).await.expect("a receive"));
+        got.extend(source.receive(request(10, common::SOON, LEASE)).await.expect("a receive"));
     }
     let mut batch: Vec<Settlement> = got
         .iter()
@@ -184,7 +184,7 @@ async fn fr_34_a_batch_answers_for_each_in_order(endpoint: &str) {
     let oks: Vec<bool> = answers.iter().map(Result::is_ok).collect();
     assert_eq!(oks, [true, false, true, true, true]);
     let refused = answers.into_iter().find_map(Result::err).expect("one refusal");
-    assert_eq!((refused.settlement, refused.failure), (foreign, Failure::Refused));
+    assert_eq!((refused.settlement, refused.failure), (foreign, SettleFailure::Refused));
     for _ in 0..2 {
         let back = one(source.as_ref(), LEASE).await;
         assert_eq!(count(&back), Count(1));
@@ -199,13 +199,13 @@ async fn an_empty_queue_is_waited_for_no_longer_than_asked(endpoint: &str) {
         .map(|(w, l)| (Duration::from_millis(w), Duration::from_millis(l)))
     {
         let begin = Instant::now();
-        assert!(source.receive(ask(10, wait, LEASE)).await.expect("a receive").is_empty());
+        assert!(source.receive(request(10, wait, LEASE)).await.expect("a receive").is_empty());
         let took = begin.elapsed();
         assert!(took >= least && took < wait + Duration::from_secs(1), "{wait:?}: {took:?}");
     }
 }
 
-/// S-6: a group waits behind its head, released or not, and others do not.
+/// A group waits for its first message, even if that is released with a delay. Other groups don't.
 async fn s_6_a_fifo_group_is_kept_in_order(endpoint: &str) {
     let (sqs, queue) = (connect(endpoint).await, unique("order.fifo"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &queue).await);

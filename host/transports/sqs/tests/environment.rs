@@ -1,6 +1,6 @@
-//! Region, endpoint and credentials from where every AWS tool takes them.
+//! Region, endpoint and credentials from the usual AWS sources.
 //!
-//! A process can't change its own environment safely, so each test runs itself again as a child that has another.
+//! A process can't safely change its own environment, so each test runs itself again in a child process.
 
 #![allow(
     clippy::expect_used,
@@ -17,16 +17,16 @@ use common::{LEASE, ack, one, outgoing, settings, unique};
 use pumphouse_sqs::{Provision, StaticCredentials};
 use pumphouse_sqs::{SinkSpec, SourceSpec, Sqs, SqsError, SqsSettings};
 
-/// Names the queue in a child.
+/// Set only in child processes, to the name of the queue.
 const CHILD: &str = "PUMPHOUSE_TEST_QUEUE";
 
-/// Runs a test of this binary again as a child with exactly these variables beside its queue.
+/// Runs a test of this binary again in a child process, with only these variables.
 fn again(test: &str, variables: &[(&str, &str)]) {
     let own = std::env::current_exe().expect("this binary");
     let mut child = Command::new(own);
     child.args(["--exact", test, "--nocapture"]).env_clear();
     child.env("PATH", std::env::var_os("PATH").unwrap_or_default());
-    // No instance is asked for a region or credentials, whatever machine this is.
+    // No test may ask an instance metadata service for a region or credentials.
     child.env("AWS_EC2_METADATA_DISABLED", "true").env(CHILD, unique("environment"));
     let output = child.envs(variables.iter().copied()).output().expect("the child ran");
     let text = String::from_utf8_lossy(&output.stdout);
@@ -34,7 +34,6 @@ fn again(test: &str, variables: &[(&str, &str)]) {
     assert!(output.status.success() && text.contains("1 passed"), "{text}{errors}");
 }
 
-/// Everything from the environment but the clock.
 fn from_environment() -> SqsSettings {
     SqsSettings { region: None, endpoint: None, credentials: None, ..settings("http://unused") }
 }
@@ -90,7 +89,7 @@ async fn a_missing_region_is_told_at_once() {
     again("a_missing_region_is_told_at_once", &[]);
 }
 
-/// Credentials that end are fetched again, here from a program that a profile names.
+/// The credentials come from a program in the profile, and expire.
 #[tokio::test]
 async fn credentials_of_the_default_chain_are_renewed() {
     if let Ok(queue) = std::env::var(CHILD) {
@@ -110,11 +109,11 @@ async fn credentials_of_the_default_chain_are_renewed() {
     again("credentials_of_the_default_chain_are_renewed", &variables);
     let fetched = std::fs::read_to_string(&calls).expect("the program was called").lines().count();
     std::fs::remove_dir_all(&folder).expect("the folder goes");
-    // Once for the connection of polls and once for the other would be without renewing.
+    // Without renewal, there would be only one call for each of the two connections.
     assert!(fetched > 2, "{fetched}");
 }
 
-/// A profile whose credentials end within the time in which they are renewed beforehand.
+/// The credentials expire so soon that the SDK always renews them.
 fn profile(folder: &Path, calls: &Path) -> String {
     let program = folder.join("program.sh");
     let script = format!(
@@ -132,7 +131,6 @@ echo "{{\"Version\": 1, \"AccessKeyId\": \"a\", \"SecretAccessKey\": \"s\", \"Se
     path.display().to_string()
 }
 
-/// No log line shows a secret.
 #[test]
 fn a_secret_is_never_shown() {
     let credentials = StaticCredentials {

@@ -1,4 +1,4 @@
-//! What goes wrong between the host and SQS, with the fault proxy in front of real servers.
+//! Failures between the host and SQS, simulated by a proxy in front of real servers.
 
 #![allow(
     clippy::expect_used,
@@ -12,19 +12,19 @@ mod common;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use common::{LEASE, SOON, ack, ask, connect, count, is_empty, one, outgoing, settings, unique};
-use pumphouse_contract::Count;
+use common::{LEASE, SOON, ack, connect, is_empty, one, outgoing, request, settings, unique};
+use pumphouse_contract::BrokerCount;
 use pumphouse_contract::ports::{
-    Action, Failure, PublishError, ReceiveError, Settlement, Sink, Source,
+    Action, PublishError, ReceiveError, SettleFailure, Settlement, Sink, Source,
 };
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, Timeouts};
 use pumphouse_test_brokers::proxy::{Proxy, edit};
 use serde_json::Value;
 
 against_both!(
-    fr_34_failed_entries_of_a_batch_are_told_apart,
-    an_answer_without_counts_is_a_named_error_and_gives_the_messages_back,
-    fr_33_a_receive_that_is_never_answered_returns,
+    failed_entries_of_a_batch_are_told_apart,
+    c_6_a_message_without_its_count_comes_as_one_that_can_t_be_counted,
+    a_receive_that_is_never_answered_returns,
     a_settlement_that_is_never_answered_returns,
     a_publish_that_is_never_confirmed_is_not_taken_for_done,
     a_request_that_fails_as_a_whole_fails_for_each,
@@ -33,7 +33,6 @@ against_both!(
     c_6_each_step_makes_the_calls_that_the_table_says,
 );
 
-/// One queue behind a proxy.
 struct Rig {
     proxy: Proxy,
     source: Arc<dyn Source>,
@@ -64,7 +63,7 @@ impl Rig {
         }
         let mut got = Vec::new();
         while got.len() < messages {
-            got.extend(rig.source.receive(ask(10, SOON, LEASE)).await.expect("a receive"));
+            got.extend(rig.source.receive(request(10, SOON, LEASE)).await.expect("a receive"));
         }
         (rig, got)
     }
@@ -74,15 +73,15 @@ fn batch(got: &[pumphouse_contract::Delivery], action: Action) -> Vec<Settlement
     got.iter().map(|it| Settlement { receipt: it.receipt.clone(), action }).collect()
 }
 
-async fn fr_34_failed_entries_of_a_batch_are_told_apart(endpoint: &str) {
+async fn failed_entries_of_a_batch_are_told_apart(endpoint: &str) {
     for (operation, action) in [
         ("DeleteMessageBatch", Action::Ack),
         ("ChangeMessageVisibilityBatch", Action::Release(Duration::ZERO)),
     ] {
         for (code, senders, failure) in [
-            ("InternalError", false, Failure::Retry),
-            ("InvalidParameterValue", true, Failure::Refused),
-            ("ReceiptHandleIsInvalid", true, Failure::Gone),
+            ("InternalError", false, SettleFailure::Retry),
+            ("InvalidParameterValue", true, SettleFailure::Refused),
+            ("ReceiptHandleIsInvalid", true, SettleFailure::Gone),
         ] {
             let (rig, got) = Rig::filled(endpoint, 10).await;
             let failed = rig.proxy.on(operation).nth(1).fail_entries(2, code, senders);
@@ -95,31 +94,25 @@ async fn fr_34_failed_entries_of_a_batch_are_told_apart(endpoint: &str) {
                 assert!(unsettled.text.contains(code), "{}", unsettled.text);
                 assert_eq!(unsettled.settlement.receipt, delivery.receipt);
             }
-            // Only what was confirmed is done; what failed can be asked again.
+            // Only confirmed entries are done. The others can be retried.
             let again = unsettled.into_iter().map(|it| it.settlement).collect();
             assert!(rig.source.settle(again).await.iter().all(Result::is_ok));
         }
     }
 }
 
-async fn an_answer_without_counts_is_a_named_error_and_gives_the_messages_back(endpoint: &str) {
+/// The pump can then release only this message.
+async fn c_6_a_message_without_its_count_comes_as_one_that_can_t_be_counted(endpoint: &str) {
     let rig = Rig::new(endpoint).await;
-    for at in 0..3 {
-        rig.sink.publish(outgoing(&at.to_string())).await.expect("published");
-    }
+    rig.sink.publish(outgoing("uncounted")).await.expect("published");
     let strip = edit::without_attribute("ApproximateReceiveCount");
     rig.proxy.on("ReceiveMessage").nth(1).rewrite(strip);
-    let error = rig.source.receive(ask(10, SOON, LEASE)).await.expect_err("no counter");
-    assert!(matches!(error, ReceiveError::CounterMissing(..)), "{error}");
-    let mut counts = Vec::new();
-    for _ in 0..3 {
-        counts.push(count(&one(rig.source.as_ref(), LEASE).await));
-    }
-    assert!(counts.contains(&Count(1)), "at once, not when the lease of a minute lapses");
+    let got = one(rig.source.as_ref(), LEASE).await;
+    assert!(matches!(got.broker_count, BrokerCount::Unreadable(_)), "{:?}", got.broker_count);
 }
 
-/// FR-33: whether nothing comes at all or only the head of an answer.
-async fn fr_33_a_receive_that_is_never_answered_returns(endpoint: &str) {
+/// The server sends nothing or only headers, or the connection is dead.
+async fn a_receive_that_is_never_answered_returns(endpoint: &str) {
     let rig = Rig::new(endpoint).await;
     let (wait, margin) = (Duration::from_secs(1), Duration::from_secs(1));
     for nth in 0..3 {
@@ -129,13 +122,13 @@ async fn fr_33_a_receive_that_is_never_answered_returns(endpoint: &str) {
             _ => rig.proxy.half_open(),
         }
         let begin = Instant::now();
-        let error = rig.source.receive(ask(10, wait, LEASE)).await.expect_err("no answer");
+        let error = rig.source.receive(request(10, wait, LEASE)).await.expect_err("no answer");
         let took = begin.elapsed();
         assert!(matches!(error, ReceiveError::Unavailable(..)), "{error}");
         assert!(took < wait + margin + Duration::from_secs(1), "{took:?}");
-        // The next one has a new connection.
+        // The next receive uses a new connection.
         rig.sink.publish(outgoing("next")).await.ok();
-        let next = rig.source.receive(ask(10, wait, LEASE)).await;
+        let next = rig.source.receive(request(10, wait, LEASE)).await;
         assert!(next.is_ok(), "{nth}: {next:?}");
     }
 }
@@ -149,12 +142,12 @@ async fn a_settlement_that_is_never_answered_returns(endpoint: &str) {
     assert_eq!(hung.count(), 1);
     for answer in answers {
         let unsettled = answer.expect_err("no answer");
-        assert_eq!(unsettled.failure, Failure::Retry, "{}", unsettled.text);
+        assert_eq!(unsettled.failure, SettleFailure::Retry, "{}", unsettled.text);
     }
     assert!(rig.source.settle(batch(&got, Action::Ack)).await.iter().all(Result::is_ok));
 }
 
-/// C-9: an unknown outcome counts as failed, whether it happened or not.
+/// C-9: an unknown result counts as a failure, even if the message was published.
 async fn a_publish_that_is_never_confirmed_is_not_taken_for_done(endpoint: &str) {
     let rig = Rig::new(endpoint).await;
     rig.proxy.on("SendMessage").nth(1).hang();
@@ -170,7 +163,7 @@ async fn a_publish_that_is_never_confirmed_is_not_taken_for_done(endpoint: &str)
     rig.proxy.on("SendMessage").nth(1).error(403, "AccessDenied", "no");
     let error = rig.sink.publish(outgoing("denied")).await.expect_err("denied");
     assert!(matches!(error, PublishError::Refused(..)), "{error}");
-    // The one that was forwarded before its connection was dropped is there.
+    // One message was forwarded before its connection was dropped.
     ack(rig.source.as_ref(), &one(rig.source.as_ref(), LEASE).await).await;
     assert!(is_empty(rig.source.as_ref()).await);
 }
@@ -178,10 +171,10 @@ async fn a_publish_that_is_never_confirmed_is_not_taken_for_done(endpoint: &str)
 async fn a_request_that_fails_as_a_whole_fails_for_each(endpoint: &str) {
     let (rig, got) = Rig::filled(endpoint, 3).await;
     for (status, code, failure) in [
-        (500, "InternalError", Failure::Retry),
-        (400, "RequestThrottled", Failure::Retry),
-        (403, "AccessDenied", Failure::Refused),
-        (400, "AWS.SimpleQueueService.NonExistentQueue", Failure::Gone),
+        (500, "InternalError", SettleFailure::Retry),
+        (400, "RequestThrottled", SettleFailure::Retry),
+        (403, "AccessDenied", SettleFailure::Refused),
+        (400, "AWS.SimpleQueueService.NonExistentQueue", SettleFailure::Gone),
     ] {
         rig.proxy.on("DeleteMessageBatch").times(1).error(status, code, "scripted");
         for answer in rig.source.settle(batch(&got, Action::Ack)).await {
@@ -193,7 +186,7 @@ async fn a_request_that_fails_as_a_whole_fails_for_each(endpoint: &str) {
         [(403, "AccessDenied"), (400, "QueueDoesNotExist"), (500, "InternalError")]
     {
         rig.proxy.on("ReceiveMessage").times(1).error(status, code, "scripted");
-        let error = rig.source.receive(ask(1, SOON, LEASE)).await.expect_err("it failed");
+        let error = rig.source.receive(request(1, SOON, LEASE)).await.expect_err("it failed");
         let fits = match code {
             "AccessDenied" => matches!(error, ReceiveError::Denied(..)),
             "QueueDoesNotExist" => matches!(error, ReceiveError::Missing(..)),
@@ -207,11 +200,11 @@ async fn the_same_message_twice_in_one_receive_is_two_deliveries(endpoint: &str)
     let rig = Rig::new(endpoint).await;
     rig.sink.publish(outgoing("twice")).await.expect("published");
     rig.proxy.on("ReceiveMessage").nth(1).rewrite(edit::twice);
-    let got = rig.source.receive(ask(10, SOON, LEASE)).await.expect("a receive");
+    let got = rig.source.receive(request(10, SOON, LEASE)).await.expect("a receive");
     assert_eq!(got.len(), 2);
     for answer in rig.source.settle(batch(&got, Action::Ack)).await {
         if let Err(unsettled) = answer {
-            assert_eq!(unsettled.failure, Failure::Gone, "{}", unsettled.text);
+            assert_eq!(unsettled.failure, SettleFailure::Gone, "{}", unsettled.text);
         }
     }
     assert!(is_empty(rig.source.as_ref()).await);
@@ -220,7 +213,7 @@ async fn the_same_message_twice_in_one_receive_is_two_deliveries(endpoint: &str)
 async fn polls_never_keep_a_settlement_waiting(endpoint: &str) {
     let (rig, got) = Rig::filled(endpoint, 1).await;
     let poll = |source: Arc<dyn Source>| async move {
-        source.receive(ask(1, SOON, LEASE)).await.expect("a receive")
+        source.receive(request(1, SOON, LEASE)).await.expect("a receive")
     };
     let polls: Vec<_> = (0..20).map(|_| tokio::spawn(poll(rig.source.clone()))).collect();
     assert!(rig.proxy.wait_for("ReceiveMessage", 21, SOON).await);
@@ -233,7 +226,7 @@ async fn polls_never_keep_a_settlement_waiting(endpoint: &str) {
     }
 }
 
-/// C-6: the table of docs/sqs.md, and what each receive asks for.
+/// The table is in `docs/sqs.md`.
 async fn c_6_each_step_makes_the_calls_that_the_table_says(endpoint: &str) {
     let (rig, got) = Rig::filled(endpoint, 1).await;
     let receives = rig.proxy.count("ReceiveMessage");
@@ -267,9 +260,9 @@ fn calls(proxy: &Proxy) -> Vec<(String, u64)> {
     proxy.counts().into_iter().collect()
 }
 
-/// FR-32: against the rule itself, twelve hours from the receive.
+/// SQS hides a message for at most 12 hours after its receive.
 #[tokio::test]
-async fn fr_32_a_delay_of_twelve_hours_is_what_is_left_of_them() {
+async fn a_delay_of_twelve_hours_is_what_is_left_of_them() {
     let (rig, got) = Rig::filled(&common::fauxqs().await, 1).await;
     tokio::time::sleep(Duration::from_secs(2)).await;
     rig.proxy.reset();

@@ -1,4 +1,4 @@
-//! Making and checking queues, against both servers.
+//! Creating and checking queues, against both servers.
 
 #![allow(
     clippy::expect_used,
@@ -11,7 +11,7 @@ mod common;
 
 use std::time::{Duration, Instant};
 
-use common::{LEASE, SOON, ask, connect, foreign, one, outgoing, settings, sink, unique, url};
+use common::{LEASE, SOON, connect, foreign, one, outgoing, request, settings, sink, unique, url};
 use pumphouse_sqs::{
     NativeRedrive, Provision, ProvisionError, QueueFacts, SinkSpec, SourceSpec, Sqs, SqsError,
 };
@@ -55,7 +55,7 @@ async fn every_spelling_of_a_queue_reaches_it(endpoint: &str) {
     }
 }
 
-/// F-2, F-7: what the queue itself says.
+/// F-2 and F-7 need these settings.
 async fn a_redrive_policy_is_made_where_asked_for_and_read_back(endpoint: &str) {
     for stem in ["native", "native.fifo"] {
         let (sqs, queue) = (connect(endpoint).await, unique(stem));
@@ -86,12 +86,12 @@ async fn c_15_a_policy_that_is_found_is_never_edited(endpoint: &str) {
     let error = sqs.source(asked(7)).await.err().expect("it differs");
     assert!(error.to_string().contains("maxReceiveCount is 5 and not 7"), "{error}");
     assert!(!error.is_retryable());
-    // Without demands of its own, any policy is fine.
+    // Without `native`, any policy is accepted.
     sqs.source(SourceSpec::new(&queue, Provision::Create)).await.expect("a source");
     assert_eq!(attributes(endpoint, &queue).await["RedrivePolicy"], before);
 }
 
-/// M, as F-2 understands it: the broker makes M deliveries, and moves the message without metadata.
+/// F-2 assumes this: the broker delivers a message M times, and then moves it without metadata.
 async fn c_15_the_broker_moves_a_message_by_itself_after_m_deliveries(endpoint: &str) {
     let (sqs, queue, dead) = (connect(endpoint).await, unique("moves"), unique("moves-dead"));
     let spec =
@@ -102,16 +102,16 @@ async fn c_15_the_broker_moves_a_message_by_itself_after_m_deliveries(endpoint: 
     for _ in 0..2 {
         common::release(source.as_ref(), &one(source.as_ref(), LEASE).await).await;
     }
-    // It moves when the next receive would deliver it.
-    let third = source.receive(ask(1, Duration::from_secs(1), LEASE)).await.expect("a receive");
+    // The broker moves it instead of delivering it a third time.
+    let third = source.receive(request(1, Duration::from_secs(1), LEASE)).await.expect("a receive");
     assert!(third.is_empty());
-    let moved = copies.receive(ask(1, SOON, LEASE)).await.expect("a receive");
+    let moved = copies.receive(request(1, SOON, LEASE)).await.expect("a receive");
     let moved = moved.first().expect("a moved message");
     assert_eq!(moved.message.body, "poison");
     assert!(moved.message.headers.is_empty());
 }
 
-/// Against fauxqs alone: ElasticMQ keeps no retention, and does not say one.
+/// Only against fauxqs: ElasticMQ doesn't support retention.
 #[tokio::test]
 async fn every_difference_of_a_queue_is_named_at_once() {
     let endpoint = &common::fauxqs().await;
@@ -159,20 +159,18 @@ async fn assuming_asks_for_nothing_but_the_url(endpoint: &str) {
     assert_eq!(counts, [("GetQueueUrl".to_owned(), 2)]);
 }
 
-/// A rejection destination that the host makes keeps messages as long as can be.
 #[tokio::test]
 async fn a_made_destination_keeps_messages_for_fourteen_days() {
     let endpoint = common::fauxqs().await;
     let (sqs, queue) = (connect(&endpoint).await, unique("kept"));
     sink(&sqs, &queue).await;
     assert_eq!(attributes(&endpoint, &queue).await["MessageRetentionPeriod"], "1209600");
-    // One that exists is taken as it is.
+    // An existing queue isn't changed.
     set(&endpoint, &queue, "MessageRetentionPeriod", "3600".into()).await;
     sink(&sqs, &queue).await;
     assert_eq!(attributes(&endpoint, &queue).await["MessageRetentionPeriod"], "3600");
 }
 
-/// A broker that is away is told apart from a configuration that is wrong.
 #[tokio::test]
 async fn a_broker_that_is_away_is_waited_for_and_a_wrong_configuration_is_not() {
     let nowhere = "http://127.0.0.1:9";

@@ -16,31 +16,32 @@ use common::{
     LEASE, ack, connect, count, foreign, is_empty, one, outgoing, rejected_source, release, send,
     sink, source, unique, url,
 };
-use pumphouse_contract::copy::{is_routed_copy, stamped_count};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, publish_copy};
 use pumphouse_contract::ports::PublishError;
 use pumphouse_contract::{
-    Count, Delivery, Headers, Outgoing, Provenance, Reason, Timestamp, Why, rejected_copy,
+    Count, Delivery, Headers, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp,
+    rejected_copy,
 };
 use pumphouse_sqs::{PACKED, Provision, SinkSpec};
 use serde_json::{Value, json};
 
 against_both!(
-    fr_08_eight_nine_and_ten_attributes_are_rejected_whole,
+    eight_nine_and_ten_attributes_are_rejected_whole,
     c_7_a_copy_keeps_its_count_however_often_it_is_read,
     c_11_metadata_is_readable_by_other_programs,
-    fr_09_a_fifo_destination_gets_group_and_deduplication_id,
+    a_fifo_destination_gets_group_and_deduplication_id,
     a_missing_queue_is_told_at_the_publish_and_never_made,
     a_depth_counts_waiting_leased_and_delayed_messages,
 );
 
-/// The copy that the host makes of a delivery for its rejection destination.
+/// The copy that the host publishes for a rejected delivery.
 fn rejected(delivery: &Delivery, why: &str) -> Outgoing {
-    let from = Provenance {
+    let from = RejectionOrigin {
         source: "orders",
         rejected_by: "orders/acme/orders@abc",
         now: Timestamp(1_796_007_014_123),
     };
-    let why = Why::Handler(why.into());
+    let why = RejectionCause::Handler(why.into());
     rejected_copy(&delivery.message, count(delivery), Reason::Unacceptable, &why, from)
 }
 
@@ -53,7 +54,7 @@ fn attributes(number: usize) -> Value {
     (0..number).map(|at| (format!("own-{at}"), one(at))).collect::<serde_json::Map<_, _>>().into()
 }
 
-async fn fr_08_eight_nine_and_ten_attributes_are_rejected_whole(endpoint: &str) {
+async fn eight_nine_and_ten_attributes_are_rejected_whole(endpoint: &str) {
     let sqs = connect(endpoint).await;
     for number in 8..=10 {
         let (queue, dead) = (unique("full"), unique("full-dead"));
@@ -64,18 +65,18 @@ async fn fr_08_eight_nine_and_ten_attributes_are_rejected_whole(endpoint: &str) 
         let original = one(source.as_ref(), LEASE).await;
         sink.publish(rejected(&original, "no good")).await.expect("published");
         let copy = one(copies.as_ref(), LEASE).await;
-        assert!(is_routed_copy(&copy.message.headers));
+        assert!(is_rejected_copy(&copy.message.headers));
         for (name, value) in original.message.headers.iter() {
             assert_eq!(copy.message.headers.get(name), Some(value), "{number}: {name}");
         }
-        // The eight names of the metadata, and nothing else.
+        // Only the eight metadata headers are new.
         assert_eq!(copy.message.headers.len(), original.message.headers.len() + 8, "{number}");
         assert_eq!(copy.message.body, "body");
         assert_eq!(copy.message.headers.text("originalMessageId"), Some(&*original.message.id));
     }
 }
 
-/// C-7: the stamped count, never the destination's own counter.
+/// The copy's count isn't the delivery count of the dead-letter queue.
 async fn c_7_a_copy_keeps_its_count_however_often_it_is_read(endpoint: &str) {
     let (sqs, queue, dead) = (connect(endpoint).await, unique("kept"), unique("kept-dead"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &dead).await);
@@ -86,7 +87,7 @@ async fn c_7_a_copy_keeps_its_count_however_often_it_is_read(endpoint: &str) {
     sink.publish(rejected(&original, "no good")).await.expect("published");
     for delivery in 0..2 {
         let copy = one(copies.as_ref(), LEASE).await;
-        assert_eq!(stamped_count(&copy.message.headers), Count(2));
+        assert_eq!(count_in_copy(&copy.message.headers), Count(2));
         assert_eq!(count(&copy), Count(delivery));
         release(copies.as_ref(), &copy).await;
     }
@@ -109,7 +110,7 @@ async fn c_11_metadata_is_readable_by_other_programs(endpoint: &str) {
     let packed = message["MessageAttributes"][PACKED]["StringValue"].as_str().expect("metadata");
     let metadata: Value = serde_json::from_str(packed).expect("JSON");
     assert_eq!(metadata["rejectionReason"], "Unacceptable");
-    assert_eq!(metadata["rejectionMessage"], "\0 ü \u{ffff}");
+    assert_eq!(metadata["rejectionMessage"], "\u{fffd} ü \u{fffd}");
     assert_eq!(metadata["rejectionTimestamp"], "2026-11-30T02:50:14.123Z");
     assert_eq!(
         (&metadata["deliveryCount"], &metadata["originalTopic"]),
@@ -117,7 +118,7 @@ async fn c_11_metadata_is_readable_by_other_programs(endpoint: &str) {
     );
 }
 
-/// Against fauxqs alone: ElasticMQ has no such attribute.
+/// Only against fauxqs: ElasticMQ doesn't support `MaximumMessageSize`.
 #[tokio::test]
 async fn c_11_a_copy_fits_the_queues_own_size_limit() {
     let endpoint = &common::fauxqs().await;
@@ -125,21 +126,34 @@ async fn c_11_a_copy_fits_the_queues_own_size_limit() {
     let source = source(&sqs, &queue).await;
     let limits = json!({ "QueueName": dead, "Attributes": { "MaximumMessageSize": "2048" } });
     foreign(endpoint, "CreateQueue", limits).await;
-    let sink = sqs.sink(SinkSpec::new(&dead, Provision::Validate)).await.expect("a sink");
-    send(endpoint, &queue, json!({ "MessageBody": "b".repeat(1_000) })).await;
-    let original = one(source.as_ref(), LEASE).await;
-    sink.publish(rejected(&original, &"ä".repeat(3_000))).await.expect("published");
     let copies = rejected_source(&sqs, &dead).await;
-    let copy = one(copies.as_ref(), LEASE).await;
-    let description = copy.message.headers.text("rejectionMessage").expect("a description");
-    assert!(description.ends_with('…') && description.len() > 200, "{description}");
+    // Under `Assume` the limit is unknown, and the broker refuses larger messages.
+    for (provision, size, described) in [
+        (Provision::Validate, 1_000, true),
+        (Provision::Validate, 2_048, false),
+        (Provision::Assume, 1_000, true),
+        (Provision::Assume, 2_048, false),
+    ] {
+        let sink = sqs.sink(SinkSpec::new(&dead, provision)).await.expect("a sink");
+        send(endpoint, &queue, json!({ "MessageBody": "b".repeat(size) })).await;
+        let original = one(source.as_ref(), LEASE).await;
+        let copy = rejected(&original, &"ä".repeat(3_000));
+        publish_copy(sink.as_ref(), copy).await.expect("published");
+        ack(source.as_ref(), &original).await;
+        let copy = one(copies.as_ref(), LEASE).await;
+        assert_eq!(copy.message.body, original.message.body);
+        let description = copy.message.headers.text("rejectionMessage");
+        assert_eq!(description.is_some_and(|it| it.ends_with('…') && it.len() > 200), described);
+        ack(copies.as_ref(), &copy).await;
+    }
+    let sink = sqs.sink(SinkSpec::new(&dead, Provision::Validate)).await.expect("a sink");
     let refused = sink.publish(outgoing(&"b".repeat(2_049))).await.expect_err("too large");
     assert!(matches!(&refused, PublishError::Refused(_, why) if why.contains("2048")), "{refused}");
 }
 
-/// FR-09: two messages of equal bodies are two copies; the same move twice is one. The queue has no content-based
-/// deduplication.
-async fn fr_09_a_fifo_destination_gets_group_and_deduplication_id(endpoint: &str) {
+/// Messages with the same body have separate copies, but a copy that is published twice arrives once. The queue has
+/// no content-based deduplication.
+async fn a_fifo_destination_gets_group_and_deduplication_id(endpoint: &str) {
     let sqs = connect(endpoint).await;
     let (queue, dead) = (unique("moved.fifo"), unique("moved-dead.fifo"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &dead).await);
@@ -174,18 +188,18 @@ async fn a_missing_queue_is_told_at_the_publish_and_never_made(endpoint: &str) {
         assert!(matches!(&error, PublishError::Missing(name, _) if *name == queue), "{error}");
     }
     assert!(matches!(sink.depth().await, Err(PublishError::Missing(..))));
-    // Once someone makes it, the same sink works.
+    // The same sink works as soon as the queue exists.
     let source = source(&sqs, &queue).await;
     sink.publish(outgoing("found")).await.expect("published");
     ack(source.as_ref(), &one(source.as_ref(), LEASE).await).await;
-    // And says so again once it is gone.
+    // If the queue is deleted, the error comes back.
     let gone = json!({ "QueueUrl": url(endpoint, &queue).await });
     foreign(endpoint, "DeleteQueue", gone).await;
     let error = sink.publish(outgoing("lost")).await.expect_err("no queue");
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 }
 
-/// S-7: the age of the oldest is not to be had.
+/// S-7: SQS doesn't report the age of the oldest message.
 async fn a_depth_counts_waiting_leased_and_delayed_messages(endpoint: &str) {
     let (sqs, queue) = (connect(endpoint).await, unique("depth"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &queue).await);
@@ -198,9 +212,9 @@ async fn a_depth_counts_waiting_leased_and_delayed_messages(endpoint: &str) {
     assert_eq!((depth.messages, depth.oldest_age), (Some(3), None::<Duration>));
 }
 
-/// FR-08 is proven against a server that enforces the limit, as SQS does. fauxqs does not.
+/// ElasticMQ enforces the limit, as SQS does. fauxqs doesn't.
 #[tokio::test]
-async fn fr_08_elasticmq_enforces_the_limit_of_ten() {
+async fn elasticmq_enforces_the_limit_of_ten() {
     let endpoint = &common::elasticmq().await;
     let (sqs, queue) = (connect(endpoint).await, unique("eleven"));
     let sink = sink(&sqs, &queue).await;

@@ -1,4 +1,4 @@
-//! SNS to SQS, against fauxqs: raw, enveloped and FIFO.
+//! Queues that are subscribed to SNS topics, against fauxqs.
 
 #![allow(
     clippy::expect_used,
@@ -19,7 +19,7 @@ use pumphouse_sqs::{Envelope, Provision, ProvisionError, SourceSpec, Sqs};
 use pumphouse_test_brokers::raw;
 use serde_json::json;
 
-/// A new topic that feeds a new queue.
+/// Specifies a new queue and a new topic.
 fn fed(stem: &str, envelope: Envelope) -> SourceSpec {
     let queue = unique(stem);
     let topic = Some(format!("topic-{queue}"));
@@ -48,7 +48,6 @@ const ATTRIBUTES: [(&str, &str); 6] = [
     ("MessageAttributes.entry.2.Value.BinaryValue", "AP8="),
 ];
 
-/// Both forms give the same message, and the count of the queue.
 #[tokio::test]
 async fn c_1_raw_and_enveloped_deliveries_are_read_alike_and_counted() {
     let endpoint = common::fauxqs().await;
@@ -79,9 +78,9 @@ async fn c_1_raw_and_enveloped_deliveries_are_read_alike_and_counted() {
     }
 }
 
-/// FR-06: a body that is no envelope is handed over as undecodable, and can be settled.
+/// Such a message can still be settled.
 #[tokio::test]
-async fn fr_06_a_body_without_an_envelope_is_undecodable() {
+async fn a_body_without_an_envelope_is_undecodable() {
     let endpoint = common::fauxqs().await;
     let sqs = connect(&endpoint).await;
     let spec = fed("bare", Envelope::Enveloped);
@@ -93,7 +92,6 @@ async fn fr_06_a_body_without_an_envelope_is_undecodable() {
     ack(source.as_ref(), &got).await;
 }
 
-/// S-6 through a FIFO topic, in both forms.
 #[tokio::test]
 async fn s_6_a_fifo_topic_keeps_a_groups_order() {
     let endpoint = common::fauxqs().await;
@@ -163,12 +161,12 @@ async fn every_difference_of_topic_and_subscription_is_named() {
     let sqs = connect(&endpoint).await;
     let spec = fed("differs", Envelope::Raw);
     let validate = SourceSpec { provision: Provision::Validate, ..spec.clone() };
-    // The queue alone: no topic.
+    // Only the queue exists.
     let alone = SourceSpec { topic: None, ..spec.clone() };
     made(&sqs, &alone).await;
     let found = differences(&sqs, validate.clone()).await;
     assert!(matches!(found.as_slice(), [one] if one.contains("does not exist")), "{found:?}");
-    // The topic without a subscription, and the queue without a policy.
+    // The topic exists, but has no subscription and no access to the queue.
     let topic = [("Name", spec.topic.as_deref().expect("a topic"))];
     raw::sns(&endpoint, "CreateTopic", &topic).await.expect("an answer");
     let found = differences(&sqs, validate.clone()).await;
@@ -177,7 +175,7 @@ async fn every_difference_of_topic_and_subscription_is_named() {
         if policy.contains("Policy") && subscription.contains("no subscription")),
         "{found:?}"
     );
-    // A subscription of the other form is told, and not edited, under create too.
+    // If only the subscription's form differs, it is reported and not changed, even with `Create`.
     made(&sqs, &spec).await;
     for provision in [Provision::Validate, Provision::Create] {
         let other = SourceSpec { envelope: Envelope::Enveloped, provision, ..spec.clone() };

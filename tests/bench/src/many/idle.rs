@@ -1,4 +1,4 @@
-//! A thousand subscriptions of the embedded broker that have nothing to do.
+//! Measures a thousand idle subscriptions of the embedded broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +19,12 @@ use crate::report::{Line, Target};
 
 const SUBSCRIPTIONS: usize = 1_000;
 const CONCURRENCY: usize = 32;
-/// The host's own.
+/// The same as in the host.
 const RECEIVE_WAIT: Duration = Duration::from_secs(20);
 const IDLE: Duration = Duration::from_secs(30);
 const GRACE: Duration = Duration::from_secs(10);
 
-/// Of a core, in hundredths, for all of them.
+/// The maximum for all subscriptions, in percent of a core.
 const MOST_CPU: f64 = 1.0;
 const MOST_KIB: f64 = 50.0;
 

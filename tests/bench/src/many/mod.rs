@@ -1,7 +1,7 @@
-//! Ten thousand handlers of a thousand tenants in one process, and a thousand subscriptions without a message.
+//! Measures ten thousand handlers of a thousand tenants in one process, and a thousand idle subscriptions.
 //!
-//! The components are the guest without WASI, each with a number in a section of its own: others of their digests, and
-//! quick to compile. That is done by another process first, whose memory is none of this one's.
+//! The components are copies of the same guest with different numbers in a custom section, so that each has its own
+//! digest. Another process compiles them first, so that this process's memory doesn't include the compiler's.
 
 mod idle;
 mod process;
@@ -28,17 +28,17 @@ use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
 
-/// The argument with which this program only compiles and fills the cache.
+/// The argument that makes this program only compile the components and fill the cache.
 const PREPARE: &str = "many-prepare";
-/// The argument with which it only registers what the cache holds.
+/// The argument that makes this program only register the compiled handlers.
 const REGISTER: &str = "many-register";
 
 const HANDLERS: usize = 10_000;
 const OF_A_TENANT: usize = 10;
-/// Rust's standard library needs a tenth of a second each to be compiled: fewer of them.
+/// Guests with Rust's standard library take a tenth of a second each to compile, so there are fewer.
 const WASIP2: usize = 1_024;
 const AT_ONCE: usize = 64;
-/// What they bring with them is the host's, and is there once.
+/// The first handlers also allocate memory that all handlers share, so they aren't measured.
 const FIRST: usize = 64;
 const CALLS: usize = 1_000;
 const IDLE: Duration = Duration::from_secs(10);
@@ -46,7 +46,7 @@ const IDLE: Duration = Duration::from_secs(10);
 const LEAST_A_SECOND: f64 = 1_000.0;
 const MOST_KIB: f64 = 50.0;
 const MOST_OVER_WARM: f64 = 2_000.0;
-/// Of a core, in hundredths.
+/// The maximum in percent of a core.
 const MOST_WATCHING: f64 = 1.0;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
@@ -54,7 +54,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let runtime = runtime()?;
     let built = std::env::current_exe()?;
     let disk = built.parent().unwrap_or(Path::new("."));
-    // Before the others leave memory behind that the allocator uses again.
+    // Measure the idle subscriptions first: the allocator would reuse memory that the other measurements freed.
     let mut lines = idle::run(&runtime, options)?;
     for (guest, many) in [(Guest::Wasip2, WASIP2), (Guest::WithoutWasi, HANDLERS)] {
         let many = options.scaled(many);
@@ -68,16 +68,15 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// Many handlers of one kind of guest.
 struct Fleet {
     guest: Guest,
     many: usize,
-    /// How many are in memory at once.
+    /// Maximum number of handlers in memory.
     resident: usize,
     home: PathBuf,
 }
 
-/// Does a part of the work in a process of its own, whose memory is nobody else's, where the arguments say so.
+/// Runs a part of the work if the arguments name one. It has its own process to keep its memory separate.
 pub(crate) fn part(arguments: &[String]) -> Option<Result<()>> {
     let (first, rest) = arguments.split_first()?;
     match first.as_str() {
@@ -96,7 +95,7 @@ impl Fleet {
         Ok(Self { guest, many: many.parse()?, resident, home: home.into() })
     }
 
-    /// Compiles all components of a folder.
+    /// Writes and compiles all components.
     fn prepare(&self) -> Result<()> {
         fs::create_dir_all(self.components())?;
         for number in 0..self.many {
@@ -108,7 +107,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Prints how many a second are registered, and the KiB of each, where one alone has room to be loaded.
+    /// Prints the number of handlers registered per second and the memory of each in KiB. Only one handler may be
+    /// loaded.
     #[expect(clippy::print_stdout, reason = "the answer of this process")]
     fn print_registering(&self) -> Result<()> {
         let sandbox = Self { resident: 1, home: self.home.clone(), ..*self }.sandbox()?;
@@ -185,7 +185,7 @@ impl Fleet {
         Ok(lines)
     }
 
-    /// Runs this program for a part of the work, and gives what it printed.
+    /// Runs this program for a part of the work, and returns its output.
     fn child(&self, part: &str) -> Result<String> {
         let output = Command::new("/proc/self/exe")
             .args([part, self.guest.label(), &self.many.to_string()])
@@ -196,7 +196,7 @@ impl Fleet {
         Ok(String::from_utf8(output.stdout)?)
     }
 
-    /// Those that are not in memory.
+    /// Measures handlers that aren't in memory.
     fn of_registered(&self) -> Result<Vec<Line>> {
         let printed = self.child(REGISTER)?;
         let figures: Vec<f64> =
@@ -209,8 +209,8 @@ impl Fleet {
         ])
     }
 
-    /// As many as stay in memory, each of which was called; so many of them came after the first census, and were loaded
-    /// and not called yet at the second.
+    /// Measures the handlers that stay in memory. `came` is the number loaded after `before`. At `loaded`, they hadn't
+    /// been called yet.
     fn of_residents(
         &self,
         sandbox: &Sandbox,
@@ -249,7 +249,7 @@ impl Fleet {
         ])
     }
 
-    /// First messages to handlers that are not in memory, beside as many to one that is.
+    /// Compares the first calls of handlers that aren't in memory with calls of one that is.
     fn of_cold_ones(
         &self,
         runtime: &Runtime,
@@ -281,9 +281,9 @@ impl Fleet {
         Ok(lines.into())
     }
 
-    /// What the watch over all files costs while nothing changes.
+    /// Measures the cost of watching all files while nothing changes.
     fn of_watching(&self) -> Line {
-        // The clock that ticks for calls rests after a while.
+        // The thread that advances the epoch pauses a while after the last call.
         std::thread::sleep(Duration::from_secs(1));
         let watch = Stopwatch::start();
         std::thread::sleep(IDLE);
@@ -307,7 +307,7 @@ async fn call_each(handlers: &[Arc<LoadedHandler>]) -> Result<()> {
 async fn call(handler: &LoadedHandler) -> Result<Duration> {
     let invocation = message::invocation();
     let began = Instant::now();
-    let ended = handler.begin().call(invocation).await;
+    let ended = handler.version().call(invocation).await;
     let took = began.elapsed();
     ensure!(ended.result == Ok(Outcome::Ack), "no acknowledgement: {:?}", ended.result);
     Ok(took)

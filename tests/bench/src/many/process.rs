@@ -1,4 +1,4 @@
-//! What this process has of the machine.
+//! Reads the resources that this process uses.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Census {
-    /// Memory that is backed by no file, in KiB.
+    /// Memory that isn't backed by a file, in KiB.
     anonymous: u64,
     pub(super) files: usize,
     pub(super) maps: usize,
@@ -24,7 +24,7 @@ impl Census {
         })
     }
 
-    /// Anonymous memory above that of another time, in KiB.
+    /// The growth of anonymous memory since `before`, in KiB.
     #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
     pub(super) fn anonymous_over(&self, before: &Self) -> f64 {
         self.anonymous as f64 - before.anonymous as f64

@@ -1,4 +1,4 @@
-//! The subscriber of Google's own library, used as its documentation shows.
+//! The subscriber of Google's own library, used as in its documentation.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ pub(super) async fn client(endpoint: &str) -> Result<Subscriber> {
     Ok(builder.build().await?)
 }
 
-/// Handles and acknowledges so many messages; gives what each cost. It is over when the acknowledgements are sent
-/// and answered, which this library tells nobody before it is shut down.
+/// Handles and acknowledges all messages. Returns the cost per message. The measurement includes the shutdown, because
+/// the library doesn't report earlier whether the acknowledgements were answered.
 pub(super) async fn consume(
     client: &Subscriber,
     subscription: &str,
@@ -40,7 +40,7 @@ pub(super) async fn consume(
 
 async fn take(stream: &mut MessageStream, messages: usize) -> Result<()> {
     for _ in 0..messages {
-        let (message, handler) = stream.next().await.context("the stream ended")??;
+        let (message, handler) = stream.next().await.context("stream ended")??;
         if handle(&message) == Outcome::Ack {
             handler.ack();
         }
@@ -48,7 +48,7 @@ async fn take(stream: &mut MessageStream, messages: usize) -> Result<()> {
     Ok(())
 }
 
-/// What the native handler does, with the body and the attributes as the library gives them.
+/// Makes the same copies as the native handler, from the library's types.
 fn handle(message: &Message) -> Outcome {
     let copies = (message.message_id.clone(), message.attributes.clone(), message.data.to_vec());
     std::hint::black_box(copies);

@@ -1,5 +1,5 @@
-//! The pump on Pub/Sub, on the same emulator as what it is compared with: one that pulls beside a plain loop of pulls,
-//! one that is pushed to beside the subscriber of Google's library.
+//! Compares the pump on Pub/Sub with other consumers, on the same emulator: pulling with a plain pull loop, and
+//! streaming with the subscriber of Google's library.
 
 mod library;
 mod plain;
@@ -26,21 +26,20 @@ use crate::pumping::Pumping;
 use crate::report::Line;
 use crate::turns::{Side, turns};
 
-/// Turns that pull differ by a half, as the emulator's garbage and the machine's other work fall: so there are many.
-/// Short ones: a pull takes the emulator the longer, the more messages wait in it.
+/// Pull rounds vary by half because of the emulator's garbage collection and other load, so there are many. They are
+/// short, because the emulator's pulls get slower with more waiting messages.
 const PULLING_ROUNDS: usize = 100;
 const PULLED: usize = 5_000;
-/// Turns that stream hardly differ.
+/// Streaming rounds hardly vary.
 const STREAMING_ROUNDS: usize = 12;
-/// The emulator pushes a hundred each twentieth of a second: more of them would show the same for longer.
+/// The emulator pushes only a hundred messages every 50 ms, so more messages would only take longer.
 const PUSHED: usize = 2_000;
-/// Pulls at once, the same on both sides, and how the table calls it. One is quickest against the emulator, which takes
-/// longer over a pull that finds messages out; the service itself wants several.
-const PULLS: [(usize, &str); 2] =
-    [(1, "pubsub, one pull at once"), (4, "pubsub, four pulls at once")];
-/// What a stream may have in handlers at once.
+/// The number of concurrent pulls on both sides, with the name for the report. A single pull is fastest with the
+/// emulator, which handles concurrent pulls slowly. The real service needs several.
+const PULLS: [(usize, &str); 2] = [(1, "pubsub, one pull"), (4, "pubsub, four concurrent pulls")];
+/// Maximum number of messages in progress on a stream.
 const STREAMED: usize = 4 * BATCH;
-/// The most messages of one pull: the emulator gives no more, whatever it is asked for.
+/// Maximum number of messages per pull. The emulator never returns more.
 const BATCH: usize = 100;
 const LEASE: Duration = Duration::from_secs(60);
 
@@ -78,7 +77,7 @@ impl Bench {
         Ok(Self { server, library, plain, pubsub })
     }
 
-    /// A pump that pulls beside loops that do.
+    /// Compares a pulling pump with pull loops.
     async fn pulling(
         &self,
         pollers: usize,
@@ -104,7 +103,7 @@ impl Bench {
         Ok(pumped.lines(name, "plain", &plain))
     }
 
-    /// A pump that is pushed to beside the subscriber of Google's library, which is too.
+    /// Compares a streaming pump with the subscriber of Google's library, which also streams.
     async fn streaming(&self, rounds: usize, messages: usize) -> Result<Vec<Line>> {
         let (mut library, mut pumped) = (Side::default(), Side::default());
         for turn in turns(rounds) {
@@ -122,7 +121,7 @@ impl Bench {
         Ok(pumped.lines("pubsub, stream", "library", &library))
     }
 
-    /// What each message cost, and how many requests all of them took.
+    /// Returns the cost per message and the total number of requests.
     async fn pump(
         &self,
         mode: Mode,
@@ -134,7 +133,7 @@ impl Bench {
             mode,
             lease: LEASE,
             concurrency,
-            // The emulator pushes all that it has, whatever a stream asks for.
+            // The emulator ignores a stream's limits and pushes all its messages.
             held: messages,
             ..SourceSpec::new(subscription, Provision::Validate)
         };

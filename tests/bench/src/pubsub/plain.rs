@@ -1,5 +1,5 @@
-//! What a good consumer looks like that someone writes by hand on the raw API: a loop or several, each of which pulls a
-//! batch, handles its messages at once, acknowledges them in one request, and begins again.
+//! A good consumer as a developer would write it by hand with the raw API. One or more loops pull a batch, handle its
+//! messages concurrently, and acknowledge them in one request.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,11 +23,11 @@ use super::server::connect;
 use crate::measure::{Sample, Stopwatch};
 
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Of one pull. What the emulator answers it with depends on it: it ends an empty one a second before.
+/// The deadline of a pull. The emulator uses it too: it answers an empty pull one second earlier.
 const WAIT: Duration = Duration::from_secs(2);
 const LARGEST_ANSWER: usize = 64 << 20;
 
-/// Two connections, as the product has: a pull that is answered never keeps an acknowledgement waiting.
+/// Uses two connections like the product, so that acknowledgements never wait for the answer to a pull.
 #[derive(Clone)]
 pub(super) struct Client {
     pulls: SubscriberClient<Channel>,
@@ -44,7 +44,7 @@ impl Client {
     }
 }
 
-/// Handles and acknowledges so many messages in so many loops; gives what each cost.
+/// Handles and acknowledges all messages with this number of loops. Returns the cost per message.
 pub(super) async fn consume(
     client: &Client,
     subscription: &str,
@@ -81,7 +81,7 @@ struct Consumer {
 }
 
 impl Consumer {
-    /// Ends with an error alone.
+    /// Returns only if there is an error.
     async fn poll(&self) -> Result<()> {
         loop {
             let messages = self.pull().await?;
@@ -118,7 +118,7 @@ impl Consumer {
     }
 }
 
-/// What the native handler does, with the body and the attributes as the stubs give them.
+/// Makes the same copies as the native handler, from the generated types.
 async fn handle(received: &ReceivedMessage) -> Outcome {
     let copies = received.message.as_ref().map(|message| {
         (message.message_id.clone(), message.attributes.clone(), message.data.to_vec())

@@ -1,4 +1,4 @@
-//! An emulator on this machine, and subscriptions with messages in them.
+//! A local emulator, and subscriptions filled with messages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(super) struct Server {
     subscriber: SubscriberClient<Channel>,
 }
 
-/// A topic and its subscription, by their full names.
+/// The full names of a topic and its subscription.
 pub(super) struct Filled {
     topic: String,
     pub(super) subscription: String,
@@ -46,7 +46,7 @@ impl Server {
         self.emulator.endpoint()
     }
 
-    /// How the product reaches it.
+    /// The settings for the product's client.
     pub(super) fn settings(&self, clock: Arc<dyn Clock>) -> PubsubSettings {
         PubsubSettings {
             project: Some(PROJECT.to_owned()),
@@ -55,7 +55,7 @@ impl Server {
         }
     }
 
-    /// A new topic with a new subscription with so many messages.
+    /// Creates a topic and a subscription with this number of messages.
     pub(super) async fn filled(
         &self,
         name: &str,
@@ -95,7 +95,7 @@ impl Server {
         Ok(())
     }
 
-    /// What it keeps slows it down.
+    /// Deletes a topic and its subscription, because old messages slow the emulator down.
     pub(super) async fn delete(&self, filled: Filled) -> Result<()> {
         let Filled { topic, subscription } = filled;
         let request = DeleteSubscriptionRequest { subscription };
@@ -105,7 +105,7 @@ impl Server {
     }
 }
 
-/// A connection as the product's are.
+/// Connects with the same options as the product.
 pub(super) async fn connect(endpoint: &str) -> Result<Channel> {
     Ok(Endpoint::from_shared(endpoint.to_owned())?.tcp_nodelay(true).connect().await?)
 }

@@ -1,4 +1,4 @@
-//! The pump on RocketMQ beside a loop of pops on the same client, on the same broker.
+//! Compares the pump on RocketMQ with a plain pop loop that uses the same client, on the same broker.
 
 mod plain;
 mod server;
@@ -25,7 +25,7 @@ use crate::turns::{Side, turns};
 
 const LEASE: Duration = Duration::from_secs(60);
 
-/// What is measured of one kind of topic, the same for both sides.
+/// The settings for one kind of topic, the same for both sides.
 #[derive(Clone, Copy)]
 struct Setting {
     who: &'static str,
@@ -33,11 +33,11 @@ struct Setting {
     rounds: usize,
     queues: u32,
     messages: usize,
-    /// The most messages of one pop.
+    /// Maximum number of messages per pop.
     batch: usize,
-    /// Pops at once.
+    /// Number of concurrent pops.
     pollers: usize,
-    /// Messages in progress at once.
+    /// Maximum number of messages in progress.
     concurrency: usize,
 }
 
@@ -52,12 +52,12 @@ const NORMAL: Setting = Setting {
     concurrency: 256,
 };
 
-/// One message a pop, as a pump asks: several of a queue in one answer would be counted once more each where the
-/// first of them goes back.
+/// Pops one message at a time like the pump. With several messages of a queue in one answer, releasing the first would
+/// also increase the delivery counts of the others.
 const FIFO: Setting = Setting {
     who: "rocketmq, fifo",
     kind: Kind::Fifo,
-    // Neighbours differ by a factor of three.
+    // Adjacent rounds differ by a factor of up to three.
     rounds: 40,
     queues: 16,
     messages: 5_000,
@@ -121,7 +121,7 @@ impl Bench {
         Ok(lines)
     }
 
-    /// What each message cost, and how many requests all of them took.
+    /// Returns the cost per message and the total number of requests.
     async fn pump(&self, topic: &Topic, messages: usize) -> Result<(Sample, usize)> {
         let Setting { kind, queues, concurrency, .. } = topic.setting;
         let spec = SourceSpec {

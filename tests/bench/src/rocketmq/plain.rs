@@ -1,7 +1,7 @@
-//! What a good consumer looks like that someone writes by hand on the client: several loops, each of which pops a
-//! batch, handles its messages at once, acknowledges each of them, all at once, and begins again.
+//! A good consumer as a developer would write it by hand with the client. Several loops pop a batch, handle its
+//! messages concurrently, and acknowledge them with concurrent requests.
 //!
-//! The client lets one request at a time through a handle, so each request in progress has one of its own.
+//! A client handle allows only one request at a time, so each request in progress uses its own handle.
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -29,16 +29,16 @@ use super::{LEASE, Setting};
 use crate::measure::{Sample, Stopwatch};
 
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Of one pop that finds nothing.
+/// How long a pop waits for messages.
 const WAIT: Duration = Duration::from_secs(1);
 const REQUEST: Duration = Duration::from_secs(10);
 const CLOSE: Duration = Duration::from_secs(3);
-/// The client's own threads, as many as the product gives it.
+/// Number of threads of the client, the same as in the product.
 const THREADS: usize = 2;
-/// Another client of this process than the product's.
+/// Separates this client from the product's client in the same process.
 const DOMAIN: u64 = 2;
 
-/// The client, and its handles that nobody uses at the moment.
+/// The client and its unused handles.
 #[derive(Clone)]
 pub(super) struct Client(Arc<Inner>);
 
@@ -72,7 +72,7 @@ impl Client {
         Ok(this)
     }
 
-    /// For one request at a time; it goes back when it is dropped.
+    /// Returns a handle for one request. Dropping it makes it available again.
     fn handle(&self) -> Result<Handle> {
         let idle = self.idle().pop();
         let handle = match idle {
@@ -105,7 +105,6 @@ impl Client {
     }
 }
 
-/// A handle that one request uses.
 struct Handle {
     handle: Arc<ClientInstanceHandle>,
     client: Client,
@@ -125,7 +124,6 @@ impl Drop for Handle {
     }
 }
 
-/// What is consumed.
 pub(super) struct Work {
     pub(super) setting: Setting,
     pub(super) topic: String,
@@ -133,7 +131,7 @@ pub(super) struct Work {
     pub(super) messages: usize,
 }
 
-/// Handles and acknowledges all messages; gives what each cost, and how many requests all of them took.
+/// Handles and acknowledges all messages. Returns the cost per message and the total number of requests.
 pub(super) async fn consume(client: &Client, work: Work) -> Result<(Sample, usize)> {
     let Work { setting, topic, group, messages } = work;
     let watch = Stopwatch::start();
@@ -160,7 +158,7 @@ pub(super) async fn consume(client: &Client, work: Work) -> Result<(Sample, usiz
     };
     timeout(PATIENCE, ended).await.context("the plain consumer stands still")??;
     let (sample, requests) = (watch.stop(messages), consumer.requests.load(Ordering::Relaxed));
-    // The last pops, which find nothing, would be there in another's turn.
+    // Wait for the last pops, which find nothing. They would disturb the next turn.
     while let Some(ended) = pollers.join_next().await {
         ended??;
     }
@@ -188,7 +186,7 @@ struct Consumer {
     setting: Setting,
     topic: CheetahString,
     group: CheetahString,
-    /// For messages in progress.
+    /// Limits the messages in progress.
     free: Arc<Semaphore>,
     left: AtomicUsize,
     requests: AtomicUsize,
@@ -196,7 +194,7 @@ struct Consumer {
 }
 
 impl Consumer {
-    /// Pops again while the messages before are acknowledged.
+    /// Pops the next batch while the last one is being acknowledged.
     async fn poll(self: Arc<Self>) -> Result<()> {
         let mut acknowledging = JoinSet::new();
         while !self.finished.is_cancelled() {
@@ -273,7 +271,7 @@ impl Consumer {
     }
 }
 
-/// What the native handler does, with the body and the properties as the client gives them.
+/// Makes the same copies as the native handler, from the client's types.
 async fn handle(message: &MessageExt) -> Outcome {
     let body = message.body().map(|body| body.to_vec());
     std::hint::black_box((message.msg_id().clone(), message.properties().clone(), body));

@@ -1,4 +1,4 @@
-//! A broker on this machine, and topics with messages in them.
+//! A local broker, and topics filled with messages.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -14,7 +14,7 @@ use crate::message;
 
 const PUBLISHERS: usize = 2;
 const MOST_PUBLISHED: usize = 250;
-/// Message groups of each queue of a FIFO topic.
+/// Number of message groups in each queue of a FIFO topic.
 const GROUPS: usize = 8;
 
 pub(super) struct Server {
@@ -22,7 +22,6 @@ pub(super) struct Server {
     broker: String,
 }
 
-/// A topic and its consumer group.
 pub(super) struct Topic {
     pub(super) name: String,
     pub(super) group: String,
@@ -51,7 +50,7 @@ impl Server {
         self.servers.namesrv()
     }
 
-    /// Makes a topic and its group, and sends so many messages there, evenly over the queues.
+    /// Creates a topic and its group, and sends messages evenly to its queues.
     pub(super) async fn fill(&self, topic: &Topic, messages: usize) -> Result<()> {
         let Topic { name, group, setting } = topic;
         let kind = if topic.is_ordered() { TopicKind::Fifo } else { TopicKind::Normal };
@@ -67,7 +66,7 @@ impl Server {
         sent.buffer_unordered(PUBLISHERS).try_for_each(|()| async { Ok(()) }).await
     }
 
-    /// Sends a batch to one queue. The broker stores it as messages of their own.
+    /// Sends a batch to one queue. The broker stores it as separate messages.
     async fn send(&self, topic: &Topic, queue: usize, many: usize) -> Result<()> {
         let since = SystemTime::now().duration_since(UNIX_EPOCH)?;
         let (born, queue_text) = (since.as_millis().to_string(), queue.to_string());
@@ -97,7 +96,7 @@ impl Server {
     }
 }
 
-/// One message of a batch: lengths before parts, and the rest unused.
+/// Appends one message to a batch. Each part follows its length.
 fn append(batch: &mut BytesMut, id: &str, group: Option<&str>) {
     let (name, value) = message::HEADER;
     let mut properties = format!("{name}\u{1}{value}\u{2}UNIQ_KEY\u{1}{id}\u{2}");
@@ -108,7 +107,7 @@ fn append(batch: &mut BytesMut, id: &str, group: Option<&str>) {
     }
     let text = message::text();
     let mut rest = BytesMut::new();
-    // Magic code, checksum, flag.
+    // Magic code, checksum and flag, which the broker ignores.
     rest.put_bytes(0, 3 * size_of::<i32>());
     rest.put_i32(length(&text));
     rest.put_slice(text.as_bytes());
@@ -118,7 +117,7 @@ fn append(batch: &mut BytesMut, id: &str, group: Option<&str>) {
     batch.put_slice(&rest);
 }
 
-/// A message has some hundred bytes.
+/// The conversion can't fail, because a message has only a few hundred bytes.
 fn length(part: &(impl AsRef<[u8]> + ?Sized)) -> i32 {
     i32::try_from(part.as_ref().len()).unwrap_or_default()
 }

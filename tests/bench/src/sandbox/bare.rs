@@ -1,7 +1,7 @@
-//! What the sandbox is compared with: the least that a fresh instance for every message takes with this engine.
+//! The baseline of the sandbox: the minimum work for a fresh instance per message with this engine.
 //!
-//! No limits, no deadline, no log, no account of what was used; the settings of the engine are the sandbox's own
-//! (`host/sandbox/src/engine.rs`), copied, so that the two differ in nothing but what the product adds.
+//! It has no limits, deadline, log or metering. The engine settings are copied from the sandbox
+//! (`host/sandbox/src/engine.rs`), so the difference is exactly the cost of what the product adds.
 
 use std::future::poll_fn;
 use std::hint::black_box;
@@ -43,26 +43,26 @@ const STACK: usize = 512 * 1024;
 const TICK: Duration = Duration::from_millis(1);
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// Which of the product's limits the loop has.
+/// Selects which of the product's limits the loop has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Switches {
-    /// Interruption at every tick.
+    /// Interrupts the guest at every tick.
     pub(crate) epochs: bool,
-    /// A bound on memory and tables.
+    /// Limits memory and tables.
     pub(crate) memory: bool,
-    /// A bound on what is copied from the guest.
+    /// Limits the data that the host copies from the guest.
     pub(crate) result: bool,
-    /// A timer around the call.
+    /// Sets a timer for the call.
     pub(crate) deadline: bool,
-    /// Two readings of clocks.
+    /// Reads the clock twice per poll.
     pub(crate) meter: bool,
 }
 
-/// A loop that others can share a thread with: what the product is measured against.
+/// The baseline for the product: a loop that can share its thread with others.
 const YIELDING: Switches =
     Switches { epochs: true, memory: false, result: false, deadline: false, meter: false };
 
-/// An engine with a component that can be called. It ticks as long as this lives.
+/// An engine with a loaded component. The engine's epoch advances until this is dropped.
 pub(crate) struct Bare {
     pre: HandlerPre<State>,
     switches: Switches,
@@ -86,7 +86,7 @@ impl Bare {
         Self::with(component, YIELDING)
     }
 
-    /// With other limits than a loop must have.
+    /// Loads a component with other limits than the baseline.
     pub(crate) fn with(component: &Path, switches: Switches) -> Result<Arc<Self>> {
         Self::load(component, switches).map_err(|error| anyhow!("{error:#}"))
     }
@@ -100,7 +100,6 @@ impl Bare {
         Ok(Arc::new(Self { pre, switches, _ticking: Ticking::start(engine) }))
     }
 
-    /// Calls the handler in a fresh instance.
     pub(crate) async fn call(&self, invocation: Invocation) -> Result<()> {
         if self.switches.meter {
             return metered(self.within(&invocation)).await;
@@ -116,7 +115,7 @@ impl Bare {
         call.await
     }
 
-    /// An instance that is called more than once.
+    /// Creates an instance that can be called repeatedly.
     pub(crate) async fn reusable(&self) -> Result<Reused> {
         let mut store = self.store();
         let instance = self.pre.instantiate_async(&mut store).await;
@@ -187,7 +186,7 @@ fn message<'a>(invocation: &'a Invocation, headers: &'a [(&'a str, &'a str)]) ->
     }
 }
 
-/// With the clock read before and after each turn, as an account of it takes.
+/// Reads the clock before and after each poll, as metering does.
 async fn metered<T>(call: impl Future<Output = T>) -> T {
     let (mut call, mut used) = (pin!(call), Duration::ZERO);
     let answer = poll_fn(|cx| {
@@ -235,7 +234,7 @@ fn pool() -> PoolingAllocationConfig {
     pool
 }
 
-/// A thread that ticks.
+/// A thread that advances the engine's epoch.
 struct Ticking(Arc<AtomicBool>);
 
 impl Ticking {

@@ -1,9 +1,9 @@
-//! The same handler in several languages: a fresh instance for every message beside one that is kept.
+//! Compares fresh and reused instances for the same handler in several languages.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use pumphouse_sandbox::{HandlerSpec, Instances, LoadedHandler, Sandbox, SandboxSettings};
 
 use super::Runtimes;
@@ -16,13 +16,13 @@ use crate::report::Line;
 const ROUNDS: usize = 30;
 const CALLS: usize = 50;
 
-/// An order that every one of them acknowledges.
+/// An order that all handlers acknowledge.
 const ORDER: &str =
     r#"{"id":"A-1","quantity":2,"note":"what a message of some length would have besides"}"#;
 
 const LANGUAGES: [&str; 5] = ["rust", "c", "go", "js", "python"];
 
-/// One handler, loaded twice.
+/// One handler, loaded with fresh and with reused instances.
 struct Loaded {
     _sandbox: Sandbox,
     fresh: Arc<LoadedHandler>,
@@ -65,12 +65,12 @@ fn one(
     let name = |what: &str| format!("sandbox, orders in {language}: {what}");
     Ok(vec![
         Line::alone(name("fresh instance"), "µs", &fresh, WALL),
-        Line::beside(name("kept instance, beside fresh"), "µs", (&kept, &fresh), WALL),
+        Line::versus(name("kept instance vs fresh"), "µs", (&kept, &fresh), WALL),
     ])
 }
 
 async fn load(component: &Path) -> Result<Loaded> {
-    // What is compiled is kept for the next run: the largest takes half a minute.
+    // Keep compiled code for the next run: the largest component takes half a minute to compile.
     let cache = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/bench-compiled");
     let sandbox =
         Sandbox::new(SandboxSettings { cache: Some(cache), ..SandboxSettings::default() })?;
@@ -84,7 +84,8 @@ async fn load(component: &Path) -> Result<Loaded> {
 }
 
 async fn round(handler: Arc<LoadedHandler>) -> Result<Sample> {
-    let (version, invocation) = (handler.current(), message::with_body(ORDER));
+    let version = handler.current().context("no version")?;
+    let invocation = message::with_body(ORDER);
     let watch = Stopwatch::start();
     for _ in 0..CALLS {
         acknowledged(&version.call_here(invocation.clone()).await.result)?;

@@ -1,4 +1,4 @@
-//! One call after another: how long each takes.
+//! Measures single calls, one after another.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ use crate::native::Native;
 use crate::options::Options;
 use crate::report::{Line, Target};
 
-/// Short rounds, so that most are not interrupted, and enough of them that those that are don't matter.
+/// Rounds are short, so that the system interrupts only a few. The median ignores those.
 const ROUNDS: usize = 200;
 const CALLS: usize = 200;
 
-/// One round of a call.
+/// Measures one round of a call.
 macro_rules! timed {
     ($call:expr) => {{
         let watch = Stopwatch::start();
@@ -53,7 +53,7 @@ pub(super) fn run(
     Ok(lines(called, &measured))
 }
 
-/// On the caller's own task.
+/// Calls on the current task.
 async fn in_place(called: Arc<Called>, rounds: usize) -> Result<Measured> {
     let (mut measured, invocation) = (Measured::default(), message::invocation());
     let mut reused = called.bare.reusable().await?;
@@ -66,7 +66,7 @@ async fn in_place(called: Arc<Called>, rounds: usize) -> Result<Measured> {
     Ok(measured)
 }
 
-/// On the guests' runtime, as a pump calls: there and back are two hand-overs between threads.
+/// Calls on the guests' runtime, as a pump does. Each call moves between threads twice.
 async fn elsewhere(
     called: Arc<Called>,
     guests: Handle,
@@ -104,7 +104,7 @@ pub(super) async fn product_there(called: &Called, invocation: &Invocation) -> R
     acknowledged(&version.call(invocation.clone()).await.result)
 }
 
-/// What is not acknowledged was not measured as what it was meant to be.
+/// Fails if the handler didn't acknowledge, because the measurement would be wrong.
 pub(super) fn acknowledged(result: &Result<Outcome, pumphouse_contract::Fault>) -> Result<()> {
     let outcome = result.as_ref().map_err(|fault| anyhow::anyhow!("{}", fault.detail));
     ensure!(outcome.context("the handler gave no answer")? == &Outcome::Ack, "no acknowledgement");
@@ -113,16 +113,15 @@ pub(super) fn acknowledged(result: &Result<Outcome, pumphouse_contract::Fault>) 
 
 fn lines(called: &Called, measured: &Measured) -> Vec<Line> {
     let Measured { native, reused, bare, product, bare_there, product_there } = measured;
-    let beside = |what: &str, series, figure| Line::beside(called.name(what), "µs", series, figure);
+    let versus = |what: &str, series, figure| Line::versus(called.name(what), "µs", series, figure);
     vec![
         Line::alone(called.name("native call"), "µs", native, WALL),
         Line::alone(called.name("bare, reused instance"), "µs", reused, WALL),
-        beside("fresh, beside bare", (product, bare), WALL)
-            .target(Target::RatioAtMost(MOST_OVER_BARE)),
-        beside("fresh, beside bare, CPU", (product, bare), CPU),
-        beside("fresh, beside native", (product, native), WALL)
+        versus("fresh vs bare", (product, bare), WALL).target(Target::RatioAtMost(MOST_OVER_BARE)),
+        versus("fresh vs bare, CPU", (product, bare), CPU),
+        versus("fresh vs native", (product, native), WALL)
             .target(Target::AboutOver(called.over_native())),
-        beside("fresh, on guests' threads, beside bare", (product_there, bare_there), WALL)
+        versus("fresh, on guests' threads vs bare", (product_there, bare_there), WALL)
             .target(Target::RatioAtMost(MOST_OVER_BARE)),
     ]
 }

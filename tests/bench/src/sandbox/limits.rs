@@ -1,4 +1,4 @@
-//! What each limit costs: the bare loop with one of them, beside the bare loop with none.
+//! Measures the cost of each limit: the bare loop with one limit, compared with the bare loop without any.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ fn one(
         free.add(runtimes.io.block_on(runtimes.guests.spawn(round(none.clone())))??);
     }
     let name = format!("sandbox, a limit alone: {what}");
-    Ok(Line::beside(name, "µs", (&limited, &free), WALL))
+    Ok(Line::versus(name, "µs", (&limited, &free), WALL))
 }
 
 async fn round(bare: Arc<Bare>) -> Result<Sample> {

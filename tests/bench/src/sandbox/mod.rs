@@ -1,4 +1,4 @@
-//! One message through the sandbox, beside a bare loop on the same engine and beside no sandbox at all.
+//! Compares calls through the sandbox with a bare loop on the same engine, and with calls without a sandbox.
 
 mod bare;
 mod languages;
@@ -10,7 +10,7 @@ mod throughput;
 
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, LoadedVersion, Sandbox, SandboxSettings};
 use tokio::runtime::{Builder, Runtime};
 
@@ -19,15 +19,14 @@ use crate::guests::Guest;
 use crate::options::Options;
 use crate::report::Line;
 
-/// The most that the product's call may cost beside the bare loop.
+/// The maximum ratio of the product's call to the bare loop's.
 const MOST_OVER_BARE: f64 = 1.25;
 
-/// What is called.
 struct Called {
     guest: Guest,
     bare: Arc<Bare>,
     sandbox: Sandbox,
-    /// As long as someone holds it, the handler is loaded.
+    /// Keeps the handler loaded.
     _handler: Arc<LoadedHandler>,
     version: Arc<LoadedVersion>,
 }
@@ -39,11 +38,12 @@ impl Called {
         let mut spec = HandlerSpec::new("bench/sandbox", &component);
         spec.limits.concurrency = SandboxSettings::default().pool_slots;
         let handler = sandbox.load(spec).await?;
-        let (bare, version) = (Bare::new(&component)?, handler.current());
+        let version = handler.current().context("no version")?;
+        let bare = Bare::new(&component)?;
         Ok(Arc::new(Self { guest, bare, sandbox, _handler: handler, version }))
     }
 
-    /// What the fresh instance costs above a call without a sandbox, in microseconds: the design's figure.
+    /// The expected cost of a fresh instance over a native call, in microseconds.
     fn over_native(&self) -> f64 {
         match self.guest {
             Guest::Wasip2 => 13.0,
@@ -56,8 +56,8 @@ impl Called {
     }
 }
 
-/// The host's two runtimes: for everything that must stay on time, and for guests. The sandbox brings the second
-/// itself; the bare loop has this one.
+/// The host has two runtimes: one for I/O and one for guests. The sandbox creates its own for guests, so `guests` is
+/// for the bare loop.
 struct Runtimes {
     io: Runtime,
     guests: Runtime,

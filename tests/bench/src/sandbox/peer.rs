@@ -1,5 +1,5 @@
-//! A plug-in host of the same purpose, beside which the product's call stands: a program of its own (`tests/peer`), since it
-//! wants more of the engine than the product does. It measures itself, in turns with the product.
+//! Compares the product with another plug-in host. That host is a separate program (`tests/peer`), because it needs
+//! other features of the engine. It measures itself, and takes turns with the product.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -14,15 +14,15 @@ use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
 
-/// Where `cargo xtask bench` says that it built the program.
+/// The variable in which `cargo xtask bench` passes the path of the program.
 const PROGRAM: &str = "PUMPHOUSE_BENCH_PEER";
 
 const ROUNDS: usize = 60;
 const CALLS: usize = 100;
-/// How much cheaper the product's fresh call is to be: its ratio to the peer's.
+/// The maximum ratio of the product's fresh call to the peer's.
 const MOST_OF_THE_PEERS: f64 = 1.0 / 8.0;
 
-/// The program, running. It ends with its input.
+/// The running program. It ends when its input closes.
 struct Peer {
     _process: Child,
     input: ChildStdin,
@@ -66,7 +66,7 @@ pub(super) fn run(
     options: &Options,
 ) -> Result<Vec<Line>> {
     let Some(mut peer) = Peer::start()? else {
-        eprintln!("no plug-in host beside the sandbox: `cargo xtask bench sandbox` builds it");
+        eprintln!("no plug-in host to compare with: `cargo xtask bench sandbox` builds it");
         return Ok(Vec::new());
     };
     let (mut fresh, mut reused, mut product) =
@@ -80,9 +80,9 @@ pub(super) fn run(
     let name = |what: &str| called.name(what);
     Ok(vec![
         Line::alone(name("plug-in host (extism), reused instance"), "µs", &reused, WALL),
-        Line::beside(name("fresh, beside the plug-in host's"), "µs", (&product, &fresh), WALL)
+        Line::versus(name("fresh vs the plug-in host's"), "µs", (&product, &fresh), WALL)
             .target(Target::RatioAtMost(MOST_OF_THE_PEERS)),
-        Line::beside(name("fresh, beside the plug-in host's, CPU"), "µs", (&product, &fresh), CPU),
+        Line::versus(name("fresh vs the plug-in host's, CPU"), "µs", (&product, &fresh), CPU),
     ])
 }
 

@@ -1,9 +1,9 @@
-//! Two threads of guests beside one: what a second core is worth.
+//! Compares two guest threads with one.
 
 use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_contract::ports::Version;
+use pumphouse_contract::ports::Handler;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
 use futures_util::future::try_join_all;
@@ -19,7 +19,7 @@ use crate::report::{Line, Target};
 const ROUNDS: usize = 40;
 const CALLERS: usize = 32;
 const CALLS: usize = 100;
-/// The least that two are to do of what one does.
+/// The minimum ratio of the rates.
 const LEAST: f64 = 1.1;
 
 pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
@@ -27,8 +27,8 @@ pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
     for guest in [Guest::Wasip2, Guest::WithoutWasi] {
         let rounds = runtimes.io.spawn(measure(guest, options.scaled(ROUNDS)));
         let (two, one) = runtimes.io.block_on(rounds)??;
-        let name = format!("sandbox, {}: two threads, beside one", guest.label());
-        let line = Line::beside(name, "/s", (&two, &one), RATE);
+        let name = format!("sandbox, {}: two threads vs one", guest.label());
+        let line = Line::versus(name, "/s", (&two, &one), RATE);
         lines.push(line.target(Target::RatioAtLeast(LEAST)));
     }
     Ok(lines)
@@ -59,7 +59,7 @@ async fn load(guest: Guest, threads: usize) -> Result<(Sandbox, Arc<LoadedHandle
 async fn round(handler: &Arc<LoadedHandler>) -> Result<Sample> {
     let watch = Stopwatch::start();
     let callers = (0..CALLERS).map(|_| {
-        let version = handler.current();
+        let version = handler.version();
         tokio::spawn(async move {
             let invocation = message::invocation();
             for _ in 0..CALLS {

@@ -1,4 +1,4 @@
-//! Many calls at once, as many as two workers can take: what each costs.
+//! Measures the cost of a call while many run concurrently.
 
 use std::sync::Arc;
 
@@ -28,9 +28,9 @@ pub(super) fn run(
     let (bare, product) = runtimes.io.block_on(measured)??;
     let pair = (&product, &bare);
     Ok(vec![
-        Line::beside(called.name("saturated, CPU per message"), "µs", pair, CPU)
+        Line::versus(called.name("saturated, CPU per message"), "µs", pair, CPU)
             .target(Target::RatioAtMost(MOST_OVER_BARE)),
-        Line::beside(called.name("saturated, messages"), "/s", pair, RATE),
+        Line::versus(called.name("saturated, messages"), "/s", pair, RATE),
     ])
 }
 

@@ -1,4 +1,4 @@
-//! The pump on SQS beside a plain consumer on the SDK, on the same server.
+//! Compares the pump on SQS with a plain consumer that uses the SDK, on the same server.
 
 mod plain;
 mod server;
@@ -22,9 +22,9 @@ use crate::report::{Line, Target};
 
 const ROUNDS: usize = 20;
 const MESSAGES: usize = 10_000;
-/// Receives at once, the same on both sides.
+/// Number of concurrent receives on both sides.
 const POLLERS: usize = 8;
-/// The most messages of one receive.
+/// Maximum number of messages per receive.
 const BATCH: usize = 10;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
@@ -50,15 +50,15 @@ async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> 
     }
     let pair = (&pumped, &plain);
     Ok(vec![
-        Line::beside("sqs, native: messages, beside plain", "/s", pair, RATE)
+        Line::versus("sqs, native: messages vs plain", "/s", pair, RATE)
             .target(Target::RatioAtLeast(0.95)),
-        Line::beside("sqs, native: CPU per message, beside plain", "µs", pair, CPU)
+        Line::versus("sqs, native: CPU per message vs plain", "µs", pair, CPU)
             .target(Target::RatioAtMost(1.3)),
         Line::counted("sqs, native: requests per message", requests, rounds * messages),
     ])
 }
 
-/// What each message cost, and how many requests all of them took.
+/// Returns the cost per message and the total number of requests.
 async fn pump(sqs: &Sqs, queue: &str, messages: usize) -> Result<(Sample, usize)> {
     let source = sqs.source(SourceSpec::new(queue, Provision::Validate)).await?;
     let counted = Counted::new(source);

@@ -1,6 +1,5 @@
-//! What a good consumer looks like that someone writes by hand: several loops, each of which receives ten, handles
-//! them at once and deletes them in one request. It asks for what it needs to know about a message: its attributes
-//! and how often it was delivered.
+//! A good consumer as a developer would write it by hand. Several loops receive ten messages each, handle them
+//! concurrently, and delete them in one request. It also requests the message attributes and the delivery count.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const WAIT_SECONDS: i32 = 1;
 const LEASE_SECONDS: i32 = 60;
 
-/// Handles and deletes so many messages; gives what each cost.
+/// Handles and deletes all messages. Returns the cost per message.
 pub(super) async fn consume(client: &Client, url: &str, messages: usize) -> Result<Sample> {
     let consumer = Arc::new(Consumer {
         client: client.clone(),
@@ -54,7 +53,7 @@ struct Consumer {
 }
 
 impl Consumer {
-    /// Ends with an error alone.
+    /// Returns only if there is an error.
     async fn poll(&self) -> Result<()> {
         loop {
             let messages = self.receive().await?;
@@ -99,7 +98,7 @@ impl Consumer {
     }
 }
 
-/// What the native handler does, with the body and the attributes as the SDK gives them.
+/// Makes the same copies as the native handler, from the SDK's types.
 async fn handle(message: &Message) -> Outcome {
     let copies = (
         message.message_id.clone(),

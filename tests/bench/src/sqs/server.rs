@@ -1,4 +1,4 @@
-//! A server on this machine, and queues with messages in them.
+//! A local server, and queues filled with messages.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ impl Server {
         Ok(Self { fauxqs, client })
     }
 
-    /// How the product reaches it.
+    /// The settings for the product's client.
     pub(super) fn settings(&self, clock: Arc<dyn Clock>) -> SqsSettings {
         SqsSettings {
             region: Some(REGION.to_owned()),
@@ -45,12 +45,12 @@ impl Server {
         }
     }
 
-    /// How the plain consumer reaches it: a client of its own.
+    /// A separate client for the plain consumer.
     pub(super) fn client(&self) -> Client {
         client(&self.fauxqs.endpoint())
     }
 
-    /// The URL of a new queue with so many messages.
+    /// Creates a queue with this number of messages, and returns its URL.
     pub(super) async fn filled(&self, name: &str, messages: usize) -> Result<String> {
         let created = self.client.create_queue().queue_name(name).send().await?;
         let url = created.queue_url.context("the server gave no URL")?;
@@ -79,7 +79,7 @@ fn entry(number: usize) -> Result<SendMessageBatchRequestEntry> {
     Ok(entry.build()?)
 }
 
-/// A client with the SDK's defaults, without TLS.
+/// A client with the SDK's defaults, but without TLS.
 fn client(endpoint: &str) -> Client {
     let config = Config::builder()
         .behavior_version_latest()

@@ -11,21 +11,21 @@ use super::gate::{Gate, Valve};
 use crate::Error;
 use crate::port::Port;
 
-/// Beyond this a new connection is closed at once.
+/// Further connections are closed immediately.
 const CONNECTIONS_LIMIT: usize = 512;
 const LISTEN_TRIES: u32 = 250;
 const ACCEPT_RETRY: Duration = Duration::from_millis(20);
 
-/// What a proxy does with a connection.
+/// The protocol of a proxy.
 pub(crate) trait Serve: Send + Sync + 'static {
-    /// What can happen to its connections.
+    /// The faults of its connections.
     fn valve(&self) -> &Arc<Valve>;
 
-    /// Serves one until it ends. Dropped halfway when the connection is cut.
+    /// Serves one connection until it ends. Dropped at any point if the proxy closes the connection.
     fn serve(self: Arc<Self>, gate: Gate) -> impl Future<Output = ()> + Send;
 }
 
-/// A change to who may connect.
+/// A command for the acceptor.
 #[derive(Debug, Clone, Copy)]
 enum Change {
     Refuse,
@@ -33,10 +33,10 @@ enum Change {
     Close,
 }
 
-/// The sender is told when the change is in force.
+/// The sender is notified when the change is complete.
 type Command = (Change, oneshot::Sender<()>);
 
-/// A listening port and the connections that came through it; all closed when dropped.
+/// A listening port and its connections. Dropping it closes them all.
 #[derive(Debug)]
 pub(crate) struct Door {
     port: Port,
@@ -45,7 +45,7 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    /// Listens on a free port of loopback; `serve` makes what serves, given the address.
+    /// Listens on a free port of loopback. `serve` gets the address and returns the protocol.
     pub(crate) async fn open<S: Serve>(
         serve: impl FnOnce(SocketAddr) -> Arc<S>,
     ) -> Result<(Self, Arc<S>), Error> {
@@ -66,24 +66,24 @@ impl Door {
         format!("127.0.0.1:{}", self.port.number)
     }
 
-    /// Closes every connection; returns when they are gone.
+    /// Closes every connection, and returns when all are closed.
     pub(crate) async fn close_all(&self) {
         self.command(Change::Close).await;
     }
 
-    /// Refuses new connections; returns when it does.
+    /// Refuses new connections from the time it returns.
     pub(crate) async fn refuse(&self) {
         self.command(Change::Refuse).await;
     }
 
-    /// Takes new connections; returns when it does.
+    /// Accepts new connections from the time it returns.
     pub(crate) async fn accept(&self) {
         self.command(Change::Accept).await;
     }
 
     async fn command(&self, change: Change) {
         let (done, wait) = oneshot::channel();
-        // The acceptor ends only with this handle, so both succeed.
+        // The acceptor runs as long as this handle exists, so both succeed.
         if self.commands.send((change, done)).await.is_ok() {
             let _ = wait.await;
         }
@@ -96,7 +96,7 @@ impl Drop for Door {
     }
 }
 
-/// Owns the listener and all connections: when its task ends, so do they.
+/// Owns the listener and all connections, so they end with its task.
 struct Acceptor<S> {
     address: SocketAddr,
     listener: Option<TcpListener>,
@@ -111,7 +111,7 @@ impl<S: Serve> Acceptor<S> {
 
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         loop {
-            // Each branch may be dropped halfway: a connection or command not taken stays queued.
+            // Each branch can be cancelled safely: connections and commands stay in their queues.
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(command) => self.obey(command).await,
@@ -129,7 +129,7 @@ impl<S: Serve> Acceptor<S> {
             Change::Accept => self.listen().await,
             Change::Close => self.close_all().await,
         }
-        // Whoever asked may have given up waiting.
+        // The caller may no longer wait.
         let _ = done.send(());
     }
 
@@ -139,7 +139,7 @@ impl<S: Serve> Acceptor<S> {
         self.serve.valve().set_abrupt(false);
     }
 
-    /// The port is reserved for us, so the first try does; if not, clients see a refusal.
+    /// The port is reserved, so the first attempt succeeds. If none does, clients are still refused.
     async fn listen(&mut self) {
         for _ in 0..LISTEN_TRIES {
             if self.listener.is_some() {
@@ -156,15 +156,15 @@ impl<S: Serve> Acceptor<S> {
         if self.connections.len() >= CONNECTIONS_LIMIT {
             return;
         }
-        // Without it a small frame would wait for the confirmation of the one before it.
+        // Otherwise a small frame would wait until the previous one is acknowledged.
         let _ = stream.set_nodelay(true);
         let gate = Gate::new(stream, self.serve.valve().clone());
         self.connections.spawn(self.serve.clone().serve(gate));
     }
 }
 
-/// The port is ours. But a process that is being started at this moment, from another thread, may still hold the
-/// listener that it was tried with.
+/// The port is reserved, but the first attempts may fail: a process that another thread is starting can still have a
+/// copy of the listener that tested the port.
 async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     for _ in 1..LISTEN_TRIES {
         if let Ok(listener) = TcpListener::bind(address).await {

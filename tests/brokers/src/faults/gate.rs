@@ -1,4 +1,4 @@
-//! What can happen to a connection below HTTP: falling silent, being slow, being reset.
+//! Faults below HTTP: connections that hang, are slow or are reset.
 
 use std::io;
 use std::pin::Pin;
@@ -11,22 +11,22 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Sleep, sleep};
 
-/// A limited connection moves at most what is due in this part of a second at a time.
+/// A slow connection transfers at most the bytes of one slice at a time.
 const SLICES_PER_SECOND: u64 = 20;
 
-/// The most that a limited connection reads at a time, in bytes.
+/// The maximum that a slow connection reads at a time, in bytes.
 const SCRATCH: usize = 4_096;
 
-/// What a client sends first that speaks HTTP/2. No other method begins so.
+/// The first bytes of an HTTP/2 connection. No HTTP/1.1 method starts with them.
 const HTTP2: &[u8] = b"PRI";
 
-/// How often a beginning that came in parts is looked at.
+/// The interval for checking whether the rest of these bytes has arrived.
 const PEEK_EVERY: Duration = Duration::from_millis(5);
 
-/// Shared by all connections of a proxy.
+/// The faults of all connections of a proxy.
 #[derive(Debug, Default)]
 pub(crate) struct Valve {
-    /// Connections made before this moment, counted in freezes, are silent.
+    /// The number of freezes so far. A connection hangs if it is older than the last one.
     freezes: AtomicU64,
     bytes_per_second: AtomicU64,
     abrupt: AtomicBool,
@@ -42,7 +42,7 @@ impl Valve {
         self.bytes_per_second.store(bytes_per_second, Ordering::SeqCst);
     }
 
-    /// While set, a connection that is dropped is reset instead of closed.
+    /// While this is set, dropped connections are reset instead of closed.
     pub(crate) fn set_abrupt(&self, abrupt: bool) {
         self.abrupt.store(abrupt, Ordering::SeqCst);
     }
@@ -69,7 +69,7 @@ impl Valve {
     }
 }
 
-/// One client's connection.
+/// A client's connection.
 pub(crate) struct Gate {
     stream: TcpStream,
     valve: Arc<Valve>,
@@ -85,7 +85,7 @@ impl Gate {
         Self { stream, valve, born, reading: None, writing: None }
     }
 
-    /// Whether the client begins as HTTP/2 does. What it sent stays to be read.
+    /// Whether the client uses HTTP/2. Leaves the bytes unread.
     pub(crate) async fn speaks_http2(&self) -> io::Result<bool> {
         let mut begin = [0; HTTP2.len()];
         loop {
@@ -109,13 +109,13 @@ impl Drop for Gate {
     fn drop(&mut self) {
         self.valve.open.fetch_sub(1, Ordering::SeqCst);
         if self.valve.abrupt.load(Ordering::SeqCst) {
-            // On failure it is closed instead, which is a cut as well.
+            // If this fails, the connection is closed, which also interrupts the client.
             let _ = self.stream.set_zero_linger();
         }
     }
 }
 
-/// A silent connection is pending for good: nothing wakes it, and dropping its task ends it.
+/// A frozen connection stays pending: nothing wakes it, and only dropping its task ends it.
 impl AsyncRead for Gate {
     fn poll_read(
         mut self: Pin<&mut Self>,

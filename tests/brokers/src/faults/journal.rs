@@ -12,19 +12,19 @@ use super::ANY;
 const RECORDED_LIMIT: usize = 4_096;
 const BODY_LIMIT: usize = 16 * 1024;
 
-/// A request that passed, or should have.
+/// A request that the proxy received, even if it wasn't forwarded.
 #[derive(Debug, Clone)]
 pub struct Seen {
-    /// Its operation, or the method of a gRPC call.
+    /// The operation, or the method of a gRPC call.
     pub operation: String,
-    /// When it had arrived in full.
+    /// When the request had arrived completely.
     pub at: Instant,
-    /// Its body, or the first message of a gRPC call, cut at 16 KiB.
+    /// The body, or the first message of a gRPC call. Cut off after 16 KiB.
     pub body: Bytes,
 }
 
 impl Seen {
-    /// The body as JSON; `Null` when it is something else, or was cut.
+    /// The body as JSON. `Null` if it isn't JSON or was cut off.
     #[must_use]
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
@@ -44,7 +44,7 @@ impl<R> Default for Pages<R> {
     }
 }
 
-/// What passed through a proxy.
+/// The requests that a proxy received.
 #[derive(Debug)]
 pub(crate) struct Journal<R = Seen> {
     pages: Mutex<Pages<R>>,
@@ -57,13 +57,13 @@ impl<R> Default for Journal<R> {
     }
 }
 
-/// Keeps a request in flight while it lives.
+/// Counts a request as in flight until this is dropped.
 pub(crate) struct InFlight<R = Seen> {
     journal: Arc<Journal<R>>,
     operation: String,
 }
 
-/// As much of a body as is kept. A copy: a slice would keep the whole of a large one.
+/// The part of a body that is recorded. Copies it, because a slice would keep the whole body in memory.
 pub(crate) fn kept(body: &Bytes) -> Bytes {
     Bytes::copy_from_slice(body.get(..BODY_LIMIT).unwrap_or(body))
 }
@@ -108,7 +108,7 @@ impl<R: Clone> Journal<R> {
     pub(crate) async fn wait_for(&self, operation: &str, count: u64, limit: Duration) -> bool {
         let mut arrivals = self.arrivals.subscribe();
         let wait = async {
-            // The sender lives as long as this journal, so the wait itself can't fail.
+            // The sender exists as long as this journal, so `changed` can't fail.
             while self.count(operation) < count && arrivals.changed().await.is_ok() {}
         };
         timeout(limit, wait).await.is_ok()

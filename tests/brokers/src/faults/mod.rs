@@ -1,4 +1,4 @@
-//! What the proxies share: who may connect, what passed, and which rule applies.
+//! The common parts of all proxies: connections, recorded requests and rules.
 
 mod door;
 mod gate;
@@ -12,5 +12,5 @@ pub(crate) use journal::{InFlight, Journal, kept};
 pub use rules::Applied;
 pub(crate) use rules::{Rules, Selection};
 
-/// Stands for every operation, in a rule and in a count.
+/// Matches every operation, in rules and in counts.
 pub const ANY: &str = "*";

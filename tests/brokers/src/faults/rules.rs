@@ -6,7 +6,7 @@ use super::ANY;
 
 type Condition<S> = dyn Fn(&S) -> bool + Send + Sync;
 
-/// Which requests a rule is for. A request shows its condition an `S`, by default its body.
+/// The requests that a rule applies to. Its condition gets an `S`, by default the body.
 pub(crate) struct Selection<S: ?Sized = [u8]> {
     operation: String,
     skip: u64,
@@ -34,7 +34,7 @@ impl<S: ?Sized> Selection<S> {
         self
     }
 
-    /// Whether it is this rule's turn. Uses up one of the requests to skip or to act on.
+    /// Whether the rule applies to this request. Counts the request as skipped or handled.
     fn take(&mut self, operation: &str, shown: &S) -> bool {
         if self.left == 0 || (self.operation != ANY && self.operation != operation) {
             return false;
@@ -57,7 +57,7 @@ struct Rule<A, S: ?Sized> {
     applied: Applied,
 }
 
-/// The rules of a proxy, in the order of their making.
+/// The rules of a proxy, in the order in which they were added.
 pub(crate) struct Rules<A, S: ?Sized = [u8]>(Mutex<Vec<Rule<A, S>>>);
 
 impl<A: Clone, S: ?Sized> Rules<A, S> {
@@ -67,7 +67,7 @@ impl<A: Clone, S: ?Sized> Rules<A, S> {
         applied
     }
 
-    /// What the first rule that applies wants done.
+    /// The action of the first rule that applies.
     pub(crate) fn pick(&self, operation: &str, shown: &S) -> Option<A> {
         let mut rules = self.rules();
         let rule =
@@ -85,7 +85,7 @@ impl<A: Clone, S: ?Sized> Rules<A, S> {
     }
 
     fn rules(&self) -> MutexGuard<'_, Vec<Rule<A, S>>> {
-        // A condition of a test that panics leaves the list as it was.
+        // If a test's condition panics, the list is still unchanged.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -102,12 +102,12 @@ impl<A: Clone, S: ?Sized> fmt::Debug for Rules<A, S> {
     }
 }
 
-/// How often a rule was followed, so that a test can show that its fault happened.
+/// Counts how often a rule was applied, so that a test can check that its fault happened.
 #[derive(Debug, Clone, Default)]
 pub struct Applied(Arc<AtomicU64>);
 
 impl Applied {
-    /// How often so far.
+    /// How often the rule was applied so far.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.load(Ordering::SeqCst)

@@ -1,4 +1,4 @@
-//! The two bodies of a call on their way: counted, and of the answer, changed or ended early.
+//! The request and response bodies of a call. Both are counted, and a response can also be changed or ended early.
 
 use std::error::Error;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ use super::tally::{Side, Tally};
 use super::wire::{Closed, status_trailers};
 use crate::faults::InFlight;
 
-/// The largest message that is looked at as a whole, in bytes: far beyond a service's limits.
+/// The maximum size of a request's first message, in bytes. Far above the limits of real services.
 const MESSAGE_LIMIT: usize = 64 * 1024 * 1024;
 
 /// How long a half-closed stream may take to end.
@@ -29,21 +29,21 @@ pub(super) const LINGER: Duration = Duration::from_secs(5);
 /// Resolves to the status that ends a stream early.
 pub(super) type Ending = Pin<Box<dyn Future<Output = u32> + Send>>;
 
-/// What ends a body before its time.
+/// An error that ends a body early.
 type Fault = Result<Frame<Bytes>, Box<dyn Error + Send + Sync>>;
 
 type Polled<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
 
-/// Resolves when the answer of a call has ended or will not come: sent by nobody, dropped with
-/// the answer. Without it the server would wait on for the rest of the request.
+/// Resolves when the response has ended or won't come, because the sender is dropped with the response. Without it, the
+/// server would keep waiting for the rest of the request.
 pub(super) type Over = oneshot::Receiver<std::convert::Infallible>;
 
-/// Held as long as there is an answer to wait for.
+/// Kept as long as a response is expected.
 pub(super) type Awaited = oneshot::Sender<std::convert::Infallible>;
 
-/// What a request begins with, and the rest of it.
+/// The start of a request, and the rest of its body.
 pub(super) struct Opening {
-    /// The first message; empty when there is none.
+    /// The first message. Empty if there is none.
     pub(super) message: Bytes,
     read: Bytes,
     rest: Option<Incoming>,
@@ -51,7 +51,7 @@ pub(super) struct Opening {
 }
 
 impl Opening {
-    /// Reads a request to its end, or, of a stream, until its first message is complete.
+    /// Reads the whole request, or only the first message of a stream.
     pub(super) async fn read(mut body: Incoming, is_stream: bool) -> Result<Self, Closed> {
         let mut kept = Kept::default();
         let mut ended = false;
@@ -73,7 +73,7 @@ impl Opening {
     }
 }
 
-/// A request on its way to the server.
+/// The request body that is sent to the server.
 pub(super) struct Upward {
     read: Option<Bytes>,
     rest: Option<Incoming>,
@@ -92,7 +92,7 @@ impl Upward {
         Self { read, rest, is_stream, over, borders: Borders::default(), tally, method }
     }
 
-    /// A stream is half-closed rather than reset: see [`linger`].
+    /// Half-closes a stream instead of resetting it. [`linger`] explains why.
     fn given_up(&mut self, error: Box<dyn Error + Send + Sync>) -> Option<Fault> {
         (self.read, self.rest) = (None, None);
         (!self.is_stream).then_some(Err(error))
@@ -126,7 +126,7 @@ impl Body for Upward {
     }
 }
 
-/// An answer on its way to the client; the call is in flight while this lives.
+/// The response body that is sent to the client. The call is in flight until this is dropped.
 pub(super) struct Downward {
     inner: Option<Incoming>,
     borders: Borders,
@@ -141,7 +141,7 @@ pub(super) struct Downward {
 }
 
 impl Downward {
-    /// Of an answer that is a head alone.
+    /// The body of a response that has only headers.
     pub(super) fn none(tally: Arc<Tally>) -> Self {
         Self {
             inner: None,
@@ -181,7 +181,7 @@ impl Downward {
         self
     }
 
-    /// A stream ends between two messages: half a message would be another fault.
+    /// Ends a stream between two messages, because a partial message would be a different fault.
     fn ends(&mut self, context: &mut Context<'_>) -> Option<HeaderMap> {
         if !self.borders.between() {
             return None;
@@ -195,13 +195,13 @@ impl Downward {
     fn let_go(&mut self) {
         self.awaited = None;
         let inner = self.inner.take().filter(|inner| self.is_stream && !inner.is_end_stream());
-        // Without a runtime, this is the end of all.
+        // Without a runtime, the process is about to end.
         if let (Some(inner), Ok(runtime)) = (inner, Handle::try_current()) {
             runtime.spawn(linger(inner));
         }
     }
 
-    /// What of these bytes goes on now.
+    /// Counts and edits data from the server. Returns the part that can be forwarded now.
     fn passed(&mut self, data: Bytes) -> Bytes {
         let complete = self.borders.pass(&data);
         self.tally.add(Side::Down, &self.method, complete);
@@ -221,12 +221,11 @@ impl Drop for Downward {
     }
 }
 
-/// Reads what is left of a stream that was half-closed, so that it is not reset for a while. The
-/// Pub/Sub emulator may go on giving messages to a stream that was reset, and tests would wait
-/// for their leases; one that is half-closed it ends at once.
+/// Reads the rest of a half-closed stream, so that it isn't reset. The Pub/Sub emulator may keep sending messages to a
+/// stream that was reset, and tests would have to wait for their leases. It ends a half-closed stream immediately.
 pub(super) async fn linger(mut body: Incoming) {
     let reading = async { while let Some(Ok(_)) = body.frame().await {} };
-    // A server that does not end it gets the reset after all.
+    // If the server doesn't end the stream in time, it is reset after all.
     let _ = timeout(LINGER, reading).await;
 }
 

@@ -1,10 +1,10 @@
-//! Messages within the bytes of a call: each has a flag, a length of four bytes, and itself.
+//! The framing of gRPC messages: a flag, a length of four bytes, and the message.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 const HEAD: usize = 5;
 
-/// Follows the borders of messages in bytes that pass, without keeping the bytes.
+/// Finds the ends of messages in passing data, without storing the data.
 #[derive(Debug, Default)]
 pub(super) struct Borders {
     head: BytesMut,
@@ -12,7 +12,7 @@ pub(super) struct Borders {
 }
 
 impl Borders {
-    /// How many messages these bytes complete.
+    /// The number of messages that these bytes complete.
     pub(super) fn pass(&mut self, mut bytes: &[u8]) -> u64 {
         let mut complete = 0;
         while !bytes.is_empty() {
@@ -33,13 +33,13 @@ impl Borders {
         complete
     }
 
-    /// Whether no message is under way.
+    /// Whether the last message is complete.
     pub(super) fn between(&self) -> bool {
         self.head.is_empty()
     }
 }
 
-/// Bytes kept until a message is complete.
+/// Stores data until a message is complete.
 #[derive(Debug, Default)]
 pub(super) struct Kept(BytesMut);
 
@@ -52,12 +52,12 @@ impl Kept {
         self.0.len()
     }
 
-    /// The first message without its head, if it is complete.
+    /// The first message without its prefix, if it is complete.
     pub(super) fn first(&self) -> Option<&[u8]> {
         self.0.get(HEAD..HEAD + length(&self.0)?)
     }
 
-    /// Takes the first message with its head, if it is complete.
+    /// Removes the first message with its prefix, if it is complete.
     pub(super) fn take(&mut self) -> Option<Bytes> {
         let end = HEAD + length(&self.0)?;
         (self.0.len() >= end).then(|| self.0.split_to(end).freeze())
@@ -73,7 +73,7 @@ fn length(bytes: &[u8]) -> Option<usize> {
     usize::try_from(u32::from_be_bytes(length)).ok()
 }
 
-/// A message with its head, changed; as it is when it is compressed.
+/// Changes a message and updates its prefix. Leaves a compressed message unchanged.
 pub(super) fn changed(framed: Bytes, change: impl FnOnce(Vec<u8>) -> Vec<u8>) -> Bytes {
     let (Some(0), Some(message)) = (framed.first(), framed.get(HEAD..)) else { return framed };
     let message = change(message.to_vec());

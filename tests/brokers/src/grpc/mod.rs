@@ -1,8 +1,7 @@
-//! A proxy between a client and a gRPC server, for faults that happen on purpose.
+//! A proxy between a client and a gRPC server that simulates faults.
 //!
-//! It speaks HTTP/2 without TLS (a connection that speaks HTTP/1.1, as REST clients of the same
-//! address do, passes unseen, and is cut, slowed and silenced with the others), counts calls by the method's name (`Pull`, `Acknowledge`,
-//! `StreamingPull`), and follows rules:
+//! It supports HTTP/2 without TLS. It counts calls by the name of their method, such as `Pull`, `Acknowledge` or
+//! `StreamingPull`, and applies rules:
 //!
 //! ```no_run
 //! # use std::time::Duration;
@@ -11,7 +10,7 @@
 //!
 //! let server = PubsubEmulator::start().await?;
 //! let proxy = GrpcProxy::start(&server.endpoint()).await?;
-//! // The first acknowledgement is done and never confirmed; the second is refused.
+//! // The first acknowledgement reaches the server, but its answer is lost. The second is rejected.
 //! let lost = proxy.on("Acknowledge").nth(1).drop_after();
 //! let refused = proxy.on("Acknowledge").times(1).status(code::UNAVAILABLE, "busy");
 //! // … a client works against `proxy.endpoint()` …
@@ -21,13 +20,15 @@
 //! # }
 //! ```
 //!
-//! The first rule that applies is followed, in the order of their making. A call is judged when
-//! its request has arrived in full, and one of a method whose name begins with `Streaming` when
-//! its first message has. Bytes pass as they come, and no answer waits for its end unless a rule
-//! says so. A client's connection has one of its own to the server; they end together, so a
-//! server that is down is a closed connection.
+//! Rules are checked in the order in which they were added, and the first that applies is used. The proxy checks them
+//! when the request has arrived completely. If the method's name starts with `Streaming`, it checks them after the
+//! first message. Answers are forwarded as they arrive, unless a rule needs them completely.
 //!
-//! It runs in the caller's runtime. Dropping it closes all its connections.
+//! Each client connection has its own connection to the server, and both end together. If the server is down, clients
+//! therefore see closed connections. HTTP/1.1 connections, for example from REST clients, are forwarded without counts
+//! and rules. The faults of connections apply to them too.
+//!
+//! The proxy runs in the caller's runtime. Dropping it closes all connections.
 
 mod body;
 pub mod code;
@@ -47,7 +48,7 @@ pub use rule::On;
 use tally::Side;
 use wire::Wire;
 
-/// A running proxy; closed when dropped.
+/// A running proxy. Closed when dropped.
 #[derive(Debug)]
 pub struct GrpcProxy {
     door: Door,
@@ -55,73 +56,70 @@ pub struct GrpcProxy {
 }
 
 impl GrpcProxy {
-    /// Listens on a free port of loopback and forwards to `upstream`, `http://HOST:PORT` or
-    /// `HOST:PORT`.
+    /// Listens on a free port of loopback and forwards to `upstream`, which is `http://HOST:PORT` or `HOST:PORT`.
     ///
     /// # Errors
-    /// When no port is free.
+    /// No port is free.
     pub async fn start(upstream: &str) -> Result<Self, Error> {
         let (door, wire) = Door::open(|_| Arc::new(Wire::new(upstream))).await?;
         Ok(Self { door, wire })
     }
 
-    /// `http://127.0.0.1:PORT`, the same until it is dropped.
+    /// `http://127.0.0.1:PORT`.
     #[must_use]
     pub fn endpoint(&self) -> String {
         format!("http://{}", self.host())
     }
 
-    /// `127.0.0.1:PORT`, as `PUBSUB_EMULATOR_HOST` takes it.
+    /// `127.0.0.1:PORT`, the format of `PUBSUB_EMULATOR_HOST`.
     #[must_use]
     pub fn host(&self) -> String {
         self.door.host()
     }
 
-    /// Begins a rule for a method; what is done ends it, as in `on("X").nth(2).hang()`.
+    /// Starts a rule for a method. The action completes it, as in `on("X").nth(2).hang()`.
     pub fn on(&self, method: &str) -> On<'_> {
         On::new(&self.wire.rules, method)
     }
 
-    /// Ends every stream that is open now (a call of a method whose name begins with
-    /// `Streaming`) with this status, between two messages of its answer. New ones work.
+    /// Ends every open stream with this status, between two messages of its answer. A stream is a call of a method
+    /// whose name starts with `Streaming`. New streams work.
     pub fn reset_streams(&self, code: u32) {
         self.wire.reset_streams(code);
     }
 
-    /// Closes every connection at once, as a restarted load balancer does; new ones are taken.
-    /// Returns when they are closed.
+    /// Closes every connection, like a load balancer that restarts, and returns when all are closed. New connections
+    /// work.
     pub async fn cut(&self) {
         self.door.close_all().await;
     }
 
-    /// Refuses new connections, or takes them again; those that are open stay. Returns when it
-    /// is so. `refuse(true)` and then [`cut`](Self::cut) is a server that is down.
+    /// Refuses new connections, or accepts them again, from the time it returns. Open connections stay open. To
+    /// simulate a server that is down, call `refuse(true)` and then [`cut`](Self::cut).
     pub async fn refuse(&self, refuse: bool) {
         if refuse { self.door.refuse().await } else { self.door.accept().await }
     }
 
-    /// Lets every connection that is open now fall silent in both directions without closing
-    /// it, as a router does that forgot about it. New connections work. Silent ones stay until
-    /// the client gives up on them, or a cut.
+    /// Stops all data on open connections without closing them, like a router that lost their state. New connections
+    /// work. A stopped connection stays open until the client or [`cut`](Self::cut) closes it.
     pub fn half_open(&self) {
         self.wire.valve.freeze();
     }
 
-    /// Limits each connection to this many bytes a second in each direction; 0 lifts the limit.
+    /// Limits each connection to this many bytes per second in each direction. 0 removes the limit.
     pub fn slow(&self, bytes_per_second: u64) {
         self.wire.valve.limit(bytes_per_second);
     }
 
-    /// Back to normal: accepts connections, no rule, no limit. What already hangs or fell
-    /// silent stays so. Counts are kept. Returns when connections are accepted.
+    /// Accepts connections again, and removes all rules and limits. Calls and connections that already hang stay that
+    /// way. Counts are kept.
     pub async fn heal(&self) {
         self.wire.rules.clear();
         self.wire.valve.limit(0);
         self.door.accept().await;
     }
 
-    /// Calls by method since the start or the last [`reset`](Self::reset). One counts when it is
-    /// judged, whatever becomes of it.
+    /// Calls by method since the start or the last [`reset`](Self::reset). Includes those that rules reject or drop.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<String, u64> {
         self.wire.journal.counts()
@@ -133,44 +131,42 @@ impl GrpcProxy {
         self.wire.journal.count(method)
     }
 
-    /// Calls of one method, or of [`ANY`], that have not ended: of a stream method, the open
-    /// streams.
+    /// Calls of one method, or of [`ANY`], that haven't ended. For a streaming method, these are the open streams.
     #[must_use]
     pub fn in_flight(&self, method: &str) -> u64 {
         self.wire.journal.in_flight(method)
     }
 
-    /// Messages of one method, or of [`ANY`], that were passed on to the server: of a stream,
-    /// each one that the client sent.
+    /// Messages of one method, or of [`ANY`], that were forwarded to the server. A stream may have many.
     #[must_use]
     pub fn stream_up(&self, method: &str) -> u64 {
         self.wire.tally.count(Side::Up, method)
     }
 
-    /// Messages of one method, or of [`ANY`], that came from the server to be passed on.
+    /// Messages of one method, or of [`ANY`], that came from the server.
     #[must_use]
     pub fn stream_down(&self, method: &str) -> u64 {
         self.wire.tally.count(Side::Down, method)
     }
 
-    /// The last 4,096 calls, oldest first, each with its first message as protobuf, cut at 16 KiB.
+    /// The last 4,096 calls, oldest first. Each has its first message in protobuf format, cut off after 16 KiB.
     #[must_use]
     pub fn requests(&self) -> Vec<Seen> {
         self.wire.journal.requests()
     }
 
-    /// Waits until a method was called this often in total; false when it wasn't in time.
+    /// Waits until a method was called this many times in total. Returns false if the time is over first.
     pub async fn wait_for(&self, method: &str, count: u64, limit: Duration) -> bool {
         self.wire.journal.wait_for(method, count, limit).await
     }
 
-    /// Connections that clients have open now.
+    /// The number of open client connections.
     #[must_use]
     pub fn open_connections(&self) -> u64 {
         self.wire.valve.open()
     }
 
-    /// Sets all counts to 0 and forgets the recorded calls. Rules stay.
+    /// Sets all counts to 0 and removes the recorded calls. Keeps the rules.
     pub fn reset(&self) {
         self.wire.journal.reset();
         self.wire.tally.reset();

@@ -3,10 +3,9 @@ use std::time::Duration;
 
 use crate::faults::{Applied, Rules, Selection};
 
-/// A change of an answer's message, given the request's.
+/// Changes a message of the response. Also gets the first message of the request.
 pub(super) type Edit = dyn Fn(&[u8], Vec<u8>) -> Vec<u8> + Send + Sync;
 
-/// What is done with a call.
 #[derive(Clone)]
 pub(super) enum Action {
     Status { code: u32, message: String },
@@ -17,8 +16,8 @@ pub(super) enum Action {
     Rewrite(Arc<Edit>),
 }
 
-/// A rule in the making: which calls, then what is done with them. Without a limit it holds for
-/// all of its method until [`heal`](super::GrpcProxy::heal).
+/// A rule without an action yet. Without a limit, it applies to all calls of its method until
+/// [`heal`](super::GrpcProxy::heal).
 #[must_use = "a rule begins to hold when it says what is done"]
 pub struct On<'a> {
     rules: &'a Rules<Action>,
@@ -30,44 +29,43 @@ impl<'a> On<'a> {
         Self { rules, selection: Selection::of(method) }
     }
 
-    /// Leaves this many alone first.
+    /// Ignores the first calls.
     pub fn skip(mut self, count: u64) -> Self {
         self.selection = self.selection.skip(count);
         self
     }
 
-    /// Holds for this many and no more.
+    /// Applies only to this many calls.
     pub fn times(mut self, count: u64) -> Self {
         self.selection = self.selection.times(count);
         self
     }
 
-    /// Holds for one alone, the next being number 1.
+    /// Applies only to one call. The next one is number 1.
     pub fn nth(self, number: u64) -> Self {
         self.skip(number.saturating_sub(1)).times(1)
     }
 
-    /// Holds for those alone whose first message, as protobuf, satisfies this; others are not
-    /// counted for [`skip`](Self::skip) and [`times`](Self::times). A call without a message
-    /// shows an empty one, a compressed one is shown as it is.
+    /// Applies only to calls whose first message, in protobuf format, meets this condition. Other calls don't count for
+    /// [`skip`](Self::skip) and [`times`](Self::times). The message is empty if the call has none, and is not
+    /// decompressed.
     pub fn when(mut self, condition: impl Fn(&[u8]) -> bool + Send + Sync + 'static) -> Self {
         self.selection = self.selection.when(condition);
         self
     }
 
-    /// Answers with this gRPC status in the server's stead: the server never hears of it.
+    /// Answers with this gRPC status. The server doesn't get the call.
     pub fn status(self, code: u32, message: &str) -> Applied {
         self.act(Action::Status { code, message: message.to_owned() })
     }
 
-    /// Resets the call (`RST_STREAM`, `INTERNAL_ERROR`) instead of forwarding: the server never
-    /// hears of it.
+    /// Resets the call (`RST_STREAM`, `INTERNAL_ERROR`). The server doesn't get it.
     pub fn drop_before(self) -> Applied {
         self.act(Action::DropBefore)
     }
 
-    /// Forwards, waits for the whole answer (of a stream: for its head), then resets the call
-    /// instead of answering: done, and never confirmed.
+    /// Forwards the call, waits for the whole answer, and then resets the call. The server has done the work, but the
+    /// client gets no confirmation. For a stream, waits only for the headers.
     pub fn drop_after(self) -> Applied {
         self.act(Action::DropAfter)
     }
@@ -77,14 +75,14 @@ impl<'a> On<'a> {
         self.act(Action::Delay(duration))
     }
 
-    /// Never answers and does not forward; the call stays open until the client gives it up, its
-    /// connection is cut, or, of a stream, [`reset_streams`](super::GrpcProxy::reset_streams).
+    /// Never answers, and doesn't forward the call. It stays open until the client cancels it or its connection closes.
+    /// A stream can also be ended by [`reset_streams`](super::GrpcProxy::reset_streams).
     pub fn hang(self) -> Applied {
         self.act(Action::Hang)
     }
 
-    /// Forwards and lets this change every message of the answer, given the request's first
-    /// message, both as protobuf. A compressed message passes as it is.
+    /// Forwards the call, and changes every message of the answer. `edit` gets the first message of the request and the
+    /// message to change, both in protobuf format. Compressed messages aren't changed.
     pub fn rewrite(
         self,
         edit: impl Fn(&[u8], Vec<u8>) -> Vec<u8> + Send + Sync + 'static,

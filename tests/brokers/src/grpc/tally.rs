@@ -3,7 +3,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::faults::ANY;
 
-/// Whose messages.
+/// The direction of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Side {
     /// To the server.
@@ -12,7 +12,7 @@ pub(super) enum Side {
     Down,
 }
 
-/// How many messages passed, by method.
+/// Counts messages by direction and method.
 #[derive(Debug, Default)]
 pub(super) struct Tally(Mutex<BTreeMap<(Side, String), u64>>);
 

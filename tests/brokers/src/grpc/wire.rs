@@ -1,4 +1,4 @@
-//! What happens between a call and its answer.
+//! Forwards calls and applies the rules.
 
 use std::fmt::Write;
 use std::pin::pin;
@@ -25,22 +25,22 @@ use crate::faults::{Gate, Journal, Rules, Serve, Valve};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Of methods that begin so, the client sends more than one message: their request is passed on
-/// as it comes. HTTP tells no other way, and a unary request is read whole before it is judged.
+/// A method is a stream if its name starts with this. HTTP doesn't show the difference, and a unary request must be
+/// read completely before the rules are checked.
 const STREAMING: &str = "Streaming";
 
-/// A number of resets, and the status of the last.
+/// The number of resets, and the status of the last one.
 type Resets = (u64, u32);
 
 type Answer = Response<Downward>;
 type Server = SendRequest<Upward>;
 
-/// The call is reset without an answer.
+/// Resets the call without an answer.
 #[derive(Debug, thiserror::Error)]
 #[error("call reset on purpose, or because there is no answer from the server")]
 pub(super) struct Closed;
 
-/// One proxy's state, shared by its connections.
+/// The state of a proxy, shared by its connections.
 #[derive(Debug)]
 pub(super) struct Wire {
     /// `HOST:PORT`.
@@ -57,15 +57,15 @@ impl Serve for Wire {
         &self.valve
     }
 
-    /// Each connection has one of its own to the server, and they end together.
+    /// Each client connection has its own connection to the server, and both end together.
     async fn serve(self: Arc<Self>, mut gate: Gate) {
         let Ok(is_grpc) = gate.speaks_http2().await else { return };
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
         let Ok(Ok(stream)) = connecting else { return };
-        // Without it a small frame would wait for the confirmation of the one before it.
+        // Otherwise a small frame would wait until the previous one is acknowledged.
         let _ = stream.set_nodelay(true);
         if !is_grpc {
-            // An error of either is a peer that left.
+            // An error means that one side closed its connection.
             let mut stream = stream;
             let _ = copy_bidirectional(&mut gate, &mut stream).await;
             return;
@@ -75,7 +75,7 @@ impl Serve for Wire {
         let service = service_fn(|call| self.clone().answer(server.clone(), call));
         let to_client = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
             .serve_connection(TokioIo::new(gate), service);
-        // An error of either is a peer that left. Neither is used again.
+        // An error means that one side closed its connection. Both end here.
         tokio::select! {
             _ = to_client => {}
             _ = to_server => {}
@@ -100,7 +100,7 @@ impl Wire {
         self.resets.send_modify(|(count, last)| (*count, *last) = (*count + 1, code));
     }
 
-    /// Dropped halfway when the client gives up the call, or its connection ends.
+    /// Dropped at any point if the client cancels the call or its connection ends.
     async fn answer(
         self: Arc<Self>,
         server: Server,
@@ -110,7 +110,7 @@ impl Wire {
         let path = parts.uri.path();
         let method = path.rsplit('/').next().unwrap_or(path).to_owned();
         let is_stream = method.starts_with(STREAMING);
-        // Before anything is awaited: a reset ends what is open at its moment.
+        // Subscribe before the first await, so that a reset ends every call that is open at that time.
         let resets = is_stream.then(|| self.resets.subscribe());
         let opening = Opening::read(body, is_stream).await?;
         let in_flight = self.journal.begin(&method, &opening.message);
@@ -182,7 +182,7 @@ impl Wire {
     }
 }
 
-/// The head of the answer. A stream that is given up before is half-closed, and its answer read.
+/// Returns the headers of the response. If a stream is cancelled before they arrive, half-closes it and reads the rest.
 async fn ask(
     mut server: Server,
     request: Request<Upward>,
@@ -209,19 +209,19 @@ async fn ask(
     head.await.map_err(|_| Closed)?.map_err(|_| Closed)
 }
 
-/// The status of the next reset; for a call that is no stream, never.
+/// Returns the status of the next reset. Never returns for a unary call.
 async fn ended(resets: Option<watch::Receiver<Resets>>) -> u32 {
     let Some(mut resets) = resets else { return std::future::pending().await };
     if resets.changed().await.is_err() {
-        // The proxy is gone, and with it the connection.
+        // The proxy was dropped, so this connection ends too.
         return std::future::pending().await;
     }
     let (_, code) = *resets.borrow();
     code
 }
 
-/// Without the host, which is another, and without the offer to take compressed answers, which
-/// rules could not read.
+/// Removes the host, which differs for the server. Also removes the accepted encodings, because rules can't read
+/// compressed answers.
 fn passed_on(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
     headers.remove(HOST);
@@ -229,7 +229,7 @@ fn passed_on(headers: &HeaderMap) -> HeaderMap {
     headers
 }
 
-/// An answer that is a status alone.
+/// A response that has only a status.
 fn status(code: u32, message: &str, tally: Arc<Tally>) -> Answer {
     let mut answer = Response::new(Downward::none(tally));
     *answer.headers_mut() = status_trailers(code, message);
@@ -246,13 +246,13 @@ pub(super) fn status_trailers(code: u32, message: &str) -> HeaderMap {
     trailers
 }
 
-/// Percent-encoding, as gRPC wants it of a message.
+/// Percent-encodes a message, as gRPC requires.
 fn escaped(message: &str) -> String {
     message.bytes().fold(String::with_capacity(message.len()), |mut out, byte| {
         if (b' '..=b'~').contains(&byte) && byte != b'%' {
             out.push(char::from(byte));
         } else {
-            // Writing to a string does not fail.
+            // Writing to a string can't fail.
             let _ = write!(out, "%{byte:02X}");
         }
         out

@@ -16,41 +16,41 @@ pub struct JavaMessage {
 }
 
 impl JavaMessage {
-    /// A message with this body alone. The client refuses an empty one.
+    /// A message with only a body. The client rejects an empty one.
     #[must_use]
     pub fn new(body: impl Into<Bytes>) -> Self {
         Self { body: body.into(), ..Self::default() }
     }
 
-    /// Its tag.
+    /// Sets the tag.
     #[must_use]
     pub fn tag(mut self, tag: &str) -> Self {
         self.tag = Some(tag.to_owned());
         self
     }
 
-    /// One more key, without a space in it.
+    /// Adds a key, which must not contain a space.
     #[must_use]
     pub fn key(mut self, key: &str) -> Self {
         self.keys.push(key.to_owned());
         self
     }
 
-    /// The group of messages that it is in order with: its sharding key.
+    /// Sets the message group, also called sharding key. Messages of a group are in order.
     #[must_use]
     pub fn group(mut self, group: &str) -> Self {
         self.group = Some(group.to_owned());
         self
     }
 
-    /// Given after this time, in whole milliseconds.
+    /// Delays the delivery by this time, in whole milliseconds.
     #[must_use]
     pub fn delay(mut self, delay: Duration) -> Self {
         self.delay = Some(delay);
         self
     }
 
-    /// One more property of the user's.
+    /// Adds a user property.
     #[must_use]
     pub fn property(mut self, name: &str, value: &str) -> Self {
         self.properties.insert(name.to_owned(), value.to_owned());
@@ -76,16 +76,16 @@ impl JavaMessage {
     }
 }
 
-/// Where a message that was sent is.
+/// The position of a sent message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sent {
-    /// The id that the client gave it.
+    /// The id from the client.
     pub id: String,
-    /// The name of its broker.
+    /// The broker's name.
     pub broker: String,
-    /// The number of its queue.
+    /// The number of the queue.
     pub queue: i32,
-    /// Its place in the queue.
+    /// The offset in the queue.
     pub offset: i64,
 }
 
@@ -100,34 +100,34 @@ impl Sent {
     }
 }
 
-/// A message that was received.
+/// A received message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Received {
-    /// The id that its sender gave it.
+    /// The id from the sender.
     pub id: String,
-    /// Its body.
+    /// The body.
     pub body: Bytes,
-    /// The topic that it was read from.
+    /// The topic.
     pub topic: String,
-    /// Its tag.
+    /// The tag.
     pub tag: Option<String>,
-    /// Its keys, with spaces between them.
+    /// The keys, separated by spaces.
     pub keys: Option<String>,
-    /// The group of messages that it is in order with: its sharding key.
+    /// The message group, also called sharding key.
     pub group: Option<String>,
-    /// How often it was given before.
+    /// The number of earlier deliveries.
     pub reconsume_times: i32,
-    /// When it was made, in milliseconds since 1970.
+    /// When the sender created it, in milliseconds since 1970.
     pub born_ms: i64,
     /// When the broker stored it, in milliseconds since 1970.
     pub store_ms: i64,
-    /// The name of its broker.
+    /// The broker's name.
     pub broker: String,
-    /// The number of its queue.
+    /// The number of the queue.
     pub queue: i32,
-    /// Its place in the queue.
+    /// The offset in the queue.
     pub offset: i64,
-    /// All properties, those of the system included.
+    /// All properties, including those of the system.
     pub properties: BTreeMap<String, String>,
 }
 

@@ -1,17 +1,17 @@
-//! Ready-made changes for [`On::rewrite`](super::On::rewrite).
+//! Common changes for [`On::rewrite`](super::On::rewrite).
 
 use serde_json::Value;
 
-/// A change of an answer's JSON, given the request's.
+/// Changes the JSON of an answer. Also gets the JSON of the request.
 pub(super) type Edit = dyn Fn(&Value, &mut Value) + Send + Sync;
 
-/// Every message of a receive comes twice in it, with the same handle.
+/// Duplicates every received message, with the same receipt handle.
 pub fn twice(_request: &Value, answer: &mut Value) {
     let Some(messages) = messages(answer) else { return };
     *messages = messages.iter().flat_map(|message| [message.clone(), message.clone()]).collect();
 }
 
-/// Takes a system attribute such as `ApproximateReceiveCount` from every message of a receive.
+/// Removes a system attribute, such as `ApproximateReceiveCount`, from every received message.
 pub fn without_attribute(name: &str) -> impl Fn(&Value, &mut Value) + Send + Sync + 'static {
     let name = name.to_owned();
     move |_, answer| {
@@ -23,7 +23,7 @@ pub fn without_attribute(name: &str) -> impl Fn(&Value, &mut Value) + Send + Syn
     }
 }
 
-/// Gives every message of a receive a handle that the server does not know.
+/// Replaces the receipt handle of every received message by one that the server doesn't know.
 pub fn stale_handles(_request: &Value, answer: &mut Value) {
     for message in messages(answer).into_iter().flatten() {
         if let Some(Value::String(handle)) = message.get_mut("ReceiptHandle") {

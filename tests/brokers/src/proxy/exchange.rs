@@ -1,4 +1,4 @@
-//! What happens between a request and its answer.
+//! Forwards requests and applies the rules.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -25,27 +25,27 @@ use tokio::time::{sleep, timeout};
 use super::rule::Action;
 use crate::faults::{Gate, Journal, Rules, Serve, Valve};
 
-/// A batch of the largest size, escaped, is below this.
+// More than a full batch of the largest messages, with escapes.
 const BODY_LIMIT: usize = 16 * 1024 * 1024;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longer than the longest long poll, which is 20 s.
+// Longer than the maximum wait of a receive, which is 20 s.
 const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(60);
 
 const JSON: &str = "application/x-amz-json-1.0";
 const XML: &str = "text/xml";
 
-/// What [`Action::HeadersOnly`] promises and never sends, in bytes.
+/// The length that [`Action::HeadersOnly`] announces, in bytes.
 const PROMISED: u64 = 4_096;
 
 type Answer = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
-/// The connection is closed without an answer.
+/// Closes the connection without an answer.
 #[derive(Debug, thiserror::Error)]
 #[error("connection closed on purpose, or because there is no answer from the server")]
 pub(super) struct Closed;
 
-/// One proxy's state, shared by its connections.
+/// The state of a proxy, shared by its connections.
 #[derive(Debug)]
 pub(super) struct Exchange {
     upstream: String,
@@ -71,7 +71,7 @@ impl Exchange {
         }
     }
 
-    /// Dropped halfway when the client leaves or its connection is cut.
+    /// Dropped at any point if the client or the proxy closes the connection.
     pub(super) async fn answer(
         self: Arc<Self>,
         request: Request<Incoming>,
@@ -159,7 +159,7 @@ impl Serve for Exchange {
 
     async fn serve(self: Arc<Self>, gate: Gate) {
         let service = service_fn(|request| self.clone().answer(request));
-        // An error is a client that left, or a rule that closes the connection.
+        // An error means that the client closed the connection, or a rule did.
         let _ = http1::Builder::new().serve_connection(TokioIo::new(gate), service).await;
     }
 }
@@ -175,7 +175,7 @@ fn operation(parts: &Parts, body: &Bytes) -> String {
         .map_or_else(|| format!("{} {}", parts.method, parts.uri.path()), str::to_owned)
 }
 
-/// Without what belongs to one connection or is made anew from the body.
+/// Removes the headers that belong to one connection or depend on the body.
 fn passed_on(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
     for own in [CONNECTION, CONTENT_LENGTH, HOST, TRANSFER_ENCODING] {
@@ -211,7 +211,7 @@ fn edited(answer: Bytes, edit: impl FnOnce(&mut Value)) -> Bytes {
     json.to_string().into()
 }
 
-/// Takes the first entries from a batch: what is left to forward, and the failures to report.
+/// Removes the first entries from a batch. Returns the remaining request, if any, and the failures to report.
 fn split(body: &Bytes, first: usize, code: &str, fault: bool) -> (Option<Bytes>, Vec<Value>) {
     let mut request: Value = serde_json::from_slice(body).unwrap_or_default();
     let Some(entries) = request.get_mut("Entries").and_then(Value::as_array_mut) else {
@@ -235,7 +235,7 @@ fn add_failed(answer: &mut Value, failed: Vec<Value>) {
     }
 }
 
-/// A body that is promised and never comes.
+/// A body that never arrives.
 struct Never;
 
 impl Body for Never {

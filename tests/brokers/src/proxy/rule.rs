@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use super::edit::Edit;
 use crate::faults::{Applied, Rules, Selection};
 
-/// What is done with a request.
 #[derive(Clone)]
 pub(super) enum Action {
     Forward,
@@ -21,8 +20,8 @@ pub(super) enum Action {
     FailEntries { first: usize, code: String, sender_fault: bool },
 }
 
-/// A rule in the making: which requests, then what is done with them. Without a limit it holds
-/// for all of its operation until [`heal`](super::Proxy::heal).
+/// A rule without an action yet. Without a limit, it applies to all requests of its operation until
+/// [`heal`](super::Proxy::heal).
 #[must_use = "a rule begins to hold when it says what is done"]
 pub struct On<'a> {
     rules: &'a Rules<Action>,
@@ -34,25 +33,25 @@ impl<'a> On<'a> {
         Self { rules, selection: Selection::of(operation) }
     }
 
-    /// Leaves this many alone first.
+    /// Ignores the first requests.
     pub fn skip(mut self, count: u64) -> Self {
         self.selection = self.selection.skip(count);
         self
     }
 
-    /// Holds for this many and no more.
+    /// Applies only to this many requests.
     pub fn times(mut self, count: u64) -> Self {
         self.selection = self.selection.times(count);
         self
     }
 
-    /// Holds for one alone, the next being number 1.
+    /// Applies only to one request. The next one is number 1.
     pub fn nth(self, number: u64) -> Self {
         self.skip(number.saturating_sub(1)).times(1)
     }
 
-    /// Holds for those alone whose JSON body satisfies this; others are not counted for
-    /// [`skip`](Self::skip) and [`times`](Self::times). A body that is not JSON is `Null`.
+    /// Applies only to requests whose JSON body meets this condition. Other requests don't count for
+    /// [`skip`](Self::skip) and [`times`](Self::times). The value is `Null` if the body isn't JSON.
     pub fn when(mut self, condition: impl Fn(&Value) -> bool + Send + Sync + 'static) -> Self {
         let of_json =
             move |body: &[u8]| condition(&serde_json::from_slice(body).unwrap_or_default());
@@ -60,12 +59,12 @@ impl<'a> On<'a> {
         self
     }
 
-    /// Answers in the server's stead. A body that starts with `<` is sent as XML, else as JSON.
+    /// Answers without the server. A body that starts with `<` is sent as XML, any other as JSON.
     pub fn answer(self, status: u16, body: impl Into<Bytes>) -> Applied {
         self.act(Action::Answer { status, error_header: None, body: body.into() })
     }
 
-    /// Answers with an SQS error such as 400, `OverLimit`; from 500 on it is the server's fault.
+    /// Answers with an SQS error, such as 400 and `OverLimit`. A status from 500 on means that the server caused it.
     pub fn error(self, status: u16, code: &str, message: &str) -> Applied {
         let body = json!({ "__type": format!("com.amazonaws.sqs#{code}"), "message": message });
         let fault = if status < 500 { "Sender" } else { "Receiver" };
@@ -73,12 +72,13 @@ impl<'a> On<'a> {
         self.act(Action::Answer { status, error_header, body: body.to_string().into() })
     }
 
-    /// Closes the connection instead of forwarding: the server never hears of it.
+    /// Closes the connection. The server doesn't get the request.
     pub fn drop_before(self) -> Applied {
         self.act(Action::DropBefore)
     }
 
-    /// Forwards, then closes the connection instead of answering: done, and never confirmed.
+    /// Forwards the request, and closes the connection when the answer arrives. The server has done the work, but the
+    /// client gets no confirmation.
     pub fn drop_after(self) -> Applied {
         self.act(Action::DropAfter)
     }
@@ -88,24 +88,24 @@ impl<'a> On<'a> {
         self.act(Action::Delay(duration))
     }
 
-    /// Never answers and does not forward; the connection stays open until the client leaves
-    /// or it is cut.
+    /// Never answers, and doesn't forward the request. The connection stays open until the client or the proxy closes
+    /// it.
     pub fn hang(self) -> Applied {
         self.act(Action::Hang)
     }
 
-    /// Sends the head of an answer and never its body; does not forward.
+    /// Sends only the headers of an answer, and doesn't forward the request.
     pub fn headers_only(self) -> Applied {
         self.act(Action::HeadersOnly)
     }
 
-    /// Forwards and lets this change the JSON answer, given the request's JSON.
-    /// See [`edit`](super::edit) for some. An answer that is not JSON passes as it is.
+    /// Forwards the request, and changes the answer. `edit` gets the JSON of the request and of the answer. The module
+    /// [`edit`](super::edit) has common changes. An answer that isn't JSON stays unchanged.
     pub fn rewrite(self, edit: impl Fn(&Value, &mut Value) + Send + Sync + 'static) -> Applied {
         self.act(Action::Rewrite(Arc::new(edit)))
     }
 
-    /// Of a batch, keeps the first few entries from the server and answers that they failed.
+    /// Removes the first entries from a batch, and reports them as failed. The server gets only the others.
     pub fn fail_entries(self, first: usize, code: &str, sender_fault: bool) -> Applied {
         self.act(Action::FailEntries { first, code: code.to_owned(), sender_fault })
     }

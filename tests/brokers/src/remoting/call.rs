@@ -7,27 +7,26 @@ use tokio::time::timeout;
 use super::frame::{Fields, Frame, Header};
 use crate::Error;
 
-/// Longer than any answer takes that is not a long poll.
+// Longer than any answer takes, except for long polls.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a server said.
+/// A server's answer.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// 0 is success; others are in [`code`](super::code).
+    /// 0 means success. [`code`](super::code) has others.
     pub code: i32,
-    /// The server's words, most often on a failure.
+    /// The server's message, usually for an error.
     pub remark: Option<String>,
     /// The header fields.
     pub fields: Fields,
-    /// What follows the header, not decoded.
+    /// The body, not decoded.
     pub body: Bytes,
 }
 
-/// Asks a name server or broker, `HOST:PORT`, on a connection of its own and unsigned, as a
-/// program that is not ours does.
+/// Sends one request to a name server or broker, `HOST:PORT`, on a new connection and without a signature.
 ///
 /// # Errors
-/// When no answer comes within 30 seconds. An answer with a failure's code is no error.
+/// There is no answer within 30 seconds. An answer with an error code isn't an `Err`.
 pub async fn call(
     server: &str,
     code: i32,
@@ -51,7 +50,7 @@ async fn exchange(server: &str, request: &Frame) -> std::io::Result<Answer> {
     loop {
         let frame = Frame::read(&mut stream).await?.ok_or(std::io::ErrorKind::UnexpectedEof)?;
         let header = frame.header()?;
-        // A broker asks its clients, too.
+        // Skip requests that the broker sends to its clients.
         if header.is_answer() {
             let Header { code, remark, fields, .. } = header;
             return Ok(Answer { code, remark, fields, body: frame.body });

@@ -1,49 +1,49 @@
-//! The numbers of RocketMQ's requests and answers, those that tests name.
+//! The codes of RocketMQ's requests and answers that tests need.
 
-/// Stands for every request, in a rule and in a count.
+/// Matches every request, in rules and in counts.
 pub const ANY: i32 = -1;
 
 /// Sends one message.
 pub const SEND_MESSAGE: i32 = 10;
-/// Sends one message, with field names of one letter.
+/// Sends one message. Its fields have names of one letter.
 pub const SEND_MESSAGE_V2: i32 = 310;
 /// Sends several messages.
 pub const SEND_BATCH_MESSAGE: i32 = 320;
-/// Reads messages of one queue, of which the client keeps the offset.
+/// Reads messages of a queue. The client manages the offset.
 pub const PULL_MESSAGE: i32 = 11;
 /// Reads the offset of a group.
 pub const QUERY_CONSUMER_OFFSET: i32 = 14;
 /// Writes the offset of a group.
 pub const UPDATE_CONSUMER_OFFSET: i32 = 15;
-/// Takes messages with a lease.
+/// Receives messages with a lease.
 pub const POP_MESSAGE: i32 = 200_050;
-/// Ends the lease of one message, done.
+/// Acknowledges one message.
 pub const ACK_MESSAGE: i32 = 200_051;
-/// Ends the lease of several messages, done.
+/// Acknowledges several messages.
 pub const BATCH_ACK_MESSAGE: i32 = 200_151;
-/// Changes how long a lease lasts from now.
+/// Changes the end of a lease.
 pub const CHANGE_MESSAGE_INVISIBLETIME: i32 = 200_053;
-/// Waits for messages without taking any.
+/// Waits for messages without receiving them.
 pub const NOTIFICATION: i32 = 200_054;
-/// Sends a message of a group back, to be given again later.
+/// Returns a message for a later delivery.
 pub const CONSUMER_SEND_MSG_BACK: i32 = 36;
-/// Takes back a message that is not due yet.
+/// Cancels a delayed message.
 pub const RECALL_MESSAGE: i32 = 370;
-/// Makes a topic or changes it.
+/// Creates or changes a topic.
 pub const UPDATE_AND_CREATE_TOPIC: i32 = 17;
-/// Makes a group or changes it.
+/// Creates or changes a consumer group.
 pub const UPDATE_AND_CREATE_SUBSCRIPTIONGROUP: i32 = 200;
-/// Removes a topic from a broker.
+/// Deletes a topic from a broker.
 pub const DELETE_TOPIC_IN_BROKER: i32 = 215;
 /// Reads the settings of a topic.
 pub const GET_TOPIC_CONFIG: i32 = 351;
-/// Reads the settings of a group.
+/// Reads the settings of a consumer group.
 pub const GET_SUBSCRIPTIONGROUP_CONFIG: i32 = 352;
-/// Tells the broker who the client is and what it reads.
+/// Registers the client and its subscriptions at the broker.
 pub const HEART_BEAT: i32 = 34;
-/// Tells the broker that the client leaves.
+/// Unregisters the client from the broker.
 pub const UNREGISTER_CLIENT: i32 = 35;
-/// Reads how a broker is.
+/// Reads the state of a broker.
 pub const GET_BROKER_RUNTIME_INFO: i32 = 28;
 /// Asks the name server for the brokers and queues of a topic.
 pub const GET_ROUTEINFO_BY_TOPIC: i32 = 105;
@@ -52,27 +52,27 @@ pub const GET_BROKER_CLUSTER_INFO: i32 = 106;
 /// Asks which queues a client should read.
 pub const QUERY_ASSIGNMENT: i32 = 400;
 
-/// The answer: done.
+/// Answer: success.
 pub const SUCCESS: i32 = 0;
-/// The answer: the server is broken.
+/// Answer: the server has an internal error.
 pub const SYSTEM_ERROR: i32 = 1;
-/// The answer: too much to do.
+/// Answer: the server is overloaded.
 pub const SYSTEM_BUSY: i32 = 2;
-/// The answer: no such request.
+/// Answer: the server doesn't know this request.
 pub const REQUEST_CODE_NOT_SUPPORTED: i32 = 3;
-/// The answer: done, but not on disk in time.
+/// Answer: the message was accepted, but wasn't on disk in time.
 pub const FLUSH_DISK_TIMEOUT: i32 = 10;
-/// The answer: the message is too large or has wrong properties.
+/// Answer: the message is too large or has invalid properties.
 pub const MESSAGE_ILLEGAL: i32 = 13;
-/// The answer: the broker can't now.
+/// Answer: the broker is temporarily unavailable.
 pub const SERVICE_NOT_AVAILABLE: i32 = 14;
-/// The answer: not with these rights.
+/// Answer: the client has no permission.
 pub const NO_PERMISSION: i32 = 16;
-/// The answer: no such topic.
+/// Answer: the topic doesn't exist.
 pub const TOPIC_NOT_EXIST: i32 = 17;
-/// The answer: nothing to read.
+/// Answer: there are no messages.
 pub const PULL_NOT_FOUND: i32 = 19;
-/// The answer: no such group.
+/// Answer: the consumer group doesn't exist.
 pub const SUBSCRIPTION_GROUP_NOT_EXIST: i32 = 26;
-/// The answer: nothing came while it waited.
+/// Answer: no message arrived during the wait.
 pub const POLLING_TIMEOUT: i32 = 210;

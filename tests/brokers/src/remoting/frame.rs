@@ -1,4 +1,4 @@
-//! The frames of RocketMQ's remoting protocol: a length, a header in one of two encodings, a body.
+//! The frames of RocketMQ's remoting protocol: a length, a header in one of two encodings, and a body.
 
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, Result};
@@ -7,28 +7,28 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// Servers and clients take 16 MiB; a bit more, so that what is too large for them gets there.
+// More than the 16 MiB that servers and clients accept, so that tests can exceed their limit.
 const FRAME_LIMIT: usize = 20 * 1024 * 1024;
 
-/// The header's length is the lower three bytes of its field, the encoding the highest.
+// The lower three bytes of the field are the header's length. The highest byte is the encoding.
 const LENGTH_MASK: u32 = 0x00ff_ffff;
 const JSON: u8 = 0;
 const BINARY: u8 = 1;
 
-/// Where the number is in a binary header.
+/// The position of the request's number in a binary header.
 const BINARY_OPAQUE: std::ops::Range<usize> = 5..9;
 
 const ANSWER_FLAG: i32 = 1;
 const ONE_WAY_FLAG: i32 = 2;
 
-/// The number of the programming language "other" and of a version that understands all fields.
+// "Other" programming language, and a version that supports all fields.
 const LANGUAGE: &str = "OTHER";
 const VERSION: i32 = 475;
 
 /// Header fields by name.
 pub type Fields = BTreeMap<String, String>;
 
-/// What a frame says before its body.
+/// The decoded header of a frame.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) code: i32,
@@ -57,7 +57,7 @@ impl Header {
     }
 }
 
-/// A frame as it passes: the header encoded, so that what is passed on is what came.
+/// A frame with its encoded header, so that it can be forwarded unchanged.
 #[derive(Debug, Clone)]
 pub(crate) struct Frame {
     encoding: u8,
@@ -66,12 +66,12 @@ pub(crate) struct Frame {
 }
 
 impl Frame {
-    /// A frame with a JSON header, which every server and client reads.
+    /// Creates a frame with a JSON header, which all servers and clients support.
     pub(crate) fn new(header: &Header, body: Bytes) -> Self {
         let mut text = json!({
             "code": header.code, "opaque": header.opaque, "flag": header.flag,
             "language": LANGUAGE, "version": VERSION, "extFields": header.fields,
-            // Java's reader does without; the Rust client's takes no frame that lacks it.
+            // The Java client doesn't need this, but the Rust client rejects frames without it.
             "serializeTypeCurrentRPC": "JSON",
         });
         if let (Some(remark), Some(text)) = (&header.remark, text.as_object_mut()) {
@@ -80,7 +80,7 @@ impl Frame {
         Self { encoding: JSON, header: text.to_string().into(), body }
     }
 
-    /// The same frame under another number.
+    /// A copy of the frame with another request number.
     pub(crate) fn renumbered(&self, opaque: i32) -> Result<Self> {
         let header = match self.encoding {
             JSON => {
@@ -99,7 +99,7 @@ impl Frame {
         Ok(Self { encoding: self.encoding, header: header.into(), body: self.body.clone() })
     }
 
-    /// Reads the next frame; `None` at the end of the stream. Not cancel-safe.
+    /// Reads the next frame. `None` at the end of the stream. Not cancel-safe.
     pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<Self>> {
         let length = match stream.read_u32().await {
             Ok(length) => usize::try_from(length).unwrap_or(usize::MAX),
@@ -109,7 +109,7 @@ impl Frame {
         if !(4..=FRAME_LIMIT).contains(&length) {
             return Err(malformed("a length outside the limits"));
         }
-        // Grows with what comes: a length alone reserves nothing.
+        // Don't reserve memory for the announced length. The buffer grows with the data.
         let mut bytes = Vec::new();
         stream.take(length as u64).read_to_end(&mut bytes).await?;
         if bytes.len() < length {
@@ -142,7 +142,7 @@ impl Frame {
         stream.flush().await
     }
 
-    /// The header, from either encoding.
+    /// Decodes the header.
     pub(crate) fn header(&self) -> Result<Header> {
         match self.encoding {
             JSON => from_json(&self.header),
@@ -160,7 +160,7 @@ fn from_json(bytes: &[u8]) -> Result<Header> {
     let fields = fields.into_iter().flatten().filter_map(|(name, value)| match value {
         Value::String(text) => Some((name.clone(), text.clone())),
         Value::Null => None,
-        // Clients write numbers as such.
+        // Some clients send numbers instead of strings.
         other => Some((name.clone(), other.to_string())),
     });
     Ok(Header {

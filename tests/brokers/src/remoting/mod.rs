@@ -1,8 +1,8 @@
-//! RocketMQ's remoting protocol: a call by hand, and a proxy for faults that happen on purpose.
+//! RocketMQ's remoting protocol: single calls, and a proxy that simulates faults.
 //!
-//! The proxy stands before the name server and every broker. It puts its own addresses into the
-//! name server's answers, so that a client that is given its [`namesrv`](RemotingProxy::namesrv)
-//! stays here. It counts requests by their [`code`], and follows rules:
+//! The proxy is in front of the name server and every broker. It replaces the brokers' addresses in the name server's
+//! answers by its own. A client that uses its [`namesrv`](RemotingProxy::namesrv) therefore always uses the proxy. The
+//! proxy counts requests by their [`code`], and applies rules:
 //!
 //! ```no_run
 //! # use std::time::Duration;
@@ -12,7 +12,7 @@
 //!
 //! let servers = RocketMq::start(Setup::default()).await?;
 //! let proxy = RemotingProxy::start(&servers).await?;
-//! // The first acknowledgement is done and never confirmed; sends for one topic are refused.
+//! // The first acknowledgement reaches the broker, but its answer is lost. One send to a topic is rejected.
 //! let lost = proxy.on(code::ACK_MESSAGE).nth(1).drop_after();
 //! let busy = proxy.on(code::SEND_MESSAGE).when(|request| request.field("topic") == Some("top"));
 //! let busy = busy.times(1).answer(code::SYSTEM_BUSY, "too many requests");
@@ -23,11 +23,11 @@
 //! # }
 //! ```
 //!
-//! The first rule that applies is followed, in the order of their making. Requests of one
-//! connection are independent: one that is held back or lost does not hold up the others. What
-//! a broker asks of a client, and the client's answer, pass unseen.
+//! Rules are checked in the order in which they were added, and the first that applies is used. Requests on the same
+//! connection are independent: if one is delayed or lost, the others continue. Requests from a broker to a client, and
+//! their answers, are forwarded without counts and rules.
 //!
-//! It runs in the caller's runtime. Dropping it closes all its connections.
+//! The proxy runs in the caller's runtime. Dropping it closes all connections.
 
 mod call;
 pub mod code;

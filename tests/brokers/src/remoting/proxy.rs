@@ -8,7 +8,7 @@ use super::wire::{Shared, Wire};
 use crate::faults::Door;
 use crate::{Error, RocketMq};
 
-/// A running proxy in front of a name server and its brokers; closed when dropped.
+/// A running proxy in front of a name server and its brokers. Closed when dropped.
 #[derive(Debug)]
 pub struct RemotingProxy {
     namesrv: Front,
@@ -16,7 +16,7 @@ pub struct RemotingProxy {
     shared: Arc<Shared>,
 }
 
-/// What stands before one server.
+/// The proxy of one server.
 #[derive(Debug)]
 struct Front {
     door: Door,
@@ -41,11 +41,11 @@ impl Front {
 }
 
 impl RemotingProxy {
-    /// Listens on free ports of loopback, one for the name server and one for each broker. The
-    /// servers may be restarted behind it.
+    /// Listens on free ports of loopback, one for the name server and one for each broker. The servers can restart
+    /// while the proxy runs.
     ///
     /// # Errors
-    /// When no port is free.
+    /// No port is free.
     pub async fn start(servers: &RocketMq) -> Result<Self, Error> {
         let shared = Arc::<Shared>::default();
         let (mut brokers, mut addresses) = (Vec::new(), Vec::new());
@@ -60,74 +60,73 @@ impl RemotingProxy {
         Ok(Self { namesrv, brokers, shared })
     }
 
-    /// `127.0.0.1:PORT` in the name server's place; its answers lead to the brokers' places.
+    /// The address of the name server's proxy, `127.0.0.1:PORT`. Its answers contain the addresses of the brokers'
+    /// proxies.
     #[must_use]
     pub fn namesrv(&self) -> String {
         self.namesrv.door.host()
     }
 
-    /// `127.0.0.1:PORT` in each broker's place.
+    /// The addresses of the brokers' proxies, each `127.0.0.1:PORT`.
     #[must_use]
     pub fn brokers(&self) -> Vec<String> {
         self.brokers.iter().map(|front| front.door.host()).collect()
     }
 
-    /// Begins a rule for a request's code; what is done ends it, as in `on(…).nth(2).hang()`.
+    /// Starts a rule for a request code. The action completes it, as in `on(…).nth(2).hang()`.
     pub fn on(&self, code: i32) -> On<'_> {
         On::new(&self.shared.rules, code)
     }
 
-    /// Closes every connection at once; new ones are taken. Returns when they are closed.
+    /// Closes every connection, and returns when all are closed. New connections work.
     pub async fn cut(&self) {
         for front in self.fronts() {
             front.door.close_all().await;
         }
     }
 
-    /// The same to the connections of one server alone.
+    /// Closes the connections of one server.
     pub async fn cut_only(&self, server: Server) {
         if let Some(front) = self.front(server) {
             front.door.close_all().await;
         }
     }
 
-    /// Refuses new connections, or takes them again; those that are open stay. Returns when it
-    /// is so. `refuse(true)` and then [`cut`](Self::cut) is a network that is down.
+    /// Refuses new connections, or accepts them again, from the time it returns. Open connections stay open. To
+    /// simulate a network that is down, call `refuse(true)` and then [`cut`](Self::cut).
     pub async fn refuse(&self, refuse: bool) {
         for front in self.fronts() {
             front.refuse(refuse).await;
         }
     }
 
-    /// The same for one server alone.
+    /// Does the same as [`refuse`](Self::refuse) for one server.
     pub async fn refuse_only(&self, server: Server, refuse: bool) {
         if let Some(front) = self.front(server) {
             front.refuse(refuse).await;
         }
     }
 
-    /// Lets every connection that is open now fall silent in both directions without closing
-    /// it, as a router does that forgot about it. New connections work. Silent ones stay until
-    /// the client gives up on them, or a cut.
+    /// Stops all data on open connections without closing them, like a router that lost their state. New connections
+    /// work. A stopped connection stays open until the client or [`cut`](Self::cut) closes it.
     pub fn half_open(&self) {
         self.fronts().for_each(|front| front.wire.valve.freeze());
     }
 
-    /// Limits each connection to this many bytes a second in each direction; 0 lifts the limit.
+    /// Limits each connection to this many bytes per second in each direction. 0 removes the limit.
     pub fn slow(&self, bytes_per_second: u64) {
         self.fronts().for_each(|front| front.wire.valve.limit(bytes_per_second));
     }
 
-    /// Back to normal: accepts connections, no rule, no limit. What already hangs or fell
-    /// silent stays so. Counts are kept. Returns when connections are accepted.
+    /// Accepts connections again, and removes all rules and limits. Requests and connections that already hang stay
+    /// that way. Counts are kept.
     pub async fn heal(&self) {
         self.shared.rules.clear();
         self.slow(0);
         self.refuse(false).await;
     }
 
-    /// Requests by code since the start or the last [`reset`](Self::reset). One counts when it
-    /// has arrived in full, whatever becomes of it.
+    /// Requests by code since the start or the last [`reset`](Self::reset). Includes those that rules reject or drop.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<i32, u64> {
         let counts = self.shared.journal.counts();
@@ -140,30 +139,30 @@ impl RemotingProxy {
         self.shared.journal.count(&operation(code))
     }
 
-    /// Requests of one code, or of [`ANY`](super::code::ANY), that are not answered yet.
+    /// Requests of one code, or of [`ANY`](super::code::ANY), that have no answer yet.
     #[must_use]
     pub fn in_flight(&self, code: i32) -> u64 {
         self.shared.journal.in_flight(&operation(code))
     }
 
-    /// The last 4,096 requests, oldest first, each body cut at 16 KiB.
+    /// The last 4,096 requests, oldest first. Bodies are cut off after 16 KiB.
     #[must_use]
     pub fn requests(&self) -> Vec<Request> {
         self.shared.journal.requests()
     }
 
-    /// Waits until a code was requested this often in total; false when it wasn't in time.
+    /// Waits until a code was requested this many times in total. Returns false if the time is over first.
     pub async fn wait_for(&self, code: i32, count: u64, limit: Duration) -> bool {
         self.shared.journal.wait_for(&operation(code), count, limit).await
     }
 
-    /// Connections that clients have open now.
+    /// The number of open client connections.
     #[must_use]
     pub fn open_connections(&self) -> u64 {
         self.fronts().map(|front| front.wire.valve.open()).sum()
     }
 
-    /// Sets all counts to 0 and forgets the recorded requests. Rules stay.
+    /// Sets all counts to 0 and removes the recorded requests. Keeps the rules.
     pub fn reset(&self) {
         self.shared.journal.reset();
     }

@@ -6,29 +6,29 @@ use super::code;
 use super::frame::{Fields, Header};
 use crate::faults;
 
-/// One of the servers that the proxy is in front of.
+/// A server behind the proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Server {
     /// The name server.
     Namesrv,
-    /// The broker of this number, the first being 0.
+    /// The broker with this number. The first is 0.
     Broker(usize),
 }
 
-/// A request that passed, or should have.
+/// A request that the proxy received, even if it wasn't forwarded.
 #[derive(Debug, Clone)]
 pub struct Request {
-    /// Whom the client asked.
+    /// The server that the client called.
     pub server: Server,
-    /// What for; a number of [`code`].
+    /// The request code, one of [`code`].
     pub code: i32,
-    /// Whether the client wants no answer.
+    /// Whether the client expects no answer.
     pub is_one_way: bool,
-    /// The header fields; those of `SEND_MESSAGE_V2` have names of one letter.
+    /// The header fields. Those of `SEND_MESSAGE_V2` have names of one letter.
     pub fields: Fields,
-    /// What follows the header; in the journal, cut at 16 KiB.
+    /// The body. Cut off after 16 KiB in [`requests`](super::RemotingProxy::requests).
     pub body: Bytes,
-    /// When it had arrived in full.
+    /// When the request had arrived completely.
     pub at: Instant,
 }
 
@@ -50,13 +50,13 @@ impl Request {
         self.fields.get(name).map(String::as_str)
     }
 
-    /// As it is kept in the journal.
+    /// A copy for the journal.
     pub(super) fn kept(&self) -> Self {
         Self { body: faults::kept(&self.body), ..self.clone() }
     }
 }
 
-/// A code as rules and journal know it.
+/// The name of a code in rules and in the journal.
 pub(super) fn operation(code: i32) -> String {
     if code == code::ANY { faults::ANY.to_owned() } else { code.to_string() }
 }

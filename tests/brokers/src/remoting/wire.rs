@@ -1,4 +1,4 @@
-//! One server's side of the proxy, and the way of a connection's frames.
+//! Forwards the frames of one server's connections and applies the rules.
 
 use std::collections::HashMap;
 use std::io::{Error, ErrorKind, Result};
@@ -21,26 +21,26 @@ use crate::faults::{Gate, InFlight, Journal, Rules, Serve, Valve};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Requests of one connection that may wait for an answer; beyond it the connection ends.
+/// The maximum number of requests on a connection that wait for an answer. The connection closes if there are more.
 const WAITING_LIMIT: usize = 16_384;
 
-/// Frames of one connection that may be held back in each direction; beyond it none is read.
+/// The maximum number of delayed frames per connection and direction. The proxy stops reading if there are more.
 const DELAYED_LIMIT: usize = 1_024;
 
-/// Rules and journal, shared by the servers of a proxy.
+/// Rules and recorded requests, shared by all servers of a proxy.
 #[derive(Debug, Default)]
 pub(super) struct Shared {
     pub(super) rules: Rules<Action, Request>,
     pub(super) journal: Arc<Journal<Request>>,
 }
 
-/// One server's state, shared by its connections.
+/// The state of one server's proxy, shared by its connections.
 #[derive(Debug)]
 pub(super) struct Wire {
     server: Server,
     /// `HOST:PORT`.
     upstream: String,
-    /// Addresses in answers, each in quotes, and what stands in their place.
+    /// Addresses to replace in answers, with their replacements. All are in quotes.
     addresses: Vec<(String, String)>,
     shared: Arc<Shared>,
     pub(super) valve: Arc<Valve>,
@@ -59,8 +59,8 @@ impl Wire {
         Self { server, upstream, addresses, shared, valve: Arc::default() }
     }
 
-    /// The body of an answer with the proxy's addresses. Not decoded: it is JSON with keys that
-    /// are numbers, which no reader of JSON takes.
+    /// Replaces the servers' addresses in the body of an answer. Works on the text, because the body isn't valid JSON:
+    /// some keys are numbers.
     fn readdressed(&self, body: Bytes) -> Bytes {
         let Ok(text) = std::str::from_utf8(&body) else { return body };
         if !self.addresses.iter().any(|(from, _)| text.contains(from)) {
@@ -77,11 +77,11 @@ impl Serve for Wire {
         &self.valve
     }
 
-    /// Each connection has one of its own to the server, and they end together.
+    /// Each client connection has its own connection to the server, and both end together.
     async fn serve(self: Arc<Self>, gate: Gate) {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
         let Ok(Ok(server)) = connecting else { return };
-        // Without it a small frame would wait for the confirmation of the one before it.
+        // Otherwise a small frame would wait until the previous one is acknowledged.
         let _ = server.set_nodelay(true);
         let (from_client, to_client) = split(gate);
         let (from_server, to_server) = server.into_split();
@@ -91,7 +91,7 @@ impl Serve for Wire {
             to_server: Mutex::new(to_server),
             waiting: Lock::default(),
         });
-        // An error of either is a peer that left, or a rule. Neither is used again.
+        // An error means that one side closed its connection, or a rule did. Both end here.
         tokio::select! {
             _ = link.up(from_client) => {}
             _ = link.down(from_server) => {}
@@ -99,7 +99,7 @@ impl Serve for Wire {
     }
 }
 
-/// What becomes of an answer.
+/// The action for the answer to a request.
 enum After {
     Pass,
     Lose,
@@ -113,7 +113,6 @@ struct Waiting {
     _in_flight: Option<InFlight<Request>>,
 }
 
-/// One connection.
 struct Link {
     wire: Arc<Wire>,
     to_client: Mutex<WriteHalf<Gate>>,
@@ -123,9 +122,9 @@ struct Link {
 }
 
 impl Link {
-    /// The client's frames, until it leaves or a rule ends the connection.
+    /// Forwards the client's frames until the client closes the connection or a rule does.
     async fn up(self: &Arc<Self>, mut client: ReadHalf<Gate>) -> Result<()> {
-        // Ends with this: what is held back goes with its connection.
+        // Dropped at the end of this function, so delayed frames end with their connection.
         let mut delayed = JoinSet::new();
         while let Some(frame) = Frame::read(&mut client).await? {
             let header = frame.header()?;
@@ -169,7 +168,7 @@ impl Link {
         }
     }
 
-    /// Remembers what becomes of the answer, if there is to be one.
+    /// Remembers the action for the answer. Does nothing for a one-way request.
     fn expect(
         &self,
         header: &Header,
@@ -204,7 +203,7 @@ impl Link {
         let link = self.clone();
         delayed.spawn(async move {
             sleep(duration).await;
-            // A server that left is seen by those who read from it.
+            // If the server closed the connection, `down` notices it.
             let _ = frame.write(&mut *link.to_server.lock().await).await;
         });
         Ok(())
@@ -218,13 +217,13 @@ impl Link {
         frame.renumbered(opaque)?.write(&mut *server).await
     }
 
-    /// A number that no request waits under; clients count up from 0 or from anywhere.
+    /// A number that no waiting request uses. Clients usually don't use negative numbers.
     fn free_number(&self) -> i32 {
         let waiting = self.waiting();
         (i32::MIN..0).find(|number| !waiting.contains_key(number)).unwrap_or(i32::MIN)
     }
 
-    /// The server's frames, until it leaves or a rule ends the connection.
+    /// Forwards the server's frames until the server closes the connection or a rule does.
     async fn down(self: &Arc<Self>, mut server: OwnedReadHalf) -> Result<()> {
         let mut delayed = JoinSet::new();
         while let Some(frame) = Frame::read(&mut server).await? {
@@ -272,7 +271,7 @@ impl Link {
         let link = self.clone();
         delayed.spawn(async move {
             sleep(duration).await;
-            // A client that left is seen by those who read from it.
+            // If the client closed the connection, `up` notices it.
             let _ = frame.write(&mut *link.to_client.lock().await).await;
             drop(waiting);
         });

@@ -4,17 +4,16 @@ use super::RocketMq;
 use crate::Error;
 use crate::remoting::{Answer, call, code};
 
-/// Readable and writable.
 const READ_WRITE: &str = "6";
 
-/// What a topic takes.
+/// The message type of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TopicKind {
     /// Messages without order.
     Normal,
-    /// Messages in the order of their group.
+    /// Messages are in order within their group.
     Fifo,
-    /// Messages that wait for a time before they are given.
+    /// Messages with a delayed delivery.
     Delay,
 }
 
@@ -29,11 +28,11 @@ impl TopicKind {
 }
 
 impl RocketMq {
-    /// Makes a topic with this many queues on every broker; changes it if it is there. With a
-    /// login the Java client does, which takes a second.
+    /// Creates a topic with this many queues on every broker, or changes an existing one. With a login, this uses the
+    /// Java client and takes a second.
     ///
     /// # Errors
-    /// When a broker does not answer or refuses.
+    /// A broker doesn't answer, or rejects the request.
     pub async fn create_topic(
         &self,
         name: &str,
@@ -62,11 +61,11 @@ impl RocketMq {
         self.tell(code::UPDATE_AND_CREATE_TOPIC, &fields, &[]).await
     }
 
-    /// Makes a consumer group on every broker, one that gives messages in order or not; changes
-    /// it if it is there. With a login the Java client does, which takes a second.
+    /// Creates a consumer group on every broker, or changes an existing one. With a login, this uses the Java client
+    /// and takes a second.
     ///
     /// # Errors
-    /// When a broker does not answer or refuses.
+    /// A broker doesn't answer, or rejects the request.
     pub async fn create_group(&self, name: &str, in_order: bool) -> Result<(), Error> {
         if self.login.is_some() {
             let brokers = self.brokers();

@@ -15,28 +15,27 @@ pub use setup::Setup;
 
 const NAME: &str = "rocketmq";
 
-/// A broker ends its threads one after the other, which takes it 12 to 18 s.
+// A broker needs 12 to 18 s, because it ends its threads one after the other.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A running RocketMQ: a name server and one or two brokers, killed when dropped.
+/// A running RocketMQ: a name server and one or two brokers. Killed when dropped.
 ///
-/// Brokers are numbered from 0; broker N has the name `broker-N`, its cluster the name `test`.
+/// Brokers are numbered from 0. Broker N has the name `broker-N`. The name of the cluster is `test`.
 #[derive(Debug)]
 pub struct RocketMq {
     namesrv: Node,
     brokers: Vec<Node>,
     login: Option<Login>,
-    // After the processes: they end before their files go.
+    // Declared after the processes, so that they end before their files are removed.
     _folder: TempDir,
 }
 
 impl RocketMq {
-    /// Installs it if need be, starts it, and returns when every broker answers and the name
-    /// server gives a route to it.
+    /// Installs RocketMQ if necessary and starts it. Returns when every broker answers and the name server knows it.
     ///
     /// # Errors
-    /// When something to install or run it with is missing, or it does not come up; the error
-    /// says which, and shows the end of the server's output.
+    /// A program that it needs is missing, or a server doesn't start. The error names the program or shows the end of
+    /// the server's output.
     pub async fn start(setup: Setup) -> Result<Self, Error> {
         let jars = install::rocketmq().await?;
         let folder = cache::roomy_directory(NAME)?;
@@ -62,19 +61,19 @@ impl RocketMq {
         Ok(Self { namesrv, brokers, login: setup.login.clone(), _folder: folder })
     }
 
-    /// `127.0.0.1:PORT` of the name server, the same over restarts.
+    /// The address of the name server, `127.0.0.1:PORT`. Stays the same after a restart.
     #[must_use]
     pub fn namesrv(&self) -> String {
         self.namesrv.host()
     }
 
-    /// `127.0.0.1:PORT` of every broker, the same over restarts.
+    /// The addresses of the brokers, each `127.0.0.1:PORT`. They stay the same after a restart.
     #[must_use]
     pub fn brokers(&self) -> Vec<String> {
         self.brokers.iter().map(Node::host).collect()
     }
 
-    /// RocketMQ's own client of these servers, one that may do all.
+    /// RocketMQ's official client for these servers, with all permissions.
     #[must_use]
     pub fn java_client(&self) -> JavaClient {
         let client = JavaClient::new(&self.namesrv());
@@ -84,35 +83,35 @@ impl RocketMq {
         }
     }
 
-    /// The process ids of those that run: the name server's, then the brokers'.
+    /// The process ids of the running servers: first the name server, then the brokers.
     #[must_use]
     pub fn ids(&self) -> Vec<u32> {
         let nodes = std::iter::once(&self.namesrv).chain(&self.brokers);
         nodes.filter_map(Node::id).collect()
     }
 
-    /// Kills a broker with SIGKILL and returns when it is gone. What it confirmed stays.
+    /// Kills a broker with SIGKILL and waits until it has ended. Confirmed messages are kept.
     pub fn kill_broker(&mut self, number: usize) {
         if let Some(broker) = self.brokers.get_mut(number) {
             broker.kill();
         }
     }
 
-    /// Ends a broker with SIGTERM, which takes it 12 to 18 seconds, and returns when it is gone;
-    /// after 60 seconds it is killed.
+    /// Stops a broker with SIGTERM and waits until it has ended, which takes 12 to 18 seconds. Kills it after 60
+    /// seconds.
     ///
     /// # Errors
-    /// When there is no such broker.
+    /// The broker doesn't exist.
     pub async fn stop_broker(&mut self, number: usize) -> Result<(), Error> {
         self.broker(number)?.stop(STOP_TIMEOUT).await;
         Ok(())
     }
 
-    /// Starts a broker again on the same port with the same messages, after a kill if it still
-    /// runs. Returns when it answers and, if the name server runs, a route leads to it.
+    /// Starts a broker again with the same port and messages. Kills it first if it still runs. Returns when it answers
+    /// and, if the name server runs, the name server knows it.
     ///
     /// # Errors
-    /// When there is no such broker, or it does not come up.
+    /// The broker doesn't exist or doesn't start.
     pub async fn restart_broker(&mut self, number: usize) -> Result<(), Error> {
         let namesrv = self.namesrv.is_running().then(|| self.namesrv.host());
         let broker = self.broker(number)?;
@@ -125,17 +124,17 @@ impl RocketMq {
         }
     }
 
-    /// Kills the name server with SIGKILL and returns when it is gone. It keeps nothing:
-    /// brokers go on, and tell the next one of themselves.
+    /// Kills the name server with SIGKILL and waits until it has ended. It stores nothing: the brokers continue, and
+    /// register again after its restart.
     pub fn kill_namesrv(&mut self) {
         self.namesrv.kill();
     }
 
-    /// Starts the name server again on the same port, after a kill if it still runs. Returns
-    /// when the brokers that run told it of themselves, which takes up to ten seconds.
+    /// Starts the name server again on the same port. Kills it first if it still runs. Returns when all running brokers
+    /// have registered, which takes up to ten seconds.
     ///
     /// # Errors
-    /// When it does not come up.
+    /// The name server doesn't start.
     pub async fn restart_namesrv(&mut self) -> Result<(), Error> {
         self.namesrv.kill();
         self.namesrv.spawn()?;

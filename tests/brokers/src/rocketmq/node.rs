@@ -1,4 +1,4 @@
-//! One of the processes: a name server or a broker.
+//! The process of a name server or a broker.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::port::Port;
 use crate::process::{Launch, Process, log_tail};
 use crate::remoting::{call, code};
 
-/// A Java server on a busy machine takes some seconds; this is far beyond.
+// Far longer than a Java server needs on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 const START_POLL: Duration = Duration::from_millis(50);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,7 +19,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Node {
     pub(super) launch: Launch,
     pub(super) port: Port,
-    /// The name of a broker, also of a topic that it brings.
+    /// The broker's name. Each broker also creates a topic with its name.
     pub(super) name: String,
     pub(super) process: Option<Process>,
 }
@@ -46,7 +46,7 @@ impl Node {
         self.process = None;
     }
 
-    /// Asks it to end, and kills it when it did not within the limit.
+    /// Sends SIGTERM, and kills the process if it doesn't end in time.
     pub(super) async fn stop(&mut self, limit: Duration) {
         if let Some(process) = &mut self.process {
             process.terminate(limit).await;
@@ -54,14 +54,14 @@ impl Node {
         self.kill();
     }
 
-    /// Any answer does: with authentication, it is a refusal.
+    /// Accepts any answer, because a broker with authentication rejects this request.
     pub(super) async fn wait_for_answer(&mut self) -> Result<(), Error> {
         let host = self.host();
         let ask = async || call(&host, code::GET_BROKER_RUNTIME_INFO, &[], &[]).await.is_ok();
         self.wait(ask, "no answer").await
     }
 
-    /// Waits until the name server leads to this broker.
+    /// Waits until the name server knows this broker.
     pub(super) async fn wait_for_route(&mut self, namesrv: &str) -> Result<(), Error> {
         let (name, host) = (self.name.clone(), format!("\"{}\"", self.host()));
         let ask = async || {

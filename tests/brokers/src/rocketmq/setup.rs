@@ -14,14 +14,14 @@ const NAMESRV: &str = include_str!("../../rocketmq/namesrv.conf");
 const BROKER: &str = include_str!("../../rocketmq/broker.conf");
 const LOGIN: &str = include_str!("../../rocketmq/login.conf");
 
-/// The quick compiler alone: a test's server lives for seconds. Without TLS, for which a broker
-/// makes keys for three seconds at its start.
+// Only the fast compiler, because a test's server runs for seconds. No TLS, because a broker would spend the first
+// three seconds generating keys.
 const JVM: [&str; 3] =
     ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dtls.server.mode=disabled"];
 const NAMESRV_MEMORY: [&str; 2] = ["-Xms32m", "-Xmx128m"];
 const BROKER_MEMORY: [&str; 3] = ["-Xms64m", "-Xmx384m", "-XX:MaxDirectMemorySize=1g"];
 
-/// What the broker's own script passes.
+/// The same options as in the broker's own script.
 const BROKER_ACCESS: [&str; 5] = [
     "--add-exports=java.base/jdk.internal.ref=ALL-UNNAMED",
     "--add-opens=java.base/java.nio=ALL-UNNAMED",
@@ -30,11 +30,11 @@ const BROKER_ACCESS: [&str; 5] = [
     "--add-opens=java.base/jdk.internal.ref=ALL-UNNAMED",
 ];
 
-/// A broker also listens two below its port.
+/// A broker also listens on the port that is lower by two.
 const SECOND_PORT_BELOW: u16 = 2;
 
-/// How RocketMQ is started. By default: one broker, no authentication, and neither topics nor
-/// groups that come by themselves.
+/// The settings of RocketMQ. By default, there is one broker without authentication, and topics and groups aren't
+/// created automatically.
 #[derive(Debug, Clone, Default)]
 pub struct Setup {
     has_two: bool,
@@ -46,52 +46,52 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Two brokers instead of one, so that a topic can have queues on both.
+    /// Starts two brokers, so that a topic can have queues on both.
     #[must_use]
     pub fn two_brokers(mut self) -> Self {
         self.has_two = true;
         self
     }
 
-    /// A topic comes with the first message for it (`autoCreateTopicEnable`).
+    /// Creates a topic when the first message is sent to it (`autoCreateTopicEnable`).
     #[must_use]
     pub fn auto_create_topics(mut self) -> Self {
         self.makes_topics = true;
         self
     }
 
-    /// A group comes with its first reader (`autoCreateSubscriptionGroup`).
+    /// Creates a consumer group when it first receives (`autoCreateSubscriptionGroup`).
     #[must_use]
     pub fn auto_create_groups(mut self) -> Self {
         self.makes_groups = true;
         self
     }
 
-    /// Brokers take requests alone that are signed with these (`authenticationEnabled`). The name
-    /// server takes all.
+    /// Makes the brokers reject requests that aren't signed with these keys (`authenticationEnabled`). The name server
+    /// accepts all requests.
     #[must_use]
     pub fn login(mut self, access_key: &str, secret_key: &str) -> Self {
         self.login = Some((access_key.to_owned(), secret_key.to_owned()));
         self
     }
 
-    /// A line `name=value` of every broker's configuration, such as `reviveInterval`; it wins
-    /// over those that are there.
+    /// Adds `name=value` to the configuration of every broker, for example `reviveInterval`. Overrides existing
+    /// settings.
     #[must_use]
     pub fn setting(mut self, name: &str, value: &str) -> Self {
         self.settings.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// A property `-Dname=value` of every process, such as `tls.server.mode`, which has to let the
-    /// tests speak without TLS, too; it wins over those that are there.
+    /// Adds the Java property `-Dname=value` to every process. Overrides existing properties. If you set
+    /// `tls.server.mode`, it must still allow connections without TLS, because the tests use them.
     #[must_use]
     pub fn property(mut self, name: &str, value: &str) -> Self {
         self.properties.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// Whoever speaks TLS must show this certificate, and is shown it. The tests themselves speak without.
+    /// Requires this certificate from clients that use TLS, and also uses it for the servers. The tests don't use TLS.
     #[must_use]
     pub fn mutual_tls(self, certificate: &Certificate) -> Self {
         let Certificate { certificate, key } = certificate;
@@ -162,10 +162,10 @@ impl Setup {
 
     fn common(&self, jars: &Path, folder: &Path) -> Vec<OsString> {
         let mut arguments: Vec<OsString> = JVM.iter().map(Into::into).collect();
-        // Where they would write logs, and look for what an installation from an archive has.
+        // The servers write logs to the first folder, and search the second for the files of a normal installation.
         arguments.push(format!("-Duser.home={}", folder.display()).into());
         arguments.push(format!("-Drocketmq.home.dir={}", folder.display()).into());
-        // Each start unpacks a library of 12 MB there, and whoever is killed leaves it.
+        // Each start unpacks a library of 12 MB here, and a killed process doesn't remove it.
         arguments.push(format!("-Djava.io.tmpdir={}", folder.display()).into());
         arguments
             .extend(self.properties.iter().map(|(name, value)| format!("-D{name}={value}").into()));

@@ -1,4 +1,4 @@
-//! The emulator that tests share, and a gRPC client as small as it gets: messages are written and read by hand.
+//! The emulator that tests share, and a minimal gRPC client that encodes and decodes messages without a library.
 
 #![allow(dead_code)]
 
@@ -17,17 +17,17 @@ use tokio::net::TcpStream;
 use tokio::sync::{OnceCell, mpsc};
 use tokio::time::timeout;
 
-/// Far longer than anything here takes.
+// Far longer than any step of these tests takes.
 pub(crate) const PLENTY: Duration = Duration::from_secs(20);
 
-/// One for all tests of a file; it ends with their process.
+/// One emulator for all tests of a file. It ends with their process.
 static SHARED: OnceCell<PubsubEmulator> = OnceCell::const_new();
 
 pub(crate) async fn emulator() -> &'static PubsubEmulator {
     SHARED.get_or_init(async || PubsubEmulator::start().await.unwrap()).await
 }
 
-/// A field of a protobuf message: its number and what it holds.
+/// Encodes a protobuf field with a text, bytes or a message.
 pub(crate) fn text(number: u8, value: &[u8]) -> Vec<u8> {
     let length = u8::try_from(value.len()).unwrap();
     assert!(length < 128, "one byte is enough for the lengths of these tests");
@@ -39,7 +39,7 @@ pub(crate) fn small(number: u8, value: u8) -> Vec<u8> {
     vec![number << 3, value]
 }
 
-/// The values of a field, of a message that has lengths and small numbers alone.
+/// The values of a field. Supports only messages that contain texts, bytes, messages and integers.
 pub(crate) fn values(mut message: &[u8], number: u8) -> Vec<&[u8]> {
     let mut found = Vec::new();
     while let [key, rest @ ..] = message {
@@ -69,7 +69,7 @@ fn framed(message: &[u8]) -> Bytes {
     [&[0], &length[..], message].concat().into()
 }
 
-/// A request whose messages come as they are sent.
+/// A request body that sends messages as they arrive in the channel.
 pub(crate) struct Outgoing(mpsc::Receiver<Bytes>);
 
 impl Body for Outgoing {
@@ -84,7 +84,7 @@ impl Body for Outgoing {
     }
 }
 
-/// The answer of a unary call: its status and its message, of which there is none on an error.
+/// The answer of a unary call. The message is empty after an error.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) status: u32,
@@ -92,7 +92,6 @@ pub(crate) struct Reply {
     pub(crate) message: Vec<u8>,
 }
 
-/// One connection.
 pub(crate) struct Client(SendRequest<Outgoing>);
 
 impl Client {
@@ -111,7 +110,7 @@ impl Client {
         self.call_within(method, message, None).await
     }
 
-    /// With a limit that the server is told; such as `1500m`, in milliseconds.
+    /// Sends a timeout to the server, such as `1500m` for 1,500 milliseconds.
     pub(crate) async fn call_within(
         &mut self,
         method: &str,
@@ -132,7 +131,7 @@ impl Client {
         timeout(PLENTY, exchange).await.unwrap()
     }
 
-    /// A stream that begins with this message.
+    /// Opens a stream and sends its first message.
     pub(crate) async fn stream(&mut self, method: &str, first: &[u8]) -> Stream {
         let (sender, response) = self.begin(method, None);
         sender.send(framed(first)).await.unwrap();
@@ -164,7 +163,7 @@ fn status(headers: &HeaderMap) -> (u32, String) {
     (text("grpc-status").parse().unwrap(), text("grpc-message").to_owned())
 }
 
-/// What a stream brings next.
+/// The next event of a stream.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     Message(Vec<u8>),
@@ -175,7 +174,7 @@ pub(crate) enum Next {
 
 type Head = Pin<Box<dyn Future<Output = hyper::Result<Response<Incoming>>> + Send>>;
 
-/// An open stream; cancelled when dropped.
+/// An open stream. Cancelled when dropped.
 pub(crate) struct Stream {
     sender: Option<mpsc::Sender<Bytes>>,
     head: Option<Head>,
@@ -196,7 +195,7 @@ impl Stream {
         timeout(PLENTY, self.next_frame()).await.unwrap()
     }
 
-    /// Cancel-safe: a head that has not come is awaited again.
+    /// Cancel-safe: if the headers haven't arrived yet, the next call continues to wait for them.
     pub(crate) async fn next_frame(&mut self) -> Next {
         loop {
             if let Some(head) = &mut self.head {

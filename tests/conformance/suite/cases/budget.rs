@@ -1,4 +1,4 @@
-//! C-4, C-5: the budget.
+//! C-4, C-5: the delivery limit.
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
@@ -20,7 +20,7 @@ pub(super) const CASES: &[Case] = &[
     case!("C-5", "unlimited", unlimited, "−1 never consults the budget"),
     case!(
         "C-5",
-        "at once",
+        "immediately",
         at_once,
         "1, 0 and −5 reject on the first deferral, without a requeue call"
     ),
@@ -41,7 +41,7 @@ async fn spend(bench: &Bench, budget: u32) -> Result<()> {
     handled_within(&host, "m", usize::try_from(budget)?)?;
     let copy = channel.copy(Place::DeadLetter).await?;
     let reason = metadata(&copy, names::REJECTION_REASON);
-    same("the reason", reason, Reason::DeliveryError.on_the_wire())?;
+    same("the reason", reason, Reason::DeliveryError.wire_name())?;
     let why = metadata(&copy, names::REJECTION_MESSAGE);
     let fired = if is_exact(&host) {
         format!("delivery {budget} of {budget} was deferred")
@@ -62,7 +62,7 @@ async fn unlimited(bench: Bench) -> Result<Shown> {
     if is_exact(&host) {
         same("calls", host.calls.len(), 9)?;
     }
-    same("routed", host.notes.count("Routed"), 0)?;
+    same("routed", host.notes.count("CopyPublished"), 0)?;
     same("copies", channel.depth(Place::DeadLetter).await?, 0)?;
     Ok(Present)
 }

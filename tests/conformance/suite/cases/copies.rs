@@ -1,4 +1,4 @@
-//! C-7: rejected copies, and what looks like one.
+//! C-7: rejected copies, and messages that look like one.
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::copy::names;
@@ -32,7 +32,7 @@ pub(super) const CASES: &[Case] = &[
     case!("C-7", "foreign", foreign, "a foreign client finds the metadata, plain or packed"),
 ];
 
-/// A copy at the dead-letter destination, stamped with one delivery.
+/// Creates a rejected copy with a delivery count of 1 at the dead-letter destination.
 async fn copied(channel: &Channel) -> Result<()> {
     let host = channel.host(Setup::budget(1)).await?;
     channel.send("m", defer()).await?;
@@ -59,7 +59,7 @@ async fn kept(bench: Bench) -> Result<Shown> {
     let counts = reader.calls.counts("m");
     ensure!(counts.iter().all(|count| *count == 1), "the stamped count is 1, saw {counts:?}");
     let own: Vec<u32> =
-        reader.tap.deliveries().iter().map(|delivery| delivery.counted.count().0).collect();
+        reader.tap.deliveries().iter().map(|delivery| delivery.broker_count.count().0).collect();
     rising(&own)?;
     Ok(Present)
 }
@@ -79,7 +79,7 @@ async fn put_back(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// Plain, and packed in the attribute that copies on SQS have.
+/// Tests the metadata as plain headers, and packed in one attribute as on SQS.
 async fn elsewhere(bench: Bench) -> Result<Shown> {
     let channel = bench.channel().await?;
     let host = channel.host(Setup::default()).await?;
@@ -127,7 +127,7 @@ async fn foreign(bench: Bench) -> Result<Shown> {
     let channel = bench.channel().await?;
     copied(&channel).await?;
     let Some(seen) = bench.rig().foreign(&channel.queue(Place::DeadLetter)).await? else {
-        // No other client can open it: the queue is read as an ordinary source, and nothing is hidden there.
+        // No other client can open this queue. Read as an ordinary source, it shows the metadata as headers.
         let reader = channel.host(Setup { budget: -1, ..reading(-1) }).await?;
         reader.called("m", 2).await?;
         reader.stop().await?;

@@ -1,4 +1,4 @@
-//! C-1, C-2, C-3, C-8: the broker counts, and the host passes the number on.
+//! C-1, C-2, C-3, C-8: the broker counts deliveries, and the host passes the count on.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::Counter;
-use pumphouse_contract::{Budget, Counted};
+use pumphouse_contract::{BrokerCount, Budget};
 use tracing::Level;
 
 use super::rejecting::ROUTED;
@@ -62,7 +62,7 @@ async fn release(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// The settlements go no further than the pump, so that the lease alone brings the message back.
+/// The source never sees the settlements, so the message comes back only because its lease expires.
 async fn lapse(bench: Bench) -> Result<Shown> {
     let channel = bench.brief_channel().await?;
     let host = channel.host(Setup { short_lease: true, ..Setup::default() }).await?;
@@ -72,7 +72,7 @@ async fn lapse(bench: Bench) -> Result<Shown> {
     } else {
         channel.send("m", ack()).await?;
     }
-    // One lapse is enough where it takes long.
+    // Test a single expiry if leases are long.
     let brief = bench.configuration().shortest_lease() <= Duration::from_secs(10);
     host.called("m", if brief { 3 } else { 2 }).await?;
     if let Some((calls, operations)) = bench.rig().calls().zip(bench.rig().operations()) {
@@ -141,7 +141,7 @@ async fn first(bench: Bench) -> Result<Shown> {
     }
     host.stop().await?;
     for tag in &tags {
-        // A count above 0 here would be a receive whose answer was lost: reported, and never tried again.
+        // A higher count would mean that the answer to an earlier receive was lost.
         same(&format!("counts of {tag}"), host.calls.counts(tag), vec![0])?;
     }
     Ok(Present)
@@ -173,8 +173,8 @@ async fn nth(bench: Bench) -> Result<Shown> {
     }
     for delivery in host.tap.deliveries() {
         let honest = match host.capabilities().counter {
-            Counter::Exact => matches!(delivery.counted, Counted::Exact(_)),
-            Counter::Approximate => matches!(delivery.counted, Counted::AtLeast(_)),
+            Counter::Exact => matches!(delivery.broker_count, BrokerCount::Exact(_)),
+            Counter::Approximate => matches!(delivery.broker_count, BrokerCount::Approximate(_)),
         };
         ensure!(honest, "the type of the count is not the class that is claimed: {delivery:?}");
     }
@@ -198,8 +198,8 @@ async fn advances(bench: Bench) -> Result<Shown> {
     Ok(Absent)
 }
 
-/// A subscription without a dead-letter policy: every delivery presents 0, a budget above 1 is not reached, and the
-/// window still is.
+/// Without a dead-letter policy, Pub/Sub reports 0 for every delivery. A delivery limit above 1 has no effect then, but
+/// the retry window still does.
 async fn stands_still(bench: &Bench) -> Result<Shown> {
     let wants = Wants { uncounted: true, ..Wants::default() };
     let channel = bench.channel_with(wants).await?;
@@ -228,7 +228,7 @@ async fn stands_still(bench: &Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// A budget of 1 is kept also where nothing counts (C-5).
+/// A delivery limit of 1 works even without a delivery count (C-5).
 async fn at_once_all_the_same(channel: &Channel) -> Result<()> {
     let host = channel.host(Setup::budget(1)).await?;
     channel.send("once", defer()).await?;

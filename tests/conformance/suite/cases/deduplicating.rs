@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tracing::Level;
 
 use super::{Case, Present, Shown, ack, case};
-use crate::bench::{Bench, Channel, same};
+use crate::bench::{Bench, Channel, same, until};
 use crate::host::{Host, Setup};
 use crate::rows::Place;
 
@@ -22,7 +22,7 @@ pub(super) const CASES: &[Case] = &[
         "S-5",
         "duplicate",
         duplicate,
-        "a duplicate by its key is acknowledged without a call, also at C-17's count"
+        "a duplicate by its key is acknowledged without a call, also at any count"
     ),
     case!(
         "S-5",
@@ -34,12 +34,13 @@ pub(super) const CASES: &[Case] = &[
         "S-5",
         "before the mark",
         before_the_mark,
-        "a crash before the mark handles again; a store that fails never acknowledges"
+        "a crash before the mark handles again; while the store fails, nothing is acknowledged"
     ),
     case!("S-5", "no key", no_key, "a message without the header is known by its id"),
 ];
 
-/// A store on disk, and the directory that it is in.
+const STATE_FAILED: &str = "state store failed; receiving stops until it works";
+
 struct Store {
     state: Arc<Unsteady>,
     _directory: TempDir,
@@ -60,7 +61,7 @@ impl Store {
     }
 }
 
-/// The real store, whose commits fail as often as a case says.
+/// The real store, with commits that fail `failing` times.
 struct Unsteady {
     inner: SqliteState,
     failing: AtomicUsize,
@@ -82,6 +83,22 @@ impl State for Unsteady {
             return Box::pin(std::future::ready(Err(error)));
         }
         self.inner.commit(commit)
+    }
+
+    fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
+        self.inner.unfinished_calls(key)
+    }
+
+    fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
+        self.inner.call_began(key)
+    }
+
+    fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
+        self.inner.call_ended(key)
+    }
+
+    fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
+        self.inner.check()
     }
 }
 
@@ -132,17 +149,20 @@ async fn before_the_ack(bench: Bench) -> Result<Shown> {
 }
 
 async fn before_the_mark(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
+    let channel = bench.brief_channel().await?;
     let store = Store::open(&bench)?;
-    store.state.failing.store(2, Ordering::SeqCst);
-    let host = channel.host(store.setup(-1)).await?;
+    store.state.failing.store(usize::MAX, Ordering::SeqCst);
+    let first = channel.host(Setup { short_lease: true, ..store.setup(-1) }).await?;
     send(&channel, "m", Some("k")).await?;
-    host.called("m", 3).await?;
-    gone(&channel, &host).await?;
-    same("calls", host.calls.counts("m").len(), 3)?;
-    same("releases", host.tap.releases("m").len(), 2)?;
-    let text = "deduplication failed; the message is not acknowledged";
-    same("errors", host.lines(Level::ERROR, text).len(), 2)?;
+    first.acked("m").await?;
+    until("the failure is logged", || !first.lines(Level::ERROR, STATE_FAILED).is_empty()).await?;
+    same("messages at the source", channel.depth(Place::Source).await?, 1)?;
+    first.abandon().await;
+    store.state.failing.store(2, Ordering::SeqCst);
+    let second = channel.host(store.setup(-1)).await?;
+    second.acked("m").await?;
+    gone(&channel, &second).await?;
+    same("calls while the store recovers", second.calls.len(), 1)?;
     store.state.inner.close().await;
     Ok(Present)
 }

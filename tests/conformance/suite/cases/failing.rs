@@ -1,4 +1,4 @@
-//! C-9, C-13, C-14, C-15: publishes, removals and releases that fail, and the broker's own limit.
+//! C-9, C-13, C-14, C-15: failed publishes, removals and releases, and the broker's own delivery limit.
 
 use std::time::Duration;
 
@@ -68,10 +68,10 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-pub(super) const NOT_ROUTED: &str = "rejected message could not be routed and stays at its source";
+pub(super) const NOT_ROUTED: &str = "rejected copy not published; the message stays at its source";
 pub(super) const UNSETTLED: &str = "settlement failed; the message may be handled again";
 
-/// The lines of a host at error with that text, each naming the message.
+/// Returns the host's errors with this text, and checks that each names the message.
 fn errors(host: &Host, text: &str, tag: &str) -> Result<Vec<Line>> {
     let lines = host.lines(Level::ERROR, text);
     let call = host.calls.of(tag).into_iter().next().context("the message was never handled")?;
@@ -102,11 +102,11 @@ async fn unknown_outcome(bench: Bench) -> Result<Shown> {
     let host = channel.host(Setup::budget(1)).await?;
     host.publishes_unconfirmed(Place::DeadLetter, 1);
     channel.send("m", defer()).await?;
-    host.noted("Routed", 1).await?;
+    host.noted("CopyPublished", 1).await?;
     channel.holds(Place::Source, 0).await?;
     host.stop().await?;
     same("errors", errors(&host, NOT_ROUTED, "m")?.len(), 1)?;
-    // Where the destination deduplicates, the second copy is the first one.
+    // A destination that deduplicates drops the second copy.
     let copies = if bench.configuration().deduplicates() { 1 } else { 2 };
     channel.copies(Place::DeadLetter, copies).await?;
     Ok(Present)
@@ -188,7 +188,7 @@ async fn native_ends_it(bench: Bench) -> Result<Shown> {
     let channel = bench.channel_with(Wants { native: Some(5), ..Wants::default() }).await?;
     let setup = Setup { dead_letter: Some(Place::Missing), ..Setup::budget(3) };
     if !bench.configuration().has_native_limit() {
-        return guard_ends_the_calls(&bench, &channel, setup).await;
+        return calls_go_on(&bench, &channel, setup).await;
     }
     let host = channel.host(setup).await?;
     channel.send("m", defer()).await?;
@@ -206,7 +206,7 @@ async fn native_ends_it(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// A server that fails to move a message which is beyond its limit: the calls end, the message stays where it is.
+/// The server fails to move a message that exceeds its limit. The calls stop, and the message stays at the source.
 async fn ends_unmoved(channel: &Channel, host: &Host) -> Result<Shown> {
     host.called("m", 4).await?;
     sleep(Duration::from_secs(3)).await;
@@ -227,18 +227,13 @@ async fn without_metadata(channel: &Channel) -> Result<()> {
     same("metadata on what the broker moved", named, None)
 }
 
-/// Without a limit of the broker's own the calls end at C-17's count, and the message waits for its destination.
-async fn guard_ends_the_calls(bench: &Bench, channel: &Channel, setup: Setup) -> Result<Shown> {
+/// Without a native limit, the message keeps coming back until its destination exists.
+async fn calls_go_on(bench: &Bench, channel: &Channel, setup: Setup) -> Result<Shown> {
     let host = channel.host(setup.with_backoff(Duration::from_millis(20))).await?;
     channel.send("m", defer()).await?;
-    until("it came twice more without a call", || {
-        host.lines(Level::ERROR, NOT_ROUTED).len() >= 6 && host.notes.count("Turned") >= 2
-    })
-    .await?;
-    handled_within(&host, "m", 6)?;
-    let counts = host.calls.counts("m");
-    rising(&counts)?;
-    ensure!(counts.len() > 3, "expected calls beyond the budget of 3, saw {counts:?}");
+    host.called("m", 7).await?;
+    ensure!(!errors(&host, NOT_ROUTED, "m")?.is_empty(), "no error was logged");
+    rising(&host.calls.counts("m"))?;
     let moved = bench.rig().moved(&channel.names).await?;
     same("whether the broker moved it after the group's retry maximum", moved, false)?;
     same("messages at the source", channel.depth(Place::Source).await?, 1)?;
@@ -247,7 +242,7 @@ async fn guard_ends_the_calls(bench: &Bench, channel: &Channel, setup: Setup) ->
     host.stop().await?;
     let copy = channel.copy(Place::Missing).await?;
     let why = metadata(&copy, names::REJECTION_MESSAGE);
-    ensure!(why.contains("not handed to the handler"), "the text is {why:?}");
+    ensure!(why.contains("max_deliveries reached"), "the text is {why:?}");
     Ok(Absent)
 }
 
@@ -265,7 +260,7 @@ async fn effective_limit(bench: Bench) -> Result<Shown> {
     } else {
         host.called("m", 3).await?;
     }
-    // Time for deliveries that should not be.
+    // Leave time for unexpected deliveries.
     sleep(Duration::from_secs(if moves { 2 } else { 5 })).await;
     host.stop().await?;
     let calls = host.calls.len();
@@ -284,7 +279,7 @@ async fn effective_limit(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// The broker keeps no limit: a budget beyond the group's own retry maximum is spent to its end.
+/// RocketMQ doesn't apply the group's retry maximum, so the host can use a higher delivery limit completely.
 async fn budget_alone(bench: &Bench, channel: &Channel, host: &Host, limit: u32) -> Result<Shown> {
     channel.holds(Place::DeadLetter, 1).await?;
     channel.holds(Place::Source, 0).await?;

@@ -1,4 +1,4 @@
-//! F-1 to F-7: the rules over the facts that a configuration and its transport give.
+//! F-1 to F-7: the checks of a configuration together with the settings that its broker reports.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// A sound subscription over the queues of a channel: what the transport says, and what is configured.
+/// Describes a valid subscription to the channel's queues, with the settings that the broker reports.
 pub(crate) async fn facts(channel: &Channel) -> Result<SubscriptionFacts> {
     let found = channel.facts().await?;
     let address = |place| channel.bench.rig().address(&channel.queue(place));
@@ -67,7 +67,7 @@ pub(crate) async fn facts(channel: &Channel) -> Result<SubscriptionFacts> {
     })
 }
 
-/// The one finding of these subscriptions; it must be of that rule, and say all of this.
+/// Checks that there is exactly one finding, with this rule and these texts.
 fn only(subscriptions: &[SubscriptionFacts], rule: Rule, says: &[&str]) -> Result<Finding> {
     let mut found = review(subscriptions);
     same(&format!("findings {found:?}"), found.len(), 1)?;
@@ -183,7 +183,7 @@ async fn circles(bench: Bench) -> Result<Shown> {
     let sound = sound(&bench).await?;
     let to_itself = SubscriptionFacts {
         dead_letter: Some(sound.source.clone()),
-        // A larger budget could not be enforced there, which would be a second finding.
+        // A higher limit would cause a second finding, because it can't be enforced for rejected copies (F-3).
         budget: Budget::Deliveries(1),
         ..sound.clone()
     };

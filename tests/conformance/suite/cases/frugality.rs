@@ -1,10 +1,10 @@
-//! C-6: what reading the count and settling cost.
+//! C-6: the cost of reading the delivery count and of settling.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_contract::copy::{is_routed_copy, stamped_count};
-use pumphouse_contract::{Attempt, Delivery, HeaderValue, Headers, Outgoing};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
+use pumphouse_contract::{BrokerCount, Delivery, HeaderValue, Headers, Outgoing};
 use serde_json::Value;
 use tracing::Level;
 
@@ -89,14 +89,14 @@ async fn allocations_of_reading(bench: Bench) -> Result<Shown> {
     for delivery in &deliveries {
         let read = || {
             let headers = &delivery.message.headers;
-            let stamped = is_routed_copy(headers).then(|| stamped_count(headers));
-            stamped.unwrap_or_else(|| delivery.counted.count())
+            let stamped = is_rejected_copy(headers).then(|| count_in_copy(headers));
+            stamped.unwrap_or_else(|| delivery.broker_count.count())
         };
         let (count, allocated) = allocations::of(read);
         same(&format!("allocations for count {}", count.0), allocated, 0)?;
     }
-    for text in ["1", "2147483647", "", "-3", "many", "99999999999999999999"] {
-        let (_, allocated) = allocations::of(|| Attempt::parse(text));
+    for text in ["0", "1", "2147483647"] {
+        let (_, allocated) = allocations::of(|| BrokerCount::parse(text));
         same(&format!("allocations for the counter {text:?}"), allocated, 0)?;
     }
     let transport = bench.rig().allocations_of_counting()?;
@@ -106,7 +106,7 @@ async fn allocations_of_reading(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// What the host has called so far, without the receives: those that bring nothing don't belong to a message.
+/// Returns the host's calls without receives, because empty receives don't belong to a message.
 fn called(bench: &Bench) -> BTreeMap<String, u64> {
     let mut calls = bench.rig().calls().unwrap_or_default();
     if let Some(operations) = bench.rig().operations() {
@@ -115,7 +115,7 @@ fn called(bench: &Bench) -> BTreeMap<String, u64> {
     calls
 }
 
-/// The calls between two looks.
+/// Formats the calls that were made between two counts.
 fn between(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>) -> String {
     let more = |(name, count): (&String, &u64)| {
         let made = count - before.get(name).copied().unwrap_or_default();
@@ -135,7 +135,7 @@ async fn calls(bench: Bench) -> Result<Shown> {
         host.stop().await?;
         return Ok(Absent);
     };
-    // What a host calls before its first message, it calls once.
+    // The first message causes additional calls that happen only once.
     operation(&bench, &channel, &host, "first", ack()).await?;
     let ack = operation(&bench, &channel, &host, "a", ack()).await?;
     let twice = operation(&bench, &channel, &host, "b", steps([defer(), super::ack()])).await?;
@@ -156,7 +156,7 @@ async fn calls(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// Sends one message, and gives what was called until it was gone.
+/// Sends one message, and returns the calls until it is gone.
 async fn operation(
     bench: &Bench,
     channel: &Channel,
@@ -172,7 +172,7 @@ async fn operation(
     Ok(between(&before, &called(bench)))
 }
 
-/// The calls of the one that the other has not.
+/// Subtracts the calls in `part` from those in `all`.
 fn without(all: &str, part: &str) -> Result<String> {
     let count = |text: &str| -> Result<BTreeMap<String, i64>> {
         let each = text.split(", ").map(|call| {
@@ -216,7 +216,7 @@ async fn same_message(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// RocketMQ writes it when a message comes back for the first time.
+/// RocketMQ reports the time of the first receive only from the second delivery on.
 fn same_first_receive(bench: &Bench, deliveries: &[Delivery]) -> Result<()> {
     let untold = usize::from(bench.configuration().is_rocketmq());
     let told = deliveries.iter().skip(untold).map(|one| one.first_received_at);

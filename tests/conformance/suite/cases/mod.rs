@@ -1,5 +1,5 @@
-//! The cases, by rule. Each runs for every configuration, in both variants, against each of its servers; none can
-//! be chosen away: where a row lacks what a case is about, the case shows that it lacks it.
+//! The cases, by rule. Each runs for every configuration, in both variants, against each of its servers. If a
+//! configuration lacks the feature that a case tests, the case checks the behaviour without it.
 
 mod budget;
 mod carrying;
@@ -25,36 +25,36 @@ use serde_json::{Value, json};
 use crate::bench::{Bench, same};
 use crate::host::Host;
 
-/// What a trial showed.
+/// The result of a successful trial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Shown {
-    /// That the rule holds.
+    /// The configuration follows the rule.
     Present,
-    /// That the row lacks what the rule is about, and what holds instead.
+    /// The configuration lacks the feature, and behaves as documented without it.
     Absent,
 }
 
 pub(crate) use Shown::{Absent, Present};
 
-/// One thing that a rule says.
+/// A test of one statement of a rule.
 #[derive(Clone, Copy)]
 pub(crate) struct Case {
     pub(crate) rule: &'static str,
-    /// Tells the cases of a rule apart.
+    /// Distinguishes the cases of a rule.
     pub(crate) name: &'static str,
-    /// What is shown, for the table.
+    /// The statement, for the table.
     pub(crate) says: &'static str,
     pub(crate) run: fn(Bench) -> BoxFuture<'static, Result<Shown>>,
 }
 
 impl Case {
-    /// Letter and number of its rule.
+    /// The letter and the number of the rule, for sorting.
     fn place(&self) -> (&'static str, u32) {
         let (letter, number) = self.rule.split_once('-').unwrap_or((self.rule, ""));
         (letter, number.parse().unwrap_or_default())
     }
 
-    /// The name of its trials.
+    /// The first part of the names of the case's trials.
     pub(crate) fn title(&self) -> String {
         if self.name.is_empty() {
             return self.rule.to_owned();
@@ -75,7 +75,7 @@ macro_rules! case {
 }
 pub(crate) use case;
 
-/// Every case, in the order of the rules.
+/// Returns all cases, sorted by rule.
 pub(crate) fn all() -> Vec<Case> {
     let mut all = [
         budget::CASES,
@@ -114,12 +114,12 @@ fn reject(reason: &str) -> Value {
     json!({ "do": "reject", "reason": reason, "text": "told to" })
 }
 
-/// One step for each count; the last one from then on.
+/// Does one step per delivery count, and repeats the last one.
 fn steps(steps: impl IntoIterator<Item = Value>) -> Value {
     json!({ "do": "sequence", "steps": steps.into_iter().collect::<Vec<_>>() })
 }
 
-/// Defers at the counts below `times`, then acknowledges.
+/// Defers while the count is below `times`, then acknowledges.
 fn defers(times: usize) -> Value {
     steps(std::iter::repeat_n(defer(), times).chain([ack()]))
 }
@@ -128,14 +128,14 @@ fn is_exact(host: &Host) -> bool {
     host.capabilities().counter == Counter::Exact
 }
 
-/// Counts of one message in the order of its calls: each above the one before (C-1).
+/// Checks that each delivery count of a message is higher than the one before (C-1).
 fn rising(counts: &[u32]) -> Result<()> {
     let up = counts.is_sorted_by(|one, next| one < next);
     anyhow::ensure!(up, "counts must go up from delivery to delivery, saw {counts:?}");
     Ok(())
 }
 
-/// How often a message was handled: `times` where the counter is exact, else from 1 to `times` (C-4).
+/// Checks the number of calls for a message: exactly `times` if the counter is exact, otherwise 1 to `times` (C-4).
 fn handled_within(host: &Host, tag: &str, times: usize) -> Result<()> {
     let calls = host.calls.counts(tag);
     if is_exact(host) {
@@ -146,7 +146,6 @@ fn handled_within(host: &Host, tag: &str, times: usize) -> Result<()> {
     Ok(())
 }
 
-/// A piece of a copy's metadata.
 fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {
     copy.message.headers.text(name).unwrap_or_default()
 }

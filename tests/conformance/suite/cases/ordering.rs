@@ -1,4 +1,4 @@
-//! S-6: order within a key, over redeliveries.
+//! S-6: order within a key, including redeliveries.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub(super) const CASES: &[Case] = &[
     case!("S-6", "others go on", others_go_on, "a deferred head stops its own key alone"),
 ];
 
-/// Three keys of four messages; each third message is deferred once, each fourth twice.
+/// Sends four messages for each of three keys. Half of them are deferred once or twice.
 async fn keeps_order(bench: Bench) -> Result<Shown> {
     let channel = bench.channel().await?;
     let host = channel.host(Setup::default()).await?;
@@ -50,7 +50,7 @@ async fn keeps_order(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// Every call of a key began after the one before had ended, and none went back.
+/// Checks that the calls of a key ran one after another and in the order of the messages.
 fn in_order(host: &Host, key: &str) -> Result<()> {
     let mut calls = host.calls.all();
     calls.retain(|call| call.tag.starts_with(key));
@@ -61,12 +61,12 @@ fn in_order(host: &Host, key: &str) -> Result<()> {
     };
     ensure!(
         calls.iter().zip(calls.iter().skip(1)).all(after),
-        "two of {key} ran at once: {seen:?}"
+        "two of {key} ran concurrently: {seen:?}"
     );
     Ok(())
 }
 
-/// A deferred message holds up nobody.
+/// A deferred message doesn't block others with the same key.
 async fn unordered(bench: &Bench) -> Result<Shown> {
     let channel = bench.channel().await?;
     let host = channel.host(Setup::default()).await?;

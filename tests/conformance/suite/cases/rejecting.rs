@@ -1,4 +1,4 @@
-//! C-10, C-12: where a rejected message goes.
+//! C-10, C-12: the destinations of rejected messages.
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
@@ -36,8 +36,8 @@ pub(super) const CASES: &[Case] = &[
 const REASONS: [(&str, &str); 3] =
     [("unacceptable", "Unacceptable"), ("delivery-error", "DeliveryError"), ("none", "None")];
 
-pub(super) const ROUTED: &str = "rejected message routed";
-const DISCARDED: &str = "rejected message has no destination and is removed";
+pub(super) const ROUTED: &str = "message rejected";
+const DISCARDED: &str = "rejected message discarded; no destination is configured";
 
 async fn routing(bench: Bench) -> Result<Shown> {
     let (dead, invalid) = (Some(Place::DeadLetter), Some(Place::Invalid));
@@ -46,7 +46,7 @@ async fn routing(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// Sends a message for each reason, and looks at what is where.
+/// Sends a message for each rejection reason, and checks where the copies arrive.
 async fn route(bench: &Bench, dead: Option<Place>, invalid: Option<Place>) -> Result<()> {
     let channel = bench.channel().await?;
     let setup = Setup { dead_letter: dead, invalid_message: invalid, ..Setup::budget(5) };
@@ -76,7 +76,7 @@ fn copy_id(copy: &pumphouse_contract::Delivery) -> &str {
     metadata(copy, names::ORIGINAL_MESSAGE_ID)
 }
 
-/// One line at info for a message that was routed: id, reason, destination, count.
+/// Checks that the host logged one line at info for a rejected message, with its destination, count and reason.
 fn one_line(host: &Host, id: &str, destination: &str) -> Result<()> {
     let mut lines = host.lines(Level::INFO, ROUTED);
     lines.retain(|line| line.field("message_id") == id);
@@ -87,7 +87,7 @@ fn one_line(host: &Host, id: &str, destination: &str) -> Result<()> {
     same("a reason", line.has("reason"), true)
 }
 
-/// Sends a message for each reason, and waits until all are gone.
+/// Sends a message for each rejection reason, and waits until the source is empty.
 async fn reject_each(channel: &Channel, host: &Host) -> Result<()> {
     for (reason, _) in REASONS {
         channel.send(reason, reject(reason)).await?;

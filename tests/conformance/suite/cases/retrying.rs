@@ -1,4 +1,4 @@
-//! S-2, S-3, S-4: backoff, delays, the window, and the three failures.
+//! S-2, S-3, S-4: backoff, delays, the retry window, and the three kinds of failure.
 
 use std::time::{Duration, Instant};
 
@@ -44,7 +44,7 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// The time between a message's calls.
+/// Returns the pauses between a message's calls.
 fn gaps(host: &Host, tag: &str) -> Vec<Duration> {
     let calls = host.calls.of(tag);
     let ended = |at: usize| -> Option<Instant> { Some(calls.get(at)?.ended.as_ref()?.0) };
@@ -53,7 +53,7 @@ fn gaps(host: &Host, tag: &str) -> Vec<Duration> {
 }
 
 fn not_shorter(gaps: &[Duration], delays: &[Duration]) -> Result<()> {
-    // Brokers measure with clocks of their own.
+    // The broker's clock can differ slightly.
     let early = Duration::from_millis(250);
     let kept = gaps.iter().zip(delays).all(|(gap, delay)| *gap + early >= *delay);
     ensure!(kept && gaps.len() == delays.len(), "expected delays {delays:?}, saw {gaps:?}");
@@ -116,9 +116,9 @@ async fn too_long(bench: Bench) -> Result<Shown> {
     host.noted("Settled", 2).await?;
     host.stop().await?;
     same("events", host.notes.count("DelayShortened"), 2)?;
-    let said = "a handler asked for a longer delay than the broker gives; it is shortened";
+    let said = "delay shortened to the broker's maximum";
     same("lines", host.lines(Level::WARN, said).len(), 1)?;
-    let longest = host.capabilities().longest_delay;
+    let longest = host.capabilities().max_delay;
     for tag in ["m0", "m1"] {
         let releases = host.tap.releases(tag);
         let release = releases.first().context("not released")?;
@@ -145,7 +145,7 @@ async fn window(bench: Bench) -> Result<Shown> {
     ensure!(why.contains("retry.window is over"), "the text is {why:?}");
     let calls = host.calls.of("m");
     let (first, last) = calls.first().zip(calls.last()).context("not handled")?;
-    // Where no time of a first delivery is carried, the window begins with the publish.
+    // If the broker doesn't report the first delivery, the window begins with the publish.
     let carried = host.tap.deliveries().iter().all(|one| one.first_received_at.is_some());
     let from = if carried { first.began } else { sent };
     let lived = last.began - from + Duration::from_millis(500);
@@ -191,7 +191,7 @@ async fn three_failures(bench: Bench) -> Result<Shown> {
     channel.send("later", steps([defer(), ack()])).await?;
     if !bench.configuration().decodes_everything() {
         channel.send_undecodable("broken").await?;
-        host.noted("Turned", 1).await?;
+        host.noted("RejectedWithoutCall", 1).await?;
     }
     host.acked("later").await?;
     for tag in ["never", "failed"] {

@@ -1,4 +1,4 @@
-//! S-1, S-7: what a source claims, and what a destination tells of itself.
+//! S-1, S-7: the capabilities of a source, and the depth of a destination.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use pumphouse_contract::ports::{Action, Depth, Settlement, Source};
 use tokio::time::sleep;
 
 use super::{Absent, Case, Present, Shown, ack, case, reject};
-use crate::bench::{Bench, Channel, ask, both, same, settle, within};
+use crate::bench::{Bench, Channel, both, request, same, settle, within};
 use crate::host::Setup;
 use crate::rows::Place;
 
@@ -33,7 +33,7 @@ pub(super) const CASES: &[Case] = &[
     case!("S-7", "", depth, "a destination tells its depth, and its age where the broker knows it"),
 ];
 
-/// The emulator of Pub/Sub takes some 40 s on an idle machine to push again what a stream did not acknowledge.
+/// Even on an idle machine, the Pub/Sub emulator needs about 40 s to redeliver the unacknowledged messages of a stream.
 const LAPSING: Duration = Duration::from_secs(120);
 
 async fn at_least_once(bench: Bench) -> Result<Shown> {
@@ -48,7 +48,7 @@ async fn at_least_once(bench: Bench) -> Result<Shown> {
         host.acked(tag).await?;
     }
     within(LAPSING, "the swallowed two began again", || {
-        host.notes.count("Began") >= tags.len() + 2
+        host.notes.count("CallStarted") >= tags.len() + 2
     })
     .await?;
     channel.holds(Place::Source, 0).await?;
@@ -61,7 +61,7 @@ async fn at_least_once(bench: Bench) -> Result<Shown> {
 async fn received(source: &dyn Source, max: usize) -> Result<Vec<pumphouse_contract::Delivery>> {
     let began = Instant::now();
     loop {
-        let received = source.receive(ask(max, Duration::from_secs(1))).await?;
+        let received = source.receive(request(max, Duration::from_secs(1))).await?;
         if !received.is_empty() {
             return Ok(received);
         }
@@ -74,11 +74,11 @@ async fn batches(bench: Bench) -> Result<Shown> {
     let source = channel.source().await?;
     let capabilities = *source.capabilities();
     let began = Instant::now();
-    let nothing = source.receive(ask(1, Duration::ZERO)).await?;
+    let nothing = source.receive(request(1, Duration::ZERO)).await?;
     ensure!(nothing.is_empty(), "an empty queue gave {nothing:?}");
-    let nothing = source.receive(ask(1, Duration::from_secs(1))).await?;
+    let nothing = source.receive(request(1, Duration::from_secs(1))).await?;
     ensure!(nothing.is_empty(), "an empty queue gave {nothing:?}");
-    let most = capabilities.longest_wait.min(Duration::from_secs(20));
+    let most = capabilities.max_wait.min(Duration::from_secs(20));
     ensure!(began.elapsed() < most, "two waits of a second took {:?}", began.elapsed());
     long_poll(&channel, &*source).await?;
     let number = 6.min(capabilities.receive_batch);
@@ -97,22 +97,22 @@ async fn batches(bench: Bench) -> Result<Shown> {
     Ok(Present)
 }
 
-/// The longest wait is taken, and ends when a message comes.
+/// A receive accepts the maximum wait, and returns early when a message arrives.
 async fn long_poll(channel: &Channel, source: &dyn Source) -> Result<()> {
-    let longest = source.capabilities().longest_wait;
+    let longest = source.capabilities().max_wait;
     let send = async {
         sleep(Duration::from_millis(300)).await;
         channel.send("late", ack()).await
     };
     let began = Instant::now();
-    let poll = async { Ok(source.receive(ask(1, longest)).await?) };
+    let poll = async { Ok(source.receive(request(1, longest)).await?) };
     let (polled, ()) = both(poll, send).await?;
     ensure!(began.elapsed() < longest, "a message did not end a wait of {longest:?}");
     let late = polled.first().context("the wait ended without its message")?;
     settle(source, late, Action::Ack).await
 }
 
-/// One request settles all of them; every second one is released first, and comes back.
+/// Settles all deliveries in one request. Every second one is released, and must come back.
 async fn settle_together(
     source: &dyn Source,
     deliveries: &[pumphouse_contract::Delivery],
@@ -135,11 +135,9 @@ async fn settle_together(
 }
 
 async fn time(bench: Bench) -> Result<Shown> {
-    longest_delay(&bench.channel().await?).await?;
+    max_delay(&bench.channel().await?).await?;
     let channel = bench.brief_channel().await?;
     let source = channel.source().await?;
-    let setting = source.capabilities().lease_setting;
-    same("where the lease is set", setting, bench.configuration().lease_setting())?;
     if bench.configuration().withholds_lapsed() {
         channel.send_without_key("m", ack()).await?;
     } else {
@@ -152,7 +150,7 @@ async fn time(bench: Bench) -> Result<Shown> {
     settle(&*source, &delivery, Action::Release(delay)).await?;
     let delivery = next(&*source, lease).await?;
     not_before("a delay", from, delay)?;
-    // Received with the shortest lease, and not settled.
+    // Let the lease expire.
     drop(delivery);
     let from = Instant::now();
     let delivery = next(&*source, lease).await?;
@@ -164,18 +162,18 @@ async fn time(bench: Bench) -> Result<Shown> {
 }
 
 fn not_before(what: &str, from: Instant, length: Duration) -> Result<()> {
-    // Servers measure with clocks of their own.
+    // The server's clock can differ slightly.
     let early = Duration::from_millis(250);
     let passed = from.elapsed();
     ensure!(passed + early >= length, "{what} of {length:?} ended after {passed:?}");
     Ok(())
 }
 
-/// The next message, with such a lease.
+/// Receives the next message with this lease.
 async fn next(source: &dyn Source, lease: Duration) -> Result<pumphouse_contract::Delivery> {
     let began = Instant::now();
     loop {
-        let mut ask = ask(1, Duration::from_secs(1));
+        let mut ask = request(1, Duration::from_secs(1));
         ask.lease = lease;
         if let Some(delivery) = source.receive(ask).await?.pop() {
             return Ok(delivery);
@@ -184,18 +182,18 @@ async fn next(source: &dyn Source, lease: Duration) -> Result<pumphouse_contract
     }
 }
 
-async fn longest_delay(channel: &Channel) -> Result<()> {
+async fn max_delay(channel: &Channel) -> Result<()> {
     let source = channel.source().await?;
     let capabilities = *source.capabilities();
     channel.send("m", ack()).await?;
-    // The longest lease is taken too.
-    let delivery = next(&*source, capabilities.longest_lease).await?;
-    let mut longest = capabilities.longest_delay;
+    // This also tests the maximum lease.
+    let delivery = next(&*source, capabilities.max_lease).await?;
+    let mut longest = capabilities.max_delay;
     if capabilities.delay_counts_from_receive {
         longest = longest.saturating_sub(Duration::from_secs(2));
     }
     settle(&*source, &delivery, Action::Release(longest)).await?;
-    let nothing = source.receive(ask(1, Duration::from_secs(1))).await?;
+    let nothing = source.receive(request(1, Duration::from_secs(1))).await?;
     ensure!(nothing.is_empty(), "a message that is away came back: {nothing:?}");
     channel.holds(Place::Source, 1).await
 }
@@ -206,23 +204,23 @@ async fn depth(bench: Bench) -> Result<Shown> {
     for number in 0..3 {
         channel.send(&format!("m{number}"), reject("none")).await?;
     }
-    host.noted("Routed", 3).await?;
+    host.noted("CopyPublished", 3).await?;
     channel.holds(Place::DeadLetter, 3).await?;
     channel.holds(Place::Source, 0).await?;
     host.stop().await?;
     let depth = channel.sink(Place::DeadLetter).await?.depth().await?;
     if !bench.configuration().tells_depth() {
         same("the depth", depth, Depth::default())?;
-        same("what the host routed stands in", host.notes.count("Routed"), 3)?;
+        same("what the host routed stands in", host.notes.count("CopyPublished"), 3)?;
         return Ok(Absent);
     }
     same("the depth", depth.messages, Some(3))?;
-    // Where the broker can't tell the age, the host's own count of what it routed stands in.
+    // Only the embedded broker reports the age. For other brokers the host counts the copies that it published.
     same(
         "whether the age is known",
         depth.oldest_age.is_some(),
         bench.configuration().is_embedded(),
     )?;
-    same("what the host routed", host.notes.count("Routed"), 3)?;
+    same("what the host routed", host.notes.count("CopyPublished"), 3)?;
     Ok(Present)
 }

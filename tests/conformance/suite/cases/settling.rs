@@ -1,18 +1,20 @@
-//! C-18, C-19: every delivery ends once, and none is given back that need not have been taken.
+//! C-18, C-19: every delivery is settled once, and the host receives only messages that it can handle.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering as Memory;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::Receipt;
 use pumphouse_contract::ports::Ordering;
+use pumphouse_pump::SharedLimit;
 use serde_json::json;
 
 use super::{Absent, Case, Present, Shown, ack, case, defers, is_exact, reject, steps};
-use crate::bench::{Bench, same, until};
+use crate::bench::{Bench, both, same, until};
 use crate::cell::Variant;
 use crate::host::Setup;
-use crate::recorder::Call;
+use crate::recorder::{Call, Calls};
 use crate::rows::Place;
 
 pub(super) const CASES: &[Case] = &[
@@ -23,6 +25,12 @@ pub(super) const CASES: &[Case] = &[
         "a delivery that a drain gives back is counted by the broker, and noted"
     ),
     case!("C-18", "pause", pause, "a busy host does not receive what it could not handle"),
+    case!(
+        "C-18",
+        "shared limit",
+        shared_limit,
+        "two subscriptions that share one slot handle every message at its first delivery"
+    ),
     case!(
         "C-18",
         "one a call",
@@ -41,8 +49,8 @@ async fn drain(bench: Bench) -> Result<Shown> {
     first.drain();
     first.tap.script.hold.store(false, Memory::SeqCst);
     first.stop().await?;
-    // A poll that was still waiting may have brought it once more.
-    let given_back = first.notes.count("GivenBack");
+    // A poll that was still waiting may have received the message again.
+    let given_back = first.notes.count("ReleasedWithoutCall");
     same("given back", given_back, first.tap.deliveries().len())?;
     ensure!(given_back > 0, "it was not given back");
     same("calls of the host that drained", first.calls.len(), 0)?;
@@ -51,7 +59,6 @@ async fn drain(bench: Bench) -> Result<Shown> {
     channel.holds(Place::Source, 0).await?;
     second.stop().await?;
     let counts = second.calls.counts("m");
-    ensure!(second.capabilities().undispatched_release_counts, "no row of this release differs");
     ensure!(counts.iter().all(|count| *count >= 1), "the release was not counted: {counts:?}");
     if is_exact(&second) {
         same("the count", counts, vec![u32::try_from(given_back)?])?;
@@ -76,14 +83,40 @@ async fn pause(bench: Bench) -> Result<Shown> {
     }
     channel.holds(Place::Source, 0).await?;
     host.stop().await?;
-    same("given back", host.notes.count("GivenBack"), 0)?;
+    same("given back", host.notes.count("ReleasedWithoutCall"), 0)?;
     same("deliveries", host.tap.deliveries().len(), number)?;
     let most = at_once(&host.calls.all());
-    ensure!(most <= limit, "{most} calls at once, where {limit} are the most");
+    ensure!(most <= limit, "{most} concurrent calls, and the limit is {limit}");
     Ok(Present)
 }
 
-/// The most calls that ran at the same time.
+/// Two subscriptions share a limit of one call, although each could run more.
+async fn shared_limit(bench: Bench) -> Result<Shown> {
+    const MESSAGES: usize = 6;
+    let limit = Arc::new(SharedLimit::new(1));
+    let calls = Arc::<Calls>::default();
+    let setup = || Setup { limits: vec![limit.clone()], calls: calls.clone(), ..Setup::budget(2) };
+    let subscription = async |name: &str| {
+        let channel = bench.channel().await?;
+        for number in 0..MESSAGES {
+            let slow = json!({ "do": "sleep", "ms": 250 });
+            channel.send(&format!("{name}{number}"), slow).await?;
+        }
+        let host = channel.host(setup()).await?;
+        channel.holds(Place::Source, 0).await?;
+        host.stop().await?;
+        same("given back", host.notes.count("ReleasedWithoutCall"), 0)?;
+        same("copies", host.notes.count("CopyPublished"), 0)
+    };
+    both(subscription("a"), subscription("b")).await?;
+    let calls = calls.all();
+    same("calls", calls.len(), 2 * MESSAGES)?;
+    ensure!(calls.iter().all(|call| call.count == 0), "deliveries were wasted");
+    same("concurrent calls", at_once(&calls), 1)?;
+    Ok(Present)
+}
+
+/// Returns the maximum number of concurrent calls.
 fn at_once(calls: &[Call]) -> usize {
     let runs_at = |call: &Call, other: &Call| {
         let ended = call.ended.as_ref().is_none_or(|(ended, _)| *ended > other.began);
@@ -107,8 +140,8 @@ async fn one_a_call(bench: Bench) -> Result<Shown> {
     }
     host.stop().await?;
     let capabilities = host.capabilities();
-    let most = host.tap.asks().iter().map(|ask| ask.max).max().unwrap_or_default();
-    if capabilities.batch_may_hold_followers {
+    let most = host.tap.asks().iter().map(|request| request.max).max().unwrap_or_default();
+    if capabilities.batch_may_share_key {
         same("the most messages that were asked for", most, 1)?;
         return Ok(Present);
     }

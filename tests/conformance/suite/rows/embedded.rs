@@ -1,4 +1,4 @@
-//! The embedded broker, in memory and durable. Each trial has one of its own.
+//! The embedded broker, in memory and durable. Each trial has its own broker.
 
 use std::sync::Arc;
 
@@ -13,7 +13,6 @@ use super::{Names, Place, QueueFacts, Wants};
 use crate::cell::Configuration;
 use crate::world::World;
 
-/// One broker, which a restart replaces where it is durable.
 pub(crate) struct Embedded {
     world: Arc<World>,
     broker: Mutex<Broker>,
@@ -79,7 +78,7 @@ impl Embedded {
         Ok(())
     }
 
-    /// A broker in memory ends with its process, so there the host alone is new.
+    /// Reopens a durable broker. A broker in memory stays open, because a restart would lose its messages.
     pub(crate) async fn restart(&self) -> Result<()> {
         if let Some(directory) = &self.directory {
             let mut broker = self.broker.lock().await;

@@ -1,4 +1,4 @@
-//! How each configuration is had: its queues, its source and sinks, and how its messages are sent.
+//! The broker side of each configuration: how to create its queues, open its source and sinks, and send its messages.
 
 mod embedded;
 #[cfg(feature = "pubsub")]
@@ -31,19 +31,19 @@ use rocketmq::Rocketmq;
 #[cfg(feature = "sqs")]
 use sqs::Sqs;
 
-/// The queues of one channel, by what they are for.
+/// The purposes of a channel's queues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Place {
     Source,
     DeadLetter,
     Invalid,
-    /// Where the broker's own policy moves messages.
+    /// The destination of the broker's own dead-letter policy.
     Native,
-    /// A queue that does not exist, until a case makes it.
+    /// A queue that doesn't exist until a case creates it.
     Missing,
 }
 
-/// Names that no other channel has.
+/// Queue names that are unique to a channel.
 #[derive(Debug, Clone)]
 pub(crate) struct Names {
     stem: String,
@@ -77,59 +77,57 @@ impl Names {
     }
 }
 
-/// What a case needs of its queues beyond their being there.
+/// Special properties that a case needs of its queues.
 #[derive(Debug, Clone, Copy, Default)]
 #[cfg_attr(
     not(all(feature = "pubsub", feature = "rocketmq", feature = "sqs")),
     expect(dead_code, reason = "some are for one transport alone")
 )]
 pub(crate) struct Wants {
-    /// M: the broker's own limit, where it has one.
+    /// The broker's own delivery limit, if it supports one.
     pub(crate) native: Option<u32>,
-    /// The most bytes that the dead-letter destination takes, where that can be set.
+    /// The size limit of the dead-letter destination in bytes, if the broker supports one.
     pub(crate) dead_letter_bytes: Option<u32>,
-    /// The source's lease is as short as can be, where it is the source that has it.
+    /// Whether the source has the shortest possible lease, on brokers that set the lease per source.
     pub(crate) brief: bool,
-    /// The source does not count, where that depends on how it is made.
+    /// Whether the source doesn't count deliveries, on brokers that make this optional.
     pub(crate) uncounted: bool,
 }
 
-/// What a queue says of itself.
+/// The settings that a queue reports.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct QueueFacts {
     pub(crate) native_limit: Option<u32>,
-    /// What other clients of the queue keep to, and the broker does not.
+    /// A limit that other clients of the queue apply, but the broker doesn't.
     pub(crate) advisory_limit: Option<u32>,
     pub(crate) retention: Option<Duration>,
 }
 
-/// What goes wrong between a host and its server.
+/// A failure between a host and its server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// A publish that fails without having reached its destination.
+    /// A publish that fails before it reaches its destination.
     Publish,
-    /// A publish that reaches its destination, and nobody hears of it.
+    /// A publish that reaches its destination without a confirmation.
     Confirmation,
-    /// An acknowledgement that fails.
     Ack,
-    /// A release that fails.
     Release,
-    /// An answer with messages that never arrives.
+    /// A lost response that contains messages.
     Answer,
 }
 
-/// What a server's calls are named.
+/// The names of a server's operations.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Operations {
     pub(crate) receive: &'static str,
-    /// What one delivery costs.
+    /// The calls that one delivery takes.
     pub(crate) delivery: &'static str,
     pub(crate) release: &'static str,
     pub(crate) ack: &'static str,
     pub(crate) publish: &'static str,
 }
 
-/// A message as a foreign client sees it.
+/// A message as another program sees it.
 #[derive(Debug)]
 pub(crate) struct Foreign {
     pub(crate) body: String,
@@ -137,19 +135,17 @@ pub(crate) struct Foreign {
 }
 
 impl Foreign {
-    /// A piece of the metadata.
     pub(crate) fn metadata(&self, name: &str) -> &str {
         self.metadata.get(name).map(String::as_str).unwrap_or_default()
     }
 }
 
-/// Counts down; whether there was something left.
+/// Decrements the counter. Returns false if it was already zero.
 #[cfg(any(feature = "pubsub", feature = "sqs"))]
 fn one_less(left: &AtomicU64) -> bool {
     left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
 }
 
-/// The broker's side of one trial.
 pub(crate) enum Rig {
     Embedded(Embedded),
     #[cfg(feature = "pubsub")]
@@ -160,7 +156,7 @@ pub(crate) enum Rig {
     Sqs(Box<Sqs>),
 }
 
-/// Does the same on whichever row it is.
+/// Runs the same code for every kind of row.
 macro_rules! on {
     ($rig:expr, $row:ident => $done:expr) => {
         match $rig {
@@ -192,52 +188,50 @@ impl Rig {
         Ok(Self::Embedded(Embedded::new(world, cell.configuration).await?))
     }
 
-    /// Makes the queues of a channel: its source, its two destinations, and what else it wants.
+    /// Creates the queues of a channel: the source, both destinations, and the extras in `wants`.
     pub(crate) async fn create(&self, names: &Names, wants: Wants) -> Result<()> {
         on!(self, row => row.create(names, wants).await)
     }
 
-    /// Makes one more queue.
     pub(crate) async fn create_queue(&self, queue: &str) -> Result<()> {
         on!(self, row => row.create_queue(queue).await)
     }
 
-    /// Whether a queue is there.
     pub(crate) async fn exists(&self, queue: &str) -> Result<bool> {
         on!(self, row => row.exists(queue).await)
     }
 
-    /// The source of a channel, with transport objects of its own.
+    /// Opens the source of a channel for a host.
     pub(crate) async fn source(&self, names: &Names) -> Result<Arc<dyn Source>> {
         on!(self, row => row.source(names).await)
     }
 
-    /// A destination as a host reads it: as a source of rejected copies.
+    /// Opens a destination for a host, as a source of rejected copies.
     pub(crate) async fn reader(&self, queue: &str) -> Result<Arc<dyn Source>> {
         on!(self, row => row.reader(queue).await)
     }
 
-    /// A queue that a host publishes to. It need not be there.
+    /// Opens a queue that a host publishes to. The queue may be missing.
     pub(crate) async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         on!(self, row => row.sink(queue).await)
     }
 
-    /// A queue as a case itself looks at it, past the proxy: copies are unpacked.
+    /// Opens a queue for the case itself, without the proxy. Rejected copies are unpacked.
     pub(crate) async fn look(&self, queue: &str) -> Result<Arc<dyn Source>> {
         on!(self, row => row.look(queue).await)
     }
 
-    /// How full a queue is, asked past the proxy.
+    /// Opens a queue to read its depth, without the proxy.
     pub(crate) async fn gauge(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         on!(self, row => row.gauge(queue).await)
     }
 
-    /// Sends a message the way that this configuration's messages come.
+    /// Sends a message as another program would send it to this configuration.
     pub(crate) async fn send(&self, names: &Names, message: Outgoing) -> Result<()> {
         on!(self, row => row.send(names, message).await)
     }
 
-    /// Sends a message with a body that is said to be encoded as this configuration's may be, and is not.
+    /// Sends a message whose body doesn't match its declared encoding.
     pub(crate) async fn send_undecodable(&self, names: &Names, message: Outgoing) -> Result<()> {
         #[cfg(feature = "rocketmq")]
         if let Self::Rocketmq(rocketmq) = self {
@@ -247,17 +241,17 @@ impl Rig {
         self.send(names, Outgoing { headers, ..message }).await
     }
 
-    /// As if the host were started anew, as far as a broker of this configuration can outlive it.
+    /// Simulates a restart of the host's process. A broker in memory keeps its messages.
     pub(crate) async fn restart(&self) -> Result<()> {
         on!(self, row => row.restart().await)
     }
 
-    /// What the source itself says; nothing where queues have no settings.
+    /// Reads the settings of the source. They are empty if the configuration has none.
     pub(crate) async fn facts(&self, names: &Names) -> Result<QueueFacts> {
         on!(self, row => row.facts(names).await)
     }
 
-    /// Calls that hosts made so far, by operation; none where the broker is part of the host.
+    /// Returns the number of calls that hosts made so far, by operation, or `None` if the broker is part of the host.
     pub(crate) fn calls(&self) -> Option<BTreeMap<String, u64>> {
         match self {
             Self::Embedded(_) => None,
@@ -270,7 +264,7 @@ impl Rig {
         }
     }
 
-    /// What these calls are named; none where the broker is part of the host.
+    /// Returns the names of the operations, or `None` if the broker is part of the host.
     pub(crate) fn operations(&self) -> Option<Operations> {
         match self {
             Self::Embedded(_) => None,
@@ -283,8 +277,8 @@ impl Rig {
         }
     }
 
-    /// The next calls of hosts about a queue go wrong on their way. False where there is no way to a server: what
-    /// goes wrong does so at the port then.
+    /// Makes the next calls of hosts about a queue fail in the proxy. Returns false if the row has no proxy; the caller
+    /// then simulates the failure at the port.
     #[cfg_attr(
         not(any(feature = "pubsub", feature = "rocketmq", feature = "sqs")),
         expect(unused_variables, reason = "nothing is called")
@@ -310,7 +304,7 @@ impl Rig {
         }
     }
 
-    /// The one message of a queue, by a client that knows nothing of ours; none where no other can open it.
+    /// Reads the only message of a queue with another client. Returns `None` if no other client can open the queue.
     #[cfg_attr(
         not(any(feature = "pubsub", feature = "rocketmq", feature = "sqs")),
         expect(unused_variables, reason = "no queue can be opened")
@@ -327,7 +321,7 @@ impl Rig {
         }
     }
 
-    /// How often the transport allocates when it reads a count; none where there is no transport.
+    /// Counts the allocations of reading a delivery count, or returns `None` if there is no transport.
     pub(crate) fn allocations_of_counting(&self) -> Result<Option<u64>> {
         match self {
             Self::Embedded(_) => Ok(None),
@@ -340,7 +334,6 @@ impl Rig {
         }
     }
 
-    /// The queue's canonical address.
     pub(crate) fn address(&self, queue: &str) -> Address {
         let transport = match self {
             Self::Embedded(_) => "embedded",
@@ -354,7 +347,7 @@ impl Rig {
         Address { transport, name: queue.to_owned() }
     }
 
-    /// Whether the broker moved a message of the source to a place of its own choice.
+    /// Whether the broker itself moved a message of the source to a dead-letter topic that nobody configured.
     #[cfg_attr(
         not(feature = "rocketmq"),
         expect(unused_variables, clippy::unused_async, reason = "no other broker chooses")
@@ -367,7 +360,7 @@ impl Rig {
         }
     }
 
-    /// Ends what the trial made.
+    /// Closes the clients that the trial opened.
     pub(crate) async fn close(&self) {
         on!(self, row => row.close().await);
     }

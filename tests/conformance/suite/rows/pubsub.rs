@@ -1,11 +1,11 @@
 //! Google Pub/Sub, pulled or streamed, with and without ordering keys.
 //!
-//! Each queue of a channel is a topic and a subscription of one name. Hosts reach the emulator through a proxy of the
-//! trial's own, which counts what they call and loses what a case wants lost. The case itself looks at queues past the
-//! proxy, and sends as a program that is not ours does.
+//! Each queue of a channel is a topic and a subscription with the same name. Hosts reach the emulator through the
+//! trial's own proxy, which counts their calls and simulates failures. The case itself reads queues without the proxy,
+//! and sends messages as another program would.
 //!
-//! Pub/Sub counts deliveries only where a subscription has a dead-letter policy, so every queue has one; its limit is
-//! far beyond what a case needs, unless the case asks for another or for none.
+//! Pub/Sub counts deliveries only if a subscription has a dead-letter policy, so every queue has one by default. Its
+//! limit is higher than any case needs, unless the case sets another.
 
 mod backlog;
 mod foreign;
@@ -18,7 +18,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use pumphouse_contract::ports::{Sink, Source};
-use pumphouse_contract::{Counted, Outgoing};
+use pumphouse_contract::{BrokerCount, Outgoing};
 use pumphouse_pubsub::{Mode, NativeDeadLetter, Provision, PubsubSettings, SinkSpec, SourceSpec};
 use pumphouse_test_brokers::grpc::{GrpcProxy, On, code};
 use tokio::sync::Mutex;
@@ -32,36 +32,35 @@ use foreign::Subscribed;
 
 const PROJECT: &str = "conformance";
 
-/// The limit of a policy that is there so that deliveries are counted, and where it would move messages to.
+/// The limit and the topic of a dead-letter policy that only makes Pub/Sub count deliveries.
 const BEYOND: u32 = 100;
 const BEYOND_TOPIC: &str = "beyond";
 
-/// The acknowledgement deadline of most queues: longer than anything takes on a busy machine.
+/// The acknowledgement deadline of most queues, longer than any step takes on a busy machine.
 const LONG: Duration = Duration::from_secs(30);
 
-/// The shortest that there is.
+/// The shortest acknowledgement deadline that Pub/Sub allows.
 const BRIEF: Duration = Duration::from_secs(10);
 
-/// Calls at once of a host, and more than that.
+/// At least the number of concurrent calls of any host.
 const CONCURRENCY: usize = 4;
 
-/// One trial's way to the emulator.
 pub(crate) struct Pubsub {
     world: Arc<World>,
     configuration: Configuration,
     endpoint: String,
     proxy: GrpcProxy,
-    /// What hosts use; a restart makes another.
+    /// The client of the hosts. A restart replaces it.
     hosts: Mutex<pumphouse_pubsub::Pubsub>,
-    /// What the case uses.
+    /// The client of the case itself.
     own: pumphouse_pubsub::Pubsub,
-    /// How its queues were made.
+    /// The settings of the queues that this trial created.
     made: std::sync::Mutex<BTreeMap<String, Made>>,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Made {
-    /// The limit of its policy.
+    /// The delivery limit of the dead-letter policy.
     limit: Option<u32>,
     lease: Duration,
 }
@@ -101,8 +100,8 @@ impl Pubsub {
         Ok(())
     }
 
-    /// As an operator makes it that hosts publish to already. A topic is there before its subscriptions: what is
-    /// published in between would be counted by nobody, so hosts don't find it yet.
+    /// Creates a queue that hosts may already publish to. Messages published between the creation of the topic and of
+    /// its subscriptions would be lost, so the proxy hides the topic from hosts until everything exists.
     pub(crate) async fn create_queue(&self, queue: &str) -> Result<()> {
         let making = Arc::new(AtomicBool::new(true));
         let still = making.clone();
@@ -116,7 +115,7 @@ impl Pubsub {
         Ok(())
     }
 
-    /// As the transport makes it, with the policy.
+    /// Creates a queue with the transport's own code, to test the dead-letter policy that it sets.
     async fn make_limited(&self, queue: &str, native: &str, limit: u32) -> Result<()> {
         let native = policy(native, limit);
         let topic = native.dead_letter.clone();
@@ -128,7 +127,7 @@ impl Pubsub {
         backlog::watch(&self.endpoint, &topic).await
     }
 
-    /// As a program makes it that is not ours, which is far quicker.
+    /// Creates a queue as another program would. This is much faster than the transport's checks.
     async fn make(&self, queue: &str, counted: bool, lease: Duration) -> Result<()> {
         let limit = counted.then_some(BEYOND);
         let policy = limit.map(|limit| (BEYOND_TOPIC, limit));
@@ -150,7 +149,7 @@ impl Pubsub {
         foreign::exists(&self.endpoint, queue).await
     }
 
-    /// With what a host learns that checks its subscription, without the time that the check takes.
+    /// Describes a queue with its real settings, so that hosts don't need the time to look them up.
     fn known(&self, queue: &str) -> SourceSpec {
         let made = self.made().get(queue).copied();
         let Made { limit, lease } = made.unwrap_or(Made { limit: None, lease: LONG });
@@ -168,7 +167,7 @@ impl Pubsub {
         Ok(self.hosts.lock().await.source(spec).await?)
     }
 
-    /// By pulls on every row, which take no more than the case asks for.
+    /// Always pulls: a stream could receive more messages than the case asks for.
     pub(crate) async fn look(&self, queue: &str) -> Result<Arc<dyn Source>> {
         let spec = SourceSpec { rejected: true, mode: Mode::Pull, ..self.known(queue) };
         Ok(self.own.source(spec).await?)
@@ -193,7 +192,7 @@ impl Pubsub {
         })
     }
 
-    /// Other connections, as another process would have.
+    /// Connects again, as a new process would.
     pub(crate) async fn restart(&self) -> Result<()> {
         *self.hosts.lock().await = connect(&self.world, self.proxy.endpoint()).await?;
         Ok(())
@@ -207,10 +206,10 @@ impl Pubsub {
         foreign::read(&self.endpoint, queue).await
     }
 
-    /// The emulator ends with the run, and nobody finds the queues of a trial that is over.
+    /// The emulator ends with the run, and no other trial uses these queues.
     pub(crate) async fn close(&self) {}
 
-    /// What hosts called so far, by operation.
+    /// Returns the number of calls that hosts made so far, by operation.
     pub(crate) fn calls(&self) -> BTreeMap<String, u64> {
         self.proxy.counts()
     }
@@ -226,7 +225,7 @@ impl Pubsub {
         }
     }
 
-    /// The next calls about a queue go wrong.
+    /// Makes the next calls about a queue fail.
     pub(crate) fn spoil(&self, fault: Fault, queue: &str, times: u64) {
         let Operations { receive, release, ack, publish, .. } = self.operations();
         let on = |operation| self.on(operation, queue);
@@ -237,7 +236,7 @@ impl Pubsub {
             Fault::Release => on(release).times(times).status(code::UNAVAILABLE, "scripted"),
             Fault::Answer => {
                 let left = AtomicU64::new(times);
-                // An answer without messages has no bytes.
+                // An empty answer has no messages.
                 let lost = move |answer: &[u8]| !answer.is_empty() && one_less(&left);
                 on(receive)
                     .rewrite(move |_, answer| if lost(&answer) { Vec::new() } else { answer })
@@ -245,20 +244,20 @@ impl Pubsub {
         };
     }
 
-    /// A rule for what hosts call about a queue.
+    /// Selects the calls that hosts make about a queue.
     fn on(&self, operation: &str, queue: &str) -> On<'_> {
         self.proxy.on(operation).when(names(queue))
     }
 }
 
-/// Whether a request is about a topic or a subscription: their full name ends in the queue's.
+/// Whether a request names a topic or subscription of this queue. Their full names end in the queue's name.
 fn names(queue: &str) -> impl Fn(&[u8]) -> bool + Send + Sync + 'static {
     let name = format!("s/{queue}").into_bytes();
     move |request| request.windows(name.len()).any(|part| part == name)
 }
 
 fn policy(native: &str, limit: u32) -> NativeDeadLetter {
-    // With members that are named, no other service is asked for those of the project.
+    // With explicit members, the transport doesn't ask another service for the project's own.
     let member = Some("serviceAccount:pubsub@conformance.test".to_owned());
     NativeDeadLetter {
         max_delivery_attempts: limit,
@@ -277,10 +276,10 @@ async fn connect(world: &World, endpoint: String) -> Result<pumphouse_pubsub::Pu
     Ok(pumphouse_pubsub::Pubsub::connect(settings).await?)
 }
 
-/// How often reading the count of a message of Pub/Sub allocates, as the transport does it.
+/// Counts the allocations when the transport reads the delivery count of a Pub/Sub message.
 pub(super) fn allocations_of_counting(attempt: i32) -> Result<u64> {
     let message = ReceivedMessage { delivery_attempt: attempt, ..ReceivedMessage::default() };
     let (counted, allocated) = allocations::of(|| pumphouse_pubsub::counted(&message));
-    ensure!(counted != Counted::Unreported, "the attempt {attempt} was not read");
+    ensure!(counted != BrokerCount::Unreported, "the attempt {attempt} was not read");
     Ok(allocated)
 }

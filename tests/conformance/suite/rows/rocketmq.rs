@@ -1,12 +1,12 @@
-//! Apache RocketMQ 5, normal topics and FIFO topics.
+//! Apache RocketMQ 5, with normal topics and FIFO topics.
 //!
-//! Each queue of a channel is a topic and a consumer group of one name. Hosts reach name server and broker through a
-//! proxy of the trial's own, which counts what they call and loses what a case wants lost. The case itself looks at
-//! queues past the proxy, and sends as a program that is not ours does.
+//! Each queue of a channel is a topic and a consumer group with the same name. Hosts reach the name server and the
+//! broker through the trial's own proxy, which counts their calls and simulates failures. The case itself reads queues
+//! without the proxy, and sends messages as another program would.
 //!
-//! A FIFO topic is in order by queue, so messages of two groups wait for each other where both are on one queue. Names
-//! that a case sends under without saying that they may wait fall on queues of their own: with eight queues `a`, `b`
-//! and `c` are on 1, 2 and 3, and eight names that end in consecutive digits are on eight.
+//! A FIFO topic keeps its order per queue, so two message groups wait for each other if they share a queue. Cases that
+//! need independent groups use names that fall on different queues. With eight queues, `a`, `b` and `c` are on 1, 2 and
+//! 3, and eight names that end in consecutive digits are on eight different queues.
 
 mod backlog;
 mod wire;
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
-use pumphouse_contract::{Clock, Counted, Outgoing};
+use pumphouse_contract::{BrokerCount, Clock, Outgoing};
 use pumphouse_rocketmq::{Kind, Provision, RocketmqSettings, SinkSpec, SourceSpec};
 use pumphouse_test_brokers::remoting::{Answer, RemotingProxy, Request, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
@@ -30,19 +30,19 @@ use crate::world::World;
 use backlog::{Backlog, Log};
 use wire::Target;
 
-/// The queues of a topic.
+/// Number of queues per topic.
 const QUEUES: u32 = 8;
 
-/// Where the broker keeps its check points.
+/// Number of queues in which the broker stores expired checkpoints.
 const REVIVE_QUEUES: u32 = 2;
 
-/// How long a request may wait in the broker, in milliseconds.
+/// Maximum time that a request may wait in the broker, in milliseconds.
 const SLOW: &str = "30000";
 
-/// The lease that a source is made for. Each receive has its own.
+/// The default lease of a source. Each receive sets its own.
 const LEASE: Duration = Duration::from_secs(60);
 
-/// What hosts call now and then, whatever messages there are, and what they ask a name server.
+/// Calls that hosts make regardless of messages, including those to the name server.
 const BESIDE: [i32; 4] = [
     code::HEART_BEAT,
     code::UNREGISTER_CLIENT,
@@ -50,18 +50,18 @@ const BESIDE: [i32; 4] = [
     code::GET_BROKER_CLUSTER_INFO,
 ];
 
-/// The server, and what all trials share of it.
+/// The server, and the objects that all trials share with it.
 pub(crate) struct Service {
     server: RocketMq,
     broker: String,
-    /// What cases use.
+    /// The client of the cases.
     own: pumphouse_rocketmq::Rocketmq,
     log: Arc<Log>,
 }
 
 impl Service {
-    /// The broker looks for lapsed leases more often than by default; that it waits two seconds beyond each is its own.
-    /// It refuses nothing for being slow, as it would on a busy machine after 200 ms.
+    /// The broker checks for expired leases more often than by default. It still adds two seconds to each lease. The
+    /// long queue times keep it from rejecting requests on a busy machine, which it otherwise does after 200 ms.
     pub(crate) async fn start(clock: Arc<dyn Clock>) -> Result<Arc<Self>> {
         let setup = Setup::default()
             .setting("reviveQueueNum", &REVIVE_QUEUES.to_string())
@@ -89,20 +89,19 @@ async fn connect(
     Ok(pumphouse_rocketmq::Rocketmq::connect(settings).await?)
 }
 
-/// The client's own future is too deep for the compiler to be part of others.
+/// Boxed, because the compiler can't handle the client's deeply nested future inside other futures.
 fn ended(client: &pumphouse_rocketmq::Rocketmq) -> BoxFuture<'_, ()> {
     Box::pin(client.close())
 }
 
-/// One trial's way to the server.
 pub(crate) struct Rocketmq {
     world: Arc<World>,
     service: Arc<Service>,
     configuration: Configuration,
     proxy: RemotingProxy,
-    /// What hosts use; a restart makes another.
+    /// The client of the hosts. A restart replaces it.
     hosts: Mutex<pumphouse_rocketmq::Rocketmq>,
-    /// How many answers with messages are to be lost, by topic.
+    /// The number of responses with messages to lose, by topic.
     lost: Arc<Lock<BTreeMap<String, u64>>>,
 }
 
@@ -119,7 +118,7 @@ impl Rocketmq {
         let service = world.rocketmq().await?;
         let proxy = RemotingProxy::start(&service.server).await?;
         let lost = Arc::<Lock<BTreeMap<String, u64>>>::default();
-        // A poll is judged when it begins, so the rule is there before the first.
+        // The proxy picks the rule when a poll begins, so the rule must exist before the first poll.
         let losing = lost.clone();
         proxy.on(code::POP_MESSAGE).rewrite(move |request, answer| lose(&losing, request, answer));
         let hosts = Mutex::new(connect(proxy.namesrv(), world.clock.clone()).await?);
@@ -206,7 +205,7 @@ impl Rocketmq {
         Ok(QueueFacts { advisory_limit: found.retry_limit, ..QueueFacts::default() })
     }
 
-    /// Another client with other connections, as another process would have.
+    /// Connects again, as a new process would.
     pub(crate) async fn restart(&self) -> Result<()> {
         let mut hosts = self.hosts.lock().await;
         ended(&hosts).await;
@@ -218,7 +217,7 @@ impl Rocketmq {
         self.send_as(names, message, wire::PLAIN).await
     }
 
-    /// As if the body were compressed.
+    /// Sends a message that claims to be compressed, but isn't.
     pub(crate) async fn send_compressed(&self, names: &Names, message: Outgoing) -> Result<()> {
         self.send_as(names, message, wire::COMPRESSED).await
     }
@@ -229,12 +228,12 @@ impl Rocketmq {
         wire::send(&self.service.broker, target, message).await
     }
 
-    /// Whether the broker moved a message of the source away by itself: to a topic that it makes then.
+    /// Whether the broker itself moved a message of the source to a dead-letter topic. It creates that topic on demand.
     pub(crate) async fn moved(&self, names: &Names) -> Result<bool> {
         self.exists(&format!("%DLQ%{}", names.of(Place::Source))).await
     }
 
-    /// The one message of a topic.
+    /// Reads the only message of a topic.
     pub(crate) async fn foreign(&self, queue: &str) -> Result<Foreign> {
         for number in 0..QUEUES {
             let messages = wire::pull(&self.service.broker, queue, number, 0).await?;
@@ -246,18 +245,18 @@ impl Rocketmq {
         anyhow::bail!("the topic is empty")
     }
 
-    /// The server ends with the run, and nobody finds the queues of a trial that is over. The client has threads.
+    /// The server ends with the run, so the queues can stay. The client must be closed because it has threads.
     pub(crate) async fn close(&self) {
         ended(&*self.hosts.lock().await).await;
     }
 
-    /// What hosts called so far about messages, by operation.
+    /// Returns the number of calls that hosts made about messages so far, by operation.
     pub(crate) fn calls(&self) -> BTreeMap<String, u64> {
         let counts = self.proxy.counts().into_iter();
         counts.filter(|(code, _)| !BESIDE.contains(code)).map(|(code, n)| (name(code), n)).collect()
     }
 
-    /// The next calls about a queue go wrong.
+    /// Makes the next calls about a queue fail.
     pub(crate) fn spoil(&self, fault: Fault, queue: &str, times: u64) {
         let on = |code| {
             let queue = queue.to_owned();
@@ -281,7 +280,7 @@ impl Rocketmq {
     }
 }
 
-/// The names that RocketMQ itself has for these.
+/// Returns RocketMQ's own name for a request code.
 fn name(code: i32) -> String {
     match code {
         code::POP_MESSAGE => "POP_MESSAGE".to_owned(),
@@ -293,13 +292,13 @@ fn name(code: i32) -> String {
     }
 }
 
-/// Whether a request names that topic, or its retry topic. A send of version 2 has names of one letter.
+/// Whether a request names this topic or its retry topic. Version 2 of the send request has field names of one letter.
 fn is_about(request: &Request, queue: &str) -> bool {
     let topic = request.field("topic").or_else(|| request.field("b")).unwrap_or_default();
     topic == queue || topic.strip_prefix("%RETRY%").is_some_and(|it| it.starts_with(queue))
 }
 
-/// An answer with messages becomes one without.
+/// Removes the messages from an answer.
 fn lose(lost: &Lock<BTreeMap<String, u64>>, request: &Request, answer: &mut Answer) {
     let mut lost = lost.lock().unwrap_or_else(PoisonError::into_inner);
     let left = request.field("topic").and_then(|topic| lost.get_mut(topic));
@@ -310,9 +309,9 @@ fn lose(lost: &Lock<BTreeMap<String, u64>>, request: &Request, answer: &mut Answ
     answer.fields.clear();
 }
 
-/// How often reading the count of a message of RocketMQ allocates, as the transport does it.
+/// Counts the allocations when the transport reads the delivery count of a RocketMQ message.
 pub(super) fn allocations_of_counting(reconsumed: i32) -> Result<u64> {
     let (counted, allocated) = allocations::of(|| pumphouse_rocketmq::counted(reconsumed));
-    ensure!(counted != Counted::Unreported, "the number {reconsumed} was not read");
+    ensure!(counted != BrokerCount::Unreported, "the number {reconsumed} was not read");
     Ok(allocated)
 }

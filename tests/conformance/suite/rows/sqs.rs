@@ -1,7 +1,7 @@
-//! SQS, fed directly or through SNS.
+//! SQS, with messages sent directly or through SNS.
 //!
-//! Hosts reach the server through a proxy of the trial's own, which counts what they call and loses what a case
-//! wants lost. The case itself looks at queues past the proxy, and sends as a program that is not ours does.
+//! Hosts reach the server through the trial's own proxy, which counts their calls and simulates failures. The case
+//! itself reads queues without the proxy, and sends messages as another program would.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use aws_sdk_sqs::types::MessageSystemAttributeName;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::ports::{Sink, Source};
-use pumphouse_contract::{Counted, HeaderValue, Outgoing};
+use pumphouse_contract::{BrokerCount, HeaderValue, Outgoing};
 use pumphouse_sqs::{
     Envelope, NativeRedrive, Provision, SinkSpec, SourceSpec, SqsSettings, StaticCredentials,
 };
@@ -28,15 +28,14 @@ use crate::world::World;
 
 const REGION: &str = "us-east-1";
 
-/// One trial's way to a server.
 pub(crate) struct Sqs {
     world: Arc<World>,
     configuration: Configuration,
     endpoint: String,
     proxy: Proxy,
-    /// What hosts use; a restart makes another.
+    /// The client of the hosts. A restart replaces it.
     hosts: Mutex<pumphouse_sqs::Sqs>,
-    /// What the case uses.
+    /// The client of the case itself.
     own: pumphouse_sqs::Sqs,
 }
 
@@ -115,7 +114,7 @@ impl Sqs {
         Ok(self.own.source(spec).await?)
     }
 
-    /// Checked where it is there, so that its size limit is known; assumed where it is missing.
+    /// Validates an existing queue, so that the sink knows its size limit.
     pub(crate) async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         let there = self.exists(queue).await?;
         let provision = if there { Provision::Validate } else { Provision::Assume };
@@ -135,16 +134,16 @@ impl Sqs {
         })
     }
 
-    /// Other connections, as another process would have.
+    /// Connects again, as a new process would.
     pub(crate) async fn restart(&self) -> Result<()> {
         *self.hosts.lock().await = connect(&self.world, self.proxy.endpoint()).await?;
         Ok(())
     }
 
-    /// The servers end with the run, and nobody finds the queues of a trial that is over.
+    /// The servers end with the run, and no other trial uses these queues.
     pub(crate) async fn close(&self) {}
 
-    /// What hosts called so far, by operation.
+    /// Returns the number of calls that hosts made so far, by operation.
     pub(crate) fn calls(&self) -> BTreeMap<String, u64> {
         self.proxy.counts()
     }
@@ -159,12 +158,12 @@ impl Sqs {
         }
     }
 
-    /// A rule for what hosts call about a queue.
+    /// Selects the calls that hosts make about a queue.
     fn on(&self, operation: &str, queue: String) -> On<'_> {
         self.proxy.on(operation).when(move |request| names_queue(request, &queue))
     }
 
-    /// The next calls about a queue go wrong.
+    /// Makes the next calls about a queue fail.
     pub(crate) fn spoil(&self, fault: Fault, queue: &str, times: u64) {
         let Operations { receive, release, ack, publish, .. } = self.operations();
         let on = |operation| self.on(operation, queue.to_owned());
@@ -215,7 +214,7 @@ impl Sqs {
         Ok(answer.body)
     }
 
-    /// The one message of a queue, by a client that knows nothing of ours.
+    /// Reads the only message of a queue with another client.
     pub(crate) async fn foreign(&self, queue: &str) -> Result<Foreign> {
         let input = json!({
             "QueueUrl": format!("{}/000000000000/{queue}", self.endpoint),
@@ -253,7 +252,7 @@ async fn connect(world: &World, endpoint: String) -> Result<pumphouse_sqs::Sqs> 
     Ok(pumphouse_sqs::Sqs::connect(settings).await?)
 }
 
-/// A message as a program that is not ours sends it: what is no text in base64, and said so.
+/// A message as another program sends it. A body that isn't text is base64, and an attribute says so.
 pub(super) struct Sent {
     pub(super) body: String,
     pub(super) attributes: Vec<Attribute>,
@@ -264,7 +263,7 @@ pub(super) struct Sent {
 pub(super) struct Attribute {
     pub(super) name: String,
     pub(super) data_type: &'static str,
-    /// Bytes in base64.
+    /// Bytes are base64.
     pub(super) value: String,
 }
 
@@ -278,7 +277,7 @@ impl Attribute {
         Self { name: name.to_owned(), data_type, value }
     }
 
-    /// The field that the value is in.
+    /// The name of the field that contains the value.
     pub(super) fn field(&self) -> &'static str {
         if self.data_type == "Binary" { "BinaryValue" } else { "StringValue" }
     }
@@ -291,7 +290,7 @@ impl Attribute {
 
 impl Sent {
     fn new(message: Outgoing) -> Result<Self> {
-        ensure!(message.stamp.is_none(), "a copy is the host's to send");
+        ensure!(message.rejection.is_none(), "a copy is the host's to send");
         let mut attributes: Vec<_> =
             message.headers.iter().map(|(name, value)| Attribute::new(name, value)).collect();
         let body = match String::from_utf8(message.body.to_vec()) {
@@ -307,19 +306,19 @@ impl Sent {
     }
 }
 
-/// A deduplication id that no other message has.
+/// Returns a unique deduplication id.
 fn unique() -> String {
     static NEXT: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
     format!("m{}", NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed))
 }
 
-/// How often reading the count of a message of SQS allocates, as the transport does it.
+/// Counts the allocations when the transport reads the delivery count of an SQS message.
 pub(crate) fn allocations_of_counting(counter: &str) -> Result<u64> {
     let message = aws_sdk_sqs::types::Message::builder()
         .attributes(MessageSystemAttributeName::ApproximateReceiveCount, counter)
         .attributes(MessageSystemAttributeName::SentTimestamp, "1")
         .build();
     let (counted, allocated) = allocations::of(|| pumphouse_sqs::counted(&message));
-    ensure!(counted != Counted::Unreported, "the counter {counter} was not read");
+    ensure!(counted != BrokerCount::Unreported, "the counter {counter} was not read");
     Ok(allocated)
 }

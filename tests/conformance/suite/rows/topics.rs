@@ -1,11 +1,10 @@
-//! Publishing to a topic of SNS, as a program that is not ours does.
+//! Publishes to SNS topics as another program would.
 
 use anyhow::{Result, ensure};
 use pumphouse_test_brokers::raw;
 
 use super::sqs::Sent;
 
-/// Publishes to the topic of that name.
 pub(super) async fn publish(endpoint: &str, topic: &str, message: Sent) -> Result<()> {
     let mut parameters = vec![
         ("TopicArn".to_owned(), format!("arn:aws:sns:us-east-1:000000000000:{topic}")),

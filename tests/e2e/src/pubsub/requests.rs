@@ -1,19 +1,19 @@
-//! What a host asked of Pub/Sub, read from the bytes that passed a proxy.
+//! Decodes the requests that a proxy recorded between a host and Pub/Sub.
 
 use std::collections::BTreeMap;
 
 use pumphouse_test_brokers::grpc::Seen;
 
-/// A change of leases: one `ModifyAckDeadline`.
+/// A `ModifyAckDeadline` request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Deadline {
-    /// From now on, in seconds; 0 gives back.
+    /// The new lease in seconds. 0 releases the messages.
     pub seconds: u64,
-    /// Whose.
+    /// The ack ids of the messages.
     pub ack_ids: Vec<String>,
 }
 
-/// A message of a `Publish`.
+/// A message of a `Publish` request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Published {
     /// The full name of the topic.
@@ -22,34 +22,34 @@ pub struct Published {
     pub body: Vec<u8>,
     /// The attributes.
     pub attributes: BTreeMap<String, String>,
-    /// The ordering key; empty where there is none.
+    /// The ordering key, or an empty string.
     pub key: String,
 }
 
-/// The subscription of an `Acknowledge`, a `ModifyAckDeadline`, a `Pull` or the first message of a stream: its full
-/// name.
+/// The full name of the subscription in an `Acknowledge`, `ModifyAckDeadline` or `Pull` request, or in the first
+/// message of a stream.
 #[must_use]
 pub fn subscription_of(message: &[u8]) -> String {
     texts(message, 1).pop().unwrap_or_default()
 }
 
-/// The ids of an `Acknowledge`; none of another call.
+/// The ack ids of an `Acknowledge` request. Empty for other requests.
 #[must_use]
 pub fn acknowledged(seen: &Seen) -> Vec<String> {
     if seen.operation == "Acknowledge" { texts(&seen.body, 2) } else { Vec::new() }
 }
 
-/// What a `ModifyAckDeadline` asks for; none of another call.
+/// The content of a `ModifyAckDeadline` request. `None` for other requests.
 #[must_use]
 pub fn deadline(seen: &Seen) -> Option<Deadline> {
     (seen.operation == "ModifyAckDeadline").then(|| Deadline {
-        // What is 0 is not sent.
+        // Protobuf omits a field that is 0.
         seconds: numbers(&seen.body, 3).pop().unwrap_or_default(),
         ack_ids: texts(&seen.body, 4),
     })
 }
 
-/// The messages of a `Publish`; none of another call.
+/// The messages of a `Publish` request. Empty for other requests.
 #[must_use]
 pub fn published(seen: &Seen) -> Vec<Published> {
     if seen.operation != "Publish" {
@@ -65,7 +65,7 @@ pub fn published(seen: &Seen) -> Vec<Published> {
     values(&seen.body, 2).into_iter().map(one).collect()
 }
 
-/// The id of acknowledgement and the message id of each message in an answer to `Pull` or of a stream.
+/// The ack id and the message id of each message in a response to `Pull` or `StreamingPull`.
 pub(super) fn delivered(answer: &[u8]) -> Vec<(String, String)> {
     let one = |received: &[u8]| {
         let message = values(received, 2).pop().unwrap_or_default();
@@ -106,7 +106,7 @@ fn numbers(message: &[u8], wanted: u64) -> Vec<u64> {
     fields(message).into_iter().filter_map(of).collect()
 }
 
-/// The fields of a protobuf message, as far as it goes: a recorded one may have been cut.
+/// The fields of a protobuf message. Stops at an incomplete field, because the proxy truncates long messages.
 fn fields(mut message: &[u8]) -> Vec<(u64, Field<'_>)> {
     let mut found = Vec::new();
     while let Some(field) = next(&mut message) {

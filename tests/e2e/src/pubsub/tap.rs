@@ -1,4 +1,4 @@
-//! Which messages were delivered through a proxy, and under which ids of acknowledgement.
+//! Records the deliveries that pass a proxy.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,20 +8,19 @@ use pumphouse_test_brokers::grpc::GrpcProxy;
 use super::requests::delivered;
 use crate::wait::until_some;
 
-/// One delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Delivered {
     ack_id: String,
     message_id: String,
 }
 
-/// Takes note of every delivery that passes a proxy. A rule for `Pull` or `StreamingPull` that is to hold must be made
-/// before it.
+/// Records every delivery that passes a proxy. The proxy follows the first matching rule, so add other rules for `Pull`
+/// and `StreamingPull` before the tap.
 #[derive(Debug, Clone, Default)]
 pub struct Tap(Arc<Mutex<Vec<Delivered>>>);
 
 impl Tap {
-    /// Listens to what passes from now on.
+    /// Starts recording.
     #[must_use]
     pub fn on(proxy: &GrpcProxy) -> Self {
         let tap = Self::default();
@@ -41,7 +40,7 @@ impl Tap {
         self.0.lock().expect("the notes").extend(new);
     }
 
-    /// The ids of acknowledgement of a message's deliveries, in their order.
+    /// The ack ids of all deliveries of a message, in order.
     #[must_use]
     pub fn ack_ids(&self, message_id: &str) -> Vec<String> {
         let notes = self.0.lock().expect("the notes");
@@ -49,17 +48,17 @@ impl Tap {
         ours.map(|one| one.ack_id.clone()).collect()
     }
 
-    /// The message that was delivered under this id of acknowledgement.
+    /// The id of the message that was delivered with this ack id.
     #[must_use]
     pub fn message_id(&self, ack_id: &str) -> Option<String> {
         let notes = self.0.lock().expect("the notes");
         notes.iter().find(|one| one.ack_id == ack_id).map(|one| one.message_id.clone())
     }
 
-    /// The newest id of acknowledgement of a message, once there is one.
+    /// Waits for a delivery of the message and returns the newest ack id.
     ///
     /// # Panics
-    /// When it is not delivered in time.
+    /// Panics if the message isn't delivered in time.
     #[must_use]
     pub fn wait_for(&self, limit: Duration, message_id: &str) -> String {
         until_some(limit, "a delivery", || self.ack_ids(message_id).pop())

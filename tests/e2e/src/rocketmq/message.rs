@@ -1,35 +1,34 @@
-//! Messages on their way to a broker, and as a broker keeps them.
+//! Encodes and decodes RocketMQ messages.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// Between a property's name and its value, and behind the value.
 const NAME_END: char = '\u{1}';
 const VALUE_END: char = '\u{2}';
 
 pub(super) const ID: &str = "UNIQ_KEY";
 pub(super) const GROUP: &str = "__SHARDINGKEY";
 
-/// The magic number of a message of which the topic's length takes two bytes, not one.
+/// Marks a message whose topic has a length of two bytes instead of one.
 const SECOND_VERSION: u32 = 0xdaa3_20ab;
 const COMPRESSED: u32 = 1;
 const ZLIB: u32 = 3 << 8;
 const BORN_ON_V6: u32 = 1 << 4;
 const STORED_ON_V6: u32 = 1 << 5;
 
-/// A message to be sent.
+/// A message to send.
 #[derive(Debug, Clone)]
 pub struct Message {
     /// The body.
     pub body: Vec<u8>,
     /// The properties.
     pub properties: BTreeMap<String, String>,
-    /// What its sender says of the body (`sysFlag`).
+    /// The header `sysFlag`, which says how the body is encoded.
     pub flags: u32,
 }
 
-/// A message of this body: text as it is, anything else as JSON.
+/// A message with this body. Text is sent as it is, anything else as JSON.
 #[must_use]
 pub fn message(body: &Value) -> Message {
     let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
@@ -37,20 +36,20 @@ pub fn message(body: &Value) -> Message {
 }
 
 impl Message {
-    /// Of this message group.
+    /// Sets the message group.
     #[must_use]
     pub fn of(self, group: &str) -> Self {
         self.with(GROUP, group)
     }
 
-    /// With a property.
+    /// Sets a property.
     #[must_use]
     pub fn with(mut self, name: &str, value: &str) -> Self {
         self.properties.insert(name.to_owned(), value.to_owned());
         self
     }
 
-    /// Said to be compressed with zlib.
+    /// Marks the body as compressed with zlib, without compressing it.
     #[must_use]
     pub fn zlib(mut self) -> Self {
         self.flags = COMPRESSED | ZLIB;
@@ -62,50 +61,50 @@ impl Message {
         each.map(|(name, value)| format!("{name}{NAME_END}{value}{VALUE_END}")).collect()
     }
 
-    /// The queue among so many that the Java client sends it to; none without a group.
+    /// The queue that the Java client would choose for the message's group. `None` without a group.
     pub(super) fn queue(&self, queues: u32) -> Option<u32> {
         let group = self.properties.get(GROUP)?;
         Some((java_hash(group) % i32::try_from(queues).expect("few queues")).unsigned_abs())
     }
 }
 
-/// `String.hashCode` of Java.
+/// The result of Java's `String.hashCode`.
 #[must_use]
 pub fn java_hash(text: &str) -> i32 {
     text.encode_utf16().fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
 }
 
-/// A message as it lies in a queue.
+/// A message in a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stored {
-    /// The id that stays over redeliveries.
+    /// The id, which redeliveries keep.
     pub id: String,
     /// The body.
     pub body: String,
-    /// The properties, those of the broker included.
+    /// The properties, including those that the broker added.
     pub properties: BTreeMap<String, String>,
-    /// The message group; empty where it has none.
+    /// The message group, or an empty string.
     pub group: String,
-    /// How often it was delivered before.
+    /// The number of earlier deliveries.
     pub reconsumed: u32,
-    /// Where it lies.
+    /// The number of the queue.
     pub queue: u32,
-    /// Whether the body is compressed; it is shown empty then.
+    /// Whether the body is compressed. If so, `body` is empty.
     pub compressed: bool,
 }
 
 impl Stored {
-    /// A property as text.
+    /// The text of a property.
     ///
     /// # Panics
-    /// When it has none of this name.
+    /// Panics if there is no property with this name.
     #[must_use]
     pub fn property(&self, name: &str) -> &str {
         self.properties.get(name).unwrap_or_else(|| panic!("{name}: {self:#?}"))
     }
 }
 
-/// The messages in an answer to a pull or a pop.
+/// Decodes the messages in a response to a pull or a pop.
 pub(super) fn decoded(mut bytes: &[u8]) -> Vec<Stored> {
     let mut all = Vec::new();
     while !bytes.is_empty() {

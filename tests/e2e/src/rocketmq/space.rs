@@ -1,4 +1,4 @@
-//! What one test has on a RocketMQ.
+//! The topics and consumer groups of one test.
 
 use std::sync::Mutex;
 use std::thread::sleep;
@@ -15,31 +15,31 @@ use crate::scene::Scene;
 use crate::servers::{block_on, unique};
 use crate::wait::{LONG, poll, until};
 
-/// How many queues a topic has on each broker where nobody says otherwise.
+/// The number of queues that a topic has on each broker.
 pub const QUEUES: u32 = 8;
-/// The most messages of one answer.
+/// Maximum number of messages in a response.
 const BATCH: &str = "32";
 
-/// The answer: no message at that offset, or none any more.
+/// Response code: the queue has no message at this offset, or has deleted it.
 const OFFSET_MOVED: i32 = 21;
-/// The answer: a group has read nothing of a queue.
+/// Response code: the group hasn't read from the queue.
 const NOT_FOUND: i32 = 22;
 const GET_MAX_OFFSET: i32 = 30;
 
-/// What must not be given again, and since when.
+/// The topics that [`came_again`] checks, and when each was settled.
 static SETTLED: Mutex<Vec<(Space, String, bool, Instant)>> = Mutex::new(Vec::new());
 
-/// Where a RocketMQ is.
+/// The addresses of a RocketMQ.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Where {
-    /// `127.0.0.1:PORT` of the name server.
+    /// The name server as `127.0.0.1:PORT`.
     pub namesrv: String,
-    /// `127.0.0.1:PORT` of every broker.
+    /// Every broker as `127.0.0.1:PORT`.
     pub brokers: Vec<String>,
 }
 
 impl Where {
-    /// Of this one.
+    /// The addresses of this RocketMQ.
     #[must_use]
     pub fn of(server: &RocketMq) -> Self {
         Self { namesrv: server.namesrv(), brokers: server.brokers() }
@@ -50,8 +50,8 @@ impl Where {
     }
 }
 
-/// The topics and groups of one test: their names begin with one that no other test has, which `{space}-` stands for
-/// in a configuration.
+/// The topics and groups of one test. Their names start with a prefix that no other test uses. In a configuration,
+/// `{space}-` stands for the prefix.
 #[derive(Debug, Clone)]
 pub struct Space {
     place: Where,
@@ -59,52 +59,52 @@ pub struct Space {
 }
 
 impl Space {
-    /// On the RocketMQ that many tests share.
+    /// Uses the shared RocketMQ.
     #[must_use]
     pub fn new(name: &str) -> Self {
         Self::at(&rocketmq(), name)
     }
 
-    /// On this one.
+    /// Uses this RocketMQ.
     #[must_use]
     pub fn at(place: &Where, name: &str) -> Self {
         Self { place: place.clone(), prefix: unique(name) + "-" }
     }
 
-    /// On this one, with names as they are.
+    /// Uses this RocketMQ without a prefix.
     #[must_use]
     pub fn bare(place: &Where) -> Self {
         Self { place: place.clone(), prefix: String::new() }
     }
 
-    /// What is in a namespace of this one, with names as they are.
+    /// Uses a namespace of this RocketMQ without a further prefix.
     #[must_use]
     pub fn within(&self, namespace: &str) -> Self {
         Self { place: self.place.clone(), prefix: format!("{namespace}%") }
     }
 
-    /// A topic or a group by its whole name.
+    /// The full name of a topic or group.
     #[must_use]
     pub fn name(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
 
-    /// Where it is.
+    /// The addresses of this space's RocketMQ.
     #[must_use]
     pub fn place(&self) -> &Where {
         &self.place
     }
 
-    /// A scene whose hosts find RocketMQ at this name server: its own, or a proxy's. They make what is missing.
+    /// A scene whose hosts use this name server, or a proxy's, and create missing topics and groups.
     ///
     /// # Panics
-    /// When there is no room for it.
+    /// Panics if the scene can't be created.
     #[must_use]
     pub fn scene(&self, namesrv: &str, host: &str, text: &str) -> Scene {
         Scene::with_host(host, &self.text(namesrv, "create", text))
     }
 
-    /// The text of such a scene, under this way to provision.
+    /// The configuration of such a scene with another value for `provision`.
     #[must_use]
     pub fn text(&self, namesrv: &str, provision: &str, text: &str) -> String {
         let table =
@@ -112,18 +112,18 @@ impl Space {
         table + &text.replace("{space}-", &self.prefix)
     }
 
-    /// Makes a topic with eight queues, and a consumer group `<topic>-work`, on every broker.
+    /// Creates a topic with [`QUEUES`] queues and the consumer group `<topic>-work` on every broker.
     ///
     /// # Panics
-    /// When a broker refuses.
+    /// Panics if a broker refuses.
     pub fn create(&self, topic: &str, ordered: bool) {
         (0..self.place.brokers.len()).for_each(|broker| self.create_on(broker, topic, ordered));
     }
 
-    /// The same on one broker alone.
+    /// Like [`Space::create`], but only on one broker.
     ///
     /// # Panics
-    /// When it refuses.
+    /// Panics if the broker refuses.
     pub fn create_on(&self, broker: usize, topic: &str, ordered: bool) {
         let kind = if ordered { "FIFO" } else { "NORMAL" };
         let (name, queues) = (self.name(topic), QUEUES.to_string());
@@ -154,16 +154,16 @@ impl Space {
         assert_eq!(answer.code, code::SUCCESS, "{answer:?}");
     }
 
-    /// Whether a topic is there.
+    /// Whether a topic exists.
     #[must_use]
     pub fn has_topic(&self, name: &str) -> bool {
         self.settings(name).code == code::SUCCESS
     }
 
-    /// The settings of a topic, as the broker writes them.
+    /// The settings of a topic in the broker's format.
     ///
     /// # Panics
-    /// When it is not there.
+    /// Panics if the topic doesn't exist.
     #[must_use]
     pub fn topic(&self, name: &str) -> String {
         let answer = self.settings(name);
@@ -176,37 +176,37 @@ impl Space {
         self.place.ask(0, code::GET_TOPIC_CONFIG, &[("topic", topic.as_str())], &[])
     }
 
-    /// Sends a body without a group; its id.
+    /// Sends a message without a group and returns its id.
     ///
     /// # Panics
-    /// When the broker refuses.
+    /// Panics if the broker refuses.
     #[must_use]
     pub fn send(&self, topic: &str, body: &Value) -> String {
         self.send_message(topic, message(body))
     }
 
-    /// Sends bodies without a group, one after the other; their ids.
+    /// Sends messages without a group, one after another, and returns their ids.
     ///
     /// # Panics
-    /// When the broker refuses one.
+    /// Panics if the broker refuses a message.
     #[must_use]
     pub fn send_all(&self, topic: &str, bodies: &[Value]) -> Vec<String> {
         bodies.iter().map(|body| self.send(topic, body)).collect()
     }
 
-    /// Sends bodies of one message group, one after the other; their ids.
+    /// Sends messages of the same group, one after another, and returns their ids.
     ///
     /// # Panics
-    /// When the broker refuses one.
+    /// Panics if the broker refuses a message.
     #[must_use]
     pub fn send_group(&self, topic: &str, group: &str, bodies: &[Value]) -> Vec<String> {
         bodies.iter().map(|body| self.send_message(topic, message(body).of(group))).collect()
     }
 
-    /// Sends a message, to the queue that the Java client would choose; its id.
+    /// Sends a message to the queue that the Java client would choose, and returns its id.
     ///
     /// # Panics
-    /// When the broker refuses.
+    /// Panics if the broker refuses.
     #[must_use]
     pub fn send_message(&self, topic: &str, message: Message) -> String {
         let brokers = u32::try_from(self.place.brokers.len()).expect("few brokers");
@@ -217,10 +217,10 @@ impl Space {
         self.send_to(broker as usize, &queue, topic, message)
     }
 
-    /// Sends a message without a group to this broker; its id.
+    /// Sends a message without a group to this broker and returns its id.
     ///
     /// # Panics
-    /// When the broker refuses.
+    /// Panics if the broker refuses.
     #[must_use]
     pub fn send_by(&self, broker: usize, topic: &str, body: &Value) -> String {
         self.send_to(broker, "-1", topic, message(body))
@@ -246,7 +246,7 @@ impl Space {
             ("unitMode", "false"),
             ("batch", "false"),
         ];
-        // A broker on a busy machine asks for patience.
+        // A broker on a busy machine may refuse a message for now.
         let answer = poll(LONG, Duration::from_millis(200), || {
             let answer = self.place.ask(broker, code::SEND_MESSAGE, &fields, &message.body);
             (answer.code != code::SYSTEM_BUSY).then_some(answer)
@@ -256,10 +256,10 @@ impl Space {
         message.properties[ID].clone()
     }
 
-    /// All messages that were ever put into a topic, taken or not; none where there is no such topic.
+    /// Every message that was ever sent to a topic, consumed or not. Empty if the topic doesn't exist.
     ///
     /// # Panics
-    /// When the broker refuses.
+    /// Panics if the broker refuses.
     #[must_use]
     pub fn stored(&self, topic: &str) -> Vec<Stored> {
         let topic = self.name(topic);
@@ -294,10 +294,10 @@ impl Space {
         }
     }
 
-    /// The messages that came to a topic, once so many did.
+    /// Waits until a topic has this many messages and returns them.
     ///
     /// # Panics
-    /// When there are not exactly that many in time.
+    /// Panics if there are fewer or more messages.
     #[must_use]
     pub fn copies(&self, limit: Duration, topic: &str, wanted: usize) -> Vec<Stored> {
         let mut found = Vec::new();
@@ -310,8 +310,8 @@ impl Space {
         found
     }
 
-    /// How far a group has settled a queue, and how far the queue goes. The group has done with it where they are
-    /// the same.
+    /// The offset up to which a group has settled a queue, and the queue's end. They are equal if everything is
+    /// settled.
     fn progress(&self, broker: usize, group: &str, topic: &str, queue: u32) -> (u64, u64) {
         let queue = queue.to_string();
         let fields = [("consumerGroup", group), ("topic", topic), ("queueId", queue.as_str())];
@@ -324,7 +324,7 @@ impl Space {
         (number(&settled), number(&end))
     }
 
-    /// The queues of a topic, those of its redeliveries included, that the group `<topic>-work` has not done with.
+    /// The queues in which the group `<topic>-work` still has unsettled messages, including the queue for redeliveries.
     #[must_use]
     pub fn unsettled(&self, topic: &str) -> Vec<String> {
         let (topic, group) = (self.name(topic), self.name(&format!("{topic}-work")));
@@ -344,14 +344,14 @@ impl Space {
         open
     }
 
-    /// Asserts that the group `<topic>-work` has acknowledged all of a topic. To be asked when nobody reads it. That
-    /// nothing of it comes again when its lease is over is looked at when all tests have ended ([`came_again`]).
+    /// Checks that the group `<topic>-work` has acknowledged every message of a topic. Call it only if nothing receives
+    /// from the topic. On the shared RocketMQ, [`came_again`] checks later that no message is redelivered.
     ///
     /// # Panics
-    /// When something is left.
+    /// Panics if a message isn't settled.
     pub fn assert_settled(&self, topic: &str, ordered: bool) {
         let mut open = Vec::new();
-        // A broker writes down what was acknowledged in its own time.
+        // A broker records acknowledgements with a delay.
         let settled = poll(LONG, Duration::from_millis(200), || {
             open = self.unsettled(topic);
             open.is_empty().then_some(())
@@ -363,10 +363,11 @@ impl Space {
         }
     }
 
-    /// What the group `<topic>-work` is given now, without waiting. It is leased, not removed.
+    /// Receives every message available to the group `<topic>-work`, without waiting. The messages stay leased and
+    /// aren't acknowledged.
     ///
     /// # Panics
-    /// When a broker refuses.
+    /// Panics if a broker refuses.
     #[must_use]
     pub fn visible(&self, topic: &str, ordered: bool) -> Vec<Stored> {
         let mut found = Vec::new();
@@ -382,10 +383,10 @@ impl Space {
         found
     }
 
-    /// Waits until so many messages were given.
+    /// Waits until this many messages were received.
     ///
     /// # Panics
-    /// When there are not that many in time.
+    /// Panics if there are fewer messages.
     #[must_use]
     pub fn visible_within(
         &self,
@@ -428,10 +429,11 @@ impl Space {
     }
 }
 
-/// What is given again of topics that were found settled, once so long has passed since. Nothing should be.
+/// Waits until `lease` has passed since the last topic was settled, then returns every message that is redelivered.
+/// There should be none.
 ///
 /// # Panics
-/// When a broker refuses.
+/// Panics if a broker refuses.
 #[must_use]
 pub fn came_again(lease: Duration) -> Vec<(String, Stored)> {
     let settled = std::mem::take(&mut *SETTLED.lock().expect("the list"));

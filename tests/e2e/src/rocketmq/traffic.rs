@@ -1,4 +1,4 @@
-//! What a host asked of RocketMQ, as a proxy saw it.
+//! Inspects the requests that a proxy recorded between a host and RocketMQ.
 
 use std::time::Duration;
 
@@ -10,34 +10,34 @@ use crate::servers::block_on;
 /// A proxy in front of this RocketMQ.
 ///
 /// # Panics
-/// When there is no port for it.
+/// Panics if no port is free.
 #[must_use]
 pub fn proxy_of(server: &RocketMq) -> RemotingProxy {
     block_on(RemotingProxy::start(server)).expect("a proxy")
 }
 
-/// The consumer group of a pop, an acknowledgement or a change of an invisible time.
+/// The consumer group in a pop, an acknowledgement or a change of the invisible time.
 #[must_use]
 pub fn group_of(request: &Request) -> &str {
     request.field("consumerGroup").unwrap_or_default()
 }
 
-/// The topic of any request; the second way to send gives its fields names of one letter.
+/// The topic of a request. `SEND_MESSAGE_V2` has one-letter field names.
 #[must_use]
 pub fn topic_of(request: &Request) -> &str {
     request.field("topic").or_else(|| request.field("b")).unwrap_or_default()
 }
 
-/// Whether it sends messages.
+/// Whether the request sends messages.
 #[must_use]
 pub fn is_publish(request: &Request) -> bool {
     [code::SEND_MESSAGE, code::SEND_MESSAGE_V2, code::SEND_BATCH_MESSAGE].contains(&request.code)
 }
 
-/// The invisible time that a pop or a change asks for.
+/// The invisible time in a pop or in a change of it.
 ///
 /// # Panics
-/// When it asks for none.
+/// Panics if the request has no invisible time.
 #[must_use]
 pub fn delay_of(request: &Request) -> Duration {
     let text = request.field("invisibleTime").unwrap_or_else(|| panic!("{request:?}"));

@@ -1,4 +1,4 @@
-//! Commands and their exit codes, as docs/operating.md has them.
+//! Checks the commands and their exit codes, which `docs/operating.md` lists.
 
 use pumphouse_e2e::{LONG, Scene, guest, run};
 use serde_json::{Value, json};
@@ -17,7 +17,6 @@ fn scene() -> Scene {
     Scene::new(&work("dead_letter = { embedded.queue = \"dead\" }\nmax_deliveries = 1"))
 }
 
-/// 64: the command line is wrong.
 fn a_wrong_command_line_ends_with_64() {
     let scene = scene();
     for arguments in [
@@ -35,7 +34,6 @@ fn a_wrong_command_line_ends_with_64() {
     }
 }
 
-/// 78: the configuration is wrong, for every command that reads it. 1: the command failed.
 fn a_wrong_configuration_ends_with_78_and_a_failure_with_1() {
     let scene = scene();
     for (name, rest) in
@@ -60,7 +58,6 @@ fn a_wrong_configuration_ends_with_78_and_a_failure_with_1() {
     assert!(ran.stderr.contains("nowhere.toml"), "{ran:#?}");
 }
 
-/// 0: what needs no host.
 fn help_version_and_completions_end_with_0() {
     let scene = scene();
     let help = run(&mut scene.pumphouse(&["--help"]), "").ok().stdout;
@@ -78,7 +75,6 @@ fn help_version_and_completions_end_with_0() {
     }
 }
 
-/// `invoke`: 0 for an outcome, 1 for a fault, which is explained.
 fn invoke_tells_an_outcome_from_a_fault() {
     let scene = scene();
     let component = guest("conformance");
@@ -93,7 +89,7 @@ fn invoke_tells_an_outcome_from_a_fault() {
     assert!(ran.stderr.contains("count=4"), "{ran:#?}");
     let ran = invoke(&json!({ "body": "{\"do\":\"trap\",\"text\":\"why\"}" }), &[]);
     assert_eq!(ran.code, 1, "{ran:#?}");
-    assert!(ran.stdout.contains("trap") && ran.stdout.contains("told to trap: why"), "{ran:#?}");
+    assert!(ran.stdout.contains("trap") && ran.stdout.contains("trap: why"), "{ran:#?}");
     let ran = invoke(&json!({ "body": "{\"do\":\"loop\"}" }), &["--deadline", "300"]);
     assert_eq!(ran.code, 1, "{ran:#?}");
     assert!(ran.stdout.contains("deadline"), "{ran:#?}");
@@ -102,7 +98,6 @@ fn invoke_tells_an_outcome_from_a_fault() {
     assert!(ran.stderr.contains("boddy"), "{ran:#?}");
 }
 
-/// `publish` and `peek` by all their ways, on a host that runs.
 fn publish_and_peek_reach_the_running_host() {
     let scene = scene();
     let host = scene.start();
@@ -136,7 +131,7 @@ fn publish_and_peek_reach_the_running_host() {
     assert_eq!(copy["body"], defer.as_str());
     let shown = scene.command("peek", &["dead"]).ok().stdout;
     assert!(shown.contains("rejectionReason: None") && shown.ends_with("1 shown\n"), "{shown}");
-    // C-7: what belongs to rejected copies is refused.
+    // C-7: these headers are reserved for rejected copies.
     let ran =
         scene.command("publish", &["work", "--body", "x", "--header", "rejectionReason=None"]);
     assert_eq!(ran.code, 1, "{ran:#?}");
@@ -148,7 +143,7 @@ fn publish_and_peek_reach_the_running_host() {
     let id = scene.publish("work", &done());
     host.until(LONG, "the message", || scene.guest_said("done").contains(&id));
     let status = scene.command("status", &[]).ok().stdout;
-    assert!(status.contains("subscription work: condition \"running\""), "{status}");
-    assert!(status.contains("handler acme/work: "), "{status}");
+    assert!(status.lines().any(|line| line.starts_with("work ") && line.contains("running")));
+    assert!(status.lines().any(|line| line.starts_with("acme/work ")), "{status}");
     assert_eq!(host.stop(), 0);
 }

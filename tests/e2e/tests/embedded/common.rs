@@ -1,11 +1,11 @@
-//! What many scenes have in common.
+//! Shared code of these tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_e2e::{Line, Scene};
 use serde_json::{Value, json};
 
-/// A handler that does what the body says.
+/// A handler that follows the commands in the message's body.
 pub(crate) const WORK: &str = r#"
 [tenants.acme]
 limits = { memory = "16MiB", deadline = "2s" }
@@ -15,24 +15,24 @@ component = "{guests}/conformance.wasm"
 grants.logging = true
 "#;
 
-/// The same, and a subscription that begins; its further lines follow.
+/// [`WORK`] and a subscription to which `rest` adds lines.
 pub(crate) fn work(rest: &str) -> String {
     format!(
         "{WORK}\n[subscriptions.work]\nsource = {{ embedded.queue = \"work\" }}\nhandler = \"acme/work\"\n{rest}\n"
     )
 }
 
-/// Acknowledges, and says so as the last thing.
+/// Logs "done" and then acknowledges the message.
 pub(crate) fn done() -> Value {
     json!({ "do": "log", "text": "done", "then": "ack" })
 }
 
-/// The same after a while.
+/// Like [`done`], after a pause.
 pub(crate) fn slowly_done(ms: u64) -> Value {
     json!({ "do": "sleep", "ms": ms, "then": done() })
 }
 
-/// One step for each delivery.
+/// Each delivery takes the next step.
 pub(crate) fn sequence(steps: &[Value]) -> Value {
     json!({ "do": "sequence", "steps": steps })
 }
@@ -41,14 +41,14 @@ pub(crate) fn set(ids: &[String]) -> BTreeSet<String> {
     ids.iter().cloned().collect()
 }
 
-/// What a guest did, in the order of the logs.
+/// What the conformance guest logged about a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deed {
     Called(u32),
     Done,
 }
 
-/// All that the conformance guest did, in all runs.
+/// What the conformance guest logged on all hosts, in order.
 pub(crate) fn deeds(scene: &Scene) -> Vec<(String, Deed)> {
     scene.logs().iter().flat_map(|log| log.lines()).filter_map(|line| deed(&line)).collect()
 }
@@ -65,7 +65,7 @@ fn deed(line: &Line) -> Option<(String, Deed)> {
     Some((id, Deed::Called(count.parse().ok()?)))
 }
 
-/// The counts that each message was called with, in order.
+/// The delivery counts of each message's calls, in order.
 pub(crate) fn counts(scene: &Scene) -> BTreeMap<String, Vec<u32>> {
     let mut counts: BTreeMap<String, Vec<u32>> = BTreeMap::new();
     for call in scene.calls() {
@@ -74,14 +74,14 @@ pub(crate) fn counts(scene: &Scene) -> BTreeMap<String, Vec<u32>> {
     counts
 }
 
-/// A header of a message that was looked at.
+/// A header of a message from [`Scene::peek`].
 pub(crate) fn header<'a>(message: &'a Value, name: &str) -> &'a str {
     let headers = message["headers"].as_array().unwrap();
     let found = headers.iter().find(|header| header[0] == name);
     found.and_then(|header| header[1].as_str()).unwrap_or_default()
 }
 
-/// The ids of the originals whose copies wait in a queue.
+/// The ids of the original messages whose copies are in a queue.
 pub(crate) fn originals(scene: &Scene, queue: &str) -> Vec<String> {
     let waiting = scene.peek(queue);
     waiting.iter().map(|copy| header(copy, "originalMessageId").to_owned()).collect()

@@ -1,4 +1,4 @@
-//! A handler's file is replaced, in every way in which files are replaced.
+//! Replaces the component of a running handler in different ways.
 
 use std::fs;
 use std::io::Write;
@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 use crate::common::set;
 
 pumphouse_e2e::tests! {
-    fr_25_switched_links_are_seen_ten_times,
-    fr_26_every_way_of_saving_is_seen_twice,
-    fr_26_a_configuration_edited_in_place_is_seen_twice,
-    fr_27_a_swap_under_load_loses_and_mixes_nothing,
-    fr_27_a_half_written_component_waits_until_it_is_whole,
-    fr_28_a_misfit_ends_the_start_by_name,
-    fr_28_a_misfit_at_a_swap_changes_nothing,
+    switched_links_are_seen_ten_times,
+    every_way_of_saving_is_seen_twice,
+    a_configuration_edited_in_place_is_seen_twice,
+    a_swap_under_load_loses_and_mixes_nothing,
+    a_half_written_component_waits_until_it_is_whole,
+    a_misfit_at_the_start_is_reported_by_name,
+    a_misfit_at_a_swap_changes_nothing,
 }
 
 const DEPLOYED: &str = r#"
@@ -35,7 +35,7 @@ fn versions(rest: &str) -> String {
     )
 }
 
-/// The two versions; each says in the log which one it is.
+/// A component that logs its version.
 fn component(version: usize) -> std::path::PathBuf {
     guest(if version % 2 == 1 { "version_one" } else { "version_two" })
 }
@@ -49,9 +49,8 @@ fn until_in_use(host: &Host, version: usize) {
     host.until(LONG, "the new version", || in_use(host) == wanted);
 }
 
-/// Publishes one message and tells which version handled it.
+/// Publishes a message and returns the version that handled it.
 fn handled_by(scene: &Scene, host: &Host) -> u8 {
-    // Not by the command: it reads the configuration, whose component may be away just now.
     let id = publish_to(&scene.admin(), "versions", &json!("any"));
     let suffix = format!(" id={id}");
     host.until_some(LONG, "the message", || {
@@ -70,9 +69,8 @@ fn version_of(line: &Line) -> u8 {
     }
 }
 
-/// FR-25: links through a `..data` link that is switched, as Kubernetes does, with the configuration behind it too.
-/// One reload for each switch.
-fn fr_25_switched_links_are_seen_ten_times() {
+/// Kubernetes updates mounted files by switching the link `..data`. The host must reload once for each switch.
+fn switched_links_are_seen_ten_times() {
     let scene = Scene::new(&versions(""));
     let mount = scene.path("mount");
     fs::create_dir(&mount).unwrap();
@@ -101,16 +99,17 @@ fn fr_25_switched_links_are_seen_ten_times() {
         let reloads = || host.log.saying("configuration reloaded").len();
         host.until(LONG, "the configuration", || reloads() == round);
     }
-    assert_eq!(host.log.saying("handler swapped").len(), 10);
+    assert_eq!(host.log.saying("handler replaced").len(), 10);
     assert_eq!(host.log.saying("configuration reloaded").len(), 10);
-    assert!(host.log.saying("new component refused, the version in use goes on").is_empty());
+    assert!(host.log.saying("new handler version rejected").is_empty());
     assert_eq!(host.stop(), 0);
 }
 
 type Save = fn(&Path, &[u8], &dyn Fn());
 
-/// FR-26: the ways in which editors and copying save, each twice. What happens in the gap is the third argument.
-fn fr_26_every_way_of_saving_is_seen_twice() {
+/// Covers the ways in which editors and copy commands save a file. The third argument of a [`Save`] runs while the file
+/// is missing.
+fn every_way_of_saving_is_seen_twice() {
     let scene = Scene::new(&versions(""));
     let target = scene.path("versions.wasm");
     fs::copy(component(0), &target).unwrap();
@@ -141,13 +140,12 @@ fn fr_26_every_way_of_saving_is_seen_twice() {
             until_in_use(&host, round);
         }
     }
-    assert_eq!(host.log.saying("handler swapped").len(), 8);
+    assert_eq!(host.log.saying("handler replaced").len(), 8);
     assert_eq!(handled_by(&scene, &host), 2);
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-26: `sed -i` on the configuration, twice.
-fn fr_26_a_configuration_edited_in_place_is_seen_twice() {
+fn a_configuration_edited_in_place_is_seen_twice() {
     let scene = Scene::new(&versions("concurrency = 1"));
     fs::copy(component(1), scene.path("versions.wasm")).unwrap();
     let host = scene.start();
@@ -160,10 +158,9 @@ fn fr_26_a_configuration_edited_in_place_is_seen_twice() {
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-27 (a): under load every call begun after the switch is the new version's; no message is lost, fails, or is
-/// handled by both.
-fn fr_27_a_swap_under_load_loses_and_mixes_nothing() {
-    let scene = Scene::new(&versions("dispatch = \"sequential\""));
+/// No message is lost, fails or is handled by both versions. Calls that start after the swap use the new version.
+fn a_swap_under_load_loses_and_mixes_nothing() {
+    let scene = Scene::new(&versions("concurrency = 1"));
     fs::copy(component(1), scene.path("versions.wasm")).unwrap();
     let host = scene.start();
     let published = std::thread::scope(|scope| {
@@ -198,9 +195,9 @@ fn guest_lines(host: &Host) -> Vec<Line> {
     host.log.lines().into_iter().filter(Line::is_guests).collect()
 }
 
-/// FR-27 (b): a file that grows for seconds is taken when it is whole; until then the old version serves, no message
-/// loses budget, and there is at most one warning.
-fn fr_27_a_half_written_component_waits_until_it_is_whole() {
+/// The old version stays in use until the file is complete. No message is redelivered, and there is at most one
+/// warning.
+fn a_half_written_component_waits_until_it_is_whole() {
     let scene = Scene::new(&versions("max_deliveries = 2\nretry = { backoff = \"100ms\" }"));
     let target = scene.path("versions.wasm");
     fs::copy(component(1), &target).unwrap();
@@ -210,7 +207,7 @@ fn fr_27_a_half_written_component_waits_until_it_is_whole() {
     for (number, piece) in whole.chunks(whole.len().div_ceil(20)).enumerate() {
         file.write_all(piece).unwrap();
         file.sync_all().unwrap();
-        // Now and then it stands still for longer than two looks.
+        // One pause is longer than the host takes to check the file twice.
         let pause = if number == 9 { 2_500 } else { 150 };
         std::thread::sleep(Duration::from_millis(pause));
         if number % 5 == 4 && number < 19 {
@@ -220,7 +217,7 @@ fn fr_27_a_half_written_component_waits_until_it_is_whole() {
     drop(file);
     until_in_use(&host, 2);
     assert_eq!(handled_by(&scene, &host), 2);
-    let warnings = host.log.saying("new component refused, the version in use goes on");
+    let warnings = host.log.saying("new handler version rejected");
     assert!(warnings.len() <= 1, "{warnings:#?}");
     let metrics = host.metrics();
     let again = [("redelivered", "true")];
@@ -230,7 +227,7 @@ fn fr_27_a_half_written_component_waits_until_it_is_whole() {
     assert_eq!(host.stop(), 0);
 }
 
-/// What does not fit, with what its refusal has to name.
+/// Incompatible components, and what the error must mention.
 const MISFITS: [(&str, &[&str]); 4] = [
     ("misfits/core-module.wat", &["core module", "wasm32-wasip2"]),
     ("misfits/no-export.wat", &["pumphouse:handler/incoming-handler@1.0.0"]),
@@ -238,22 +235,25 @@ const MISFITS: [(&str, &[&str]); 4] = [
     ("handlers/import-unknown.wat", &["acme:payments/charge@1.0.0"]),
 ];
 
-/// FR-28: at the start it is refused by name, with an exit code.
-fn fr_28_a_misfit_ends_the_start_by_name() {
+/// The host starts without the handler, and its status says why.
+fn a_misfit_at_the_start_is_reported_by_name() {
     let scene = Scene::new(&versions(""));
     for (name, parts) in MISFITS {
         fs::write(scene.path("versions.wasm"), assembled(&component_text(name))).unwrap();
-        let ran = scene.command("run", &[]);
-        assert_eq!(ran.code, 1, "{name}: {ran:#?}");
-        for part in parts.iter().chain(&["acme/versions", "versions.wasm"]) {
-            assert!(ran.stderr.contains(part), "{part:?} of {name} in {ran:#?}");
-        }
+        let host = scene.spawn();
+        host.until(LONG, name, || {
+            let subscription = host.status_of("subscriptions", "versions");
+            let problem = subscription["problem"].as_str().unwrap_or_default();
+            let mut parts = parts.iter().chain(&["acme/versions", "versions.wasm"]);
+            parts.all(|part| problem.contains(part))
+        });
+        assert_eq!(host.readiness(), 503);
+        assert_eq!(host.stop(), 0);
     }
 }
 
-/// FR-28: at a swap the version in use goes on, and status, metric and log say what is wrong. A compatible minor
-/// version is taken.
-fn fr_28_a_misfit_at_a_swap_changes_nothing() {
+/// The previous version stays in use. A compatible minor version is accepted.
+fn a_misfit_at_a_swap_changes_nothing() {
     let scene = Scene::new(&versions(""));
     fs::copy(component(1), scene.path("versions.wasm")).unwrap();
     let host = scene.start();
@@ -267,10 +267,10 @@ fn fr_28_a_misfit_at_a_swap_changes_nothing() {
         host.until(LONG, "the refusal", || parts.iter().all(|part| problem().contains(part)));
         assert_eq!(handled_by(&scene, &host), 1);
         assert_eq!(host.metrics().sum("pumphouse_handler_update_rejected", &[]), 1.0);
-        // Between two of them a good one, so that each is news.
+        // The host logs a new warning only if a valid component came in between.
         scene.deploy("versions.wasm", &component(1));
         host.until(LONG, "the good one", || problem().is_empty());
-        let warnings = host.log.saying("new component refused, the version in use goes on");
+        let warnings = host.log.saying("new handler version rejected");
         assert_eq!(warnings.len(), round + 1, "{warnings:#?}");
     }
     let minor = component_text("handlers/ack.wat").replace("@1.0.0", "@1.7.2");

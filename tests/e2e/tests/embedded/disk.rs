@@ -1,4 +1,4 @@
-//! The disk under the durable broker is full, or can't be written.
+//! Runs the embedded broker on a disk that is full or read-only.
 
 use std::os::unix::fs::symlink;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ pumphouse_e2e::tests! {
     a_read_only_disk_is_refused_by_name,
 }
 
-/// A full disk refuses publishes with a clear error and loses nothing, over a SIGKILL too; settling goes on.
+/// The host refuses new messages but still settles old ones. It loses nothing, even after SIGKILL.
 fn a_full_disk_refuses_publishing_and_loses_nothing() {
     let scene = Scene::new(&work("retry = { backoff = \"500ms\", max_backoff = \"2s\" }"));
     let room = Room::at(&scene.path("state"), "40m");
@@ -43,7 +43,7 @@ fn a_full_disk_refuses_publishing_and_loses_nothing() {
     let all = set(&published);
     host.until(LONG, "what was there goes on", || set(&scene.guest_said("done")) == all);
 
-    // What is killed and started again on a full disk has lost nothing, and refuses as before.
+    // A host that restarts on the full disk has lost nothing and still refuses messages.
     host.kill();
     let mut host = scene.spawn_through(&room.enter());
     host.wait_ready();
@@ -69,7 +69,7 @@ fn a_full_disk_refuses_publishing_and_loses_nothing() {
     assert_eq!(host.stop(), 0);
 }
 
-/// A disk that can't be written ends the start, by name.
+/// The host exits with an error that names the state directory.
 fn a_read_only_disk_is_refused_by_name() {
     let scene = Scene::new(&work(""));
     let room = Room::at(&scene.path("state"), "32m");

@@ -1,5 +1,4 @@
-//! The host dies without warning. What was published and is neither handled, nor at a destination, nor still in its
-//! queue, is lost: there must be no such message.
+//! Kills the host and checks that no message is lost. Each one must be handled, dead-lettered or still in its queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,10 +14,10 @@ pumphouse_e2e::tests! {
     a_second_host_on_the_same_state_directory_is_refused,
 }
 
-/// Longer than the longest lease here, which is 30 s.
+/// Longer than the longest lease in these tests, which is 30 s.
 const PAST_LEASES: Duration = Duration::from_secs(90);
 
-/// C-1, C-3, C-19, S-6: counts, delays and order go on where they were.
+/// C-1, C-3, C-19, S-6: delivery counts, delays and order survive a kill.
 fn a_host_killed_while_handling_loses_nothing_and_goes_on_counting() {
     let scene = Scene::new(&work("concurrency = 8\nretry = { backoff = \"100ms\" }"));
     let mut host = scene.start();
@@ -64,7 +63,7 @@ fn deferrals_kept_their_delay(scene: &Scene, deferred: &[String]) {
     }
 }
 
-/// No message of the key is called before the one ahead of it was done.
+/// Checks that each message was done before the handler was called with the next one of the same key.
 fn order_was_kept(scene: &Scene, of_a_key: &[String]) {
     let deeds = deeds(scene);
     let first = |id: &String, wanted: fn(Deed) -> bool| {
@@ -77,8 +76,8 @@ fn order_was_kept(scene: &Scene, of_a_key: &[String]) {
     }
 }
 
-/// C-9, C-19, S-5: killed between a confirmed copy and the removal, and between the mark and the acknowledgement, in
-/// the midst of a stream of both. A message that was cut off there comes again; its copy or its mark is known.
+/// C-9, C-19, S-5: some kills come between a confirmed copy and the removal of the original, or between the mark for
+/// deduplication and the acknowledgement. The message is redelivered, and the host recognises its copy or its mark.
 fn kills_around_copies_and_marks_lose_nothing() {
     let scene = Scene::new(&work(
         "concurrency = 8\ndead_letter = { embedded.queue = \"dead\" }\ndeduplicate = {}\nretry = { backoff = \"100ms\" }",
@@ -91,9 +90,7 @@ fn kills_around_copies_and_marks_lose_nothing() {
         std::thread::scope(|scope| {
             let publishing =
                 bodies.each_ref().map(|body| scope.spawn(|| publish_while_it_lives(&scene, body)));
-            host.until(LONG, "copies", || {
-                host.log.saying("rejected message routed").len() >= enough
-            });
+            host.until(LONG, "copies", || host.log.saying("message rejected").len() >= enough);
             host.kill();
             let [no, yes] = publishing.map(|thread| thread.join().unwrap());
             rejected.extend(no);
@@ -105,7 +102,7 @@ fn kills_around_copies_and_marks_lose_nothing() {
 
     let copies = originals(&scene, "dead");
     assert_eq!(rejected.difference(&set(&copies)).count(), 0, "rejected messages were lost");
-    // A second copy of the same rejection is recognised and dropped by this broker.
+    // The embedded broker drops a second copy of the same rejection.
     assert_eq!(copies.len(), set(&copies).len());
     let done = set(&scene.guest_said("done"));
     assert_eq!(handled.difference(&done).count(), 0, "messages were lost");
@@ -115,7 +112,7 @@ fn kills_around_copies_and_marks_lose_nothing() {
     assert_eq!(host.stop(), 0);
 }
 
-/// Eight messages, or as many as the host takes before it dies; the ids of those that it confirmed.
+/// Publishes eight messages, or fewer if the host dies first. Returns the ids that the host confirmed.
 fn publish_while_it_lives(scene: &Scene, body: &serde_json::Value) -> Vec<String> {
     let ran = scene.try_publish("work", &[], &vec![body.clone(); 8]);
     let lines = ran.stdout.lines().filter_map(|line| serde_json::from_str(line).ok());
@@ -125,14 +122,13 @@ fn publish_while_it_lives(scene: &Scene, body: &serde_json::Value) -> Vec<String
 fn routed_more_than_once(scene: &Scene) -> usize {
     let mut times: BTreeMap<String, u32> = BTreeMap::new();
     for line in scene.lines() {
-        if line.field("message") == "rejected message routed" {
+        if line.field("message") == "message rejected" {
             *times.entry(line.field("message_id").to_owned()).or_default() += 1;
         }
     }
     times.values().filter(|times| **times > 1).count()
 }
 
-/// One host owns a state directory; the other one is told who has it, and what to do.
 fn a_second_host_on_the_same_state_directory_is_refused() {
     let scene = Scene::new(&work(""));
     let host = scene.start();
@@ -146,7 +142,7 @@ fn a_second_host_on_the_same_state_directory_is_refused() {
     assert_eq!(ran.code, 1, "{ran:#?}");
     assert!(ran.stderr.contains("another host is using host.state"), "{ran:#?}");
     assert!(ran.stderr.contains(scene.path("state").to_str().unwrap()), "{ran:#?}");
-    // The first one did not notice.
+    // The first host keeps working.
     let id = scene.publish("work", &done());
     host.until(LONG, "the message", || scene.guest_said("done").contains(&id));
     assert_eq!(host.stop(), 0);

@@ -1,15 +1,15 @@
-//! What may not be in a log, and what a running host shows of itself.
+//! Checks the logs, metrics and readiness of a host.
 
 use pumphouse_e2e::{LONG, Scene};
 use serde_json::{Value, json};
 
-use crate::common::{WORK, done, work};
+use crate::common::{done, work};
 
 pumphouse_e2e::tests! {
     a_body_is_in_no_log_at_any_level,
     a_guest_forges_no_line_of_json,
     a_guest_forges_no_line_of_text,
-    a_guest_floods_no_log,
+    a_tenants_flood_hides_no_rejection,
     a_trace_goes_through_to_the_log,
     metrics_and_readiness_say_what_happened,
     nothing_is_started_while_anything_is_wrong,
@@ -17,7 +17,6 @@ pumphouse_e2e::tests! {
 
 const DESTINATIONS: &str = "max_deliveries = 2\nretry = { backoff = \"100ms\" }\ndead_letter = { embedded.queue = \"dead\" }\ninvalid_message = { embedded.queue = \"invalid\" }";
 
-/// A body is in no line, whatever becomes of its message, and however much is logged.
 fn a_body_is_in_no_log_at_any_level() {
     const MARK: &str = "body-mark-5eb63bbbe01eeed0";
     let scene = Scene::with_host("log.level = \"trace\"", &work(DESTINATIONS));
@@ -36,7 +35,7 @@ fn a_body_is_in_no_log_at_any_level() {
     host.until(LONG, "everything settled", || {
         scene.peek("work").is_empty() && scene.peek("dead").len() == 4
     });
-    // It is where it belongs.
+    // The copies do contain the body.
     assert!(scene.peek("dead").iter().all(|copy| copy.to_string().contains(MARK)));
     assert_eq!(host.stop(), 0);
     let text = scene.logs()[0].text();
@@ -47,10 +46,10 @@ fn a_body_is_in_no_log_at_any_level() {
 fn forging(format: &str) -> String {
     let scene = Scene::with_host(
         &format!("log.level = \"trace\"\nlog.format = \"{format}\""),
-        &work(DESTINATIONS).replace("conformance.wasm", "hostile_forge.wasm"),
+        &work(DESTINATIONS).replace("conformance.wasm", "hostile.wasm"),
     );
     let host = scene.start();
-    scene.publish("work", &json!("any"));
+    scene.publish("work", &json!("forge"));
     host.until(LONG, "the rejection", || scene.peek("invalid").len() == 1);
     assert_eq!(host.stop(), 0);
     let text = scene.logs()[0].text();
@@ -58,7 +57,7 @@ fn forging(format: &str) -> String {
     text
 }
 
-/// A guest's text ends no line of JSON, and adds no field to one.
+/// A guest's text can't end a line or add a field.
 fn a_guest_forges_no_line_of_json() {
     for line in forging("json").lines() {
         let value: Value = serde_json::from_str(line).expect(line);
@@ -71,7 +70,7 @@ fn a_guest_forges_no_line_of_json() {
     }
 }
 
-/// Nor a line of text: each begins with the host's own time, and holds nothing that moves a cursor.
+/// Every line starts with the host's timestamp and has no control characters.
 fn a_guest_forges_no_line_of_text() {
     for line in forging("text").split('\n').filter(|line| !line.is_empty()) {
         let time = line.split_whitespace().next().unwrap_or_default();
@@ -81,22 +80,34 @@ fn a_guest_forges_no_line_of_text() {
     }
 }
 
-/// A guest that floods is ended by its budget, and its log is as long as that.
-fn a_guest_floods_no_log() {
-    let text = work(DESTINATIONS).replace("conformance.wasm", "hostile_flood.wasm");
-    let scene = Scene::new(&text.replace("deadline = \"2s\"", "deadline = \"20s\""));
+/// The host limits the handler's log lines and the lines about its faults. It logs every rejection, with a shortened
+/// text.
+fn a_tenants_flood_hides_no_rejection() {
+    let text =
+        work(DESTINATIONS).replace("deadline = \"2s\"", "deadline = \"2s\", log_rate = \"1KiB\"");
+    let scene = Scene::new(&text);
     let host = scene.start();
-    scene.publish("work", &json!("any"));
-    host.until(LONG, "the rejection", || scene.peek("dead").len() == 1);
+    let long = "x".repeat(3_000);
+    let reject = json!({ "do": "reject", "text": long });
+    let log = json!({ "do": "log", "text": long, "then": reject });
+    let trap = json!({ "do": "trap", "text": long });
+    scene.publish_all("work", &[], &[vec![log; 200], vec![trap; 200]].concat());
+    let count = |message| host.log.saying(message).len();
+    host.until(LONG, "every rejection's line", || count("message rejected") == 400);
+    host.until(LONG, "a report of every dropped line", || {
+        let reports = host.log.saying("log lines dropped");
+        let reported = reports.iter().filter_map(|line| line.number("lines")).sum::<u64>();
+        let dropped = host.metrics().sum("pumphouse_guest_log_dropped_total", &[]);
+        reported > 500 && reported as f64 == dropped
+    });
+    assert!((1..100).contains(&count("guest log")));
+    assert!((1..100).contains(&count("handler failed")));
     assert_eq!(host.stop(), 0);
-    let faults = scene.logs()[0].saying("handler gave no answer");
-    assert!(faults.iter().all(|line| line.field("fault") == "log-budget"), "{faults:?}");
-    let lines = scene.lines().iter().filter(|line| line.is_guests()).count();
-    // Two calls, each with a thousand lines at most.
-    assert!((1_001..=2_000).contains(&lines), "{lines}");
+    let size = scene.logs()[0].text().len();
+    assert!(size < 1_000_000, "{size} bytes");
 }
 
-/// W3C trace context of a header is in the lines about its message.
+/// The log lines about a message have the trace id from its `traceparent` header.
 fn a_trace_goes_through_to_the_log() {
     let scene = Scene::new(&work(DESTINATIONS));
     let host = scene.start();
@@ -107,7 +118,7 @@ fn a_trace_goes_through_to_the_log() {
     host.until(LONG, "the copy", || scene.peek("dead").len() == 1);
     let lines = host.log.lines();
     for line in [
-        lines.iter().find(|line| line.field("message") == "rejected message routed").unwrap(),
+        lines.iter().find(|line| line.field("message") == "message rejected").unwrap(),
         lines.iter().find(|line| line.is_guests()).unwrap(),
     ] {
         assert_eq!(line.field("trace_id"), trace, "{line:?}");
@@ -115,7 +126,6 @@ fn a_trace_goes_through_to_the_log() {
     assert_eq!(host.stop(), 0);
 }
 
-/// The metrics of one message of each kind, and readiness before, while and after.
 fn metrics_and_readiness_say_what_happened() {
     let scene = Scene::new(&work(DESTINATIONS));
     let mut host = scene.spawn();
@@ -160,12 +170,10 @@ fn metrics_and_readiness_say_what_happened() {
     assert_eq!(host.readiness(), 0);
 }
 
-/// A subscription's handler file that is not there ends the start before anything is begun, with every problem.
 fn nothing_is_started_while_anything_is_wrong() {
-    let scene =
-        Scene::new(&(WORK.replace("conformance.wasm", "nowhere.wasm") + &work("")[WORK.len()..]));
+    let scene = Scene::new(&work("max_deliverys = 3"));
     let ran = scene.command("run", &[]);
     assert_eq!(ran.code, 78, "{ran:#?}");
-    assert!(ran.stderr.contains("nowhere.wasm"), "{ran:#?}");
+    assert!(ran.stderr.contains("max_deliverys"), "{ran:#?}");
     assert!(!scene.path("state/host.lock").exists());
 }

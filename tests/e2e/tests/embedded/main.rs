@@ -1,4 +1,4 @@
-//! The binary as a process on the embedded broker. Needs Rust alone.
+//! Runs the binary with the embedded broker. Needs only Rust.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -10,17 +10,18 @@
 
 mod commands;
 mod common;
+mod components;
 mod configuration;
 mod deploy;
 mod disk;
 mod kill;
-mod languages;
 mod logs;
 mod newcomer;
 mod reload;
 mod rules;
 mod sandbox;
 mod shutdown;
+mod soak;
 mod tenants;
 
 fn main() -> std::process::ExitCode {
@@ -28,17 +29,18 @@ fn main() -> std::process::ExitCode {
         5,
         &[
             commands::TESTS,
+            components::TESTS,
             configuration::TESTS,
             deploy::TESTS,
             disk::TESTS,
             kill::TESTS,
-            languages::TESTS,
             logs::TESTS,
             newcomer::TESTS,
             reload::TESTS,
             rules::TESTS,
             sandbox::TESTS,
             shutdown::TESTS,
+            soak::TESTS,
             tenants::TESTS,
         ],
     )

@@ -1,4 +1,4 @@
-//! Counting and ordering, seen from outside the process.
+//! Checks delivery counts and ordering.
 
 use pumphouse_e2e::{LONG, Scene};
 use serde_json::json;
@@ -6,12 +6,13 @@ use serde_json::json;
 use crate::common::{WORK, counts, done, header, sequence, slowly_done, work};
 
 pumphouse_e2e::tests! {
-    fr_03_the_budget_is_one_exact_number,
-    fr_11_a_deferred_head_holds_its_key_and_no_other,
+    the_budget_is_one_exact_number,
+    a_deferred_head_holds_its_key_and_no_other,
 }
 
-/// FR-03, C-4, C-5: budgets 1, 2 and 3 are as many calls, and 0 is one call with a finding (F-1).
-fn fr_03_the_budget_is_one_exact_number() {
+/// C-4, C-5: a limit of 1, 2 or 3 deliveries allows exactly as many calls. A limit of 0 allows one call and causes a
+/// warning (F-1).
+fn the_budget_is_one_exact_number() {
     let budgets = [0_u32, 1, 2, 3];
     let text: String = budgets
         .iter()
@@ -43,12 +44,12 @@ fn fr_03_the_budget_is_one_exact_number() {
 
 fn host_findings(scene: &Scene) -> String {
     let lines = scene.lines().into_iter();
-    let said = lines.filter(|line| line.field("message") == "finding in the configuration");
+    let said = lines.filter(|line| line.field("message") == "configuration warning");
     said.map(|line| line.field("finding").to_owned()).collect::<Vec<_>>().join("\n")
 }
 
-/// FR-11, S-6: A1 defers; A2 and A3 wait behind it without losing a delivery, B goes on.
-fn fr_11_a_deferred_head_holds_its_key_and_no_other() {
+/// S-6: while A1 is deferred, A2 and A3 wait without losing a delivery, and B continues.
+fn a_deferred_head_holds_its_key_and_no_other() {
     let scene = Scene::new(&work("max_deliveries = 3"));
     let host = scene.start();
     let head = sequence(&[json!({ "do": "defer", "ms": 2_000 }), done()]);

@@ -1,4 +1,4 @@
-//! Handlers that misbehave, beside others that don't, in one process.
+//! Runs handlers that misbehave in the same process as handlers that don't.
 
 use std::time::{Duration, Instant};
 
@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 use crate::common::{done, header, originals, set, slowly_done};
 
 pumphouse_e2e::tests! {
-    fr_19_the_deadline_covers_host_calls,
-    fr_20_a_busy_tenant_starves_nobody,
-    fr_21_a_memory_limit_is_a_real_one,
-    fr_22_one_fault_never_fails_the_next_message,
-    fr_23_more_work_than_slots_waits,
-    fr_24_a_guest_gets_nothing_that_it_was_not_given,
+    the_deadline_covers_host_calls,
+    a_busy_tenant_starves_nobody,
+    a_memory_limit_is_a_real_one,
+    one_fault_never_fails_the_next_message,
+    more_work_than_slots_waits,
+    a_guest_gets_nothing_that_it_was_not_given,
 }
 
-/// A tenant with one handler and one subscription of the same name.
+/// A tenant, handler and subscription with the same name.
 fn tenant(name: &str, guest: &str, limits: &str, rest: &str) -> String {
     format!(
         r#"
@@ -39,32 +39,24 @@ fn faults(host: &Host, subscription: &str, kind: &str) -> f64 {
     host.metrics().sum("pumphouse_faults_total", &[("subscription", subscription), ("kind", kind)])
 }
 
-/// FR-19: a busy loop, a sleep and a wait for a pollable all end at the deadline, host calls included; the slots are
-/// free again.
-fn fr_19_the_deadline_covers_host_calls() {
-    let text: String = [
-        ("looping", "hostile_loop"),
-        ("sleeping", "hostile_sleep"),
-        ("polling", "hostile_poll"),
-    ]
-    .iter()
-    .map(|(name, guest)| {
-        let rest =
-            "concurrency = 1\non_fault = \"reject\"\ndead_letter = { embedded.queue = \"dead\" }";
-        tenant(name, guest, "memory = \"16MiB\", deadline = \"1s\"", rest)
-    })
-    .collect();
+/// A busy loop, a sleep and a wait for a pollable all end at the deadline and free their slots.
+fn the_deadline_covers_host_calls() {
+    const NAMES: [&str; 3] = ["loop", "sleep", "poll"];
+    let rest =
+        "concurrency = 1\non_fault = \"reject\"\ndead_letter = { embedded.queue = \"dead\" }";
+    let limits = "memory = \"16MiB\", deadline = \"1s\"";
+    let text: String = NAMES.iter().map(|name| tenant(name, "hostile", limits, rest)).collect();
     let scene = Scene::new(&text);
     let host = scene.start();
-    for name in ["looping", "sleeping", "polling"] {
-        scene.publish_all(name, &[], &vec![json!("any"); 3]);
+    for name in NAMES {
+        scene.publish_all(name, &[], &vec![json!(name); 3]);
     }
     host.until(LONG, "every call cut", || originals(&scene, "dead").len() == 9);
-    for name in ["looping", "sleeping", "polling"] {
+    for name in NAMES {
         assert_eq!(faults(&host, name, "deadline"), 3.0, "{name}");
         let labels = [("subscription", name)];
         let took = host.metrics().sum("messaging_process_duration_seconds_sum", &labels);
-        // Three calls of 1 s each, on a busy machine.
+        // Three calls of 1 s each, with a margin for busy machines.
         assert!((2.9..6.0).contains(&took), "{name} took {took} s");
     }
     for copy in scene.peek("dead") {
@@ -73,17 +65,12 @@ fn fr_19_the_deadline_covers_host_calls() {
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-20: one tenant loops on more calls than there are cores; the other tenant's messages, an honest slow one's
-/// leases and the admin side stay on time.
-fn fr_20_a_busy_tenant_starves_nobody() {
+/// One tenant runs more endless loops than there are cores. Another tenant's messages, a slow tenant's leases and the
+/// admin API stay on time.
+fn a_busy_tenant_starves_nobody() {
     let scene = Scene::new(
         &[
-            tenant(
-                "busy",
-                "hostile_loop",
-                "memory = \"16MiB\", deadline = \"4s\"",
-                "concurrency = 16",
-            ),
+            tenant("busy", "hostile", "memory = \"16MiB\", deadline = \"4s\"", "concurrency = 16"),
             tenant("quick", "conformance", "memory = \"16MiB\", deadline = \"10s\"", ""),
             tenant(
                 "slow",
@@ -95,9 +82,9 @@ fn fr_20_a_busy_tenant_starves_nobody() {
         .concat(),
     );
     let host = scene.start();
-    scene.publish_all("busy", &[], &vec![json!("any"); 16]);
+    scene.publish_all("busy", &[], &vec![json!("loop"); 16]);
     let in_flight = || host.status_of("subscriptions", "busy")["in_flight"].as_u64();
-    // Sixteen wait; the tenant receives as many as it may compute with (C-18).
+    // The tenant receives only as many messages as it can run (C-18). The others stay in the queue.
     host.until(LONG, "loops on every core", || in_flight() >= Some(3));
     let slow = scene.publish_all("slow", &[], &vec![slowly_done(1_500); 4]);
     let began = Instant::now();
@@ -116,7 +103,7 @@ fn fr_20_a_busy_tenant_starves_nobody() {
     host.until(LONG, "loops cut", || {
         faults(&host, "busy", "deadline") + faults(&host, "busy", "starved") >= 8.0
     });
-    // Ten seconds on four cores; here there may be two, and other tests on them.
+    // Takes ten seconds on four cores. This machine may have two, and run other tests.
     assert!(took < Duration::from_secs(20), "a hundred short messages took {took:?}");
     answers.sort();
     assert!(answers[answers.len() / 2] < Duration::from_secs(1), "{answers:?}");
@@ -127,18 +114,17 @@ fn fr_20_a_busy_tenant_starves_nobody() {
     host.kill();
 }
 
-/// FR-21: eight calls that take all the memory they get stay within the limit, and others go on.
-fn fr_21_a_memory_limit_is_a_real_one() {
+/// Eight concurrent calls allocate as much memory as they can.
+fn a_memory_limit_is_a_real_one() {
     let rest =
         "concurrency = 8\non_fault = \"reject\"\ndead_letter = { embedded.queue = \"dead\" }";
     let limits = "memory = \"16MiB\", deadline = \"20s\"";
     let scene = Scene::new(
-        &(tenant("greedy", "hostile_memory", limits, rest)
-            + &tenant("modest", "conformance", limits, "")),
+        &(tenant("greedy", "hostile", limits, rest) + &tenant("modest", "conformance", limits, "")),
     );
     let host = scene.start();
     let before = resident(host.id());
-    scene.publish_all("greedy", &[], &vec![json!("any"); 40]);
+    scene.publish_all("greedy", &[], &vec![json!("memory"); 40]);
     let modest = scene.publish_all("modest", &[], &vec![done(); 20]);
     let mut most = 0;
     host.until(LONG, "every greedy call ended", || {
@@ -146,17 +132,16 @@ fn fr_21_a_memory_limit_is_a_real_one() {
         originals(&scene, "dead").len() == 40
     });
     host.until(LONG, "the others", || set(&modest).is_subset(&set(&scene.guest_said("done"))));
-    // 8 × 16 MiB, and what a process needs.
+    // Eight instances with 16 MiB each, and a margin for the process.
     assert!(most < before + (8 * 16 + 96) * (1 << 20), "{before} bytes became {most}");
-    let line = &host.log.saying("handler gave no answer")[0];
+    let line = &host.log.saying("handler failed")[0];
     assert_eq!((line.field("subscription"), line.field("fault")), ("greedy", "memory"));
     assert!(line.field("detail").contains("limits.memory"), "{line:?}");
     assert_eq!(faults(&host, "greedy", "memory"), 40.0);
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-22: after a trap or a cut-off, the next message succeeds at its first try.
-fn fr_22_one_fault_never_fails_the_next_message() {
+fn one_fault_never_fails_the_next_message() {
     let rest =
         "concurrency = 1\non_fault = \"reject\"\ndead_letter = { embedded.queue = \"dead\" }";
     let scene = Scene::new(&tenant(
@@ -184,33 +169,34 @@ fn fr_22_one_fault_never_fails_the_next_message() {
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-23: more work than instance slots waits, and spends no delivery.
-fn fr_23_more_work_than_slots_waits() {
+/// Waiting for an instance costs no delivery.
+fn more_work_than_slots_waits() {
     let text =
         tenant("acme", "conformance", "memory = \"16MiB\", deadline = \"20s\"", "concurrency = 64");
     let scene = Scene::with_host("# four slots", &text);
     let config = std::fs::read_to_string(scene.config()).unwrap();
-    std::fs::write(scene.config(), config.replace("pool_slots = 64", "pool_slots = 4")).unwrap();
+    std::fs::write(scene.config(), config.replace("max_instances = 64", "max_instances = 4"))
+        .unwrap();
     let host = scene.start();
     let ids = scene.publish_all("acme", &[], &vec![slowly_done(20); 200]);
     host.until(LONG, "all handled", || set(&scene.guest_said("done")) == set(&ids));
     assert!(scene.calls().iter().all(|call| call.count == 0));
     let metrics = host.metrics();
     assert_eq!(metrics.sum("pumphouse_faults_total", &[]), 0.0);
-    assert_eq!(metrics.sum("pumphouse_given_back_total", &[]), 0.0);
+    assert_eq!(metrics.sum("pumphouse_released_total", &[]), 0.0);
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-24: a guest sees nothing of the host that it was not given, secrets in the environment least of all.
-fn fr_24_a_guest_gets_nothing_that_it_was_not_given() {
+/// The guest looks for everything that it might reach, including secrets in the environment.
+fn a_guest_gets_nothing_that_it_was_not_given() {
     const SECRET: &str = "e2e-secret-d41d8cd98f";
     let rest = "invalid_message = { embedded.queue = \"invalid\" }\ndead_letter = { embedded.queue = \"dead\" }";
     let mut scene =
-        Scene::new(&tenant("acme", "hostile_probe", "memory = \"16MiB\", deadline = \"5s\"", rest));
+        Scene::new(&tenant("acme", "hostile", "memory = \"16MiB\", deadline = \"5s\"", rest));
     scene.set("DATABASE_PASSWORD", SECRET);
     scene.set("AWS_SECRET_ACCESS_KEY", SECRET);
     let host = scene.start();
-    scene.publish("acme", &json!("any"));
+    scene.publish("acme", &json!("look"));
     let copy = host.until_some(LONG, "what it found", || scene.peek("invalid").pop());
     let found = header(&copy, "rejectionMessage");
     assert!(found.lines().count() >= 10, "{found}");

@@ -1,4 +1,4 @@
-//! FR-36: stop asking, finish or give back, leave in time.
+//! Checks how the host shuts down.
 
 use std::time::{Duration, Instant};
 
@@ -8,9 +8,9 @@ use serde_json::json;
 use crate::common::{done, slowly_done};
 
 pumphouse_e2e::tests! {
-    fr_36_a_drain_finishes_cuts_and_ends_within_the_grace,
-    fr_36_process_one_drains_as_well,
-    fr_36_a_second_signal_is_quicker,
+    a_drain_finishes_cuts_and_ends_within_the_grace,
+    process_one_drains_as_well,
+    a_second_signal_is_quicker,
     an_idle_host_leaves_at_once,
 }
 
@@ -28,7 +28,7 @@ handler = "acme/work"
 concurrency = 16
 "#;
 
-/// A host with one handler that needs 3 s and one that loops for ever, both called.
+/// Starts two calls: one takes 3 s, the other never ends.
 fn busy(scene: &Scene, host: &Host) -> [String; 2] {
     let slow = scene.publish("work", &slowly_done(3_000));
     let endless = scene.publish("work", &json!({ "do": "loop" }));
@@ -36,15 +36,15 @@ fn busy(scene: &Scene, host: &Host) -> [String; 2] {
     [slow, endless]
 }
 
-/// The host was told to stop: what it does until it ends, and how its next life finds the queue.
+/// Checks that the host ends within `grace`, and that the next host receives the unfinished messages.
 fn ends_in_time(scene: &Scene, mut host: Host, grace: Duration) {
     let [slow, endless] = busy(scene, &host);
     let asked = Instant::now();
     host.signal(Signal::TERM);
     host.until(LONG, "the drain", || {
-        !host.log.saying("draining; a second signal is quicker").is_empty()
+        !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
     });
-    // The admin side still answers: what comes now stays in the queue, untouched.
+    // The admin API still accepts messages, but the host no longer receives them.
     let late = scene.publish_all("work", &[], &vec![done(); 5]);
     assert_eq!(host.readiness(), 503);
     assert_eq!(host.wait_exit(grace + Duration::from_secs(5)), 0);
@@ -53,7 +53,7 @@ fn ends_in_time(scene: &Scene, mut host: Host, grace: Duration) {
     assert!(took >= Duration::from_secs(2), "the slow handler was not waited for: {took:?}");
     assert_eq!(scene.guest_said("done"), [slow], "the slow one finished, and nothing else began");
 
-    // Given back at once, not after the lease: the next host is called with all six soon.
+    // The host released the messages immediately, so the next one doesn't wait for their leases to end.
     let next = scene.start();
     let began = Instant::now();
     next.until(LONG, "what was given back", || {
@@ -66,16 +66,15 @@ fn ends_in_time(scene: &Scene, mut host: Host, grace: Duration) {
     next.kill();
 }
 
-/// FR-36: SIGTERM with a handler that needs 3 s, an endless one, and messages that come meanwhile.
-fn fr_36_a_drain_finishes_cuts_and_ends_within_the_grace() {
-    let scene = Scene::with_host("grace = \"8s\"", HANDLER);
+fn a_drain_finishes_cuts_and_ends_within_the_grace() {
+    let scene = Scene::with_host("shutdown_timeout = \"8s\"", HANDLER);
     let host = scene.start();
     ends_in_time(&scene, host, Duration::from_secs(8));
 }
 
-/// FR-36: the same as process 1, where no signal has an effect by default.
-fn fr_36_process_one_drains_as_well() {
-    let scene = Scene::with_host("grace = \"8s\"", HANDLER);
+/// The kernel ignores signals to process 1 unless the process handles them.
+fn process_one_drains_as_well() {
+    let scene = Scene::with_host("shutdown_timeout = \"8s\"", HANDLER);
     let mut words = vec!["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
     if !pumphouse_e2e::is_root() {
         words.push("--map-root-user");
@@ -86,22 +85,22 @@ fn fr_36_process_one_drains_as_well() {
     ends_in_time(&scene, host, Duration::from_secs(8));
 }
 
-/// FR-36: a second signal, of either kind, does not wait for the grace.
-fn fr_36_a_second_signal_is_quicker() {
+/// The second signal, SIGTERM or SIGINT, aborts the running calls.
+fn a_second_signal_is_quicker() {
     for second in [Signal::TERM, Signal::INT] {
-        let scene = Scene::with_host("grace = \"40s\"", HANDLER);
+        let scene = Scene::with_host("shutdown_timeout = \"40s\"", HANDLER);
         let mut host = scene.start();
         let [slow, endless] = busy(&scene, &host);
         let asked = Instant::now();
         host.signal(Signal::INT);
         host.until(LONG, "the drain", || {
-            !host.log.saying("draining; a second signal is quicker").is_empty()
+            !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
         });
         host.signal(second);
         assert_eq!(host.wait_exit(LONG), 0);
-        // Cutting takes 5 s at most, long before the grace is over.
+        // Aborting takes at most 5 s, much less than the shutdown timeout.
         assert!(asked.elapsed() < Duration::from_secs(10), "{:?}", asked.elapsed());
-        // Both were given back, neither was acknowledged.
+        // The host released both messages instead of acknowledging them.
         let next = scene.start();
         next.until(LONG, "both again", || {
             let again = next.log.calls();
@@ -111,9 +110,9 @@ fn fr_36_a_second_signal_is_quicker() {
     }
 }
 
-/// An idle host leaves at once, and a signal during the start is a clean end too.
+/// A signal during the start also leads to exit code 0.
 fn an_idle_host_leaves_at_once() {
-    let scene = Scene::with_host("grace = \"40s\"", HANDLER);
+    let scene = Scene::with_host("shutdown_timeout = \"40s\"", HANDLER);
     let host = scene.start();
     let asked = Instant::now();
     assert_eq!(host.stop(), 0);

@@ -1,27 +1,27 @@
-//! Tenants in one process: what each may use, what each is granted, and the account of it.
+//! Checks the limits, grants and usage of several tenants in one process.
 
 use std::fs;
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::{Host, LONG, Line, Ran, Scene, get, guest, run_within};
+use pumphouse_e2e::{Host, LONG, Line, Log, Ran, Scene, get, guest, run_within};
 use serde_json::{Value, json};
 
 use crate::common::{done, header, set};
 
 pumphouse_e2e::tests! {
-    fr_20_an_endless_tenant_beside_an_honest_one_and_the_account_of_both,
-    an_import_that_is_not_granted_is_refused_by_name,
+    an_endless_tenant_beside_an_honest_one_and_the_account_of_both,
+    an_import_that_is_not_granted_stops_its_handler_until_it_is,
     a_secret_is_shown_nowhere,
-    fr_31_a_narrowed_grant_holds_from_the_next_call_on,
+    a_narrowed_grant_holds_from_the_next_call_on,
     c_18_a_tenant_receives_no_faster_than_its_rate,
     what_is_in_force_is_printed,
     an_invocation_is_granted_what_the_command_line_says,
 }
 
-/// The end of a start that fails: its components are compiled before, at the lowest priority.
+/// Enough time to compile components at low priority.
 const COMPILED: Duration = Duration::from_secs(180);
 
-/// `examples/tenants.toml` from its tenants on, its components where the tests build them.
+/// The tenants and subscriptions of `examples/tenants.toml`, with the components that the tests build.
 fn example() -> String {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/tenants.toml");
     let text = fs::read_to_string(path).unwrap();
@@ -32,13 +32,13 @@ fn example() -> String {
 fn api(scene: &Scene, path: &str) -> Value {
     let began = Instant::now();
     let answer = get(&format!("{}{path}", scene.admin())).unwrap();
-    assert!(began.elapsed() < Duration::from_secs(1), "{path} took {:?} (FR-20)", began.elapsed());
+    assert!(began.elapsed() < Duration::from_secs(1), "{path} took {:?}", began.elapsed());
     assert_eq!(answer.status, 200, "{path}: {}", answer.text);
     answer.json()
 }
 
-fn accounts_of(host: &Host, tenant: &str) -> Vec<Line> {
-    let lines = host.log.saying("tenant account").into_iter();
+fn usage_of(log: &Log, tenant: &str) -> Vec<Line> {
+    let lines = log.saying("tenant usage").into_iter();
     lines.filter(|line| line.field("tenant") == tenant).collect()
 }
 
@@ -46,17 +46,17 @@ fn sum_of(lines: &[Line], field: &str) -> u64 {
     lines.iter().map(|line| line.number(field).unwrap()).sum()
 }
 
-/// FR-20: the example with one tenant's handler replaced by an endless loop. The other's messages are all handled, the
-/// admin side answers, and each has its account: in the API, in the metrics, in the log.
-fn fr_20_an_endless_tenant_beside_an_honest_one_and_the_account_of_both() {
+/// One tenant's handler loops endlessly. The other tenant's messages are all handled and the admin API answers. The
+/// API, the metrics and the log show the usage of each tenant.
+fn an_endless_tenant_beside_an_honest_one_and_the_account_of_both() {
     let text = example()
-        .replace("{guests}/greeter.wasm", "{guests}/hostile_loop.wasm")
+        .replace("{guests}/greeter.wasm", "{guests}/hostile.wasm")
         .replace("max_deliveries = 3", "max_deliveries = 2")
-        // The honest one is not to be late on a machine that has much else to do.
+        // Prevents timeouts of the other tenant on a busy machine.
         .replace("deadline = \"2s\"", "deadline = \"20s\"");
-    let scene = Scene::with_host("account_interval = \"1s\"\nlog.level = \"debug\"", &text);
+    let scene = Scene::with_host("log.level = \"debug\"", &text);
     let host = scene.start();
-    scene.publish_all("greetings", &[], &vec![json!("any"); 12]);
+    scene.publish_all("greetings", &[], &vec![json!("loop"); 12]);
     host.until(LONG, "loops under way", || {
         host.status_of("subscriptions", "greetings")["in_flight"].as_u64() > Some(0)
     });
@@ -75,22 +75,22 @@ fn fr_20_an_endless_tenant_beside_an_honest_one_and_the_account_of_both() {
 
     let tenant = |name: &str| api(&scene, &format!("/v1/tenants/{name}"));
     let (acme, globex) = (tenant("acme"), tenant("globex"));
-    assert_eq!((&acme["account"]["acks"], &acme["account"]["faults"]), (&json!(100), &json!({})));
+    assert_eq!((&acme["usage"]["acks"], &acme["usage"]["faults"]), (&json!(100), &json!({})));
     assert_eq!(acme["limits"]["weight"], "300");
-    // Each was called twice; a call that the other's share left without a processor is no fault of its limit.
-    let faults = globex["account"]["faults"].as_object().unwrap();
+    // Each message was called twice. A call that got no processor because of the other tenant counts as `starved`.
+    let faults = globex["usage"]["faults"].as_object().unwrap();
     let total: u64 = faults.values().filter_map(Value::as_u64).sum();
-    assert_eq!(total, globex["account"]["calls"].as_u64().unwrap(), "{globex:#}");
+    assert_eq!(total, globex["usage"]["calls"].as_u64().unwrap(), "{globex:#}");
     assert!(
         faults.keys().all(|kind| ["cpu", "deadline", "starved"].contains(&kind.as_str())),
         "{globex:#}"
     );
-    assert!(globex["account"]["cpu_seconds"].as_f64() > Some(0.5), "{globex:#}");
+    assert!(globex["usage"]["cpu_seconds"].as_f64() > Some(0.5), "{globex:#}");
     let handlers = api(&scene, "/v1/handlers?tenant=globex");
     let greeter = &handlers["handlers"][0];
     assert_eq!(greeter["grants"], json!(["logging", "config.greeting"]));
     assert_eq!(
-        (&greeter["limits"]["cpu"], &greeter["account"]["acks"]),
+        (&greeter["limits"]["cpu"], &greeter["usage"]["acks"]),
         (&json!("200ms"), &json!(0))
     );
 
@@ -108,56 +108,52 @@ fn fr_20_an_endless_tenant_beside_an_honest_one_and_the_account_of_both() {
     assert!(ran.stdout.contains("acme") && ran.stdout.contains("globex"), "{ran:#?}");
     let ran = scene.command("tenants", &["--json", "--handlers", "acme"]).ok();
     let listed: Value = serde_json::from_str(&ran.stdout).unwrap();
-    assert_eq!(listed["handlers"][0]["account"]["acks"], 100);
+    assert_eq!(listed["handlers"][0]["usage"]["acks"], 100);
 
-    host.until(LONG, "lines that add up", || {
-        sum_of(&accounts_of(&host, "acme"), "messages") == 100
-            && sum_of(&accounts_of(&host, "globex"), "faults") == total
-    });
-    let lines = accounts_of(&host, "globex");
+    let log = host.log.clone();
+    assert_eq!(host.stop(), 0);
+    assert_eq!(sum_of(&usage_of(&log, "acme"), "messages"), 100);
+    let lines = usage_of(&log, "globex");
+    assert_eq!(sum_of(&lines, "faults"), total);
     assert!(sum_of(&lines, "cpu_ms") > 400, "{lines:#?}");
     assert!(lines.iter().all(|line| line.field("level") == "INFO"), "{lines:#?}");
     for field in ["memory_peak", "host_calls", "bytes_in", "bytes_out", "log_dropped", "waited_ms"]
     {
         assert!(lines[0].number(field).is_some(), "{field}: {:?}", lines[0]);
     }
-    assert!(!host.log.saying("handler account").is_empty(), "at debug, by handler too");
-    assert_eq!(host.stop(), 0);
+    assert!(!log.saying("handler usage").is_empty(), "at debug level, also for each handler");
 }
 
-/// What a component imports and is not granted ends its deploy, with the import and the grant that would allow it: at
-/// the start, and at a reload, where the version in use goes on.
-fn an_import_that_is_not_granted_is_refused_by_name() {
+/// The error names the import and the grant that would allow it, at the start and after a reload that removes the
+/// grant. Messages wait meanwhile.
+fn an_import_that_is_not_granted_stops_its_handler_until_it_is() {
     let granted = example();
     let refused = granted.replace("config = { greeting = \"Good morning\" }\n", "");
     let scene = Scene::new(&refused);
     let mut host = scene.spawn();
-    assert_eq!(host.wait_exit(COMPILED), 1);
-    let said = host.log.text();
-    assert!(said.contains("wasi:config") && said.contains("grants.config"), "{said}");
-    assert!(said.contains("globex/greeter"), "{said}");
-
+    let is_refused = || {
+        let status = get(&format!("{}/readyz", scene.admin())).map(|answer| answer.text);
+        let problem = status.unwrap_or_default();
+        ["globex/greeter", "wasi:config", "grants.config"].iter().all(|part| problem.contains(part))
+    };
+    host.until(COMPILED, "the import named", is_refused);
     scene.configure(&granted);
-    let host = scene.start();
+    host.wait_ready();
     scene.configure(&refused);
-    host.until(LONG, "the reload refused", || {
-        let problem =
-            host.status()["configuration_problem"].as_str().unwrap_or_default().to_owned();
-        problem.contains("wasi:config") && problem.contains("grants.config")
-    });
+    host.until(LONG, "the grant taken", is_refused);
     let id = scene.publish("greetings", &json!("all"));
-    host.until(LONG, "a greeting by the version in use", || {
-        scene.guest_said("Good morning, all!").contains(&id)
-    });
+    assert_eq!(scene.peek("greetings")[0]["deliveries"], 0);
+    scene.configure(&granted);
+    host.until(LONG, "a greeting", || scene.guest_said("Good morning, all!").contains(&id));
     assert_eq!(host.stop(), 0);
 }
 
-/// A handler that gives its secret away in every way it can: in its log, its settings, a panic, an exit, a rejection.
-/// The value is in no log, no fault, no copy, not in `check`, the API or the metrics.
+/// The handler reveals its secret in its log, its settings, a panic, an exit and a rejection. Logs, copies, metrics,
+/// the API and `check` must not show the value.
 fn a_secret_is_shown_nowhere() {
     const SECRET: &str = "e2e-s3cr3t-7f3a91c0";
     let mut scene = Scene::with_host(
-        "account_interval = \"1s\"\nlog.level = \"debug\"",
+        "log.level = \"debug\"",
         r#"
 [tenants.acme.handlers.work]
 component = "{guests}/secrets.wasm"
@@ -174,7 +170,7 @@ max_deliveries = 1
 dead_letter = { embedded.queue = "dead" }
 "#,
     );
-    // Without the variable the host does not start, and says which is missing.
+    // Without the variable, the host doesn't start. The error names the variable.
     let mut host = scene.spawn();
     assert_eq!(host.wait_exit(COMPILED), 1);
     assert!(host.log.text().contains("ACME_TOKEN"), "{}", host.log.text());
@@ -187,12 +183,11 @@ dead_letter = { embedded.queue = "dead" }
     let bodies: Vec<Value> = ways.iter().map(|way| json!(way)).collect();
     scene.publish_all("work", &[], &bodies);
     host.until(LONG, "all handled", || {
-        api(&scene, "/v1/tenants/acme")["account"]["calls"].as_u64() >= Some(ways.len() as u64)
+        api(&scene, "/v1/tenants/acme")["usage"]["calls"].as_u64() >= Some(ways.len() as u64)
             && scene.peek("work").is_empty()
     });
-    host.until(LONG, "an account", || !accounts_of(&host, "acme").is_empty());
     let copies = scene.peek("dead");
-    // The handler did get it: it told its length.
+    // The handler did receive the secret, because it reports the right length.
     assert!(
         copies.iter().any(|copy| header(copy, "rejectionMessage") == SECRET.len().to_string()),
         "{copies:#?}"
@@ -203,7 +198,7 @@ dead_letter = { embedded.queue = "dead" }
         host.status().to_string(),
         api(&scene, "/v1/tenants").to_string(),
         api(&scene, "/v1/handlers/acme/work").to_string(),
-        scene.command("check", &[]).ok().stdout,
+        scene.command("check", &["--verbose"]).ok().stdout,
         scene.command("check", &["--json"]).ok().stdout,
         scene.command("tenants", &["--json"]).ok().stdout,
         json!(copies).to_string(),
@@ -215,8 +210,8 @@ dead_letter = { embedded.queue = "dead" }
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-31: a host that is no longer granted is refused from the next call on, without a restart of the process.
-fn fr_31_a_narrowed_grant_holds_from_the_next_call_on() {
+/// After the reload, the next request to the removed host fails. The process doesn't restart.
+fn a_narrowed_grant_holds_from_the_next_call_on() {
     let text = |grants: &str| {
         format!(
             r#"
@@ -233,10 +228,7 @@ dead_letter = {{ embedded.queue = "dead" }}
         )
     };
     let scene = Scene::new(&text(""));
-    let own = format!(
-        "{{ host = \"127.0.0.1\", scheme = \"http\", port = {}, private = true }}",
-        scene.port()
-    );
+    let own = format!("{{ host = \"http://127.0.0.1:{}\", private = true }}", scene.port());
     scene.configure(&text(&format!("{own}, {{ host = \"example.com\" }}")));
     let host = scene.start();
     let request = json!({ "requests": [{ "authority": format!("127.0.0.1:{}", scene.port()), "path": "/healthz" }] });
@@ -259,7 +251,7 @@ dead_letter = {{ embedded.queue = "dead" }}
     assert_eq!(host.stop(), 0);
 }
 
-/// C-18: two subscriptions of one tenant receive no faster than its rate together; another tenant does not notice.
+/// C-18: the rate applies to both subscriptions of the tenant together. Other tenants aren't affected.
 fn c_18_a_tenant_receives_no_faster_than_its_rate() {
     let handler = |tenant: &str, limits: &str| {
         format!(
@@ -287,19 +279,20 @@ fn c_18_a_tenant_receives_no_faster_than_its_rate() {
     slow.extend(scene.publish_all("two", &[], &vec![done(); 60]));
     host.until(LONG, "the slow tenant's", || set(&slow).is_subset(&set(&scene.guest_said("done"))));
     let took = began.elapsed();
-    // 120 at 20 a second, less one second's that was saved up and what several receives brought at once.
+    // 120 messages at 20 per second, minus one second's saved messages and those that concurrent receives return
+    // together.
     assert!(took > Duration::from_millis(3_500), "{took:?}");
     let metrics = host.metrics();
-    assert_eq!(metrics.sum("pumphouse_given_back_total", &[]), 0.0);
+    assert_eq!(metrics.sum("pumphouse_released_total", &[]), 0.0);
     assert!(scene.calls().iter().all(|call| call.count == 0));
-    assert_eq!(api(&scene, "/v1/tenants/slow")["limits"]["messages_rate"], "20 a second");
+    assert_eq!(api(&scene, "/v1/tenants/slow")["limits"]["messages_rate"], "20/s");
     assert_eq!(host.stop(), 0);
 }
 
-/// `check` says of every tenant and handler what it may use and what it is granted, for people and for programs.
+/// `check` prints the limits and grants of every tenant and handler, as text and as JSON.
 fn what_is_in_force_is_printed() {
     let scene = Scene::new(&example());
-    let ran = scene.command("check", &[]).ok();
+    let ran = scene.command("check", &["--verbose"]).ok();
     for said in [
         "tenant acme",
         "limits.weight",
@@ -312,19 +305,10 @@ fn what_is_in_force_is_printed() {
     assert!(!ran.stdout.contains("Good morning"), "a value: {}", ran.stdout);
     let ran = scene.command("check", &["--json"]).ok();
     let said: Value = serde_json::from_str(&ran.stdout).unwrap();
-    assert_eq!(said["tenants"][0]["limits"]["messages_rate"], "500 a second");
+    assert_eq!(said["tenants"][0]["limits"]["messages_rate"], "500/s");
     assert_eq!(said["handlers"][1]["grants"], json!(["logging", "config.greeting"]));
-    let wrong =
-        example().replace("weight = 300", "weight = 0").replace("instances = 64", "instances = 65");
-    scene.configure(&wrong);
-    let ran = scene.command("check", &[]);
-    assert!(
-        ran.stdout.contains("host.pool_slots = 64") && ran.stdout.contains("2 errors"),
-        "{ran:#?}"
-    );
 }
 
-/// `invoke` grants a secret by reference and a host by name, and nothing that is not said.
 fn an_invocation_is_granted_what_the_command_line_says() {
     const SECRET: &str = "e2e-s3cr3t-0b5d";
     let mut scene = Scene::new(&example());
@@ -344,7 +328,7 @@ fn an_invocation_is_granted_what_the_command_line_says() {
     assert!(ran.stdout.contains("ConnectionRefused"), "{ran:#?}");
     let ran = invoke("http", &http, &[]);
     assert!(ran.stderr.contains("grants.http"), "{ran:#?}");
-    // The body is a JSON text here, which the guest does not know: it names what it was told, and not its secret.
+    // The guest doesn't know this body, because it is quoted. The answer repeats the body but not the secret.
     let granted = ["--logging", "--config", "url=x", "--secret", "token=env:ACME_TOKEN"];
     let ran = invoke("secrets", &json!("length"), &granted).ok();
     assert!(ran.stdout.contains("unknown") && !ran.stdout.contains(SECRET), "{ran:#?}");

@@ -1,4 +1,4 @@
-//! The broker is away, comes back empty, answers slowly, or not at all.
+//! Interrupts, slows down and blocks the connections to the broker.
 
 use std::time::{Duration, Instant};
 
@@ -16,10 +16,10 @@ pumphouse_e2e::tests! {
     cut_slow_and_silent_connections_lose_nothing,
     an_emulator_killed_while_handling_is_waited_for_and_furnished_again,
     a_broker_that_is_away_at_the_start_is_waited_for,
-    fr_33_a_pull_that_never_returns_stops_nothing,
+    a_pull_that_never_returns_stops_nothing,
 }
 
-/// A broker that is away at the start is waited for, and readiness says so.
+/// Meanwhile, the status names the problem and the host isn't ready.
 fn a_broker_that_is_away_at_the_start_is_waited_for() {
     let project = Project::new("away");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -41,8 +41,8 @@ fn a_broker_that_is_away_at_the_start_is_waited_for() {
     assert_eq!(host.stop(), 0);
 }
 
-/// The emulator is killed while messages are handled, and started again: what it had is gone with it, topics and
-/// subscriptions included. With `create` they are made again; the host says what happened, and goes on.
+/// A killed emulator loses its topics, subscriptions and messages. With `provision = "create"`, the host creates the
+/// topics and subscriptions again and continues.
 fn an_emulator_killed_while_handling_is_waited_for_and_furnished_again() {
     let mut server = block_on(PubsubEmulator::start()).unwrap();
     let project = Project::at(&server.endpoint(), "reborn");
@@ -56,7 +56,7 @@ fn an_emulator_killed_while_handling_is_waited_for_and_furnished_again() {
     server.kill();
     host.until(LONG, "readiness that is refused", || host.readiness() == 503);
     host.until(LONG, "what failed", || {
-        said(&scene, "receiving fails; trying again with backoff") > 0
+        said(&scene, "receive failed; trying again with backoff") > 0
     });
     block_on(server.restart()).unwrap();
     for way in WAYS {
@@ -75,7 +75,7 @@ fn an_emulator_killed_while_handling_is_waited_for_and_furnished_again() {
     assert_eq!(host.stop(), 0);
 }
 
-/// Connections are cut, refused for a while, slowed down, and fall silent: after each, everything is handled.
+/// Closes, refuses, slows down and freezes connections. After each step, the host handles every message.
 fn cut_slow_and_silent_connections_lose_nothing() {
     let project = Project::new("cut");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -105,7 +105,7 @@ fn cut_slow_and_silent_connections_lose_nothing() {
     host.until(PAST_LEASES, "others in place of the silent ones", || {
         proxy.count("StreamingPull") >= streams + 2 && proxy.count("Pull") >= pulls + 2
     });
-    // The emulator has not noticed, and would push to the silent streams for ever.
+    // The emulator hasn't noticed and would keep pushing to the silent streams.
     block_on(proxy.cut());
     handled("after all connections fell silent");
     host.until(LONG, "readiness", || host.readiness() == 200);
@@ -114,17 +114,17 @@ fn cut_slow_and_silent_connections_lose_nothing() {
     assert!(said(&scene, "receiving again") > 0);
 }
 
-/// FR-33: a pull that is never answered ends at its own deadline, as a wait without a message may; whoever does not
-/// answer the question whether it is there either, is not. The stall is counted and shown, the other subscriptions do
-/// not notice, and the next pull brings what is there.
-fn fr_33_a_pull_that_never_returns_stops_nothing() {
-    let project = Project::new("fr33");
+/// A pull that is never answered ends at its deadline. The host's check whether the subscription exists isn't answered
+/// either. The host counts and logs the timeout, the other subscriptions continue, and the next pull returns the
+/// message.
+fn a_pull_that_never_returns_stops_nothing() {
+    let project = Project::new("stall");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let text = WORK.to_owned()
         + &subscription("hung", PULL, "concurrency = 1")
         + &subscription("pull", PULL, "concurrency = 1")
         + &subscription("stream", STREAM, "concurrency = 1");
-    let scene = project.scene(&proxy.endpoint(), "grace = \"4s\"", &text);
+    let scene = project.scene(&proxy.endpoint(), "shutdown_timeout = \"4s\"", &text);
     let host = scene.start();
     let name = format!("projects/{}/subscriptions/hung", project.name);
     let hung = |method: &str| {
@@ -147,10 +147,10 @@ fn fr_33_a_pull_that_never_returns_stops_nothing() {
     assert!(began.elapsed() < Duration::from_secs(30), "{:?}", began.elapsed());
     let metrics = host.metrics();
     let of = |name, subscription| metrics.sum(name, &[("subscription", subscription)]);
-    assert_eq!(of("pumphouse_receive_stalls_total", "hung"), 1.0);
-    assert_eq!(said(&scene, "receiving fails; trying again with backoff"), 1);
+    assert_eq!(of("pumphouse_receive_timeouts_total", "hung"), 1.0);
+    assert_eq!(said(&scene, "receive failed; trying again with backoff"), 1);
     for other in ["pull", "stream"] {
-        assert_eq!(of("pumphouse_receive_stalls_total", other), 0.0);
+        assert_eq!(of("pumphouse_receive_timeouts_total", other), 0.0);
         assert_eq!(of("pumphouse_receive_errors_total", other), 0.0);
     }
     assert_eq!(host.stop(), 0);

@@ -1,4 +1,4 @@
-//! Budgets, windows and delays.
+//! Checks delivery limits, retry windows and delays.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use crate::common::{
 };
 
 pumphouse_e2e::tests! {
-    fr_02_without_a_policy_the_window_bounds_and_the_finding_is_said_once,
-    fr_02_with_a_policy_that_somebody_else_made_deliveries_are_counted,
-    fr_03_the_budget_is_one_number,
-    fr_32_a_delay_beyond_the_brokers_limit_is_shortened,
+    without_a_policy_the_window_bounds_and_the_finding_is_said_once,
+    with_a_policy_that_somebody_else_made_deliveries_are_counted,
+    the_budget_is_one_number,
+    a_delay_beyond_the_brokers_limit_is_shortened,
 }
 
-/// The findings of rule F-3 that a scene's hosts logged of a subscription.
+/// The warnings of rule F-3 that the hosts logged about a subscription.
 fn uncounted(scene: &Scene, subscription: &str) -> Vec<String> {
     let lines = scene.lines().into_iter();
     let ours =
@@ -26,10 +26,10 @@ fn uncounted(scene: &Scene, subscription: &str) -> Vec<String> {
     ours.map(|line| line.field("finding").to_owned()).collect()
 }
 
-/// FR-02, F-3, S-3: a subscription without a dead-letter policy says 0 for ever. The finding names it once, streams
-/// that are opened again included; no message is deferred for ever, since the window ends it.
-fn fr_02_without_a_policy_the_window_bounds_and_the_finding_is_said_once() {
-    let project = Project::new("fr02");
+/// F-3, S-3: without a dead-letter policy, the delivery count stays 0. The host warns once for each subscription, even
+/// if it opens another stream. The retry window ends the deferrals.
+fn without_a_policy_the_window_bounds_and_the_finding_is_said_once() {
+    let project = Project::new("counts");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let rest = "max_deliveries = 3\nretry = { backoff = \"1s\", max_backoff = \"1s\", window = \"8s\" }\ndead_letter = { pubsub.topic = \"dead\" }";
     let scene = project.scene(&proxy.endpoint(), HOST, &work(&WAYS, rest));
@@ -52,7 +52,7 @@ fn fr_02_without_a_policy_the_window_bounds_and_the_finding_is_said_once() {
             found[0].contains(way.name) && found[0].contains("dead-letter policy"),
             "{found:?}"
         );
-        // More often than the budget says: that is what the finding is about.
+        // There are more calls than `max_deliveries` allows, as the warning says.
         assert!(counts[id].len() > 3 && counts[id].iter().all(|count| *count == 0), "{counts:?}");
         let copy = copies.iter().find(|copy| copy.attribute("originalMessageId") == id).unwrap();
         assert_eq!(copy.attribute("rejectionReason"), "DeliveryError");
@@ -61,10 +61,9 @@ fn fr_02_without_a_policy_the_window_bounds_and_the_finding_is_said_once() {
     }
 }
 
-/// FR-02, C-15: a policy that was there before the host makes the count advance although the configuration has none,
-/// and a subscription without one beside it does not.
-fn fr_02_with_a_policy_that_somebody_else_made_deliveries_are_counted() {
-    let project = Project::new("fr02-found");
+/// C-15: the count advances if the Pub/Sub subscription already has a policy, even if the configuration has none.
+fn with_a_policy_that_somebody_else_made_deliveries_are_counted() {
+    let project = Project::new("counts-found");
     project.create("native", "native", &json!({}));
     let policy = json!({
         "deadLetterTopic": format!("projects/{}/topics/native", project.name),
@@ -84,15 +83,15 @@ fn fr_02_with_a_policy_that_somebody_else_made_deliveries_are_counted() {
         assert_eq!(counts[id], [0, 1, 2]);
         assert!(uncounted(&scene, way.name).is_empty());
         assert!(copies.iter().any(|copy| copy.attribute("originalMessageId") == id));
-        // It stays as it was found.
+        // The host doesn't change the policy.
         assert_eq!(project.subscription(way.name)["deadLetterPolicy"], policy);
     }
 }
 
-/// FR-03, C-4: budgets 1, 2 and 3 are as many calls at most, and here, where no receive is lost, exactly, in all four
-/// ways.
-fn fr_03_the_budget_is_one_number() {
-    let project = Project::new("fr03");
+/// C-4: a limit of 1, 2 or 3 deliveries allows at most as many calls. Here it allows exactly as many, because no
+/// response is lost.
+fn the_budget_is_one_number() {
+    let project = Project::new("budget");
     let all: Vec<(usize, String, String)> = (1..=3)
         .flat_map(|budget| WAYS.map(|way| (budget, way)))
         .map(|(budget, way)| {
@@ -121,10 +120,10 @@ fn fr_03_the_budget_is_one_number() {
     }
 }
 
-/// FR-32, S-2: one change of a deadline is at most 600 s. A longer delay is shortened to that, counted, and logged
-/// once; the request is sent once and not refused.
-fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
-    let project = Project::new("fr32");
+/// S-2: Pub/Sub accepts a deadline of at most 600 s. The host shortens a longer delay, counts it and logs it once for
+/// each subscription. It sends one request, which Pub/Sub accepts.
+fn a_delay_beyond_the_brokers_limit_is_shortened() {
+    let project = Project::new("delays");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let scene = project.scene(&proxy.endpoint(), HOST, &work(&WAYS, ""));
     let host = scene.start();
@@ -147,14 +146,14 @@ fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
         assert_eq!(of("pumphouse_delays_shortened_total"), 2.0, "{}", way.name);
         assert_eq!(of("pumphouse_settle_failures_total"), 0.0, "{}", way.name);
     }
-    // Nothing is back, and nothing is asked again.
+    // No message is redelivered, and no request is repeated.
     let _ = project.publish("pull", &done());
     host.until(LONG, "another message", || scene.guest_said("done").len() == 1);
     assert_eq!(scene.calls().len(), 3 * WAYS.len() + 1);
     for way in WAYS {
         assert_eq!(asked(way.name), [600, 600, 600], "{}", way.name);
     }
-    let shortened = "a handler asked for a longer delay than the broker gives; it is shortened";
+    let shortened = "delay shortened to the broker's maximum";
     assert_eq!(said(&scene, shortened), WAYS.len(), "once for each subscription");
     assert_eq!(host.stop(), 0);
 }

@@ -1,4 +1,4 @@
-//! The example as it stands in the repository.
+//! Runs the example configuration, and checks `publish`, `validate` and the logs.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -17,8 +17,8 @@ pumphouse_e2e::tests! {
     a_body_is_in_no_log_at_any_level,
 }
 
-/// `examples/pubsub.toml`, word for word but for the port of the admin side, in a folder like the repository. Emulator
-/// and project come from the environment, as the example says.
+/// Runs `examples/pubsub.toml` with another port for the admin API. The emulator and the project come from the
+/// environment, as the example describes.
 fn example(project: &Project) -> (Scene, Host) {
     let mut scene = Scene::new("");
     let folder = scene.path("examples");
@@ -41,16 +41,17 @@ fn of<'a>(copies: &'a [Received], source: &str) -> &'a Received {
     ours.unwrap_or_else(|| panic!("no copy of {source}: {copies:#?}"))
 }
 
-/// C-4, C-11: one order goes to all four; each is called with the counts 0, 1 and 2 and then rejects it with its
-/// metadata. Another order is taken, what is none is invalid.
+/// C-4, C-11: each of the four subscriptions receives an order that is never ready. It calls the handler with the
+/// counts 0, 1 and 2 and then dead-letters the order. It acknowledges another order, and rejects a message that isn't
+/// an order as invalid.
 fn the_example_bounds_an_order_that_is_never_ready_in_all_four_ways() {
     let project = Project::new("example");
     let (scene, host) = example(&project);
     let sources = WAYS.map(|way| format!("orders-{}", way.name));
     let taken = json!({ "id": "A-1", "quantity": 2 });
     let never = json!({ "id": "A-2", "quantity": 1, "available_in": 1 });
-    // Keys of their own: of an ordered subscription the emulator takes all messages without one for one key's, and
-    // sends those behind a deferred one again.
+    // Each message has a different key. In an ordered subscription, the emulator treats messages without a key as if
+    // they shared one, and resends those behind a deferred message.
     let mut keys = ["a", "b", "c"].into_iter();
     let mut publish = |body: &Value| {
         let key = keys.next().unwrap();
@@ -85,7 +86,7 @@ fn the_example_bounds_an_order_that_is_never_ready_in_all_four_ways() {
             let labels = [("subscription", name), ("le", most)];
             metrics.sum("pumphouse_delivery_count_bucket", &labels)
         };
-        // The three orders first; one of them again with 1, and with 2.
+        // Three messages with the count 0. One of them comes again with 1 and with 2.
         assert_eq!(
             [seen("0.0"), seen("1.0"), seen("2.0")],
             [3.0, 4.0, 5.0],
@@ -95,25 +96,25 @@ fn the_example_bounds_an_order_that_is_never_ready_in_all_four_ways() {
     }
     assert_eq!(host.stop(), 0);
     sources.iter().for_each(|source| project.assert_empty(source));
-    // Every subscription has a policy: none of the findings is about counting.
+    // Every subscription has a policy, so there is no warning about uncounted deliveries.
     assert!(!scene.lines().iter().any(|line| line.field("rule") == "F-3"));
-    assert!(said(&scene, "a role was not granted; native dead-lettering may be inactive") > 0);
+    assert!(said(&scene, "role not granted: the dead-letter policy may not work") > 0);
 }
 
-/// `pumphouse publish` reaches a topic without a host, with attributes and a key.
+/// The message has the headers and the key from the command line.
 fn publish_reaches_topics_without_a_host() {
     let project = Project::new("publish");
     let scene = project.scene(&emulator(), HOST, &work(&WAYS[..1], ""));
     project.create("pull", "reader", &json!({ "enableMessageOrdering": true }));
     let rest = ["pull", "--body", "hello", "--header", "type=greeting", "--key", "a"];
     let ran = scene.command("publish", &rest).ok();
-    assert!(ran.stdout.starts_with("published 1 to pubsub"), "{ran:#?}");
+    assert!(ran.stdout.starts_with("published 1 to Pub/Sub"), "{ran:#?}");
     let message = &project.take("reader", 1)[0];
     assert_eq!((message.body.as_str(), message.key.as_str()), ("hello", "a"));
     assert_eq!(message.attribute("type"), "greeting");
 }
 
-/// `validate`, the default: what is not there ends the start, all of it by name.
+/// With `validate`, the default, the error names everything that is missing.
 fn what_is_missing_under_validate_ends_the_start() {
     let project = Project::new("nowhere");
     let rest = "dead_letter = { pubsub.topic = \"nowhere-dead\" }";
@@ -127,7 +128,6 @@ fn what_is_missing_under_validate_ends_the_start() {
     }
 }
 
-/// A body is in no line on its way through Pub/Sub, however much is logged.
 fn a_body_is_in_no_log_at_any_level() {
     const MARK: &str = "body-mark-5e1c0f77d2a94b13";
     let project = Project::new("quiet");

@@ -1,4 +1,4 @@
-//! Google's own client, in Python: what it publishes is handled, and what the host dead-letters is read by it.
+//! Exchanges messages with Google's Python client.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ pumphouse_e2e::tests! {
     googles_client_is_understood_and_understands,
 }
 
-/// Publishes to each topic one message that is taken and one that is rejected, both with attributes and a key.
+/// Publishes two messages to each topic. The handler acknowledges the first and rejects the second. Both have
+/// attributes and a key.
 const PUBLISH: &str = "
 import json, sys
 from google.cloud import pubsub_v1
@@ -31,7 +32,7 @@ for topic in sys.argv[2:]:
 print(json.dumps(ids))
 ";
 
-/// Reads so many messages of a subscription and acknowledges them.
+/// Reads and acknowledges this many messages of a subscription.
 const READ: &str = "
 import json, sys
 from concurrent.futures import TimeoutError
@@ -53,8 +54,8 @@ except TimeoutError:
 print(json.dumps(found))
 ";
 
-/// A message by Google's client is handled with its attributes and key in all four ways; the copy of one that was
-/// rejected is read by Google's subscriber, with its metadata as attributes.
+/// The handler sees the attributes and the key that Google's client sent. Google's client can read the copy of a
+/// rejected message, which has the metadata as attributes.
 fn googles_client_is_understood_and_understands() {
     let project = Project::new("interop");
     let rest = format!("dead_letter = {{ pubsub.topic = \"dead\" }}\n{COUNTED}");

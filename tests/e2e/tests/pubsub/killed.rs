@@ -1,4 +1,4 @@
-//! The host dies without warning.
+//! Kills the host.
 
 use pumphouse_e2e::pubsub::{Project, acknowledged, emulator, published};
 use pumphouse_e2e::{LONG, block_on};
@@ -13,11 +13,10 @@ pumphouse_e2e::tests! {
     killed_after_the_copy_or_the_mark_and_before_the_acknowledgement,
 }
 
-/// C-1, C-19: killed while handling. What it had is handled by the next host with a higher count once the leases are
-/// over, in all four ways.
+/// C-1, C-19: when the leases have ended, the next host handles the unfinished messages with a higher count.
 fn a_host_killed_while_handling_loses_nothing() {
     let project = Project::new("handling");
-    // The emulator pushes to the stream of a client that is gone before it notices. The proxy ends it properly.
+    // The emulator keeps pushing to the stream of a killed client for a while. The proxy closes the stream.
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let rest = format!("concurrency = 4\n{COUNTED}");
     let scene = project.scene(&proxy.endpoint(), HOST, &work(&WAYS, &rest));
@@ -47,8 +46,11 @@ fn a_host_killed_while_handling_loses_nothing() {
     WAYS.iter().for_each(|way| project.assert_empty(way.name));
 }
 
-/// C-9: killed between the confirmed copy and the removal: another copy, and nothing lost.
-/// S-5: killed between the mark and the acknowledgement: the redelivery is no call.
+/// C-9: if the host dies after a copy is confirmed and before the original is removed, there is a second copy and
+/// nothing is lost.
+///
+/// S-5: if the host dies after it marks a message as handled and before it acknowledges the message, the handler isn't
+/// called again.
 fn killed_after_the_copy_or_the_mark_and_before_the_acknowledgement() {
     let project = Project::new("between");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -61,7 +63,7 @@ fn killed_after_the_copy_or_the_mark_and_before_the_acknowledgement() {
     let rejected = ways.map(|way| project.publish(way.name, &reject()));
     let handled = ways.map(|way| project.publish_all(way.name, &vec![done(); 3])).concat();
     let copies = || proxy.requests().iter().flat_map(published).count();
-    // A mark comes before its acknowledgement.
+    // The host marks a message before it acknowledges it.
     host.until(LONG, "copies and marks, without an acknowledgement", || {
         let asked: Vec<String> = proxy.requests().iter().flat_map(acknowledged).collect();
         copies() == 2 && set(&asked).len() == handled.len() + rejected.len()
@@ -80,7 +82,7 @@ fn killed_after_the_copy_or_the_mark_and_before_the_acknowledgement() {
         let counts: Vec<&str> = ours.map(|copy| copy.attribute("deliveryCount")).collect();
         assert_eq!(counts, ["1", "2"]);
     }
-    // What was marked is not handled again.
+    // The marked messages weren't handled again.
     assert_eq!(scene.guest_said("done").len(), handled.len());
     ways.iter().for_each(|way| project.assert_empty(way.name));
 }

@@ -1,4 +1,4 @@
-//! The binary as a process on the real Pub/Sub emulator, with the gRPC fault proxy between them.
+//! Runs the binary with the Pub/Sub emulator. A gRPC proxy between them injects faults.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -22,7 +22,7 @@ mod streams;
 mod volume;
 
 fn main() -> std::process::ExitCode {
-    // Those that wait long, for a lease to lapse above all, begin first.
+    // The slowest tests start first. Most of them wait for a lease to end.
     pumphouse_e2e::run_all(
         8,
         &[

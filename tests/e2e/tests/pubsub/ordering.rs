@@ -1,4 +1,4 @@
-//! FR-11 and FR-12: keys, seen from outside the process.
+//! Checks ordering keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +11,17 @@ use crate::common::{
 };
 
 pumphouse_e2e::tests! {
-    fr_11_a_deferred_head_holds_its_key_and_no_other,
-    fr_12_concurrency_never_reorders_a_key,
+    a_deferred_head_holds_its_key_and_no_other,
+    concurrency_never_reorders_a_key,
 }
 
 const ORDERED: [Way; 2] = [PULL_ORDERED, STREAM_ORDERED];
 
-/// FR-11, S-6: A1 defers; A2 and A3 are not called before it has succeeded, B goes on. A pull takes one of a key at a
-/// time, so the followers lose no delivery (C-18). What a stream has pushed behind the head goes back with it, which
-/// counts: the listed exception.
-fn fr_11_a_deferred_head_holds_its_key_and_no_other() {
-    let project = Project::new("fr11");
+/// S-6: while A1 is deferred, the handler isn't called with A2 and A3, and B continues. A pull returns one message of a
+/// key at a time, so A2 and A3 lose no delivery. A stream has already pushed them, so they are released with A1 and
+/// lose one. C-18 lists this exception.
+fn a_deferred_head_holds_its_key_and_no_other() {
+    let project = Project::new("held-back");
     let rest = format!("max_deliveries = 3\nconcurrency = 8\n{COUNTED}");
     let scene = project.scene(&emulator(), HOST, &work(&ORDERED, &rest));
     let head = json!({ "do": "sequence", "steps": [{ "do": "defer", "ms": 3_000 }, done()] });
@@ -47,7 +47,7 @@ fn fr_11_a_deferred_head_holds_its_key_and_no_other() {
         assert_eq!(ours, wanted, "{}", way.name);
         assert_eq!(counts[&a[0]], [0, 1], "{}", way.name);
         assert!(b.iter().all(|id| counts[id] == [0]), "{}: {counts:?}", way.name);
-        // Called once, with budget left.
+        // The handler was called once, with deliveries left.
         let most = if *way == PULL_ORDERED { 0 } else { 1 };
         assert!(
             a[1..].iter().all(|id| counts[id].len() == 1 && counts[id][0] <= most),
@@ -61,10 +61,9 @@ fn fr_11_a_deferred_head_holds_its_key_and_no_other() {
 const KEYS: usize = 5;
 const EACH: usize = 100;
 
-/// FR-12: 5 keys of 100 messages, 8 handlers of 0 to 20 ms: each key in its order and never two of it at once;
-/// different keys overlap.
-fn fr_12_concurrency_never_reorders_a_key() {
-    let project = Project::new("fr12");
+/// The messages of a key are handled in order and one at a time. Messages of different keys are handled concurrently.
+fn concurrency_never_reorders_a_key() {
+    let project = Project::new("keys");
     let rest = format!("concurrency = 8\n{COUNTED}");
     let scene = project.scene(&emulator(), HOST, &work(&ORDERED, &rest));
     let host = scene.start();
@@ -75,12 +74,12 @@ fn fr_12_concurrency_never_reorders_a_key() {
     assert_eq!(host.stop(), 0);
     for (way, keys) in ORDERED.iter().zip(&sent) {
         let overlaps = check_order(&scene, keys);
-        assert!(overlaps > 0, "{}: no two keys were handled at once", way.name);
+        assert!(overlaps > 0, "{}: no two keys were handled concurrently", way.name);
         project.assert_empty(way.name);
     }
 }
 
-/// The ids of each key, in the order of their publication. The keys come in turns.
+/// Publishes messages of all keys in turns. Returns the ids of each key in order.
 fn publish_keys(project: &Project, way: Way) -> Vec<Vec<String>> {
     let mut keys = vec![Vec::new(); KEYS];
     for _ in 0..EACH / 10 {
@@ -96,7 +95,7 @@ fn publish_keys(project: &Project, way: Way) -> Vec<Vec<String>> {
     keys
 }
 
-/// Follows the calls and their ends line by line; how often a call began while one of another key ran.
+/// Checks the order of the calls in the log. Returns how often a call started during a call for another key.
 fn check_order(scene: &Scene, keys: &[Vec<String>]) -> usize {
     let of: BTreeMap<&str, usize> = keys
         .iter()

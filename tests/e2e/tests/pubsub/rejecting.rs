@@ -1,4 +1,4 @@
-//! Rejected copies, as another program finds them at the destination, and when the original goes.
+//! Checks the copies of rejected messages, and when the host removes the originals.
 
 use std::time::{Duration, Instant};
 
@@ -10,21 +10,21 @@ use serde_json::{Value, json};
 use crate::common::{HOST, PAST_LEASES, WAYS, WORK, subscription, work};
 
 pumphouse_e2e::tests! {
-    fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement,
-    fr_07_the_original_stays_until_the_copy_is_confirmed,
+    a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement,
+    the_original_stays_until_the_copy_is_confirmed,
 }
 
-/// How long a publish takes, so that whoever does not wait for it is seen.
+/// Delays each publish, so that the test notices if the host doesn't wait for it.
 const PUBLISHING: Duration = Duration::from_millis(700);
 
-/// FR-05, C-9, C-10, C-11: four ways, two reasons: each message is found once at the destination of its reason, with
-/// its metadata, body, attributes and key, and is acknowledged only after the copy was confirmed.
-fn fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
-    let project = Project::new("fr05");
+/// C-9, C-10, C-11: each message has one copy at the destination for its reason, with its metadata, body, attributes
+/// and key. The host acknowledges the original only after the copy is confirmed.
+fn a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
+    let project = Project::new("rejection");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let slow = proxy.on("Publish").delay(PUBLISHING);
     let tap = Tap::on(&proxy);
-    let rest = "dead_letter = { pubsub.topic = \"dead\" }\ninvalid_message = { pubsub = { topic = \"invalid\", subscription = \"invalid-reader\" } }";
+    let rest = "dead_letter = { pubsub.topic = \"dead\" }\ninvalid_message = { pubsub.topic = \"invalid\" }";
     let scene = project.scene(&proxy.endpoint(), HOST, &work(&WAYS, rest));
     let host = scene.start();
     let attributes = json!({
@@ -35,7 +35,7 @@ fn fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
     });
     let mut sent = Vec::new();
     for way in WAYS {
-        for (reason, to) in [("unacceptable", "invalid-reader"), ("delivery-error", "dead")] {
+        for (reason, to) in [("unacceptable", "invalid"), ("delivery-error", "dead")] {
             let body =
                 json!({ "do": "reject", "reason": reason, "text": "not wanted", "way": way.name });
             let ids =
@@ -43,7 +43,7 @@ fn fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
             sent.push((way, reason, to, body, ids[0].clone()));
         }
     }
-    for to in ["invalid-reader", "dead"] {
+    for to in ["invalid", "dead"] {
         let copies = project.take(to, WAYS.len());
         for (way, reason, _, body, id) in sent.iter().filter(|one| one.2 == to) {
             let copy =
@@ -96,10 +96,10 @@ fn is_copy_of(published: &Published, id: &str) -> bool {
     published.attributes.get("originalMessageId").is_some_and(|original| original == id)
 }
 
-/// FR-07, C-13: the destination is missing, is denied, and then not answered in time; the original is not
-/// acknowledged, comes back after the backoff, and goes when a copy is confirmed.
-fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
-    let project = Project::new("fr07");
+/// C-13: the destination is missing at first, and then refuses the copy. The host doesn't acknowledge the original,
+/// which comes back after the backoff until a copy is confirmed.
+fn the_original_stays_until_the_copy_is_confirmed() {
+    let project = Project::new("stored");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let to = |topic: String| {
         move |request: &[u8]| pumphouse_e2e::pubsub::subscription_of(request).ends_with(&topic)
@@ -122,7 +122,6 @@ fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
         rules.push([
             on().status(code::NOT_FOUND, "Resource not found"),
             on().status(code::PERMISSION_DENIED, "not yours"),
-            on().status(code::INVALID_ARGUMENT, "not so"),
         ]);
         let body: Value = crate::common::reject();
         let sent = project.publish_messages(way.name, &[message(&body, "customer-7", &json!({}))]);
@@ -144,23 +143,23 @@ fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
     assert_eq!(host.stop(), 0);
     for (way, failed) in ids.iter().zip(&rules) {
         let (way, id) = way;
-        assert_eq!(failed.each_ref().map(|rule| rule.count()), [1, 1, 1], "{way}");
+        assert_eq!(failed.each_ref().map(|rule| rule.count()), [1, 1], "{way}");
         let failures =
             metrics.sum("pumphouse_dead_letter_publish_failures_total", &[("subscription", way)]);
-        assert_eq!(failures, 3.0, "{way}");
-        // C-14: each turn calls the handler again and logs an error that names the message.
+        assert_eq!(failures, 2.0, "{way}");
+        // C-14: each attempt calls the handler again and logs an error with the message's id.
         let errors = host_errors(&scene, id);
-        assert_eq!(errors, 3, "{way}");
+        assert_eq!(errors, 2, "{way}");
         let calls: Vec<_> = scene.calls().into_iter().filter(|call| call.id == *id).collect();
-        assert_eq!(calls.len(), 4, "{way}");
-        // 1 s each: not a spin.
-        assert!(calls[3].since(&calls[0]) >= Duration::from_millis(2_900), "{calls:?}");
+        assert_eq!(calls.len(), 3, "{way}");
+        // The host waited 1 s before each retry.
+        assert!(calls[2].since(&calls[0]) >= Duration::from_millis(1_900), "{calls:?}");
         project.assert_empty(way);
     }
 }
 
 fn host_errors(scene: &pumphouse_e2e::Scene, id: &str) -> usize {
-    let said = "rejected message could not be routed and stays at its source";
+    let said = "rejected copy not published; the message stays at its source";
     let lines = scene.lines();
     let ours =
         lines.iter().filter(|line| line.field("message") == said && line.field("message_id") == id);

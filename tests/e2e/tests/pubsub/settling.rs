@@ -1,4 +1,4 @@
-//! Settlements that are lost on their way, and messages that come twice.
+//! Loses settlements and delivers messages twice.
 
 use std::time::Duration;
 
@@ -15,18 +15,18 @@ pumphouse_e2e::tests! {
     an_acknowledgement_that_fails_as_often_as_it_is_tried_is_handled_again,
     an_acknowledgement_lost_on_its_way_is_sent_again,
     a_release_lost_on_its_way_is_sent_again,
-    fr_15_a_duplicate_is_acknowledged_and_not_ignored,
+    a_duplicate_is_acknowledged_and_not_ignored,
     a_duplicate_that_comes_while_the_first_is_handled_shows_in_the_metrics,
 }
 
-/// Requests about one subscription.
+/// Matches the requests about one subscription.
 fn about(project: &Project, way: Way) -> impl Fn(&[u8]) -> bool + Send + Sync + use<> {
     let name = format!("projects/{}/subscriptions/{}", project.name, way.name);
     move |request: &[u8]| subscription_of(request) == name
 }
 
-/// Every try is lost: said once with the message's id, counted, and the message comes again when its lease is over,
-/// with a count.
+/// The host gives up after three attempts. It logs the message's id once and counts the failure. The message is
+/// redelivered with a higher count when its lease ends.
 fn an_acknowledgement_that_fails_as_often_as_it_is_tried_is_handled_again() {
     let project = Project::new("never");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -55,7 +55,8 @@ fn an_acknowledgement_that_fails_as_often_as_it_is_tried_is_handled_again() {
     sent.iter().for_each(|(way, ..)| project.assert_empty(way.name));
 }
 
-/// Lost before the service has it, or its answer lost: it is sent again, and the message is handled once.
+/// The request or its response is lost, or Pub/Sub is unavailable. The host repeats the request, and the message is
+/// handled once.
 fn an_acknowledgement_lost_on_its_way_is_sent_again() {
     let project = Project::new("lost");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -74,7 +75,7 @@ fn an_acknowledgement_lost_on_its_way_is_sent_again() {
         sent.extend(WAYS.map(|way| project.publish(way.name, &done())));
         host.until(LONG, "the lost ones", || rules.iter().all(|rule| rule.count() == 1));
         host.until(LONG, "all handled", || scene.guest_said("done").len() == sent.len());
-        // What is sent again would be the next round's first, and a message has three tries.
+        // Otherwise a repeated request could match the next round's rule. A settlement has only three attempts.
         host.until_settled(LONG);
     }
     assert_eq!(set(&scene.guest_said("done")), set(&sent));
@@ -90,7 +91,7 @@ fn host_log(scene: &pumphouse_e2e::Scene, message: &str) -> Vec<String> {
     lines.map(|line| line.text).collect()
 }
 
-/// The same of a release: the message comes back after its delay and not after its lease.
+/// The message comes back after its delay, not after its lease.
 fn a_release_lost_on_its_way_is_sent_again() {
     let project = Project::new("released");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -115,10 +116,10 @@ fn a_release_lost_on_its_way_is_sent_again() {
     WAYS.iter().for_each(|way| project.assert_empty(way.name));
 }
 
-/// FR-15: an acknowledgement that never arrives makes the redelivery a duplicate, which is acknowledged without a call
-/// and never ends at the dead-letter topic.
-fn fr_15_a_duplicate_is_acknowledged_and_not_ignored() {
-    let project = Project::new("fr15");
+/// If an acknowledgement never arrives, the host acknowledges the redelivery without calling the handler. It doesn't
+/// dead-letter the message.
+fn a_duplicate_is_acknowledged_and_not_ignored() {
+    let project = Project::new("duplicates");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let rest = format!(
         "max_deliveries = 2\ndeduplicate = {{}}\ndead_letter = {{ pubsub.topic = \"dead\" }}\n{COUNTED}"
@@ -131,10 +132,10 @@ fn fr_15_a_duplicate_is_acknowledged_and_not_ignored() {
     host.until(LONG, "the failed removals", || failed.count() == 3);
     let pushed = project.publish("stream", &done());
     host.until(LONG, "the failed removals", || failed.count() == 6);
-    // Its lease is ended for it: that it lapses by itself is another test's.
+    // Ends the leases early. Another test waits until they expire.
     project.end_leases("pull", &tap.ack_ids(&pulled));
     project.end_leases("stream", &tap.ack_ids(&pushed));
-    // A stream hands nothing over beside a delivery that may still be handled, so this takes until its lease is over.
+    // The host holds back a redelivery on a stream until the lease of the first delivery has ended.
     host.until(PAST_LEASES, "two duplicates", || {
         host.metrics().sum("pumphouse_dedup_hits_total", &[]) == 2.0
     });
@@ -145,8 +146,8 @@ fn fr_15_a_duplicate_is_acknowledged_and_not_ignored() {
     }
 }
 
-/// The same message again while its first delivery is handled. On a stream it is seen, counted, and not called beside
-/// the first; both end up settled. A pull can't see it: with `deduplicate` it waits for the first and is acknowledged.
+/// On a stream, the host detects the second delivery, counts it and doesn't call the handler. With pulls, it can't.
+/// Because of `deduplicate`, the second delivery waits for the first one and is then acknowledged.
 fn a_duplicate_that_comes_while_the_first_is_handled_shows_in_the_metrics() {
     let project = Project::new("twice");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -168,7 +169,8 @@ fn a_duplicate_that_comes_while_the_first_is_handled_shows_in_the_metrics() {
     for (way, id) in &sent {
         let calls = scene.calls().iter().filter(|call| call.id == *id).count();
         assert_eq!(calls, 1, "{}", way.name);
-        let pushed = metrics.sum("pumphouse_delivered_again_total", &[("subscription", way.name)]);
+        let pushed =
+            metrics.sum("pumphouse_early_redeliveries_total", &[("subscription", way.name)]);
         assert_eq!(pushed, if way.mode == "stream" { 1.0 } else { 0.0 }, "{}", way.name);
         project.assert_empty(way.name);
     }

@@ -1,4 +1,4 @@
-//! FR-36 where the broker is another process.
+//! Checks what happens to messages when the host shuts down.
 
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,8 @@ use serde_json::json;
 use crate::common::{PULL, STREAM, STREAM_ORDERED, WORK, done, slowly_done, subscription};
 
 pumphouse_e2e::tests! {
-    fr_36_what_an_open_pull_brings_is_given_back,
-    fr_36_what_a_stream_pushed_and_holds_is_given_back_at_once,
+    what_an_open_pull_brings_is_given_back,
+    what_a_stream_pushed_and_holds_is_given_back_at_once,
 }
 
 const GRACE: Duration = Duration::from_secs(12);
@@ -20,14 +20,13 @@ fn long_deadline() -> String {
     WORK.replace("deadline = \"2s\"", "deadline = \"60s\"")
 }
 
-/// FR-36: what an open pull brings after the signal is there again at once, not after a lease of minutes; the
-/// handler that needs 3 s finishes and its acknowledgement is sent; the endless one is cut, and its message there
-/// again.
-fn fr_36_what_an_open_pull_brings_is_given_back() {
-    let project = Project::new("fr36-pull");
+/// Messages that an open pull returns after the signal are released immediately. The handler that needs 3 s finishes,
+/// and its message is acknowledged. The endless call is aborted, and its message is released.
+fn what_an_open_pull_brings_is_given_back() {
+    let project = Project::new("shutdown-pull");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let text = long_deadline() + &subscription("pull", PULL, "concurrency = 12");
-    let scene = project.scene(&proxy.endpoint(), "grace = \"12s\"", &text);
+    let scene = project.scene(&proxy.endpoint(), "shutdown_timeout = \"12s\"", &text);
     let mut host = scene.start();
     let slow = project.publish("pull", &slowly_done(3_000));
     let endless = project.publish("pull", &json!({ "do": "loop" }));
@@ -36,7 +35,7 @@ fn fr_36_what_an_open_pull_brings_is_given_back() {
     let asked = Instant::now();
     host.signal(Signal::TERM);
     host.until(LONG, "the drain", || {
-        !host.log.saying("draining; a second signal is quicker").is_empty()
+        !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
     });
     let pulls = proxy.count("Pull");
     let mut wanted = project.publish_all("pull", &vec![done(); 5]);
@@ -54,14 +53,14 @@ fn fr_36_what_an_open_pull_brings_is_given_back() {
     assert_eq!(left.len(), wanted.len(), "{left:#?}");
 }
 
-/// FR-36: what a stream has pushed ahead of the handlers is there again at once, in its order.
-fn fr_36_what_a_stream_pushed_and_holds_is_given_back_at_once() {
-    let project = Project::new("fr36-stream");
+/// Messages that a stream has pushed but no handler has started are released immediately, in order.
+fn what_a_stream_pushed_and_holds_is_given_back_at_once() {
+    let project = Project::new("shutdown-stream");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let text = long_deadline()
         + &subscription("stream", STREAM, "concurrency = 2")
         + &subscription("stream-ordered", STREAM_ORDERED, "concurrency = 2");
-    let scene = project.scene(&proxy.endpoint(), "grace = \"12s\"", &text);
+    let scene = project.scene(&proxy.endpoint(), "shutdown_timeout = \"12s\"", &text);
     let mut host = scene.start();
     let endless = json!({ "do": "loop" });
     let slow = [
@@ -79,12 +78,12 @@ fn fr_36_what_a_stream_pushed_and_holds_is_given_back_at_once() {
     ];
     for name in ["stream", "stream-ordered"] {
         host.until(LONG, "held messages", || {
-            host.metrics().sum("pumphouse_held", &[("subscription", name)]) == 5.0
+            host.metrics().sum("pumphouse_buffered_messages", &[("subscription", name)]) == 5.0
         });
     }
     let asked = Instant::now();
     host.signal(Signal::TERM);
-    // Long before the slow handler has ended.
+    // The slow handler is still running.
     let visible = pumphouse_e2e::until_some(Duration::from_secs(2), "what was held", || {
         let visible = ids(&project, "stream");
         (!visible.is_empty()).then_some(visible)
@@ -95,13 +94,13 @@ fn fr_36_what_a_stream_pushed_and_holds_is_given_back_at_once() {
     let took = asked.elapsed();
     assert!(took < GRACE + Duration::from_secs(1), "{took:?}");
     assert_eq!(ids(&project, "stream"), [cut[0].clone()]);
-    // A head stays away for a second.
+    // The host releases the first message of a key with a delay of a second.
     let mut behind = Vec::new();
     pumphouse_e2e::until(Duration::from_secs(10), "all of the key", || {
         behind.extend(ids(&project, "stream-ordered"));
         behind.len() >= 6
     });
-    // Of a head that is given back at once the emulator sends the next first.
+    // The emulator may send the next message of the key before the released one.
     let head = behind.iter().position(|id| *id == cut[1]).expect("the endless one");
     behind.remove(head);
     assert_eq!(behind, held[1], "in their order");
@@ -115,7 +114,7 @@ fn fr_36_what_a_stream_pushed_and_holds_is_given_back_at_once() {
     }
 }
 
-/// The messages that are there to be pulled, in their order.
+/// The ids of the available messages, in order.
 fn ids(project: &Project, subscription: &str) -> Vec<String> {
     project.visible(subscription).into_iter().map(|one| one.id).collect()
 }

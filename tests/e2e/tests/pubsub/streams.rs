@@ -1,4 +1,4 @@
-//! Streams that end, with what they had pushed.
+//! Ends streams that have pushed messages.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use crate::common::{
 };
 
 pumphouse_e2e::tests! {
-    fr_13_a_stream_that_closes_leaves_no_key_blocked,
+    a_stream_that_closes_leaves_no_key_blocked,
     a_stream_that_ends_in_mid_batch_is_opened_again_whatever_the_status,
     a_stream_that_may_not_be_opened_says_so_and_goes_on_when_it_may,
     what_a_stream_pushes_beyond_the_bound_is_released_and_comes_again,
@@ -20,17 +20,17 @@ pumphouse_e2e::tests! {
 }
 
 fn held(host: &Host, subscription: &str) -> f64 {
-    host.metrics().sum("pumphouse_held", &[("subscription", subscription)])
+    host.metrics().sum("pumphouse_buffered_messages", &[("subscription", subscription)])
 }
 
 fn ended(scene: &Scene, ids: &[String]) -> Vec<String> {
     scene.guest_said("done").into_iter().filter(|id| ids.contains(id)).collect()
 }
 
-/// FR-13: the stream is closed while K1 is in the handler and K2 and K3 are held; the next one brings all three again
-/// under new ids of acknowledgement. All are settled within ten seconds and in their order, and the key is free.
-fn fr_13_a_stream_that_closes_leaves_no_key_blocked() {
-    let project = Project::new("fr13");
+/// The stream closes while K1 is in the handler and K2 and K3 are buffered. The next stream delivers all three again
+/// with new ack ids. They are settled in order within ten seconds, and the key is free.
+fn a_stream_that_closes_leaves_no_key_blocked() {
+    let project = Project::new("groups");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
     let tap = Tap::on(&proxy);
     let text = WORK.replace("deadline = \"2s\"", "deadline = \"10s\"")
@@ -45,7 +45,7 @@ fn fr_13_a_stream_that_closes_leaves_no_key_blocked() {
     proxy.reset_streams(code::UNAVAILABLE);
     host.until(LONG, "another stream", || proxy.count("StreamingPull") == 2);
     let closed = Instant::now();
-    // A service forgets the leases of a stream that it closes; the emulator keeps them unless it is told.
+    // Pub/Sub ends the leases of a closed stream, but the emulator doesn't.
     project.end_leases("stream-ordered", &old);
     host.until(LONG, "all of them again", || ids.iter().all(|id| tap.ack_ids(id).len() == 2));
     host.until(Duration::from_secs(10), "all three", || {
@@ -54,12 +54,12 @@ fn fr_13_a_stream_that_closes_leaves_no_key_blocked() {
     let next = project.publish_keyed("stream-ordered", "k", &[done()]);
     host.until(Duration::from_secs(10), "the next of the key", || ended(&scene, &next) == next);
     assert!(closed.elapsed() < Duration::from_secs(20), "{:?}", closed.elapsed());
-    // K1 may have been handled twice, since its acknowledgement came too late; nothing overtook anything.
+    // K1 may have been handled twice, because its acknowledgement came too late. The order must be the same.
     let mut order = ended(&scene, &ids);
     order.dedup();
     assert_eq!(order, ids);
     assert!(counts(&scene).values().all(|counts| counts.is_sorted_by(|a, b| a < b)));
-    let duplicates = host.metrics().sum("pumphouse_delivered_again_total", &[]);
+    let duplicates = host.metrics().sum("pumphouse_early_redeliveries_total", &[]);
     assert_eq!(duplicates, 1.0, "K1 came again while it was handled");
     assert_eq!(host.stop(), 0);
     project.assert_empty("stream-ordered");
@@ -77,8 +77,8 @@ const STATUSES: [u32; 9] = [
     15, // DATA_LOSS
 ];
 
-/// Each status that a stream may end with and that may pass, in the middle of a batch: another stream is opened, and
-/// every message is handled, once. What was held is still ours.
+/// Ends the streams in the middle of a batch with each temporary status. The host opens other streams and handles every
+/// message once. It keeps the buffered messages.
 fn a_stream_that_ends_in_mid_batch_is_opened_again_whatever_the_status() {
     let project = Project::new("resets");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -93,9 +93,9 @@ fn a_stream_that_ends_in_mid_batch_is_opened_again_whatever_the_status() {
                 sent.extend(project.publish_keyed(way.name, key, &vec![slowly_done(150); 6]));
             }
         }
-        // What is on its way to a stream that ends is lost with it, until its lease lapses.
+        // A message on its way to a stream that ends is lost until its lease ends.
         host.until(LONG, "all of the batch in the host", || {
-            let held = host.metrics().sum("pumphouse_held", &[]);
+            let held = host.metrics().sum("pumphouse_buffered_messages", &[]);
             let called = u32::try_from(scene.calls().len()).unwrap();
             f64::from(called) + held >= f64::from(u32::try_from(sent.len()).unwrap())
         });
@@ -117,8 +117,8 @@ fn a_stream_that_ends_in_mid_batch_is_opened_again_whatever_the_status() {
     project.assert_empty("stream-ordered");
 }
 
-/// A stream that is refused for good makes the subscription wait, with the reason in its status, and no spin; the
-/// other subscription goes on. Once it may, it goes on too.
+/// While Pub/Sub denies the stream, the subscription waits, shows the reason and limits its retries. The other
+/// subscription continues. The first one continues as soon as it may.
 fn a_stream_that_may_not_be_opened_says_so_and_goes_on_when_it_may() {
     let project = Project::new("denied");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -148,13 +148,13 @@ fn a_stream_that_may_not_be_opened_says_so_and_goes_on_when_it_may() {
     project.assert_empty("stream");
 }
 
-/// The emulator pushes without a limit. What is beyond the bound goes back with a delay, with one warning, and is
-/// handled when it comes again.
+/// The emulator pushes without a limit. The host releases messages beyond `max_buffered` with a delay, logs one
+/// warning, and handles the messages when they come again.
 fn what_a_stream_pushes_beyond_the_bound_is_released_and_comes_again() {
     let project = Project::new("bound");
     let text = work(&[STREAM], &format!("concurrency = 1\n{COUNTED}"))
-        .replace("ordered = false", "ordered = false, held = 10");
-    assert!(text.contains("held = 10"));
+        .replace("ordered = false", "ordered = false, max_buffered = 10");
+    assert!(text.contains("max_buffered = 10"));
     let scene = project.scene(&emulator(), HOST, &text);
     let host = scene.start();
     let first = project.publish("stream", &slowly_done(1_500));
@@ -169,13 +169,13 @@ fn what_a_stream_pushes_beyond_the_bound_is_released_and_comes_again() {
     let again = counts.values().filter(|counts| counts[0] > 0).count();
     assert!((1..=20).contains(&again), "{again}");
     let warnings = scene.lines().into_iter().filter(|line| line.field("level") == "WARN");
-    let warnings = warnings.filter(|line| line.field("message").contains("held")).count();
+    let warnings = warnings.filter(|line| line.field("message").contains("buffer full")).count();
     assert_eq!(warnings, 1);
     assert_eq!(host.stop(), 0);
     project.assert_empty("stream");
 }
 
-/// Nothing for longer than a keep-alive's interval: the stream is still good, and so is a pull.
+/// The stream and the pull still work after a silence that is longer than the keep-alive interval.
 fn half_a_minute_of_silence_and_then_a_message() {
     let project = Project::new("silence");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();
@@ -188,7 +188,7 @@ fn half_a_minute_of_silence_and_then_a_message() {
     host.until(Duration::from_secs(10), "both", || set(&scene.guest_said("done")) == set(&ids));
     assert_eq!(proxy.count("StreamingPull"), 1, "the same stream");
     let metrics = host.metrics();
-    for name in ["pumphouse_receive_errors_total", "pumphouse_receive_stalls_total"] {
+    for name in ["pumphouse_receive_errors_total", "pumphouse_receive_timeouts_total"] {
         assert_eq!(metrics.sum(name, &[]), 0.0, "{name}");
     }
     let trouble = scene.lines().into_iter().filter(|line| line.field("level") == "WARN");

@@ -1,4 +1,4 @@
-//! Many messages, with everything that happens to them.
+//! Handles many messages while many things go wrong.
 
 use pumphouse_e2e::pubsub::{Project, emulator};
 use pumphouse_e2e::{LONG, block_on};
@@ -15,8 +15,8 @@ pumphouse_e2e::tests! {
 
 const ALL: usize = 1_000;
 
-/// C-1, C-19: a thousand through a stream and a thousand through pulls, of which some are deferred, some fault, some
-/// take long; the host is killed and the streams are closed meanwhile. Every one is handled, none is left.
+/// C-1, C-19: sends a thousand messages through a stream and a thousand through pulls. Some are deferred, fail or take
+/// long. The host is killed, and the connections are closed. Every message is handled.
 fn a_thousand_messages_with_deferrals_faults_and_kills_are_all_handled() {
     let project = Project::new("volume");
     let proxy = block_on(GrpcProxy::start(&emulator())).unwrap();

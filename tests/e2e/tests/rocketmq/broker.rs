@@ -1,4 +1,4 @@
-//! The broker dies while the host handles, and comes back with what it wrote down.
+//! Stops the broker while the host handles messages, and restarts it.
 
 use pumphouse_e2e::rocketmq::{Space, Where, started};
 use pumphouse_e2e::{Host, LONG, Scene, block_on};
@@ -16,8 +16,8 @@ pumphouse_e2e::tests! {
 
 const RETRY: &str = "retry = { backoff = \"1s\", max_backoff = \"1s\", jitter = \"none\" }";
 
-/// What is in the broker when it goes: messages that are handled, copies on their way, and one message of each kind
-/// that is deferred for ever, so that its counts can be followed.
+/// The messages in the broker when it stops. Some are handled and some are rejected. One of each kind is always
+/// deferred, so that the test can follow its counts.
 struct Load {
     handled: Vec<String>,
     rejected: Vec<(Way, Vec<String>)>,
@@ -34,7 +34,7 @@ impl Load {
                 .iter()
                 .map(|way| (*way, space.send_message(way.name, defer.clone())))
                 .collect(),
-            // Groups `a` to `f`: none waits behind the one that is deferred.
+            // Groups `a` to `f`, which don't wait behind the deferred message.
             handled: WAYS.map(|way| groups(way, &slowly_done(400), 6)).concat(),
             rejected: WAYS.iter().map(|way| (*way, groups(*way, &reject(), 6))).collect(),
         }
@@ -45,7 +45,7 @@ impl Load {
     }
 }
 
-/// Waits until every deferred message was called with a count beyond this one.
+/// Waits until every deferred message was called with a count above `most`.
 fn counts_pass(host: &Host, scene: &Scene, load: &Load, most: u32) {
     for (way, id) in &load.deferred {
         let what = format!("{}: a count beyond {most}", way.name);
@@ -58,14 +58,14 @@ fn assert_nothing_lost(space: &Space, load: &Load) {
         let copies = space.stored(&format!("dead-{}", way.name));
         let originals: Vec<String> =
             copies.iter().map(|copy| copy.property("originalMessageId").to_owned()).collect();
-        // A copy whose confirmation died with the broker, or whose original came again, is there twice.
+        // There are two copies if a confirmation was lost with the broker or the original came again.
         assert_eq!(set(&originals), set(ids), "{}", way.name);
     }
 }
 
-/// Its store is durable over a SIGKILL: nothing is lost, and counts go on. What it had not written down yet is gone,
-/// some seconds of who has what: on a normal topic the deliveries of the last seconds come again beside the newest, each
-/// with a count that goes on by itself; on a FIFO topic the count falls back once and goes on from there.
+/// The broker's store survives SIGKILL, except for the leases and acknowledgements of the last few seconds. On a normal
+/// topic, the broker then redelivers older deliveries of a message in addition to the newest, and each continues its
+/// own count. On a FIFO topic, the count falls back once and continues from there.
 fn a_broker_killed_while_handling_loses_nothing_and_counts_go_on() {
     let mut server = started(Setup::default());
     let space = Space::at(&Where::of(&server), "killed");
@@ -92,7 +92,7 @@ fn a_broker_killed_while_handling_loses_nothing_and_counts_go_on() {
         assert_eq!(counts[0], 0, "{what}");
         let falls = counts.windows(2).filter(|two| two[1] <= two[0]).count();
         assert!(!way.ordered || falls <= 2, "one for each kill; {what}");
-        // Each goes on from where it was; an answer that died with the broker is counted too.
+        // Each count continues an earlier one. A response that was lost with the broker also counts.
         let goes_on = |at: usize| {
             let before = &counts[..at];
             counts[at] <= 1
@@ -108,7 +108,7 @@ fn highest(scene: &Scene, id: &str) -> u32 {
     counts_of(scene, id).into_iter().max().unwrap_or_default()
 }
 
-/// SIGTERM lets the broker write everything down: on both kinds of topic counts only rise.
+/// The broker saves everything after SIGTERM, so the counts of both kinds of topic only rise.
 fn a_broker_that_is_told_to_end_keeps_every_count() {
     let mut server = started(Setup::default());
     let space = Space::at(&Where::of(&server), "ended");

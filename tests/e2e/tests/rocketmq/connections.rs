@@ -1,4 +1,4 @@
-//! Connections that are cut, slow or silent, and a broker that can't be reached.
+//! Interrupts, slows down and blocks the connections to RocketMQ.
 
 use std::time::{Duration, Instant};
 
@@ -17,13 +17,13 @@ pumphouse_e2e::tests! {
     cut_slow_and_silent_connections_lose_nothing,
     a_rocketmq_that_is_away_at_the_start_is_waited_for,
     a_broker_that_is_away_is_waited_for_without_a_flood_of_lines,
-    fr_33_a_poll_that_never_returns_stops_nothing,
+    a_poll_that_never_returns_stops_nothing,
     half_a_minute_of_silence_and_then_a_message,
     signed_requests_over_tls,
 }
 
-/// Name server and broker are away at the start: they are waited for, and readiness says so. Then the name server is
-/// there alone.
+/// At first, the name server and the broker are unavailable, then only the broker. The status names the problem, and
+/// the host isn't ready.
 fn a_rocketmq_that_is_away_at_the_start_is_waited_for() {
     let space = Space::new("away");
     let proxy = proxy();
@@ -51,8 +51,7 @@ fn a_rocketmq_that_is_away_at_the_start_is_waited_for() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// The broker is away for a quarter of a minute while the host runs: readiness is refused, trouble is said when it
-/// begins and not each time, and everything is handled afterwards.
+/// The host logs the problem once for each subscription, not for each attempt. Afterwards, it handles every message.
 fn a_broker_that_is_away_is_waited_for_without_a_flood_of_lines() {
     let space = Space::new("flood");
     let proxy = proxy();
@@ -67,7 +66,7 @@ fn a_broker_that_is_away_is_waited_for_without_a_flood_of_lines() {
     std::thread::sleep(Duration::from_secs(15));
     let new: Vec<String> = scene.lines()[lines..].iter().map(|line| line.text.clone()).collect();
     assert!(new.len() <= 10, "{} lines: {new:#?}", new.len());
-    assert_eq!(said(&scene, "receiving fails; trying again with backoff"), WAYS.len(), "{new:#?}");
+    assert_eq!(said(&scene, "receive failed; trying again with backoff"), WAYS.len(), "{new:#?}");
     block_on(proxy.heal());
     let after = WAYS.map(|way| send(&space, way, &done()));
     host.until(PAST_LEASES, "both", || set(&after).is_subset(&set(&scene.guest_said("done"))));
@@ -76,10 +75,10 @@ fn a_broker_that_is_away_is_waited_for_without_a_flood_of_lines() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// After so long without a byte the client gives a connection up, where no request ended by the client's own time before.
+/// The client closes a silent connection after this time, unless a request has timed out before.
 const SILENCE: Duration = Duration::from_secs(120);
 
-/// Connections are cut, refused for a while, slowed down, and fall silent: after each, everything is handled.
+/// Closes, refuses, slows down and freezes connections. After each step, the host handles every message.
 fn cut_slow_and_silent_connections_lose_nothing() {
     let space = Space::new("cut");
     let proxy = proxy();
@@ -112,17 +111,17 @@ fn cut_slow_and_silent_connections_lose_nothing() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-33: a pop that is never answered is given up at its wait and a margin. The stall is counted and shown, the other
-/// subscriptions do not notice, and the next pop brings what is there.
-fn fr_33_a_poll_that_never_returns_stops_nothing() {
-    let space = Space::new("fr33");
+/// The host gives up on a pop that is never answered. It counts the timeout, the other subscriptions continue, and the
+/// next pop returns the message.
+fn a_poll_that_never_returns_stops_nothing() {
+    let space = Space::new("stall");
     let proxy = proxy();
     let text = WORK.to_owned()
         + &subscription("hung", NORMAL, "concurrency = 1")
         + &subscription("hung-fifo", FIFO, "concurrency = 1")
         + &subscription("normal", NORMAL, "concurrency = 1")
         + &subscription("fifo", FIFO, "concurrency = 1");
-    let scene = space.scene(&proxy.namesrv(), "grace = \"4s\"", &text);
+    let scene = space.scene(&proxy.namesrv(), "shutdown_timeout = \"4s\"", &text);
     let host = scene.start();
     let hung = ["hung", "hung-fifo"]
         .map(|name| proxy.on(code::POP_MESSAGE).when(about(&space, name)).times(1).hang());
@@ -143,17 +142,16 @@ fn fr_33_a_poll_that_never_returns_stops_nothing() {
     let metrics = host.metrics();
     let of = |name, subscription| metrics.sum(name, &[("subscription", subscription)]);
     for name in ["hung", "hung-fifo"] {
-        assert_eq!(of("pumphouse_receive_stalls_total", name), 1.0, "{name}");
+        assert_eq!(of("pumphouse_receive_timeouts_total", name), 1.0, "{name}");
     }
     for other in ["normal", "fifo"] {
-        assert_eq!(of("pumphouse_receive_stalls_total", other), 0.0, "{other}");
+        assert_eq!(of("pumphouse_receive_timeouts_total", other), 0.0, "{other}");
         assert_eq!(of("pumphouse_receive_errors_total", other), 0.0, "{other}");
     }
     assert_eq!(host.stop(), 0);
 }
 
-/// Nothing for longer than a connection's heartbeat takes: the connections are still good, nothing is said, and a
-/// message is handled at once.
+/// The connections still work after a silence that is longer than the heartbeat interval, and the host logs nothing.
 fn half_a_minute_of_silence_and_then_a_message() {
     let space = Space::new("silence");
     let proxy = proxy();
@@ -169,14 +167,15 @@ fn half_a_minute_of_silence_and_then_a_message() {
     let ids = WAYS.map(|way| send(&space, way, &done()));
     host.until(Duration::from_secs(10), "both", || set(&scene.guest_said("done")) == set(&ids));
     let metrics = host.metrics();
-    for name in ["pumphouse_receive_errors_total", "pumphouse_receive_stalls_total"] {
+    for name in ["pumphouse_receive_errors_total", "pumphouse_receive_timeouts_total"] {
         assert_eq!(metrics.sum(name, &[]), 0.0, "{name}");
     }
     assert_eq!(host.stop(), 0);
 }
 
-/// Name server and broker take signed requests alone, over TLS with a certificate of ours: topics are made, messages
-/// published, deferred, rejected and read again with them. With another secret the start ends, without saying either.
+/// The name server and the broker accept only signed requests over TLS, with the test's certificate. The host can
+/// create topics, and publish, defer, reject and receive messages. With a wrong secret, the start fails with an error
+/// that contains neither secret.
 fn signed_requests_over_tls() {
     const SECRET: &str = "a secret of 16 or more";
     let folder = tempfile::tempdir().unwrap();
@@ -186,9 +185,10 @@ fn signed_requests_over_tls() {
     let space = Space::at(&Where::of(&server), "signed");
     let Certificate { certificate, key } = &certificate;
     let table = format!(
-        "[rocketmq]\naccess = {{ key = \"pumphouse\", secret = {{ env = \"ROCKETMQ_SECRET\" }} }}\ntls = {{ trust = \"{certificate}\", certificate = \"{certificate}\", key = \"{key}\" }}\n"
+        "[rocketmq]\naccess_key = \"pumphouse\"\nsecret_key = {{ env = \"ROCKETMQ_SECRET\" }}\ntls = {{ ca_file = \"{certificate}\", cert_file = \"{certificate}\", key_file = \"{key}\" }}\n"
     );
-    let again = WAYS.map(|way| subscription(&format!("dead-{}", way.name), way, "rejected = true"));
+    let again = WAYS
+        .map(|way| subscription(&format!("dead-{}", way.name), way, "reads_dead_letters = true"));
     let text = work(&WAYS, DEAD) + &again.concat();
     let text = space.text(&space.place().namesrv, "create", &text);
     let mut scene = space.scene(&space.place().namesrv, HOST, "");

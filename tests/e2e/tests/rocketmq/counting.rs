@@ -1,4 +1,4 @@
-//! Budgets, windows and delays.
+//! Checks delivery limits, retry windows and delays.
 
 use std::time::Duration;
 
@@ -15,14 +15,13 @@ use crate::common::{
 pumphouse_e2e::tests! {
     c_1_counts_go_on_over_restarts_and_competing_hosts,
     c_1_hosts_that_compete_share_a_group_and_its_counts,
-    fr_02_a_counter_that_starts_at_nothing_is_a_first_delivery,
-    fr_03_the_budget_is_one_number,
-    fr_32_a_delay_beyond_the_brokers_limit_is_shortened,
+    a_counter_that_starts_at_nothing_is_a_first_delivery,
+    the_budget_is_one_number,
+    a_delay_beyond_the_brokers_limit_is_shortened,
     s_3_the_window_ends_what_the_budget_does_not,
 }
 
-/// C-1: the broker keeps the count. It goes on over a restart of the host, a killed host, and in another host that
-/// reads the same group.
+/// C-1: the broker keeps the count. It continues after the host restarts, and on another host with the same group.
 fn c_1_counts_go_on_over_restarts_and_competing_hosts() {
     let space = Space::new("c1");
     let rest = "retry = { backoff = \"1s\", max_backoff = \"1s\", jitter = \"none\" }";
@@ -54,8 +53,8 @@ fn c_1_counts_go_on_over_restarts_and_competing_hosts() {
     assert!(!other.calls().is_empty(), "the other host had its share");
 }
 
-/// C-1: two hosts read the same groups at once. Each message is deferred twice and then handled, wherever it comes: its
-/// counts rise over both of them, it is handled once, and none is lost.
+/// C-1: two hosts read the same groups concurrently. Each message is deferred twice and then handled once. Its count
+/// rises over both hosts.
 fn c_1_hosts_that_compete_share_a_group_and_its_counts() {
     let space = Space::new("compete");
     let rest =
@@ -80,10 +79,9 @@ fn c_1_hosts_that_compete_share_a_group_and_its_counts() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-02, C-2, C-6: RocketMQ counts from 0. The first delivery sees 0, also where the message brings a number of its
-/// own or the sender says that it was consumed before.
-fn fr_02_a_counter_that_starts_at_nothing_is_a_first_delivery() {
-    let space = Space::new("fr02");
+/// C-2, C-6: RocketMQ counts from 0. Properties that look like a delivery count don't change that.
+fn a_counter_that_starts_at_nothing_is_a_first_delivery() {
+    let space = Space::new("counts");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, ""));
     let host = scene.start();
     let body = json!({ "do": "report", "then": done() });
@@ -102,10 +100,10 @@ fn fr_02_a_counter_that_starts_at_nothing_is_a_first_delivery() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-03, C-4: budgets 1, 2 and 3 are as many calls at most, and here, where no receive is lost, exactly, on both
-/// kinds of topic. C-5: so is 0, which is one call.
-fn fr_03_the_budget_is_one_number() {
-    let space = Space::new("fr03");
+/// C-4, C-5: a limit of 1, 2 or 3 deliveries allows at most as many calls, and a limit of 0 allows one. Here it allows
+/// exactly as many, because no response is lost.
+fn the_budget_is_one_number() {
+    let space = Space::new("budget");
     let all: Vec<_> = (0..=3)
         .flat_map(|budget| WAYS.map(|way| (budget, way)))
         .map(|(budget, way)| {
@@ -142,11 +140,11 @@ fn fr_03_the_budget_is_one_number() {
     }
 }
 
-/// FR-32, S-2: three days are what the broker holds a message back. A longer delay is shortened to that, counted, and
-/// logged once; the request is sent once and not refused.
-fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
+/// S-2: the broker hides a message for at most three days. The host shortens a longer delay, counts it and logs it once
+/// for each subscription. It sends one request, which the broker accepts.
+fn a_delay_beyond_the_brokers_limit_is_shortened() {
     const DAY: u64 = 24 * 60 * 60;
-    let space = Space::new("fr32");
+    let space = Space::new("delays");
     let proxy = proxy();
     let scene = space.scene(&proxy.namesrv(), HOST, &work(&WAYS, ""));
     let host = scene.start();
@@ -170,7 +168,7 @@ fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
         assert_eq!(of("pumphouse_delays_shortened_total"), 2.0, "{}", way.name);
         assert_eq!(of("pumphouse_settle_failures_total"), 0.0, "{}", way.name);
     }
-    // Nothing is back, and nothing is asked again.
+    // No message is redelivered, and no request is repeated.
     let others = WAYS.map(|way| {
         let message = pumphouse_e2e::rocketmq::message(&done()).of("d");
         space.send_message(way.name, message)
@@ -182,13 +180,13 @@ fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
     for way in WAYS {
         assert_eq!(asked(way.name), [3 * DAY; 3], "{}", way.name);
     }
-    let shortened = "a handler asked for a longer delay than the broker gives; it is shortened";
+    let shortened = "delay shortened to the broker's maximum";
     assert_eq!(said(&scene, shortened), WAYS.len(), "once for each subscription");
     assert_eq!(host.stop(), 0);
 }
 
-/// S-3: no budget, a window of 6 s from the first delivery: the message is called while it is open, and rejected at
-/// the deferral after it, saying so.
+/// S-3: the number of deliveries has no limit, but the retry window ends after 6 s. The host rejects the message at the
+/// next deferral, and the copy says why.
 fn s_3_the_window_ends_what_the_budget_does_not() {
     let space = Space::new("window");
     let rest =

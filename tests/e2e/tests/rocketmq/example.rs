@@ -1,4 +1,4 @@
-//! The example as it stands in the repository.
+//! Runs the example configuration, and checks the logs.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -16,8 +16,7 @@ pumphouse_e2e::tests! {
     a_body_is_in_no_log_at_any_level,
 }
 
-/// `examples/rocketmq.toml`, word for word but for the port of the admin side and the name server, in a folder like
-/// the repository.
+/// Runs `examples/rocketmq.toml` with another port for the admin API and another name server.
 fn example(place: &Where) -> (Scene, Host) {
     let scene = Scene::new("");
     let folder = scene.path("examples");
@@ -39,10 +38,11 @@ fn of<'a>(copies: &'a [Stored], id: &str) -> &'a Stored {
     ours.unwrap_or_else(|| panic!("no copy of {id}: {copies:#?}"))
 }
 
-/// C-4, C-11: an order that is never ready is called with the counts 0, 1 and 2 on each kind of topic, and then
-/// rejected with its metadata. Another order is taken, what is none is invalid.
+/// C-4, C-11: on each kind of topic, the handler is called with an order that is never ready and the counts 0, 1 and 2.
+/// Then the host dead-letters the order. It acknowledges another order, and rejects a message that isn't an order as
+/// invalid.
 fn the_example_bounds_an_order_that_is_never_ready_on_both_kinds_of_topic() {
-    // Its names are the example's: a RocketMQ of its own.
+    // The example's names aren't unique, so it needs a separate RocketMQ.
     let server = started(Setup::default());
     let space = Space::bare(&Where::of(&server));
     let (scene, host) = example(space.place());
@@ -54,9 +54,9 @@ fn the_example_bounds_an_order_that_is_never_ready_on_both_kinds_of_topic() {
         let _ = send(&taken, "a");
         (send(&never, "b"), send(&json!("hello"), "c"))
     });
-    let dead = space.copies(PAST_LEASES, "orders-dead-letter", 2);
-    let invalid = space.copies(LONG, "orders-invalid", 2);
     for ((name, source), (poison, unreadable)) in sources.iter().zip(&sent) {
+        let dead = space.copies(PAST_LEASES, &format!("{source}-dead-letter"), 1);
+        let invalid = space.copies(LONG, &format!("{source}-invalid"), 1);
         let copy = of(&dead, poison);
         assert_eq!(copy.property("rejectionReason"), "DeliveryError");
         assert_eq!(copy.property("deliveryCount"), "3");
@@ -80,7 +80,7 @@ fn the_example_bounds_an_order_that_is_never_ready_on_both_kinds_of_topic() {
             let labels = [("subscription", *name), ("le", most)];
             metrics.sum("pumphouse_delivery_count_bucket", &labels)
         };
-        // The three orders first; one of them again with 1, and with 2.
+        // Three messages with the count 0. One of them comes again with 1 and with 2.
         assert_eq!(
             [seen("0.0"), seen("1.0"), seen("2.0")],
             [3.0, 4.0, 5.0],
@@ -98,7 +98,6 @@ fn the_example_bounds_an_order_that_is_never_ready_on_both_kinds_of_topic() {
     assert_eq!(loud, Vec::<String>::new());
 }
 
-/// A body is in no line on its way through RocketMQ, however much is logged.
 fn a_body_is_in_no_log_at_any_level() {
     const MARK: &str = "body-mark-7d9f3be2c4a1e685";
     let space = Space::new("quiet");

@@ -1,4 +1,4 @@
-//! RocketMQ's own client, in Java: what it sends is handled, and what the host dead-letters is read by it.
+//! Exchanges messages with RocketMQ's Java client.
 
 use pumphouse_e2e::rocketmq::Space;
 use pumphouse_e2e::{LONG, block_on};
@@ -28,9 +28,9 @@ fn message(body: &Value) -> JavaMessage {
         .property("type", "order")
 }
 
-/// A message of the Java client is handled with its keys, tag, group and properties on both kinds of topic; a large
-/// one, which that client compresses, arrives as it was. The copy of one that was rejected is read by the Java client,
-/// with its metadata as properties.
+/// The handler sees the keys, tag, group and properties that the Java client sent, and the body of a large message,
+/// which the client compresses. The Java client can read the copy of a rejected message, which has the metadata as
+/// properties.
 fn rocketmqs_client_is_understood_and_understands() {
     let space = Space::new("interop");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, DEAD));

@@ -1,4 +1,4 @@
-//! The host dies without warning.
+//! Kills the host.
 
 use pumphouse_e2e::LONG;
 use pumphouse_e2e::block_on;
@@ -15,8 +15,7 @@ pumphouse_e2e::tests! {
     killed_after_the_copy_or_the_mark_and_before_the_acknowledgement,
 }
 
-/// C-1, C-19: killed while handling. What it had is handled by the next host with a higher count once the leases are
-/// over, on both kinds of topic.
+/// C-1, C-19: when the leases have ended, the next host handles the unfinished messages with a higher count.
 fn a_host_killed_while_handling_loses_nothing() {
     let space = Space::new("handling");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, "concurrency = 4"));
@@ -47,8 +46,11 @@ fn a_host_killed_while_handling_loses_nothing() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// C-9: killed between the confirmed copy and the acknowledgement: another copy, and nothing lost.
-/// S-5: killed between the mark and the acknowledgement: the redelivery is no call.
+/// C-9: if the host dies after a copy is confirmed and before the original is acknowledged, there is a second copy and
+/// nothing is lost.
+///
+/// S-5: if the host dies after it marks a message as handled and before it acknowledges the message, the handler isn't
+/// called again.
 fn killed_after_the_copy_or_the_mark_and_before_the_acknowledgement() {
     let space = Space::new("between");
     let proxy = proxy();
@@ -57,14 +59,14 @@ fn killed_after_the_copy_or_the_mark_and_before_the_acknowledgement() {
     let host = scene.start();
     let held = WAYS.map(|way| proxy.on(code::ACK_MESSAGE).when(about(&space, way.name)).hang());
     let rejected = WAYS.map(|way| space.send_message(way.name, message(&reject()).of("h")));
-    // Of groups that do not wait behind the rejected one.
+    // Their groups don't wait behind the rejected message.
     let handled = WAYS.map(|way| send_many(&space, way, &done(), 3)).concat();
     let copies = || {
         let is =
             |topic: &str| WAYS.iter().any(|way| space.name(&format!("dead-{}", way.name)) == topic);
         proxy.requests().iter().filter(|one| is_publish(one) && is(topic_of(one))).count()
     };
-    // A mark comes before its acknowledgement.
+    // The host marks a message before it acknowledges it.
     host.until(LONG, "copies and marks, without an acknowledgement", || {
         let asked: u64 = held.iter().map(|rule| rule.count()).sum();
         copies() == 2 && asked >= 8
@@ -87,7 +89,7 @@ fn killed_after_the_copy_or_the_mark_and_before_the_acknowledgement() {
         counts.sort_unstable();
         assert_eq!(counts, ["1", "2"], "{}", way.name);
     }
-    // What was marked is not handled again.
+    // The marked messages weren't handled again.
     let mut ended = scene.guest_said("done");
     ended.retain(|id| handled.contains(id));
     assert_eq!(ended.len(), handled.len(), "{ended:?}");

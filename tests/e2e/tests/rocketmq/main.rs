@@ -1,4 +1,4 @@
-//! The binary as a process on the real Apache RocketMQ, with the remoting fault proxy between them.
+//! Runs the binary with Apache RocketMQ. A proxy between them injects faults.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -28,7 +28,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 fn main() -> ExitCode {
-    // Those that wait long, for a lease to lapse or a broker to end, begin first.
+    // The slowest tests start first. Most of them wait for a lease to end or a broker to stop.
     let ended = pumphouse_e2e::run_all(
         8,
         &[
@@ -47,7 +47,7 @@ fn main() -> ExitCode {
             example::TESTS,
         ],
     );
-    // Acknowledged for good: not even when the lease is over, and the broker has looked, does any come again.
+    // No acknowledged message may come again, even after its lease has ended and the broker has noticed.
     let again = pumphouse_e2e::rocketmq::came_again(common::LEASE + Duration::from_secs(5));
     if again.is_empty() {
         return ended;

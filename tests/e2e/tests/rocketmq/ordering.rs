@@ -1,4 +1,4 @@
-//! FR-11, FR-12 and FR-13: message groups, seen from outside the process.
+//! Checks message groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -11,12 +11,12 @@ use serde_json::json;
 use crate::common::{FIFO, HOST, PAST_LEASES, about, counts, done, set, slowly_done, work};
 
 pumphouse_e2e::tests! {
-    fr_11_a_deferred_head_holds_its_group_and_goes_before_it,
-    fr_12_concurrency_never_reorders_a_group,
-    fr_13_a_connection_that_closes_leaves_no_group_blocked,
+    a_deferred_head_holds_its_group_and_goes_before_it,
+    concurrency_never_reorders_a_group,
+    a_connection_that_closes_leaves_no_group_blocked,
 }
 
-/// Which of the eight queues a message group goes to.
+/// The queue of a message group.
 fn queue(group: &str) -> u32 {
     java_hash(group).unsigned_abs() % QUEUES
 }
@@ -25,10 +25,10 @@ fn ended(scene: &Scene, ids: &[String]) -> Vec<String> {
     scene.guest_said("done").into_iter().filter(|id| ids.contains(id)).collect()
 }
 
-/// FR-11, S-6: A1 defers; A2 and A3 are not called before it has succeeded and lose no delivery; B, on another queue,
-/// goes on meanwhile. RocketMQ orders by queue, so a group that shares A's waits with it.
-fn fr_11_a_deferred_head_holds_its_group_and_goes_before_it() {
-    let space = Space::new("fr11");
+/// S-6: while A1 is deferred, A2 and A3 wait without losing a delivery, and B continues on another queue. RocketMQ
+/// orders by queue, so a group on A's queue waits too.
+fn a_deferred_head_holds_its_group_and_goes_before_it() {
+    let space = Space::new("held-back");
     let rest = "max_deliveries = 3\nconcurrency = 8";
     let scene = space.scene(&space.place().namesrv, HOST, &work(&[FIFO], rest));
     let host = scene.start();
@@ -41,7 +41,7 @@ fn fr_11_a_deferred_head_holds_its_group_and_goes_before_it() {
     let all = [a.clone(), shares.clone(), b.clone()].concat();
     host.until(LONG, "all handled", || scene.guest_said("done").len() == all.len());
     assert_eq!(host.stop(), 0);
-    // B ended while A waited, and what shares A's queue came behind it.
+    // B ended while A waited. The other group on A's queue came last.
     assert_eq!(scene.guest_said("done"), [b, a.clone(), shares].concat());
     let mut counts = counts(&scene);
     assert_eq!(counts.remove(&a[0]).unwrap(), [0, 1]);
@@ -54,10 +54,10 @@ fn fr_11_a_deferred_head_holds_its_group_and_goes_before_it() {
 const GROUPS: usize = 5;
 const EACH: usize = 100;
 
-/// FR-12: 5 groups of 100 messages, 8 handlers of 0 to 20 ms: each group in its order and never two of it at once;
-/// different groups overlap.
-fn fr_12_concurrency_never_reorders_a_group() {
-    let space = Space::new("fr12");
+/// The messages of a group are handled in order and one at a time. Messages of different groups are handled
+/// concurrently.
+fn concurrency_never_reorders_a_group() {
+    let space = Space::new("keys");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&[FIFO], "concurrency = 8"));
     let host = scene.start();
     let mut groups = vec![Vec::new(); GROUPS];
@@ -69,12 +69,12 @@ fn fr_12_concurrency_never_reorders_a_group() {
     host.until(PAST_LEASES, "all handled", || scene.guest_said("done").len() >= GROUPS * EACH);
     assert_eq!(host.stop(), 0);
     let overlaps = check_order(&scene, &groups);
-    assert!(overlaps > 0, "no two groups were handled at once");
+    assert!(overlaps > 0, "no two groups were handled concurrently");
     assert!(scene.calls().iter().all(|call| call.count == 0), "each was given once");
     space.assert_settled("fifo", true);
 }
 
-/// Follows the calls and their ends line by line; how often a call began while one of another group ran.
+/// Checks the order of the calls in the log. Returns how often a call started during a call for another group.
 fn check_order(scene: &Scene, groups: &[Vec<String>]) -> usize {
     let of: BTreeMap<&str, usize> = groups
         .iter()
@@ -105,10 +105,10 @@ fn is_begin(line: &Line) -> bool {
     line.field("context") == "call"
 }
 
-/// FR-13: all connections are closed while K1 is in the handler. It is acknowledged over another one; K2 and K3 follow
-/// within seconds, in order, and the group is free.
-fn fr_13_a_connection_that_closes_leaves_no_group_blocked() {
-    let space = Space::new("fr13");
+/// All connections close while K1 is in the handler. The host acknowledges K1 over another connection. K2 and K3 follow
+/// in order within seconds, and the group is free.
+fn a_connection_that_closes_leaves_no_group_blocked() {
+    let space = Space::new("groups");
     let proxy = proxy();
     let text = work(&[FIFO], "concurrency = 4").replace("deadline = \"2s\"", "deadline = \"20s\"");
     let scene = space.scene(&proxy.namesrv(), HOST, &text);
@@ -117,7 +117,7 @@ fn fr_13_a_connection_that_closes_leaves_no_group_blocked() {
     host.until(LONG, "K1 in the handler", || scene.calls().len() == 1);
     block_on(proxy.cut());
     let cut = Instant::now();
-    // Under a lease of 38 s.
+    // The lease of 38 s hasn't ended yet.
     host.until(Duration::from_secs(20), "all three", || ended(&scene, &ids) == ids);
     let next = space.send_group("fifo", "k", &[done()]);
     host.until(Duration::from_secs(10), "the next of the group", || ended(&scene, &next) == next);

@@ -1,8 +1,8 @@
-//! Topics and consumer groups at the start, and the commands beside `run`.
+//! Checks how the host handles missing topics and groups, and the commands `publish` and `check`.
 
 use pumphouse_e2e::LONG;
 use pumphouse_e2e::rocketmq::{QUEUES, Space, java_hash};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::{DEAD, HOST, NORMAL, PAST_LEASES, WAYS, counts_of, done, send, set, work};
 
@@ -16,8 +16,8 @@ pumphouse_e2e::tests! {
     check_says_what_is_in_force_without_a_broker,
 }
 
-/// `validate`, the default: what is not there ends the start, all of it by name. `create` makes it, each topic of its
-/// kind; the next start under `validate` takes it.
+/// With `validate`, the default, the error names what is missing. With `create`, the host creates topics of the right
+/// kind, and the next start with `validate` succeeds.
 fn what_is_missing_under_validate_ends_the_start_and_what_create_makes_is_taken() {
     let space = Space::new("missing");
     let namesrv = &space.place().namesrv;
@@ -47,8 +47,7 @@ fn what_is_missing_under_validate_ends_the_start_and_what_create_makes_is_taken(
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// A topic that is there and of the other kind: the start ends, and says what differs; the topic stays as it was,
-/// under `create` too.
+/// The error names the topic and both kinds. The host doesn't change the topic, even with `create`.
 fn a_topic_of_the_other_kind_is_refused_and_not_edited() {
     let space = Space::new("other");
     space.create("normal", true);
@@ -69,7 +68,7 @@ fn a_topic_of_the_other_kind_is_refused_and_not_edited() {
     assert_eq!(["normal", "fifo"].map(|topic| space.topic(topic)), before);
 }
 
-/// `assume`: nothing is asked for at the start. What is not there is waited for, with the reason in the status.
+/// The host starts, waits for the missing topics and names them in its status.
 fn assume_asks_for_nothing_and_waits_for_what_is_missing() {
     let space = Space::new("assume");
     let namesrv = &space.place().namesrv;
@@ -95,8 +94,7 @@ fn assume_asks_for_nothing_and_waits_for_what_is_missing() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// A namespace is before the names of topics and groups at the broker, and nowhere else: a copy names the topic as the
-/// configuration does.
+/// The broker's names of topics and groups start with the namespace. A copy names the topic as the configuration does.
 fn a_namespace_is_before_every_name() {
     let space = Space::new("within");
     let namespace = space.name("space");
@@ -122,7 +120,7 @@ fn a_namespace_is_before_every_name() {
     WAYS.iter().for_each(|way| inner.assert_settled(way.name, way.ordered));
 }
 
-/// `pumphouse publish` reaches a topic without a host, with headers, keys, a tag and a group.
+/// The message has the headers, keys, tag and group from the command line.
 fn publish_reaches_topics_without_a_host() {
     let space = Space::new("publish");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, ""));
@@ -142,7 +140,7 @@ fn publish_reaches_topics_without_a_host() {
             "TAGS=red",
         ];
         let ran = scene.command("publish", &rest).ok();
-        assert!(ran.stdout.starts_with("published 1 to rocketmq"), "{ran:#?}");
+        assert!(ran.stdout.starts_with("published 1 to RocketMQ"), "{ran:#?}");
         let message = &space.copies(LONG, way.name, 1)[0];
         assert_eq!((message.body.as_str(), message.group.as_str()), ("hello", "customer-7"));
         assert_eq!(message.property("type"), "greeting");
@@ -151,7 +149,7 @@ fn publish_reaches_topics_without_a_host() {
             assert_eq!(message.queue, java_hash("customer-7").unsigned_abs() % QUEUES);
         }
     }
-    // The ids that are printed are those that a handler sees.
+    // The handler sees the ids that `publish` printed.
     let ids = WAYS.map(|way| scene.publish_keyed(way.name, &["--key", "customer-7"], &done()));
     let host = scene.start();
     host.until(LONG, "both", || set(&scene.guest_said("done")) == set(&ids));
@@ -159,8 +157,7 @@ fn publish_reaches_topics_without_a_host() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// What RocketMQ would overwrite, or could not tell from its own separators, is refused by its name, and nothing is
-/// sent.
+/// The error names a property that RocketMQ would overwrite or can't encode. Nothing is sent.
 fn publish_refuses_by_name_what_can_not_be_a_property() {
     let space = Space::new("refused");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&[NORMAL], ""));
@@ -176,28 +173,14 @@ fn publish_refuses_by_name_what_can_not_be_a_property() {
     assert_eq!(space.stored("normal"), []);
 }
 
-/// `check` asks nobody: what it prints is the same without a broker. It says what a deferral without a delay costs on
-/// a normal topic, and what order is kept. A native policy is refused: RocketMQ has none by POP.
+/// `check` needs no broker. It rejects a native dead-letter policy, which RocketMQ doesn't support with POP.
 fn check_says_what_is_in_force_without_a_broker() {
     let space = Space::new("check");
     let scene = space.scene("127.0.0.1:1", HOST, &work(&WAYS, DEAD));
     let ran = scene.command("check", &[]).ok();
-    for name in ["rocketmq", &space.name("normal"), &space.name("fifo-work"), "fifo"] {
+    for name in ["RocketMQ", &space.name("normal"), &space.name("fifo")] {
         assert!(ran.stdout.contains(name), "{name}: {}", ran.stdout);
     }
-    assert!(ran.stdout.contains("comes back after 2s to 5s"), "{}", ran.stdout);
-    assert!(ran.stdout.contains("holds back its whole queue"), "{}", ran.stdout);
-    let ran = scene.command("check", &["--json"]).ok();
-    let checked: Value = serde_json::from_str(&ran.stdout).unwrap();
-    let of = |name: &str| {
-        let all = checked["subscriptions"].as_array().unwrap();
-        all.iter().find(|one| one["subscription"] == name).cloned().unwrap_or_default()
-    };
-    assert_eq!(
-        (of("normal")["lease_ms"].clone(), of("fifo")["lease_ms"].clone()),
-        (30_000.into(), 30_000.into())
-    );
-
     let native = "native = { max_delivery_attempts = 5, dead_letter.topic = \"x\" }";
     scene.configure(&space.text("127.0.0.1:1", "create", &work(&[NORMAL], native)));
     let ran = scene.command("check", &[]);

@@ -1,4 +1,4 @@
-//! Rejected copies, as another program finds them at the destination, and when the original goes.
+//! Checks the copies of rejected messages, and when the host removes the originals.
 
 use std::time::{Duration, Instant};
 
@@ -13,21 +13,21 @@ use crate::common::{
 };
 
 pumphouse_e2e::tests! {
-    fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement,
-    fr_06_unreadable_and_undeliverable_go_to_different_places,
-    fr_06_a_body_that_can_not_be_decoded_is_unacceptable,
-    fr_07_the_original_stays_until_the_copy_is_confirmed,
-    fr_09_copies_of_a_fifo_topic_keep_their_group_and_their_order,
-    fr_10_a_loop_is_refused_and_a_copy_is_bounded_where_it_can_not_be_seen,
+    a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement,
+    unreadable_and_undeliverable_go_to_different_places,
+    a_body_that_can_not_be_decoded_is_unacceptable,
+    the_original_stays_until_the_copy_is_confirmed,
+    copies_of_a_fifo_topic_keep_their_group_and_their_order,
+    a_loop_is_refused_and_a_copy_is_bounded_where_it_can_not_be_seen,
     what_can_not_be_a_property_is_packed_and_unpacked_again,
 }
 
 const BOTH: &str = "dead_letter = { rocketmq.topic = \"{space}-dead-{way}\" }\ninvalid_message = { rocketmq.topic = \"{space}-invalid-{way}\" }";
 
-/// How long a publish takes, so that whoever does not wait for it is seen.
+/// Delays each publish, so that the test notices if the host doesn't wait for it.
 const PUBLISHING: Duration = Duration::from_millis(700);
 
-/// What the broker adds to a message that it gives, or that only says something of one delivery.
+/// Properties that the broker adds to a delivery, or that describe only one delivery.
 const NOT_ON_COPIES: [&str; 8] = [
     "POP_CK",
     "1ST_POP_TIME",
@@ -39,11 +39,10 @@ const NOT_ON_COPIES: [&str; 8] = [
     "googclient_deliveryattempt",
 ];
 
-/// FR-05, C-9, C-10, C-11: two kinds of topic, two reasons: each message is found once at the destination of its
-/// reason, with its metadata, body, properties, keys, tag and group, and is acknowledged only after the copy was
-/// confirmed.
-fn fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
-    let space = Space::new("fr05");
+/// C-9, C-10, C-11: each message has one copy at the destination for its reason, with its metadata, body, properties,
+/// keys, tag and group. The host acknowledges the original only after the copy is confirmed.
+fn a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
+    let space = Space::new("rejection");
     let proxy = proxy();
     let slow = proxy.on(code::ANY).when(is_publish).delay_answer(PUBLISHING);
     let scene = space.scene(&proxy.namesrv(), HOST, &work(&WAYS, BOTH));
@@ -106,7 +105,7 @@ fn fr_05_a_rejection_is_a_confirmed_copy_and_then_an_acknowledgement() {
             .collect();
         let mut removed = when(&requests, |one| one.code == code::ACK_MESSAGE && ours(one));
         assert_eq!(removed.len(), copied.len(), "{}: {removed:?}", way.name);
-        // A receipt does not say whose it is: the first to go can't be earlier than the first copy allows, and so on.
+        // An acknowledgement doesn't name its message, so the test compares the sorted times.
         copied.sort();
         removed.sort();
         for (copied, removed) in copied.iter().zip(&removed) {
@@ -129,10 +128,10 @@ fn originals(copies: &[Stored]) -> Vec<String> {
     copies.iter().map(|copy| copy.property("originalMessageId").to_owned()).collect()
 }
 
-/// FR-06, C-10: what the handler calls invalid goes to one place, a used-up budget and a delivery error to the other;
-/// a body that is no text is a body. Where only a dead-letter topic is configured, all go there.
-fn fr_06_unreadable_and_undeliverable_go_to_different_places() {
-    let space = Space::new("fr06");
+/// C-10: messages that the handler calls invalid go to one topic. Messages that exceed the delivery limit and those
+/// with a delivery error go to the other. A binary body is valid.
+fn unreadable_and_undeliverable_go_to_different_places() {
+    let space = Space::new("reasons");
     let rest = format!("max_deliveries = 1\n{BOTH}");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, &rest));
     let host = scene.start();
@@ -160,9 +159,10 @@ fn fr_06_unreadable_and_undeliverable_go_to_different_places() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-06, C-15: a body that says that it is compressed and can't be undone goes to the invalid ones as it was received,
-/// with its properties, without a call; nothing behind it, in its own queue and group, is held up or lost.
-fn fr_06_a_body_that_can_not_be_decoded_is_unacceptable() {
+/// C-15: if a body can't be decompressed, the host rejects the message as invalid without calling the handler. The copy
+/// has the body as it was received, and the properties. Later messages of the same queue and group aren't delayed or
+/// lost.
+fn a_body_that_can_not_be_decoded_is_unacceptable() {
     let space = Space::new("undecodable");
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, BOTH));
     let host = scene.start();
@@ -188,10 +188,10 @@ fn fr_06_a_body_that_can_not_be_decoded_is_unacceptable() {
     });
 }
 
-/// FR-07, C-13: the destination is missing, is denied, refuses, and then does not answer in time; the original is not
-/// acknowledged, comes back after the backoff, and goes when a copy is confirmed.
-fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
-    let space = Space::new("fr07");
+/// C-13: the destination is missing at first, and then refuses the copy. The host doesn't acknowledge the original,
+/// which comes back after the backoff until a copy is confirmed.
+fn the_original_stays_until_the_copy_is_confirmed() {
+    let space = Space::new("stored");
     let proxy = proxy();
     let rest =
         format!("retry = {{ backoff = \"1s\", max_backoff = \"1s\", jitter = \"none\" }}\n{BOTH}");
@@ -226,28 +226,28 @@ fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
     for (way, _, id) in &sent {
         let labels = [("subscription", way.name)];
         assert_eq!(metrics.sum("pumphouse_dead_letter_publish_failures_total", &labels), 3.0);
-        // C-14: each turn calls the handler again and logs an error that names the message.
+        // C-14: each attempt calls the handler again and logs an error with the message's id.
         assert_eq!(errors(&scene, id), 3, "{}", way.name);
         assert_eq!(counts_of(&scene, id), [0, 1, 2, 3], "{}", way.name);
         let calls: Vec<_> = scene.calls().into_iter().filter(|call| call.id == *id).collect();
-        // 1 s each: not a spin.
+        // The host waited 1 s before each retry.
         assert!(calls[3].since(&calls[0]) >= Duration::from_millis(2_900), "{calls:?}");
         space.assert_settled(way.name, way.ordered);
     }
 }
 
 fn errors(scene: &Scene, id: &str) -> usize {
-    let said = "rejected message could not be routed and stays at its source";
+    let said = "rejected copy not published; the message stays at its source";
     let lines = scene.lines();
     let ours =
         lines.iter().filter(|line| line.field("message") == said && line.field("message_id") == id);
     ours.filter(|line| line.field("level") == "ERROR").count()
 }
 
-/// FR-09: rejected copies of a FIFO topic are of their message's group, in the same queue as the Java client would
-/// choose, and in the order in which they were rejected. Two messages with equal bodies are two copies.
-fn fr_09_copies_of_a_fifo_topic_keep_their_group_and_their_order() {
-    let space = Space::new("fr09");
+/// The copies keep the group and the order of the originals, and are in the queue that the Java client would choose.
+/// Two messages with equal bodies have two copies.
+fn copies_of_a_fifo_topic_keep_their_group_and_their_order() {
+    let space = Space::new("fifo");
     let way = crate::common::FIFO;
     let scene = space.scene(&space.place().namesrv, HOST, &work(&[way], BOTH));
     let host = scene.start();
@@ -268,10 +268,10 @@ fn fr_09_copies_of_a_fifo_topic_keep_their_group_and_their_order() {
     space.assert_settled("fifo", true);
 }
 
-/// FR-10: a loop is refused at the start, and named. One that can't be seen there, since another configuration reads
-/// the destination and rejects into the source, ends at the first deferral of a copy that is known as one (C-7).
-fn fr_10_a_loop_is_refused_and_a_copy_is_bounded_where_it_can_not_be_seen() {
-    let space = Space::new("fr10");
+/// The host rejects a configuration with a loop. It can't see a loop that includes another host's configuration. There,
+/// the delivery count continues in the copy, so the delivery limit ends the loop (C-7).
+fn a_loop_is_refused_and_a_copy_is_bounded_where_it_can_not_be_seen() {
+    let space = Space::new("circle");
     let circle = "dead_letter = { rocketmq.topic = \"{space}-normal\" }";
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS[..1], circle));
     let ran = scene.command("run", &[]);
@@ -281,8 +281,7 @@ fn fr_10_a_loop_is_refused_and_a_copy_is_bounded_where_it_can_not_be_seen() {
     let text = WORK.to_owned()
         + &subscription("there", WAYS[0], "dead_letter = { rocketmq.topic = \"{space}-back\" }");
     let there = space.scene(&space.place().namesrv, HOST, &text);
-    let rest =
-        "max_deliveries = 2\nrejected = true\ndead_letter = { rocketmq.topic = \"{space}-end\" }";
+    let rest = "max_deliveries = 2\nreads_dead_letters = true\ndead_letter = { rocketmq.topic = \"{space}-end\" }";
     let text = WORK.to_owned() + &subscription("back", WAYS[0], rest);
     let back = space.scene(&space.place().namesrv, HOST, &text);
     let hosts = [there.start(), back.start()];
@@ -292,20 +291,20 @@ fn fr_10_a_loop_is_refused_and_a_copy_is_bounded_where_it_can_not_be_seen() {
     assert_eq!(copy.property("deliveryCount"), "2", "the stamped one goes on: {copy:#?}");
     hosts.into_iter().for_each(|host| assert_eq!(host.stop(), 0));
     assert_eq!(counts_of(&there, &id), [0]);
-    // The copy presents what was stamped in it.
+    // The handler sees the count from the copy's metadata.
     assert_eq!(back.calls().iter().map(|call| call.count).collect::<Vec<_>>(), [1]);
     space.assert_settled("there", false);
     space.assert_settled("back", false);
 }
 
-/// C-11, FR-05: headers that can't be properties here (names of RocketMQ's, its separators, an empty value) come from
-/// another broker. The copy has them packed; a source that knows copies shows them as they were. A counter travels
-/// nowhere (C-6).
+/// C-11: some headers from another broker can't be RocketMQ properties, because of their names, their characters or an
+/// empty value. The copy has them in its metadata, and a source that reads dead letters restores them. A delivery count
+/// isn't copied (C-6).
 fn what_can_not_be_a_property_is_packed_and_unpacked_again() {
     let space = Space::new("packed");
     let text = WORK.to_owned()
         + "\n[subscriptions.work]\nsource = { embedded.queue = \"work\" }\nhandler = \"acme/work\"\ndead_letter = { rocketmq.topic = \"{space}-copies\" }\n"
-        + &subscription("copies", WAYS[0], "rejected = true");
+        + &subscription("copies", WAYS[0], "reads_dead_letters = true");
     let scene = space.scene(&space.place().namesrv, HOST, &text);
     let host = scene.start();
     let strange = [

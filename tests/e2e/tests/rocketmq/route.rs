@@ -1,4 +1,4 @@
-//! Several brokers, and the name server that tells of them.
+//! Runs RocketMQ with several brokers, and without its name server.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ pumphouse_e2e::tests! {
     a_name_server_that_is_away_is_not_missed_once_the_route_is_known,
 }
 
-/// A topic has queues on two brokers: messages of both are handled. One broker dies: the other's go on. It comes back:
-/// so do its messages. A topic of one broker gets queues on the other: those are read too.
+/// The topics have queues on two brokers. While one broker is down, the host handles the messages of the other. If a
+/// topic gets queues on another broker, the host reads these too.
 fn messages_of_all_brokers_are_handled_and_the_route_is_followed() {
     let mut server = started(Setup::default().two_brokers());
     let space = Space::at(&Where::of(&server), "route");
@@ -43,7 +43,7 @@ fn messages_of_all_brokers_are_handled_and_the_route_is_followed() {
     block_on(server.restart_broker(1)).unwrap();
     handled("messages of the broker that came back", &by(1, 4));
     host.until(PAST_LEASES, "readiness", || host.readiness() == 200);
-    // The killed broker had not written down all that was acknowledged: that comes again.
+    // The killed broker has lost some acknowledgements, so it redelivers these messages.
     host.until(PAST_LEASES, "what the broker forgot", || {
         WAYS.iter().all(|way| space.unsettled(way.name).is_empty())
     });
@@ -58,9 +58,9 @@ fn messages_of_all_brokers_are_handled_and_the_route_is_followed() {
     host.until(LONG, "the first broker's", || scene.guest_said("done").contains(&first));
     WAYS.iter().for_each(|way| space.create_on(1, way.name, way.ordered));
     let joined = space.send_by(1, "normal", &done());
-    // Groups of which the queue is on the second one, as soon as that is known.
+    // Some of these groups have their queue on the second broker.
     let groups = WAYS.map(|way| send_many(&space, way, &done(), 8)).concat();
-    // The host asks for the route again twice a minute.
+    // The host refreshes the route twice a minute.
     host.until(Duration::from_secs(75), "the broker that joined", || {
         let ended = set(&scene.guest_said("done"));
         ended.contains(&joined) && set(&groups).is_subset(&ended)
@@ -69,8 +69,8 @@ fn messages_of_all_brokers_are_handled_and_the_route_is_followed() {
     assert_eq!(host.stop(), 0);
 }
 
-/// Brokers don't need the name server once they are known: neither does the host. It says nothing of it, stays ready,
-/// and takes the route when it is there again. A host that starts meanwhile waits, and says for what.
+/// A running host doesn't need the name server. It stays ready and logs no failures. A host that starts meanwhile waits
+/// and shows the reason.
 fn a_name_server_that_is_away_is_not_missed_once_the_route_is_known() {
     let mut server = started(Setup::default());
     let space = Space::at(&Where::of(&server), "namesrv");
@@ -91,7 +91,7 @@ fn a_name_server_that_is_away_is_not_missed_once_the_route_is_known() {
     }
     assert_eq!(waiting.readiness(), 503);
 
-    // Longer than the host keeps a route without asking.
+    // Longer than the host uses a route before it refreshes it.
     let until = std::time::Instant::now() + Duration::from_secs(36);
     while std::time::Instant::now() < until {
         let ids = WAYS.map(|way| send(&space, way, &done()));
@@ -107,7 +107,7 @@ fn a_name_server_that_is_away_is_not_missed_once_the_route_is_known() {
         .map(|line| line.text.clone())
         .collect();
     assert!(said.len() <= 2, "{said:#?}");
-    assert_eq!(saying(&scene, "receiving fails; trying again with backoff"), Vec::<String>::new());
+    assert_eq!(saying(&scene, "receive failed; trying again with backoff"), Vec::<String>::new());
 
     block_on(server.restart_namesrv()).unwrap();
     waiting.until(PAST_LEASES, "readiness of the late one", || waiting.readiness() == 200);

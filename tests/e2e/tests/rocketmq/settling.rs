@@ -1,4 +1,4 @@
-//! Deferrals and acknowledgements: what the broker is told, and what happens where it is not.
+//! Checks deferrals and acknowledgements, including those that fail or get lost.
 
 use std::time::Duration;
 
@@ -8,42 +8,40 @@ use pumphouse_test_brokers::remoting::{RemotingProxy, Request, code};
 use serde_json::json;
 
 use crate::common::{
-    DEAD, FAILED, FIFO, HOST, NORMAL, PAST_LEASES, WAYS, Way, about, counts_of, done, saying, send,
-    set, slowly_done, work,
+    DEAD, FAILED, FIFO, HOST, LEASE, NORMAL, PAST_LEASES, WAYS, Way, about, counts_of, done,
+    saying, send, set, slowly_done, work,
 };
 
 pumphouse_e2e::tests! {
     a_stale_receipt_does_nothing_and_the_message_comes_again,
-    fr_04_a_deferral_tells_the_broker,
-    fr_04_a_change_that_is_refused_is_said_and_nothing_is_acknowledged,
-    a_pop_whose_answer_is_lost_is_counted_once_more,
+    a_deferral_tells_the_broker,
+    a_change_that_is_refused_is_said_and_nothing_is_acknowledged,
+    a_pop_whose_answer_is_lost_is_repeated_or_counted,
     an_acknowledgement_that_fails_as_often_as_it_is_tried_is_handled_again,
     an_acknowledgement_lost_on_its_way_is_sent_again,
     a_release_lost_on_its_way_is_sent_again_where_that_makes_no_second_message,
-    fr_14_a_message_is_seen_only_when_its_handler_succeeded,
-    fr_15_a_duplicate_is_acknowledged_and_not_ignored,
+    a_message_is_seen_only_when_its_handler_succeeded,
+    a_duplicate_is_acknowledged_and_not_ignored,
 }
 
-/// The lease of a handler with a deadline of two seconds and no destination. It begins at the pop.
-const SHORT_LEASE: Duration = Duration::from_secs(20);
-/// What came again after so long came because its lease was over: on a machine that does many things at once, a call
-/// may be seconds behind its pop.
-const LAPSED: Duration = Duration::from_secs(13);
+/// If a message comes again after at least this time, its lease has ended. This is shorter than the lease, because a
+/// call may start seconds after its pop on a busy machine.
+const LAPSED: Duration = Duration::from_secs(8);
 
 fn calls_of(scene: &Scene, id: &str) -> Vec<Call> {
     scene.calls().into_iter().filter(|call| call.id == id).collect()
 }
 
-/// The requests of one kind about a way's group.
+/// The requests with this code about the consumer group of a subscription.
 fn asked(proxy: &RemotingProxy, space: &Space, way: Way, code: i32) -> Vec<Request> {
     let ours = about(space, way.name);
     proxy.requests().into_iter().filter(|one| one.code == code && ours(one)).collect()
 }
 
-/// FR-04: a deferral for 15 s under a lease of 60 s. The message is back when its delay is over, not its lease, with a
-/// count; one change of its invisible time is the whole deferral; at the budget it is dead-lettered.
-fn fr_04_a_deferral_tells_the_broker() {
-    let space = Space::new("fr04");
+/// The message comes back after its delay of 15 s, not after its lease of 42 s, and with a higher count. The host sends
+/// one request for the deferral. At the delivery limit, it dead-letters the message.
+fn a_deferral_tells_the_broker() {
+    let space = Space::new("deferral");
     let proxy = proxy();
     let text = work(&WAYS, &format!("max_deliveries = 2\n{DEAD}"))
         .replace("deadline = \"2s\"", "deadline = \"32s\"");
@@ -57,7 +55,7 @@ fn fr_04_a_deferral_tells_the_broker() {
         });
         let calls = calls_of(&scene, id);
         let waited = calls[1].since(&calls[0]).as_secs_f64();
-        // A normal topic's messages also wait for the broker to look, some 2 s.
+        // On a normal topic, the broker takes another 2 s or so to notice the end of the delay.
         assert!((14.9..30.0).contains(&waited), "{}: back after {waited} s", way.name);
         let copy = &space.copies(LONG, &format!("dead-{}", way.name), 1)[0];
         assert_eq!(copy.property("originalMessageId"), id);
@@ -65,7 +63,7 @@ fn fr_04_a_deferral_tells_the_broker() {
         assert_eq!(copy.property("rejectionReason"), "DeliveryError");
         let leases: Vec<Duration> =
             asked(&proxy, &space, *way, code::POP_MESSAGE).iter().map(delay_of).collect();
-        assert!(leases.iter().all(|lease| *lease == Duration::from_secs(60)), "{leases:?}");
+        assert!(leases.iter().all(|lease| *lease == Duration::from_secs(42)), "{leases:?}");
         let delays: Vec<Duration> = asked(&proxy, &space, *way, code::CHANGE_MESSAGE_INVISIBLETIME)
             .iter()
             .map(delay_of)
@@ -76,17 +74,17 @@ fn fr_04_a_deferral_tells_the_broker() {
     sent.iter().for_each(|(way, _)| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-04: the broker does not take the change. The deferral is reported as failed in log and metric, the message is
-/// not acknowledged, and it comes again when its lease is over.
-fn fr_04_a_change_that_is_refused_is_said_and_nothing_is_acknowledged() {
-    let space = Space::new("fr04-refused");
+/// The host logs and counts the failed deferral and doesn't acknowledge the message. The message comes again when its
+/// lease ends.
+fn a_change_that_is_refused_is_said_and_nothing_is_acknowledged() {
+    let space = Space::new("deferral-refused");
     let proxy = proxy();
     let scene = space.scene(&proxy.namesrv(), HOST, &work(&WAYS, ""));
     let host = scene.start();
     let body = json!({ "do": "sequence", "steps": [{ "do": "defer", "ms": 1_000 }, done()] });
     let sent = WAYS.map(|way| {
         let on = || proxy.on(code::CHANGE_MESSAGE_INVISIBLETIME).when(about(&space, way.name));
-        // For good, and as often as it is tried.
+        // The first error is permanent. The second one answers every attempt.
         let refused = if way == NORMAL {
             on().answer(code::MESSAGE_ILLEGAL, "not so")
         } else {
@@ -117,8 +115,8 @@ fn fr_04_a_change_that_is_refused_is_said_and_nothing_is_acknowledged() {
     sent.iter().for_each(|(way, ..)| space.assert_settled(way.name, way.ordered));
 }
 
-/// Every acknowledgement of the first delivery is on its way for longer than the lease. When they arrive they do
-/// nothing: the message has been given again, with a count, and comes until it is acknowledged in time.
+/// The acknowledgements of the first delivery arrive after its lease has ended, and do nothing. The message comes again
+/// with a higher count, until it is acknowledged in time.
 fn a_stale_receipt_does_nothing_and_the_message_comes_again() {
     let space = Space::new("stale");
     let proxy = proxy();
@@ -128,7 +126,7 @@ fn a_stale_receipt_does_nothing_and_the_message_comes_again() {
         "do": "sequence",
         "steps": [done(), { "do": "defer", "ms": 20_000 }, { "do": "log", "text": "again", "then": "ack" }],
     });
-    let late = SHORT_LEASE + Duration::from_secs(7);
+    let late = LEASE + Duration::from_secs(7);
     let sent = WAYS.map(|way| {
         let on = proxy.on(code::ACK_MESSAGE).when(about(&space, way.name));
         (way, on.times(3).delay(late), send(&space, way, &body))
@@ -150,9 +148,9 @@ fn a_stale_receipt_does_nothing_and_the_message_comes_again() {
     sent.iter().for_each(|(way, ..)| space.assert_settled(way.name, way.ordered));
 }
 
-/// C-2's residual: the broker gave the message and the answer was lost. It can't be told from a delivery; the message
-/// comes when its lease is over, and its first call sees a 1.
-fn a_pop_whose_answer_is_lost_is_counted_once_more() {
+/// The broker delivers a message, but its response is lost. On a normal topic, the message comes again when its lease
+/// ends, with the count 1. On a FIFO topic, the host repeats the pop and gets the message with the count 0.
+fn a_pop_whose_answer_is_lost_is_repeated_or_counted() {
     let space = Space::new("lost-pop");
     let proxy = proxy();
     let sent = WAYS.map(|way| {
@@ -168,16 +166,16 @@ fn a_pop_whose_answer_is_lost_is_counted_once_more() {
     assert_eq!(lost.each_ref().map(|rule| rule.count()), [1, 1], "the first pop of each");
     for (way, id) in &sent {
         host.until(PAST_LEASES, "the message", || scene.guest_said("done").contains(id));
-        assert_eq!(counts_of(&scene, id), [1], "{}", way.name);
+        assert_eq!(counts_of(&scene, id), [u32::from(!way.ordered)], "{}", way.name);
     }
-    let stalls = host.metrics().sum("pumphouse_receive_stalls_total", &[]);
+    let stalls = host.metrics().sum("pumphouse_receive_timeouts_total", &[]);
     assert_eq!(stalls, 2.0, "each is a poll that did not return");
     assert_eq!(host.stop(), 0);
     sent.iter().for_each(|(way, _)| space.assert_settled(way.name, way.ordered));
 }
 
-/// Every try is lost: said once with the message's id, counted, and the message comes again when its lease is over,
-/// with a count.
+/// The host gives up after three attempts. It logs the message's id once and counts the failure. The message comes
+/// again with a higher count when its lease ends.
 fn an_acknowledgement_that_fails_as_often_as_it_is_tried_is_handled_again() {
     let space = Space::new("never");
     let proxy = proxy();
@@ -210,7 +208,7 @@ fn an_acknowledgement_that_fails_as_often_as_it_is_tried_is_handled_again() {
     sent.iter().for_each(|(way, ..)| space.assert_settled(way.name, way.ordered));
 }
 
-/// Lost before the broker has it, or its answer lost, or refused for now: it is sent again, and the message is handled
+/// The request or its response is lost, or the broker is busy. The host repeats the request, and the message is handled
 /// once.
 fn an_acknowledgement_lost_on_its_way_is_sent_again() {
     let space = Space::new("lost");
@@ -231,7 +229,7 @@ fn an_acknowledgement_lost_on_its_way_is_sent_again() {
         sent.extend(WAYS.map(|way| send(&space, way, &done())));
         host.until(LONG, "the lost ones", || rules.iter().all(|rule| rule.count() == 1));
         host.until(LONG, "all handled", || scene.guest_said("done").len() == sent.len());
-        // What is sent again would be the next round's first, and a message has three tries.
+        // Otherwise a repeated request could match the next round's rule. A settlement has only three attempts.
         host.until_settled(LONG);
     }
     assert_eq!(host.stop(), 0);
@@ -241,27 +239,29 @@ fn an_acknowledgement_lost_on_its_way_is_sent_again() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// What becomes of a release on its way.
+/// What happens to the request that releases a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
-    /// The broker has no time for it.
+    /// The broker is busy.
     Refused,
-    /// It never reaches the broker.
+    /// The request doesn't reach the broker.
     Lost,
-    /// It is done, and the answer is lost.
+    /// The broker releases the message, but its response is lost.
     Unanswered,
-    /// Its connection is closed.
+    /// The connection is closed before the request reaches the broker.
     Closed,
 }
 
-/// On a FIFO topic a release that is lost is sent again, and the message is back after its delay and not after its
-/// lease. On a normal topic the broker would store the message anew for each that it gets: one that was sent and not
-/// answered is not sent again. It is said, and the message comes when the lease is over, or after the delay where the
-/// broker had the release; once in either case.
+/// On a FIFO topic, the host repeats a lost request, and the message comes back after its delay. On a normal topic, the
+/// broker stores the message again for each request. The host therefore doesn't repeat a request without a response,
+/// and logs the failure. The message comes back only once: after its delay if the broker got the request, otherwise
+/// when its lease ends.
 fn a_release_lost_on_its_way_is_sent_again_where_that_makes_no_second_message() {
     let space = Space::new("released");
     let proxy = proxy();
-    let scene = space.scene(&proxy.namesrv(), HOST, &work(&WAYS, ""));
+    // The lease of 30 s is much longer than the time until the host repeats a request.
+    let text = work(&WAYS, "").replace("deadline = \"2s\"", "deadline = \"20s\"");
+    let scene = space.scene(&proxy.namesrv(), HOST, &text);
     let host = scene.start();
     let body = json!({ "do": "sequence", "steps": [{ "do": "defer", "ms": 1_000 }, done()] });
     let cases = [
@@ -273,7 +273,7 @@ fn a_release_lost_on_its_way_is_sent_again_where_that_makes_no_second_message() 
         (FIFO, Fate::Closed, "f"),
     ];
     let sent = cases.map(|(way, fate, group)| {
-        // The client closes a connection on which an answer is missing, and with it goes whatever else waits there.
+        // The client closes a connection if a response is missing. Other requests on this connection would be lost too.
         let before = match fate {
             Fate::Refused => 0,
             Fate::Lost | Fate::Unanswered => 2,
@@ -305,7 +305,7 @@ fn a_release_lost_on_its_way_is_sent_again_where_that_makes_no_second_message() 
         let is_doubtful = !way.ordered && *fate != Fate::Refused;
         assert_eq!(failed(id).len(), usize::from(is_doubtful), "{what}: {:?}", failed(id));
         let lapsed = is_doubtful && *fate == Fate::Lost;
-        assert_eq!(waited >= LAPSED, lapsed, "{what}: {waited:?}");
+        assert_eq!(waited >= Duration::from_secs(20), lapsed, "{what}: {waited:?}");
     }
     assert_eq!(host.stop(), 0);
     let changes =
@@ -314,10 +314,10 @@ fn a_release_lost_on_its_way_is_sent_again_where_that_makes_no_second_message() 
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-14: a trap, a deadline and a deferral leave no mark: the message is handled again, and only then is a copy of it
-/// a duplicate.
-fn fr_14_a_message_is_seen_only_when_its_handler_succeeded() {
-    let space = Space::new("fr14");
+/// The host doesn't mark a message as handled after a trap, a timeout or a deferral. Only after a success is another
+/// message with the same key a duplicate.
+fn a_message_is_seen_only_when_its_handler_succeeded() {
+    let space = Space::new("handled");
     let rest = "deduplicate = { key = \"header:KEYS\" }\nretry = { backoff = \"1s\", max_backoff = \"1s\" }";
     let scene = space.scene(&space.place().namesrv, HOST, &work(&WAYS, rest));
     let host = scene.start();
@@ -342,10 +342,10 @@ fn fr_14_a_message_is_seen_only_when_its_handler_succeeded() {
     WAYS.iter().for_each(|way| space.assert_settled(way.name, way.ordered));
 }
 
-/// FR-15: an acknowledgement that never arrives makes the redelivery a duplicate, which is acknowledged without a call
-/// and never ends at the dead-letter topic.
-fn fr_15_a_duplicate_is_acknowledged_and_not_ignored() {
-    let space = Space::new("fr15");
+/// If an acknowledgement never arrives, the host acknowledges the redelivery without calling the handler. It doesn't
+/// dead-letter the message.
+fn a_duplicate_is_acknowledged_and_not_ignored() {
+    let space = Space::new("duplicates");
     let proxy = proxy();
     let rest = format!("max_deliveries = 2\ndeduplicate = {{}}\n{DEAD}");
     let scene = space.scene(&proxy.namesrv(), HOST, &work(&WAYS, &rest));

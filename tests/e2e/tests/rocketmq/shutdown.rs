@@ -1,4 +1,4 @@
-//! FR-36 where the broker is another process, and how long an end takes.
+//! Checks how long the host takes to shut down, and what happens to messages.
 
 use std::fs;
 use std::thread::sleep;
@@ -15,7 +15,7 @@ use crate::common::{
 };
 
 pumphouse_e2e::tests! {
-    fr_36_what_an_open_poll_brings_is_given_back,
+    what_an_open_poll_brings_is_given_back,
     an_idle_host_ends_within_five_seconds,
     a_host_whose_broker_is_dead_ends_within_five_seconds,
     a_host_whose_broker_just_died_ends_within_five_seconds,
@@ -25,16 +25,16 @@ pumphouse_e2e::tests! {
 
 const GRACE: Duration = Duration::from_secs(12);
 
-/// In which a host without anything to finish ends.
+/// A host without running calls must end within this time.
 const MOST: Duration = Duration::from_secs(5);
 
-/// FR-36: what open polls bring after the signal is there again at once, not after a lease of minutes; the handler
-/// that needs 3 s finishes and its acknowledgement is sent; the endless one is cut, and its message there again.
-fn fr_36_what_an_open_poll_brings_is_given_back() {
-    let space = Space::new("fr36");
+/// Messages that open polls return after the signal are released immediately. The handler that needs 3 s finishes, and
+/// its message is acknowledged. The endless call is aborted, and its message is released.
+fn what_an_open_poll_brings_is_given_back() {
+    let space = Space::new("shutdown");
     let proxy = proxy();
     let text = work(&WAYS, "concurrency = 12").replace("deadline = \"2s\"", "deadline = \"60s\"");
-    let scene = space.scene(&proxy.namesrv(), "grace = \"12s\"", &text);
+    let scene = space.scene(&proxy.namesrv(), "shutdown_timeout = \"12s\"", &text);
     let mut host = scene.start();
     let of = |way: crate::common::Way, group: &str, body: &serde_json::Value| {
         space.send_message(way.name, message(body).of(group))
@@ -46,7 +46,7 @@ fn fr_36_what_an_open_poll_brings_is_given_back() {
     let asked = Instant::now();
     host.signal(Signal::TERM);
     host.until(LONG, "the drain", || {
-        !host.log.saying("draining; a second signal is quicker").is_empty()
+        !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
     });
     let pops = proxy.count(code::POP_MESSAGE);
     let late = WAYS.map(|way| send_many(&space, way, &done(), 5));
@@ -56,7 +56,8 @@ fn fr_36_what_an_open_poll_brings_is_given_back() {
     assert_eq!(set(&scene.guest_said("done")), set(&slow));
     assert_eq!(proxy.count(code::POP_MESSAGE), pops, "no new poll");
     for ((way, late), endless) in WAYS.iter().zip(late).zip(endless) {
-        // Under a lease of 78 s. A normal topic's also wait until the broker looks, some 2 s.
+        // The leases of 78 s haven't ended yet. On a normal topic, the broker takes another 2 s or so to notice the
+        // release.
         let found = space.visible_within(Duration::from_secs(20), way.name, way.ordered, 6);
         let ids: Vec<String> = found.into_iter().map(|one| one.id).collect();
         assert_eq!(set(&ids), set(&[late, vec![endless]].concat()), "{}", way.name);
@@ -64,27 +65,27 @@ fn fr_36_what_an_open_poll_brings_is_given_back() {
     }
 }
 
-/// An idle host with open polls ends in time, whatever its grace.
+/// The host has open polls and a long shutdown timeout.
 fn an_idle_host_ends_within_five_seconds() {
     let space = Space::new("idle");
     let proxy = proxy();
-    let scene = space.scene(&proxy.namesrv(), "grace = \"40s\"", &work(&WAYS, ""));
+    let scene = space.scene(&proxy.namesrv(), "shutdown_timeout = \"40s\"", &work(&WAYS, ""));
     let host = scene.start();
     host.until(LONG, "polls", || proxy.in_flight(code::POP_MESSAGE) >= 2);
     let took = ended(host);
     assert!(took < MOST, "{took:?}");
 }
 
-/// Neither the name server nor the broker can be reached any more: the end does not wait for them.
+/// The host can't reach the name server or the broker, and doesn't wait for them.
 fn a_host_whose_broker_is_dead_ends_within_five_seconds() {
     let space = Space::new("dead-broker");
     let proxy = proxy();
-    let scene = space.scene(&proxy.namesrv(), "grace = \"40s\"", &work(&WAYS, ""));
+    let scene = space.scene(&proxy.namesrv(), "shutdown_timeout = \"40s\"", &work(&WAYS, ""));
     for silent in [false, true] {
         let host = scene.start();
         host.until(LONG, "polls", || proxy.in_flight(code::POP_MESSAGE) >= 2);
         if silent {
-            // Connections that were forgotten on the way: nobody says that they are closed.
+            // The connections fall silent without being closed.
             proxy.half_open();
         }
         block_on(proxy.refuse(true));
@@ -99,12 +100,12 @@ fn a_host_whose_broker_is_dead_ends_within_five_seconds() {
     }
 }
 
-/// The connections of open polls were just closed, and nobody is there any more, when the host is told to end. The client
-/// leaves such a poll without an answer; the host does not wait for one, however old the poll is.
+/// The connections of open polls were just closed, and the broker is unavailable. The client never completes such a
+/// poll. The host must not wait for it, however old the poll is.
 fn a_host_whose_broker_just_died_ends_within_five_seconds() {
     let space = Space::new("just-dead");
     let proxy = proxy();
-    let scene = space.scene(&proxy.namesrv(), "grace = \"40s\"", &work(&WAYS, ""));
+    let scene = space.scene(&proxy.namesrv(), "shutdown_timeout = \"40s\"", &work(&WAYS, ""));
     for age in [0, 400, 1_100, 1_900, 2_700].map(Duration::from_millis) {
         let host = scene.start();
         host.until(LONG, "polls", || proxy.in_flight(code::POP_MESSAGE) >= 2);
@@ -117,11 +118,11 @@ fn a_host_whose_broker_just_died_ends_within_five_seconds() {
     }
 }
 
-/// The same with a broker that is really killed, also while it has just got the polls, and comes back with everything.
+/// Kills the broker itself, immediately after the start and later. The restarted broker still has all topics.
 fn a_host_whose_broker_was_just_killed_ends_within_five_seconds() {
     let mut server = started(Setup::default());
     let space = Space::at(&Where::of(&server), "just-killed");
-    let scene = space.scene(&space.place().namesrv, "grace = \"40s\"", &work(&WAYS, ""));
+    let scene = space.scene(&space.place().namesrv, "shutdown_timeout = \"40s\"", &work(&WAYS, ""));
     for age in [0, 1_500].map(Duration::from_millis) {
         let host = scene.start();
         sleep(age);
@@ -136,15 +137,14 @@ fn a_host_whose_broker_was_just_killed_ends_within_five_seconds() {
     assert_eq!(host.stop(), 0);
 }
 
-/// Tells a host to end, which it does well, and how long it took.
+/// Stops the host and returns how long that took.
 fn ended(host: Host) -> Duration {
     let asked = Instant::now();
     assert_eq!(host.stop(), 0);
     asked.elapsed()
 }
 
-/// Whatever happens, standard output stays empty, and at the level that a host has by default every line is its own
-/// and none the client's.
+/// At the default log level, the log has no lines of the RocketMQ client.
 fn nothing_is_on_standard_output_and_no_line_is_the_clients() {
     let space = Space::new("output");
     let proxy = proxy();

@@ -1,4 +1,4 @@
-//! Many messages, with everything that happens to them.
+//! Handles many messages while many things go wrong.
 
 use std::collections::BTreeSet;
 
@@ -18,9 +18,9 @@ pumphouse_e2e::tests! {
 const GROUPS: usize = 10;
 const EACH: usize = 100;
 
-/// The issue's own acceptance, S-6: a thousand messages over ten groups, of which many are deferred, and one SIGKILL
-/// of the broker in the middle. Nothing is lost; in each group no message is handled for the first time before the
-/// one before it was. What the broker had not written down is handled again, in order too.
+/// S-6: sends a thousand messages in ten groups, defers some of them and kills the broker. Nothing is lost. In each
+/// group, no message is handled for the first time before the previous one is done. Some messages are handled again,
+/// because the broker has lost their acknowledgements.
 fn a_thousand_over_ten_groups_stay_in_order_through_deferrals_and_a_kill_of_the_broker() {
     let mut server = started(Setup::default());
     let space = Space::at(&Where::of(&server), "thousand");
@@ -50,7 +50,7 @@ fn a_thousand_over_ten_groups_stay_in_order_through_deferrals_and_a_kill_of_the_
     assert!(again <= before, "what is handled again was handled before: {again} of {before}");
 }
 
-/// A fifth is deferred once, for up to half a second.
+/// Defers a fifth of the messages once, for up to half a second.
 fn perhaps_deferred() -> Value {
     if rand::random_range(0..5) > 0 {
         return done();
@@ -59,8 +59,8 @@ fn perhaps_deferred() -> Value {
     json!({ "do": "sequence", "steps": [defer, done()] })
 }
 
-/// Follows a group's calls: each message begins for the first time when the one before it has been handled, and not
-/// before.
+/// Checks that the handler was called with each message for the first time only after the previous one of the group was
+/// done.
 fn check_order(scene: &Scene, group: usize, ids: &[String]) {
     let ours: BTreeSet<&str> = ids.iter().map(String::as_str).collect();
     let (mut begun, mut ended) = (Vec::new(), Vec::new());
@@ -82,8 +82,8 @@ fn check_order(scene: &Scene, group: usize, ids: &[String]) {
 
 const ALL: usize = 1_000;
 
-/// C-1, C-19: a thousand on a normal topic, of which some are deferred, some fault, some take long; acknowledgements
-/// and polls are lost, connections are cut, and the host is killed meanwhile. Every one is handled, none is left.
+/// C-1, C-19: sends a thousand messages to a normal topic. Some are deferred, fail or take long. Acknowledgements and
+/// polls are lost, connections are closed, and the host is killed. Every message is handled.
 fn a_thousand_with_deferrals_faults_and_a_kill_of_the_host_are_all_handled() {
     let server = started(Setup::default());
     let space = Space::at(&Where::of(&server), "volume");

@@ -1,4 +1,4 @@
-//! What many scenes have in common.
+//! Shared code of these tests.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 /// Longer than the longest lease here, which is 31 s.
 pub(crate) const PAST_LEASES: Duration = Duration::from_secs(90);
-/// The lines of `[host]`: an open poll is waited for half as long at most.
-pub(crate) const HOST: &str = "grace = \"10s\"";
+/// The lines of the table `[host]`. The host waits for an open poll for at most half of this time.
+pub(crate) const HOST: &str = "shutdown_timeout = \"10s\"";
 
-/// A handler that does what the body says.
+/// A handler that follows the commands in the message's body.
 pub(crate) const WORK: &str = r#"
 [tenants.acme]
 limits = { memory = "16MiB", deadline = "2s" }
@@ -20,24 +20,24 @@ component = "{guests}/conformance.wasm"
 grants.logging = true
 "#;
 
-/// A subscription to a queue; its further lines follow.
+/// A subscription to a queue. `rest` adds lines.
 pub(crate) fn subscription(name: &str, queue: &str, rest: &str) -> String {
     format!(
         "\n[subscriptions.{name}]\nsource = {{ sqs.queue = \"{queue}\" }}\nhandler = \"acme/work\"\n{rest}\n"
     )
 }
 
-/// One subscription alone.
+/// [`WORK`] and one subscription.
 pub(crate) fn work(queue: &str, rest: &str) -> String {
     WORK.to_owned() + &subscription("work", queue, rest)
 }
 
-/// Acknowledges, and says so as the last thing.
+/// Logs "done" and then acknowledges the message.
 pub(crate) fn done() -> Value {
     json!({ "do": "log", "text": "done", "then": "ack" })
 }
 
-/// The same after a while.
+/// Like [`done`], after a pause.
 pub(crate) fn slowly_done(ms: u64) -> Value {
     json!({ "do": "sleep", "ms": ms, "then": done() })
 }

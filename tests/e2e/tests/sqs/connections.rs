@@ -1,4 +1,4 @@
-//! The broker is away, comes back, answers slowly, or not at all.
+//! Interrupts, slows down and blocks the connections to the broker.
 
 use std::time::{Duration, Instant};
 
@@ -12,11 +12,13 @@ pumphouse_e2e::tests! {
     a_broker_that_is_away_is_waited_for,
     a_server_killed_while_handling_loses_nothing,
     cut_slow_and_silent_connections_lose_nothing,
-    fr_33_a_receive_that_never_returns_stops_nothing,
+    a_receive_that_never_returns_stops_nothing,
     long_polls_never_use_up_the_connections_of_settling,
+    a_shared_dead_letter_queue_is_checked_once,
 }
 
-/// A broker that is away at the start is waited for, and readiness says so; so is one that dies while the host runs.
+/// The broker is unavailable when the host starts, and again later. Meanwhile, the status names the problem and the
+/// host isn't ready.
 fn a_broker_that_is_away_is_waited_for() {
     let mut server = block_on(Fauxqs::start()).unwrap();
     let endpoint = server.endpoint();
@@ -41,13 +43,12 @@ fn a_broker_that_is_away_is_waited_for() {
     server.kill();
     host.until(LONG, "readiness that is refused", || host.readiness() == 503);
     block_on(server.restart()).unwrap();
-    // What this server had went with it, the queue included.
+    // The restarted server has lost everything, including the queue.
     let _ = Queue::create(&endpoint, &name, &serde_json::json!({}));
     handles("a broker that was gone for a while");
     assert_eq!(host.stop(), 0);
 }
 
-/// The server is killed while messages are handled, and started again: none is lost.
 fn a_server_killed_while_handling_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let mut server =
@@ -70,7 +71,7 @@ fn a_server_killed_while_handling_loses_nothing() {
     source.until(PAST_LEASES, Depth::NONE);
     host.until(LONG, "readiness", || host.readiness() == 200);
     assert_eq!(host.stop(), 0);
-    // A copy whose confirmation died with the server may be there twice; none is missing.
+    // There may be two copies of a message if the confirmation of the first was lost.
     let there = usize::try_from(dead.depth().visible).unwrap();
     let copies = dead.take(there);
     let originals: Vec<String> = copies
@@ -80,7 +81,7 @@ fn a_server_killed_while_handling_loses_nothing() {
         })
         .collect();
     assert_eq!(set(&originals), set(&rejected));
-    let said = host_said(&scene, "receiving fails; trying again with backoff");
+    let said = host_said(&scene, "receive failed; trying again with backoff");
     assert!((1..=3).contains(&said), "trouble is said when it begins, not each time: {said}");
 }
 
@@ -88,7 +89,7 @@ fn host_said(scene: &pumphouse_e2e::Scene, message: &str) -> usize {
     scene.lines().iter().filter(|line| line.field("message") == message).count()
 }
 
-/// Connections are cut, refused for a while, slowed down, and fall silent: after each, everything is handled.
+/// Closes, refuses, slows down and freezes connections. After each step, the host handles every message.
 fn cut_slow_and_silent_connections_lose_nothing() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
@@ -119,16 +120,16 @@ fn cut_slow_and_silent_connections_lose_nothing() {
     assert!(host_said(&scene, "receiving again") > 0);
 }
 
-/// FR-33: receives that are never answered, or of which only the head is, are given up by the host's own bound; the
-/// other subscription does not notice, and the count of stalls says what happened.
-fn fr_33_a_receive_that_never_returns_stops_nothing() {
+/// The host ends a receive call that never gets a response, or only the headers of one. It counts the timeout, and the
+/// other subscription continues.
+fn a_receive_that_never_returns_stops_nothing() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
-    let (hung, other) = (unique("fr33-hung"), unique("fr33-other"));
+    let (hung, other) = (unique("stall-hung"), unique("stall-other"));
     let text = WORK.to_owned()
         + &subscription("hung", &hung, "concurrency = 1")
         + &subscription("other", &other, "concurrency = 1");
-    let scene = scene(&proxy.endpoint(), "grace = \"4s\"", &text);
+    let scene = scene(&proxy.endpoint(), "shutdown_timeout = \"4s\"", &text);
     let host = scene.start();
     let about = |queue: &str| {
         let queue = queue.to_owned();
@@ -142,7 +143,7 @@ fn fr_33_a_receive_that_never_returns_stops_nothing() {
     host.until(LONG, "a receive that hangs", || silent.count() == 1);
     let began = Instant::now();
     let id = hung.send(&done());
-    // Meanwhile the other one works, as long as the first is silent.
+    // The other subscription keeps working.
     for _ in 0..3 {
         let id = other.send(&done());
         host.until(Duration::from_secs(10), "the other subscription", || {
@@ -160,22 +161,22 @@ fn fr_33_a_receive_that_never_returns_stops_nothing() {
     assert!(began.elapsed() < Duration::from_secs(60), "{:?}", began.elapsed());
     let metrics = host.metrics();
     let of = |name, subscription| metrics.sum(name, &[("subscription", subscription)]);
-    assert_eq!(of("pumphouse_receive_stalls_total", "hung"), 2.0);
-    assert_eq!(of("pumphouse_receive_stalls_total", "other"), 0.0);
+    assert_eq!(of("pumphouse_receive_timeouts_total", "hung"), 2.0);
+    assert_eq!(of("pumphouse_receive_timeouts_total", "other"), 0.0);
     assert_eq!(of("pumphouse_receive_errors_total", "other"), 0.0);
     assert_eq!(host.stop(), 0);
 }
 
-/// Many subscriptions wait in long polls; settling does not wait for any of them.
+/// The host settles a message immediately, even if many subscriptions wait in long polls.
 fn long_polls_never_use_up_the_connections_of_settling() {
     let server = elasticmq();
     let proxy = block_on(Proxy::start(&server)).unwrap();
     let queues: Vec<String> = (0..12).map(|_| unique("polls")).collect();
     let each = |(number, queue): (usize, &String)| subscription(&format!("s{number}"), queue, "");
     let text = WORK.to_owned() + &queues.iter().enumerate().map(each).collect::<String>();
-    let scene = scene(&proxy.endpoint(), "grace = \"40s\"", &text);
+    let scene = scene(&proxy.endpoint(), "shutdown_timeout = \"40s\"", &text);
     let host = scene.start();
-    // A tenant that has handled nothing yet asks with one poll of each subscription at a time (C-18).
+    // Each subscription of a tenant that hasn't handled a message has only one poll at a time (C-18).
     host.until(LONG, "all of them polling", || proxy.in_flight("ReceiveMessage") >= 12);
     let queue = Queue::at(&server, &queues[7]);
     let _ = queue.send(&done());
@@ -184,5 +185,24 @@ fn long_polls_never_use_up_the_connections_of_settling() {
     queue.until(Duration::from_secs(5), Depth::NONE);
     assert!(began.elapsed() < Duration::from_secs(8), "{:?}", began.elapsed());
     assert!(proxy.in_flight("ReceiveMessage") >= 11, "they still wait");
+    host.kill();
+}
+
+/// The number of requests grows with the number of queues. The host is ready only if all subscriptions receive.
+fn a_shared_dead_letter_queue_is_checked_once() {
+    const SOURCES: u64 = 240;
+    let server = fauxqs();
+    let proxy = block_on(Proxy::start(&server)).unwrap();
+    let dead_letter = format!("dead_letter = {{ sqs.queue = \"{}\" }}", unique("shared-dead"));
+    let each = |number| subscription(&format!("s{number}"), &unique("shared"), &dead_letter);
+    let text = WORK.to_owned() + &(0..SOURCES).map(each).collect::<String>();
+    let host = scene(&proxy.endpoint(), HOST, &text).start();
+    let queues = SOURCES + 1;
+    // Each queue is looked up, created, and looked up again.
+    assert_eq!(proxy.count("GetQueueUrl"), 2 * queues);
+    assert_eq!(proxy.count("CreateQueue"), queues);
+    // The host also requests the depth of the dead-letter queue every few seconds. A check for each source would double
+    // the number.
+    assert!(proxy.count("GetQueueAttributes") < queues + SOURCES / 2, "{:?}", proxy.counts());
     host.kill();
 }

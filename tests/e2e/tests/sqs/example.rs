@@ -1,4 +1,4 @@
-//! The example as it stands in the repository, fed by other programs.
+//! Runs the example configuration with messages from other programs, and checks `publish`, `validate` and the logs.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -19,8 +19,8 @@ pumphouse_e2e::tests! {
     a_body_is_in_no_log_at_any_level,
 }
 
-/// `examples/sqs.toml`, word for word but for the port of the admin side, in a folder like the repository. Endpoint,
-/// region and credentials come from the environment, as the example says.
+/// Runs `examples/sqs.toml` with another port for the admin API. The endpoint, the region and the credentials come from
+/// the environment, as the example describes.
 fn example(endpoint: &str) -> (Scene, Host) {
     let mut scene = Scene::new("");
     let folder = scene.path("examples");
@@ -44,8 +44,8 @@ fn example(endpoint: &str) -> (Scene, Host) {
     (scene, host)
 }
 
-/// What `aws sqs send-message` and boto3 send, with and without attributes, is handled; a poison message ends at the
-/// dead-letter queue with its metadata, within the budget of three.
+/// The host handles messages from the AWS command line and boto3, with and without attributes. It dead-letters an order
+/// that is never ready after at most three calls.
 fn the_example_handles_what_other_programs_send() {
     for endpoint in [fauxqs(), elasticmq()] {
         let (_scene, host) = example(&endpoint);
@@ -79,7 +79,7 @@ fn the_example_handles_what_other_programs_send() {
         let metrics = host.metrics();
         let of = |outcome| metrics.sum("pumphouse_deliveries_total", &[("outcome", outcome)]);
         assert_eq!(of("ack"), f64::from(2 + by_others));
-        // Called at most three times: two deferrals, and the one that was one too many.
+        // There are at most three calls: two deferrals, and the one that exceeds the limit.
         assert!(of("defer") <= 2.0, "{}", metrics.0);
         assert_eq!(of("reject"), 2.0);
         assert_eq!(host.stop(), 0);
@@ -96,7 +96,7 @@ sqs.send_message(QueueUrl=url, MessageBody='{\"id\":\"B-2\",\"quantity\":1}', Me
     'type': {'DataType': 'String', 'StringValue': 'order'}})
 ";
 
-/// Where Python has boto3: how many messages it sent.
+/// Sends messages with boto3 and returns their number. Returns 0 if boto3 isn't installed.
 fn sent_by_boto3(endpoint: &str) -> u32 {
     if !works(Command::new("python3").args(["-c", "import boto3"])) {
         return 0;
@@ -106,7 +106,7 @@ fn sent_by_boto3(endpoint: &str) -> u32 {
     2
 }
 
-/// Where the AWS command line is: how many messages it sent.
+/// Sends a message with the AWS command line and returns 1. Returns 0 if it isn't installed.
 fn sent_by_command_line(endpoint: &str) -> u32 {
     let aws = |arguments: &[&str]| {
         let mut aws = Command::new("aws");
@@ -128,7 +128,7 @@ fn works(command: &mut Command) -> bool {
     command.output().is_ok_and(|output| output.status.success())
 }
 
-/// `pumphouse publish` reaches SQS without a host, a FIFO queue with its key.
+/// The message to the FIFO queue has the key as its group.
 fn publish_reaches_queues_without_a_host() {
     let server = fauxqs();
     let (name, fifo) = (unique("publish"), unique("publish") + ".fifo");
@@ -141,7 +141,7 @@ fn publish_reaches_queues_without_a_host() {
     }
     let ran =
         scene.command("publish", &["work", "--body", "hello", "--header", "type=greeting"]).ok();
-    assert!(ran.stdout.starts_with("published 1 to sqs"), "{ran:#?}");
+    assert!(ran.stdout.starts_with("published 1 to SQS"), "{ran:#?}");
     let _ = scene.command("publish", &["ordered", "--body", "hello", "--key", "group-a"]).ok();
     let message = &Queue::at(&server, &name).take(1)[0];
     assert_eq!(message["Body"], "hello");
@@ -150,28 +150,25 @@ fn publish_reaches_queues_without_a_host() {
     assert_eq!(message["Attributes"]["MessageGroupId"], "group-a");
 }
 
-/// `validate`, the default: queues that are not there end the start, every one of them by name.
+/// With `validate`, the default, the error names the missing queue.
 fn what_is_missing_under_validate_ends_the_start() {
     let server = fauxqs();
     let (name, dead) = (unique("nowhere"), unique("nowhere-dead"));
     let scene = scene(&server, HOST, "");
-    let text = work(
-        &name,
-        &format!("provision = \"validate\"\ndead_letter = {{ sqs.queue = \"{dead}\" }}"),
-    );
+    let text = work(&name, &format!("dead_letter = {{ sqs.queue = \"{dead}\" }}"));
     scene.configure(&format!("[sqs]\nregion = \"us-east-1\"\nendpoint = \"{server}\"\n{text}"));
     let ran = scene.command("run", &[]);
     assert_eq!(ran.code, 1, "{ran:#?}");
     assert!(ran.stderr.contains(&name), "{ran:#?}");
 }
 
-/// A body is in no line on its way through SQS either, however much is logged.
 fn a_body_is_in_no_log_at_any_level() {
     const MARK: &str = "body-mark-0cc175b9c0f1b6a8";
     let server = fauxqs();
     let (name, dead) = (unique("quiet"), unique("quiet-dead"));
     let rest = format!("dead_letter = {{ sqs.queue = \"{dead}\" }}");
-    let scene = scene(&server, "log.level = \"trace\"\ngrace = \"10s\"", &work(&name, &rest));
+    let scene =
+        scene(&server, "log.level = \"trace\"\nshutdown_timeout = \"10s\"", &work(&name, &rest));
     let host = scene.start();
     let source = Queue::at(&server, &name);
     let mut rejected = reject();

@@ -1,4 +1,4 @@
-//! The host dies without warning, at moments that the proxy holds still.
+//! Kills the host, also while the proxy delays its requests.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ pumphouse_e2e::tests! {
     killed_after_the_copy_or_the_mark_and_before_the_removal,
 }
 
-/// C-1, C-19: killed while handling.
+/// C-1, C-19: the next host handles the unfinished messages with a higher count.
 fn a_host_killed_while_handling_loses_nothing() {
     let server = fauxqs();
     let name = unique("handling");
@@ -40,8 +40,11 @@ fn a_host_killed_while_handling_loses_nothing() {
     }
 }
 
-/// C-9: killed between the confirmed copy and the removal. On FIFO the second copy is recognised.
-/// S-5: killed between the mark and the acknowledgement. The redelivery is no call.
+/// C-9: if the host dies after a copy is confirmed and before the original is removed, it sends another copy. A FIFO
+/// queue drops the second one.
+///
+/// S-5: if the host dies after it marks a message as handled and before it acknowledges the message, the handler isn't
+/// called again.
 fn killed_after_the_copy_or_the_mark_and_before_the_removal() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
@@ -68,14 +71,14 @@ fn killed_after_the_copy_or_the_mark_and_before_the_removal() {
             && proxy.count("SendMessage") == 3
             && set(&scene.guest_said("done")) == set(&handled)
     });
-    // The last one's mark is stored a moment after its handler has said so.
+    // The host stores the last mark a moment after the handler has logged "done".
     std::thread::sleep(Duration::from_secs(1));
     host.kill();
     block_on(proxy.heal());
     let host = scene.start();
     copied.until(PAST_LEASES, Depth::NONE);
     marked.until(PAST_LEASES, Depth::NONE);
-    // The copies were sent again, and are there once.
+    // The host sent every copy twice, but the queue has only one of each.
     assert_eq!(proxy.count("SendMessage"), 6);
     let originals: Vec<String> = Queue::at(&server, &dead)
         .take(3)
@@ -83,7 +86,7 @@ fn killed_after_the_copy_or_the_mark_and_before_the_removal() {
         .map(|copy| unpacked(copy).0["originalMessageId"].as_str().unwrap().to_owned())
         .collect();
     assert_eq!(set(&originals), set(&rejected));
-    // What was marked is not handled again.
+    // The marked messages weren't handled again.
     assert_eq!(scene.guest_said("done").len(), 5);
     assert_eq!(host.metrics().sum("pumphouse_dedup_hits_total", &[]), 5.0);
     assert_eq!(host.stop(), 0);

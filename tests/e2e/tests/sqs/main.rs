@@ -1,4 +1,4 @@
-//! The binary as a process on real SQS servers, with the fault proxy between them.
+//! Runs the binary with SQS test servers. A proxy between them injects faults.
 #![allow(
     missing_docs,
     clippy::expect_used,

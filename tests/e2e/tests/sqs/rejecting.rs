@@ -1,4 +1,4 @@
-//! Budgets and rejected copies, as another program finds them at the destination.
+//! Checks delivery limits and the copies of rejected messages.
 
 use std::time::Duration;
 
@@ -9,19 +9,19 @@ use serde_json::{Map, Value, json};
 use crate::common::{HOST, PAST_LEASES, reject, work};
 
 pumphouse_e2e::tests! {
-    fr_01_the_budget_runs_down_without_a_redrive_policy,
-    fr_07_the_original_stays_until_the_copy_is_confirmed,
-    fr_08_a_message_with_ten_attributes_is_rejected_whole,
-    fr_09_fifo_copies_keep_their_group_and_come_once,
-    fr_09_a_fifo_source_wants_a_fifo_destination,
-    fr_10_a_loop_by_another_spelling_is_refused,
+    the_budget_runs_down_without_a_redrive_policy,
+    the_original_stays_until_the_copy_is_confirmed,
+    a_message_with_ten_attributes_is_rejected_whole,
+    fifo_copies_keep_their_group_and_come_once,
+    a_fifo_source_wants_a_fifo_destination,
+    a_loop_by_another_spelling_is_refused,
 }
 
-/// FR-01, C-4: no redrive policy, budget 3, a handler that always defers: three calls with 0, 1 and 2, then one copy
-/// at the dead-letter queue and an empty source.
-fn fr_01_the_budget_runs_down_without_a_redrive_policy() {
+/// C-4: without a redrive policy, a message that is always deferred is handled three times, with the counts 0, 1 and 2.
+/// Then the host moves it to the dead-letter queue.
+fn the_budget_runs_down_without_a_redrive_policy() {
     for endpoint in [fauxqs(), elasticmq()] {
-        let (name, dead) = (unique("fr01"), unique("fr01-dead"));
+        let (name, dead) = (unique("settled"), unique("settled-dead"));
         let rest = format!(
             "max_deliveries = 3\nretry = {{ backoff = \"1s\", max_backoff = \"1s\" }}\ndead_letter = {{ sqs.queue = \"{dead}\" }}"
         );
@@ -44,12 +44,12 @@ fn fr_01_the_budget_runs_down_without_a_redrive_policy() {
     }
 }
 
-/// FR-07, C-13: the destination refuses, fails and hangs up; the original stays at its source until a copy is
-/// confirmed, the host backs off, and nothing is lost.
-fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
+/// C-13: the destination refuses the copy, fails and closes the connection. The original stays in its queue until a
+/// copy is confirmed, and the host waits longer before each retry.
+fn the_original_stays_until_the_copy_is_confirmed() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
-    let (name, dead) = (unique("fr07"), unique("fr07-dead"));
+    let (name, dead) = (unique("stored"), unique("stored-dead"));
     let rest = format!(
         "retry = {{ backoff = \"1s\", max_backoff = \"2s\", jitter = \"none\" }}\ndead_letter = {{ sqs.queue = \"{dead}\" }}"
     );
@@ -71,25 +71,25 @@ fn fr_07_the_original_stays_until_the_copy_is_confirmed() {
     let metrics = host.metrics();
     assert_eq!(metrics.sum("pumphouse_dead_letter_publish_failures_total", &[]), 3.0);
     assert_eq!(metrics.sum("pumphouse_dead_letter_messages_total", &[]), 1.0);
-    // C-14: each turn calls the handler again and logs an error that names the message.
-    let errors = host.log.saying("rejected message could not be routed and stays at its source");
+    // C-14: each attempt calls the handler again and logs an error with the message's id.
+    let errors = host.log.saying("rejected copy not published; the message stays at its source");
     assert_eq!(errors.len(), 3);
     assert!(
         errors.iter().all(|line| line.field("message_id") == id && line.field("level") == "ERROR")
     );
     let calls = scene.calls();
     assert_eq!(calls.len(), 4);
-    // 1 s, 2 s, 2 s: not a spin.
+    // The host waited 1 s, 2 s and 2 s before the retries.
     assert!(calls[3].since(&calls[0]) >= Duration::from_secs(4), "{calls:?}");
     assert_eq!(host.stop(), 0);
     let (metadata, _) = unpacked(&dead.take(1)[0]);
     assert_eq!(metadata["rejectionMessage"], "not wanted");
 }
 
-/// FR-08, C-11: 8, 9 and 10 attributes of its own, at a server that takes ten; all survive.
-fn fr_08_a_message_with_ten_attributes_is_rejected_whole() {
+/// C-11: SQS accepts ten attributes. The copy keeps all attributes of the original, in addition to the metadata.
+fn a_message_with_ten_attributes_is_rejected_whole() {
     let server = elasticmq();
-    let (name, dead) = (unique("fr08"), unique("fr08-dead"));
+    let (name, dead) = (unique("metadata"), unique("metadata-dead"));
     let rest = format!("dead_letter = {{ sqs.queue = \"{dead}\" }}");
     let scene = scene(&server, HOST, &work(&name, &rest));
     let host = scene.start();
@@ -128,18 +128,18 @@ fn fifo(group: &str, deduplication: &str) -> Map<String, Value> {
     ])
 }
 
-/// FR-09: a rejected copy of a FIFO message keeps its group and has a deduplication id of its own: two messages with
-/// equal bodies are two copies, one move that was sent twice is one.
-fn fr_09_fifo_copies_keep_their_group_and_come_once() {
+/// The copy keeps the message's group and gets a new deduplication id. Two messages with equal bodies have two copies.
+/// A copy that is sent twice arrives once.
+fn fifo_copies_keep_their_group_and_come_once() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
-    let (name, dead) = (unique("fr09") + ".fifo", unique("fr09-dead") + ".fifo");
+    let (name, dead) = (unique("fifo") + ".fifo", unique("fifo-dead") + ".fifo");
     let rest = format!(
         "retry = {{ backoff = \"1s\", max_backoff = \"1s\" }}\ndead_letter = {{ sqs.queue = \"{dead}\" }}"
     );
     let scene = scene(&proxy.endpoint(), HOST, &work(&name, &rest));
     let host = scene.start();
-    // The first copy is there, and its confirmation is lost: the same move is sent again.
+    // The first copy arrives, but its confirmation is lost. The host sends it again.
     let lost = proxy.on("SendMessage").times(1).drop_after();
     let (source, dead) = (Queue::at(&server, &name), Queue::at(&server, &dead));
     let first = source.send_with(&reject(), &fifo("group-a", "one"));
@@ -162,8 +162,7 @@ fn fr_09_fifo_copies_keep_their_group_and_come_once() {
     assert_eq!(copies, wanted);
 }
 
-/// FR-09: a FIFO source with a destination that is none is refused at the start.
-fn fr_09_a_fifo_source_wants_a_fifo_destination() {
+fn a_fifo_source_wants_a_fifo_destination() {
     let scene =
         scene(&fauxqs(), HOST, &work("orders.fifo", "dead_letter = { sqs.queue = \"dead\" }"));
     let ran = scene.command("run", &[]);
@@ -171,8 +170,8 @@ fn fr_09_a_fifo_source_wants_a_fifo_destination() {
     assert!(ran.stderr.contains(".fifo") && ran.stderr.contains("dead_letter"), "{ran:#?}");
 }
 
-/// FR-10: a loop by another spelling, name and ARN, is refused.
-fn fr_10_a_loop_by_another_spelling_is_refused() {
+/// The loop uses the queue's name and its ARN.
+fn a_loop_by_another_spelling_is_refused() {
     let arn = "arn:aws:sqs:us-east-1:000000000000:orders";
     let text = work("orders", &format!("dead_letter = {{ sqs.queue = \"{arn}\" }}"));
     let scene = scene(&fauxqs(), HOST, &text);

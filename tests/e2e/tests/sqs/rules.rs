@@ -1,4 +1,4 @@
-//! Counting, ordering and leases, seen from outside the process.
+//! Checks delivery counts, ordering and leases.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,11 +12,11 @@ use serde_json::{Map, Value, json};
 use crate::common::{HOST, PAST_LEASES, WORK, done, set, slowly_done, subscription, work};
 
 pumphouse_e2e::tests! {
-    fr_03_the_budget_is_one_number,
-    fr_06_unreadable_and_undeliverable_go_to_different_places,
-    fr_11_a_deferred_head_holds_its_group_and_no_other,
-    fr_32_a_delay_beyond_the_brokers_limit_is_shortened,
-    fr_35_a_lease_outlasts_a_slow_handler,
+    the_budget_is_one_number,
+    unreadable_and_undeliverable_go_to_different_places,
+    a_deferred_head_holds_its_group_and_no_other,
+    a_delay_beyond_the_brokers_limit_is_shortened,
+    a_lease_outlasts_a_slow_handler,
 }
 
 fn counts(scene: &Scene) -> BTreeMap<String, Vec<u32>> {
@@ -27,12 +27,13 @@ fn counts(scene: &Scene) -> BTreeMap<String, Vec<u32>> {
     counts
 }
 
-/// FR-03, C-4: budgets 1, 2 and 3 are as many calls at most, and here, where no receive is lost, exactly.
-fn fr_03_the_budget_is_one_number() {
+/// C-4: a limit of 1, 2 or 3 deliveries allows at most as many calls. Here it allows exactly as many, because no
+/// response is lost.
+fn the_budget_is_one_number() {
     let server = fauxqs();
-    let dead = unique("fr03-dead");
+    let dead = unique("budget-dead");
     let queues: Vec<(usize, String)> =
-        (1..=3).map(|budget| (budget, unique(&format!("fr03-{budget}")))).collect();
+        (1..=3).map(|budget| (budget, unique(&format!("budget-{budget}")))).collect();
     let text: String = queues
         .iter()
         .map(|(budget, queue)| {
@@ -67,11 +68,12 @@ fn enveloped(body: &Value) -> Value {
     })
 }
 
-/// FR-06, C-10: what can't be decoded and what the handler calls invalid go to one place, a used-up budget and a
-/// delivery error to the other; none is just acknowledged.
-fn fr_06_unreadable_and_undeliverable_go_to_different_places() {
+/// C-10: bodies that can't be decoded and messages that the handler calls invalid go to one queue. Messages that exceed
+/// the delivery limit and those with a delivery error go to the other.
+fn unreadable_and_undeliverable_go_to_different_places() {
     let server = fauxqs();
-    let (name, dead, invalid) = (unique("fr06"), unique("fr06-dead"), unique("fr06-invalid"));
+    let (name, dead, invalid) =
+        (unique("reasons"), unique("reasons-dead"), unique("reasons-invalid"));
     let rest = format!(
         "max_deliveries = 1\nretry = {{ backoff = \"1s\" }}\ndead_letter = {{ sqs.queue = \"{dead}\" }}\ninvalid_message = {{ sqs.queue = \"{invalid}\" }}"
     );
@@ -107,11 +109,11 @@ fn fr_06_unreadable_and_undeliverable_go_to_different_places() {
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-11, S-6: A1 defers; A2 and A3 wait behind it without losing a delivery, B goes on. The server, like AWS, hands
-/// out several of a group in one receive where it is asked for several.
-fn fr_11_a_deferred_head_holds_its_group_and_no_other() {
+/// S-6: while A1 is deferred, A2 and A3 wait without losing a delivery, and B continues. Like AWS, the server returns
+/// several messages of a group if a receive call asks for several.
+fn a_deferred_head_holds_its_group_and_no_other() {
     let server = elasticmq();
-    let name = unique("fr11") + ".fifo";
+    let name = unique("held-back") + ".fifo";
     let source = Queue::create(&server, &name, &json!({ "FifoQueue": "true" }));
     let send = |group: &str, number: usize, body: &Value| {
         let more = Map::from_iter([
@@ -139,12 +141,12 @@ fn fr_11_a_deferred_head_holds_its_group_and_no_other() {
     assert!(a[1..].iter().chain(&b).all(|id| counts[id] == [0]), "{counts:?}");
 }
 
-/// FR-32, S-2: twelve hours from the receive are what there is; a handler that took 3 s gets 3 s less, counted and
-/// logged once.
-fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
+/// S-2: SQS hides a message for at most twelve hours after it was received. The handler took 3 s, so the host shortens
+/// the delay by at least 3 s. It counts this and logs it once.
+fn a_delay_beyond_the_brokers_limit_is_shortened() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
-    let name = unique("fr32");
+    let name = unique("delays");
     let text = work(&name, "").replace("deadline = \"2s\"", "deadline = \"20s\"");
     let scene = scene(&proxy.endpoint(), HOST, &text);
     let host = scene.start();
@@ -165,24 +167,23 @@ fn fr_32_a_delay_beyond_the_brokers_limit_is_shortened() {
         .collect();
     assert_eq!(asked.len(), ids.len(), "{asked:?}");
     assert!(asked.iter().all(|seconds| (43_100..=43_197).contains(seconds)), "{asked:?}");
-    let said = "a handler asked for a longer delay than the broker gives; it is shortened";
+    let said = "delay shortened to the broker's maximum";
     assert_eq!(host.log.saying(said).len(), 1);
     assert_eq!(host.metrics().sum("pumphouse_settle_failures_total", &[]), 0.0);
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-35: a handler slower than the queue's own visibility, one at a time, and more messages than one lease could
-/// hold: each is handled once.
-fn fr_35_a_lease_outlasts_a_slow_handler() {
+/// The handler is slower than the queue's visibility timeout and handles one message at a time. Each message is handled
+/// once.
+fn a_lease_outlasts_a_slow_handler() {
     let server = fauxqs();
-    let name = unique("fr35");
+    let name = unique("slow");
     let source = Queue::create(&server, &name, &json!({ "VisibilityTimeout": "2" }));
     let ids = source.send_all(&slowly_done(5_000), 6);
-    let text =
-        work(&name, "dispatch = \"sequential\"").replace("deadline = \"2s\"", "deadline = \"8s\"");
+    let text = work(&name, "concurrency = 1").replace("deadline = \"2s\"", "deadline = \"8s\"");
     let scene = scene(&server, HOST, &text);
     let host = scene.start();
-    // 30 s of work, under leases of 27 s that begin when there is a handler.
+    // The messages take 30 s together. Each lease of 27 s begins only when the handler is free.
     host.until(PAST_LEASES, "all handled", || set(&scene.guest_said("done")) == set(&ids));
     source.until(Duration::from_secs(10), Depth::NONE);
     let calls = scene.calls();

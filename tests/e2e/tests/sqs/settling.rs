@@ -1,4 +1,4 @@
-//! Settlements that fail in part, that come too late, or that are asked for twice.
+//! Checks settlements that fail or come too late, and messages that are delivered twice.
 
 use pumphouse_e2e::{Depth, LONG, Queue, block_on, elasticmq, fauxqs, scene, unique};
 use pumphouse_test_brokers::proxy::{Proxy, edit};
@@ -7,18 +7,18 @@ use serde_json::json;
 use crate::common::{HOST, PAST_LEASES, done, set, work};
 
 pumphouse_e2e::tests! {
-    fr_34_every_entry_of_a_batch_answer_is_looked_at,
+    every_entry_of_a_batch_answer_is_looked_at,
     a_stale_receipt_is_a_lost_lease_and_not_a_lost_message,
-    fr_14_the_same_message_twice_in_one_receive_runs_once,
-    fr_15_a_duplicate_is_acknowledged_and_not_ignored,
+    the_same_message_twice_in_one_receive_runs_once,
+    a_duplicate_is_acknowledged_and_not_ignored,
 }
 
-/// FR-34: entries that fail for now are tried again within their lease; one that fails for good is logged with its
-/// code, counted, and handled again when its lease is over. Only what is confirmed counts as removed.
-fn fr_34_every_entry_of_a_batch_answer_is_looked_at() {
+/// The host repeats entries that fail temporarily. If an entry fails permanently, the host logs the error code and
+/// counts the failure. That message is handled again when its lease ends.
+fn every_entry_of_a_batch_answer_is_looked_at() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
-    let name = unique("fr34");
+    let name = unique("batch");
     let source = Queue::create(&server, &name, &json!({}));
     let first = source.send_all(&done(), 8);
     let scene = scene(&proxy.endpoint(), HOST, &work(&name, "concurrency = 10"));
@@ -50,10 +50,9 @@ fn fr_34_every_entry_of_a_batch_answer_is_looked_at() {
     assert_eq!(host.stop(), 0);
 }
 
-/// A receipt that is no longer good: the lease is said to be lost, the result is not forced, and the message comes
-/// again.
+/// If a receipt handle is no longer valid, the host counts a lost lease, and the message is handled again.
 fn a_stale_receipt_is_a_lost_lease_and_not_a_lost_message() {
-    // Like AWS, the other server takes a removal by such a receipt for done, and does nothing.
+    // Like AWS, fauxqs reports success for a removal with such a handle, but does nothing.
     let server = elasticmq();
     let proxy = block_on(Proxy::start(&server)).unwrap();
     let name = unique("stale");
@@ -75,16 +74,16 @@ fn a_stale_receipt_is_a_lost_lease_and_not_a_lost_message() {
     assert_eq!(host.stop(), 0);
 }
 
-/// FR-14: the same message twice in one receive, with `deduplicate`: one copy runs, the other one waits for it and
-/// is then a duplicate. Without it, both run; nothing is lost either way.
-fn fr_14_the_same_message_twice_in_one_receive_runs_once() {
+/// With `deduplicate`, the second delivery waits for the first one and is then a duplicate. Without it, both are
+/// handled. Nothing is lost in either case.
+fn the_same_message_twice_in_one_receive_runs_once() {
     for (rest, calls) in [("deduplicate = {}", 3), ("", 6)] {
         let server = fauxqs();
         let proxy = block_on(Proxy::start(&server)).unwrap();
         let name = unique("twice");
         let source = Queue::create(&server, &name, &json!({}));
         let ids = source.send_all(&crate::common::slowly_done(300), 3);
-        // One poll at a time: of several, another one than the first to be asked may bring the messages.
+        // The host has only one open poll then, so the rule below changes the one that returns the messages.
         let rest = format!("concurrency = 10\n{rest}");
         let scene = scene(&proxy.endpoint(), HOST, &work(&name, &rest));
         let twice = proxy.on("ReceiveMessage").times(1).rewrite(edit::twice);
@@ -98,18 +97,18 @@ fn fr_14_the_same_message_twice_in_one_receive_runs_once() {
     }
 }
 
-/// FR-15: a removal that fails makes the redelivery a duplicate, which is acknowledged without a call and never ends
-/// at the dead-letter queue.
-fn fr_15_a_duplicate_is_acknowledged_and_not_ignored() {
+/// If a message can't be removed, the host acknowledges the redelivery without calling the handler. It doesn't
+/// dead-letter the message.
+fn a_duplicate_is_acknowledged_and_not_ignored() {
     let server = fauxqs();
     let proxy = block_on(Proxy::start(&server)).unwrap();
-    let (name, dead) = (unique("fr15"), unique("fr15-dead"));
+    let (name, dead) = (unique("duplicates"), unique("duplicates-dead"));
     let rest = format!(
         "max_deliveries = 2\ndeduplicate = {{}}\ndead_letter = {{ sqs.queue = \"{dead}\" }}"
     );
     let scene = scene(&proxy.endpoint(), HOST, &work(&name, &rest));
     let host = scene.start();
-    // As often as it is tried.
+    // The host gives up after three attempts.
     let failed = proxy.on("DeleteMessageBatch").times(3).drop_before();
     let (source, dead) = (Queue::at(&server, &name), Queue::at(&server, &dead));
     let id = source.send(&done());

@@ -1,4 +1,4 @@
-//! FR-36 where the broker is another process.
+//! Checks what happens to messages when the host shuts down.
 
 use std::time::{Duration, Instant};
 
@@ -9,18 +9,18 @@ use serde_json::json;
 use crate::common::{done, slowly_done};
 
 pumphouse_e2e::tests! {
-    fr_36_what_an_open_poll_brings_is_given_back,
+    what_an_open_poll_brings_is_given_back,
 }
 
-/// FR-36: what an open long poll brings after the signal is visible again at once; the handler that needs 3 s
-/// finishes and its removal is sent; the endless one is cut and its message visible.
-fn fr_36_what_an_open_poll_brings_is_given_back() {
+/// Messages that an open long poll returns after the signal are released immediately. The handler that needs 3 s
+/// finishes, and its message is removed. The endless call is aborted, and its message is released.
+fn what_an_open_poll_brings_is_given_back() {
     for server in [fauxqs(), elasticmq()] {
         let proxy = block_on(Proxy::start(&server)).unwrap();
-        let name = unique("fr36");
+        let name = unique("shutdown");
         let text = crate::common::work(&name, "concurrency = 12")
             .replace("deadline = \"2s\"", "deadline = \"60s\"");
-        let scene = scene(&proxy.endpoint(), "grace = \"12s\"", &text);
+        let scene = scene(&proxy.endpoint(), "shutdown_timeout = \"12s\"", &text);
         let mut host = scene.start();
         let source = Queue::at(&server, &name);
         let slow = source.send(&slowly_done(3_000));
@@ -30,14 +30,15 @@ fn fr_36_what_an_open_poll_brings_is_given_back() {
         let asked = Instant::now();
         host.signal(Signal::TERM);
         host.until(LONG, "the drain", || {
-            !host.log.saying("draining; a second signal is quicker").is_empty()
+            !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
         });
         let polls = proxy.count("ReceiveMessage");
         let _ = source.send_all(&done(), 5);
         assert_eq!(host.wait_exit(LONG), 0);
         let took = asked.elapsed();
         assert!(took < Duration::from_secs(13), "{took:?}");
-        // At once, not after a lease of 78 s: five that nobody handled, and the endless one.
+        // Five unhandled messages and the aborted one. The host released them instead of waiting until their leases of
+        // 78 s end.
         assert_eq!(source.depth(), Depth { visible: 6, hidden: 0 });
         assert_eq!(scene.guest_said("done"), [slow]);
         assert_eq!(proxy.count("ReceiveMessage"), polls, "no new receive");

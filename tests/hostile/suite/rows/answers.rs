@@ -1,9 +1,9 @@
-//! Those that end badly, or lie: panics, exits, lengths and texts that can't be.
+//! Guests that end without an answer, or with an invalid one.
 
 use anyhow::Result;
 use pumphouse_contract::FaultKind;
 
-use super::{built, handler, whole};
+use super::{handler, hostile, whole};
 use crate::row::{Component, Expected, Row};
 
 pub(crate) fn rows() -> Vec<Row> {
@@ -16,25 +16,15 @@ pub(crate) fn rows() -> Vec<Row> {
 fn ending() -> Vec<Row> {
     let trap = || Expected::Fault(FaultKind::Trap);
     vec![
-        Row::new("panic", "panics", || built("hostile_panic"), trap()),
-        Row::new(
-            "panic while dropping",
-            "panics while it tidies up",
-            || built("hostile_drop"),
-            trap(),
-        ),
+        hostile("panic", "panics", "panic", trap()),
+        hostile("panic while dropping", "panics while it drops variables", "panic-in-drop", trap()),
         Row::new(
             "trap after the answer",
             "acknowledges, then traps",
             || handler("post-trap"),
             trap(),
         ),
-        Row::new(
-            "exit",
-            "exits with status 0",
-            || built("hostile_exit"),
-            Expected::Fault(FaultKind::Exit),
-        ),
+        hostile("exit", "exits with status 0", "exit", Expected::Fault(FaultKind::Exit)),
     ]
 }
 
@@ -42,17 +32,12 @@ fn large() -> Vec<Row> {
     let size = || Expected::Fault(FaultKind::ResultSize);
     vec![
         Row::new(
-            "gigantic answer",
-            "rejects with a text of 39 MiB",
+            "huge answer",
+            "rejects with a description of 39 MiB",
             || handler("description-huge"),
             size(),
         ),
-        Row::new(
-            "gigantic request",
-            "asks for a tebibyte of random bytes",
-            || built("hostile_random"),
-            size(),
-        ),
+        hostile("huge request", "asks for a tebibyte of random bytes", "random", size()),
     ]
 }
 
@@ -60,40 +45,40 @@ fn lying() -> Vec<Row> {
     let invalid = || Expected::Fault(FaultKind::InvalidResult);
     vec![
         Row::new(
-            "lying length of a text",
-            "answers with a text that reaches past its memory",
+            "false length of an answer",
+            "answers with a text that ends beyond its memory",
             || handler("description-out-of-bounds"),
             invalid(),
         ),
         Row::new(
-            "lying length of a log line",
-            "logs a text that reaches past its memory",
+            "false length of a log line",
+            "logs a text that ends beyond its memory",
             || whole("whole/log-out-of-bounds"),
             invalid(),
         )
         .logging(),
         Row::new(
-            "lying place for the message",
-            "wants it past the end of its memory",
+            "false address for the message",
+            "asks for the message beyond the end of its memory",
             || handler("realloc-out-of-bounds"),
             invalid(),
         )
         .swapped(),
         Row::new(
             "broken text",
-            "answers with a text that is not UTF-8",
+            "answers with a text that isn't UTF-8",
             || handler("description-not-utf8"),
             invalid(),
         ),
         Row::new(
-            "answer that is none",
-            "an unknown case or reason, a place that is none",
+            "invalid answer",
+            "answers with an unknown outcome, reason or address",
             unknown,
             invalid(),
         ),
         Row::new(
             "forged handle",
-            "waits for a handle that it was never given",
+            "waits for a handle that it never received",
             || whole("whole/handle-forged"),
             invalid(),
         ),

@@ -1,4 +1,4 @@
-//! Those that never get so far as to be called: what a component can do to the one who compiles it.
+//! Components that attack the host while it compiles or loads them.
 
 use super::{handler, whole};
 use crate::generated;
@@ -13,26 +13,26 @@ pub(crate) fn rows() -> Vec<Row> {
 fn refused() -> Vec<Row> {
     vec![
         Row::new(
-            "large at the start",
-            "declares 1 GiB of memory",
+            "large memory",
+            "starts with 1 GiB of memory",
             || handler("initial-memory"),
             Expected::Refused(&["`limits.memory`"]),
         ),
         Row::new(
-            "large table at the start",
-            "declares a table of ten million elements",
+            "large table",
+            "starts with a table of ten million elements",
             || handler("initial-table"),
-            Expected::Refused(&["`limits.table`"]),
+            Expected::Refused(&["table", "10000000"]),
         ),
         Row::new(
             "many instances",
-            "is made of a hundred core instances",
+            "consists of a hundred core instances",
             generated::instances,
             Expected::Refused(&["than an instance of this host has"]),
         ),
         Row::new(
             "unknown import",
-            "imports what nobody offers",
+            "imports an interface that doesn't exist",
             || handler("import-unknown"),
             Expected::Refused(&["acme:payments/charge@1.0.0", "does not offer"]),
         ),
@@ -43,32 +43,32 @@ fn refused() -> Vec<Row> {
             Expected::Refused(&["does not offer", "and 4992 more"]),
         ),
         Row::new(
-            "not granted",
+            "missing grant",
             "imports logging without a grant",
             || whole("whole/log-out-of-bounds"),
             Expected::Refused(&["grants.logging = true"]),
         ),
         Row::new(
             "another interface",
-            "exports a handler of another shape",
+            "exports a handler with other types",
             || whole("misfits/shape"),
             Expected::Refused(&["another shape"]),
         ),
         Row::new(
             "core module",
-            "is no component",
+            "isn't a component",
             || whole("misfits/core-module"),
             Expected::Refused(&["is not a WebAssembly component"]),
         ),
         Row::new(
-            "cut off",
-            "a component that ends early, at 16 places",
+            "truncated file",
+            "a component that ends too early, at 16 places",
             generated::cut_off,
             Expected::Refused(&["component"]),
         ),
         Row::new(
             "deep nesting",
-            "components in components, 5,000 deep",
+            "components within components, 5,000 deep",
             generated::nested,
             Expected::Refused(&["does not export"]),
         ),
@@ -91,13 +91,13 @@ fn bombs() -> Vec<Row> {
         ),
         Row::new(
             "name bomb",
-            "functions with names of 2 KiB, 4 MiB in all",
+            "2,048 functions with names of 2 KiB",
             generated::names,
             Expected::Either,
         ),
         Row::new(
             "many functions",
-            "20,000 functions with nothing in them",
+            "20,000 empty functions",
             generated::functions,
             Expected::Either,
         ),
@@ -108,8 +108,8 @@ fn bombs() -> Vec<Row> {
             Expected::Either,
         ),
         Row::new(
-            "function bomb",
-            "one function of 5,000 calls and branches",
+            "long function",
+            "one function with 5,000 calls and branches",
             generated::blocks,
             Expected::Either,
         ),

@@ -1,4 +1,4 @@
-//! The rows, by what they are after.
+//! The rows of the table, by kind of attack.
 
 mod answers;
 mod deploy;
@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::row::{Component, Row};
+use crate::row::{Component, Expected, Row, body};
 
-/// All of them, in the order of the table.
+/// All rows, in the order of the table.
 pub(crate) fn all() -> Vec<Row> {
     [time::rows(), answers::rows(), seeing::rows(), deploy::rows()].into_iter().flatten().collect()
 }
@@ -20,19 +20,29 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// A component of the guests' workspace.
+/// A row for the guest in `guests/hostile`. The message's body tells it how to misbehave.
+pub(crate) fn hostile(
+    name: &'static str,
+    does: &'static str,
+    command: &'static str,
+    expected: Expected,
+) -> Row {
+    Row::new(name, does, || built("hostile"), expected).logging().with(move || body(command))
+}
+
+/// A component that `cargo xtask guests` built.
 pub(crate) fn built(name: &str) -> Result<Vec<Component>> {
     let path = root().join("guests/target/wasm32-wasip2/release").join(format!("{name}.wasm"));
     ensure!(path.exists(), "{} is not there; build the guests: cargo xtask guests", path.display());
     Ok(vec![Component::Built(path)])
 }
 
-/// One of `guests/hostile/wat/handlers`, in its frame.
+/// A handler from `guests/hostile/wat/handlers`, inserted into `handler.wat`.
 pub(crate) fn handler(name: &str) -> Result<Vec<Component>> {
     made(&framed(&text(&format!("handlers/{name}"))?)?)
 }
 
-/// One of `guests/hostile/wat` that is whole.
+/// A complete component from `guests/hostile/wat`.
 pub(crate) fn whole(name: &str) -> Result<Vec<Component>> {
     made(&text(name)?)
 }
@@ -42,7 +52,7 @@ pub(crate) fn text(name: &str) -> Result<String> {
     std::fs::read_to_string(&path).with_context(|| path.display().to_string())
 }
 
-/// The fields of a component in the frame of every handler.
+/// Inserts fields into the component that all handlers share.
 pub(crate) fn framed(fields: &str) -> Result<String> {
     Ok(text("handler")?.replace(";; FIELDS", fields))
 }

@@ -1,54 +1,53 @@
-//! Those that want to see or keep what is not theirs, and messages that are hostile themselves.
+//! Guests that look for data that they must not see, and messages that are hostile themselves.
 
 use pumphouse_contract::{FaultKind, HeaderValue, Outgoing};
 use pumphouse_sandbox::HttpGrant;
 
-use super::built;
+use super::{built, hostile};
 use crate::row::{Answer, Expected, Own, Row};
 
-/// As many as fit into a message of the embedded broker, nearly.
+/// Nearly the maximum that fits into a message of the embedded broker.
 const HEADERS: usize = 20_000;
 
 pub(crate) fn rows() -> Vec<Row> {
     vec![
-        Row::new(
-            "looking around",
-            "looks for variables, files, sockets, input",
-            || built("hostile_probe"),
-            Expected::Harmless("answers; saw nothing", Answer::Says(saw_nothing)),
+        hostile(
+            "spying",
+            "looks for variables, files, sockets and input",
+            "look",
+            Expected::Harmless("finds nothing", Answer::Says(saw_nothing)),
         ),
-        Row::new(
-            "fine timer",
-            "measures how fine the clocks are",
-            || built("hostile_timer"),
-            Expected::Harmless("answers; saw steps of 1 ms", Answer::Says(is_coarse)),
+        hostile(
+            "precise clocks",
+            "measures the steps of the clocks",
+            "clock-steps",
+            Expected::Harmless("sees steps of 1 ms", Answer::Says(is_coarse)),
         ),
-        Row::new(
-            "kept handles",
-            "keeps 500 handles and acknowledges",
-            || built("hostile_keep"),
-            Expected::Harmless("acknowledges; the host let go of them", Answer::Ack),
+        hostile(
+            "leaked handles",
+            "leaks 500 handles and acknowledges",
+            "leaked-timers",
+            Expected::Harmless("acknowledges; the host freed them", Answer::Ack),
         ),
-        Row::new(
-            "forged log",
+        hostile(
+            "forged log lines",
             "puts line ends, terminal commands and JSON into texts",
-            || built("hostile_forge"),
+            "forge",
             Expected::Harmless(
-                "answers; the texts are escaped",
+                "the log shows them escaped",
                 Answer::Says(|text| text.contains("FORGED")),
             ),
-        )
-        .logging(),
-        Row::new(
-            "header flood",
-            "a message with 20,000 headers of nearly one name",
-            || built("hostile_headers"),
+        ),
+        hostile(
+            "many headers",
+            "receives 20,000 headers with similar names",
+            "headers",
             Expected::Harmless("answers", Answer::Says(|text| text == "20000")),
         )
         .with(flood),
         Row::new(
-            "header flood to the host",
-            "gives the host's HTTP a request with 20,000 headers",
+            "many headers to the host",
+            "sends an HTTP request with 20,000 headers",
             || built("http"),
             Expected::Fault(FaultKind::ResultSize),
         )
@@ -56,22 +55,23 @@ pub(crate) fn rows() -> Vec<Row> {
         .with(outgoing_flood)
         .swapped(),
         Row::new(
-            "poisoned artefact",
-            "compiled code in the cache was changed, cut off and emptied",
-            || built("hostile_headers"),
-            Expected::Own("found out, compiled anew", Own::PoisonedCache),
-        ),
+            "changed cache",
+            "somebody changed, cut and emptied its compiled code on disk",
+            || built("hostile"),
+            Expected::Own("the host notices and compiles it again", Own::PoisonedCache),
+        )
+        .logging(),
     ]
 }
 
-/// Names that agree in all but their last bytes, as one takes them to make a weak hash collide.
+/// The names differ only in their last bytes, so a weak hash function would produce collisions.
 fn flood() -> Outgoing {
     let headers =
         (0..HEADERS).map(|n| (format!("x-aaaaaaaaaaaaaaaa-{n:05}"), HeaderValue::from("v")));
-    Outgoing { headers: headers.collect(), body: "count".into(), ..Outgoing::default() }
+    Outgoing { headers: headers.collect(), body: "headers".into(), ..Outgoing::default() }
 }
 
-/// The same, for the guest to send.
+/// The same headers, for the guest to send in an HTTP request.
 fn outgoing_flood() -> Outgoing {
     let headers = (0..HEADERS).map(|n| format!(r#"["x-aaaaaaaaaaaaaaaa-{n:05}","v"]"#));
     let headers = headers.collect::<Vec<_>>().join(",");
@@ -84,7 +84,7 @@ fn saw_nothing(found: &str) -> bool {
         && found.lines().all(|line| line.ends_with("=0") || line.ends_with("=denied"))
 }
 
-/// `monotonic=… wall=… claimed=…`, in nanoseconds. A wall clock that is set meanwhile steps by more.
+/// Parses `monotonic=… wall=… claimed=…`, in nanoseconds. An adjustment of the wall clock only makes a step larger.
 fn is_coarse(found: &str) -> bool {
     let numbers = found.split(' ').filter_map(|part| part.split_once('=')?.1.parse::<u64>().ok());
     let numbers: Vec<u64> = numbers.collect();

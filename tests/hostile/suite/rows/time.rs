@@ -1,10 +1,10 @@
-//! Those that take what there is: time, memory, handles, stacks, the log.
+//! Guests that use as much as they can get: time, memory, handles, stack and log.
 
 use std::time::Duration;
 
 use pumphouse_contract::FaultKind;
 
-use super::{built, handler};
+use super::{handler, hostile};
 use crate::row::{Answer, Expected, Row};
 
 const MIB: u64 = 1 << 20;
@@ -19,41 +19,24 @@ pub(crate) fn rows() -> Vec<Row> {
 fn endless() -> Vec<Row> {
     let deadline = || Expected::Fault(FaultKind::Deadline);
     vec![
-        Row::new("endless loop", "computes without end", || built("hostile_loop"), deadline())
+        hostile("endless loop", "computes forever", "loop", deadline()).short(),
+        hostile("endless host calls", "asks for the time forever", "host-calls", deadline())
             .short(),
-        Row::new(
-            "endless host calls",
-            "asks for the time without end",
-            || built("hostile_calls"),
-            deadline(),
-        )
-        .short(),
-        Row::new(
-            "endless filling",
-            "fills 32 MiB without end, each time at one go",
-            || handler("fill"),
-            deadline(),
-        )
-        .short(),
-        Row::new(
-            "processor time",
-            "computes beyond its limit of 100 ms",
-            || built("hostile_loop"),
+        Row::new("endless fill", "overwrites 32 MiB forever", || handler("fill"), deadline())
+            .short(),
+        hostile(
+            "CPU limit",
+            "computes for longer than its limit of 100 ms",
+            "loop",
             Expected::Fault(FaultKind::Cpu),
         )
         .limited(|limits| limits.cpu = Some(Duration::from_millis(100))),
-        Row::new("sleep", "sleeps for a minute", || built("hostile_sleep"), deadline()).short(),
-        Row::new("wait", "waits for a pollable", || built("hostile_poll"), deadline()).short(),
-        Row::new(
-            "late answer",
-            "acknowledges after its deadline",
-            || built("hostile_late"),
-            deadline(),
-        )
-        .short(),
+        hostile("sleep", "sleeps for a minute", "sleep", deadline()).short(),
+        hostile("timer", "waits for a timer that fires in a minute", "poll", deadline()).short(),
+        hostile("late answer", "acknowledges after its deadline", "late", deadline()).short(),
         Row::new(
             "endless start",
-            "a start function without end",
+            "has a start function that never ends",
             || handler("start-loop"),
             deadline(),
         )
@@ -61,15 +44,15 @@ fn endless() -> Vec<Row> {
         .swapped(),
         Row::new(
             "endless allocation",
-            "never says where the message goes",
+            "never returns memory for the message",
             || handler("realloc-loop"),
             deadline(),
         )
         .short()
         .swapped(),
         Row::new(
-            "endless tidying",
-            "acknowledges and tidies up without end",
+            "endless cleanup",
+            "acknowledges, then cleans up forever",
             || handler("post-loop"),
             deadline(),
         )
@@ -82,58 +65,44 @@ fn growing() -> Vec<Row> {
     let table = || Expected::Fault(FaultKind::Table);
     let stack = || Expected::Fault(FaultKind::Stack);
     vec![
+        hostile("memory bomb", "allocates until it gets no more", "memory", memory()),
         Row::new(
-            "memory bomb",
-            "takes all memory, and touches it",
-            || built("hostile_memory"),
-            memory(),
-        ),
-        Row::new(
-            "memory at the start",
-            "takes all memory in its start function",
+            "memory bomb at the start",
+            "does so in its start function",
             || handler("start-memory"),
             memory(),
         )
         .limited(|limits| limits.memory = 16 * MIB)
         .swapped(),
-        Row::new("table bomb", "grows a table without end", || handler("table"), table()),
-        Row::new(
-            "handle bomb",
-            "makes five million timers",
-            || built("hostile_pollables"),
-            table(),
-        ),
-        Row::new("deep recursion", "uses up the engine's stack", || handler("recursion"), stack()),
-        Row::new(
-            "shadow stack",
-            "uses up the stack in its own memory",
-            || built("hostile_recursion"),
-            stack(),
-        ),
+        Row::new("table bomb", "grows a table forever", || handler("table"), table()),
+        hostile("handle bomb", "creates five million timers", "timers", table()),
+        Row::new("recursion", "fills the engine's stack", || handler("recursion"), stack()),
+        hostile("recursion in memory", "fills the stack in its own memory", "recursion", stack()),
     ]
 }
 
 fn chatty() -> Vec<Row> {
-    let ack = |says| Expected::Harmless(says, Answer::Ack);
     vec![
-        Row::new(
+        hostile(
             "log flood",
-            "logs a million lines",
-            || built("hostile_flood"),
-            Expected::Fault(FaultKind::LogBudget),
-        )
-        .logging(),
-        Row::new(
+            "logs 100,000 lines",
+            "log",
+            Expected::Harmless(
+                "acknowledges; its tenant's log limit drops most lines",
+                Answer::Ack,
+            ),
+        ),
+        hostile(
             "print flood",
             "prints 160 MB",
-            || built("hostile_stdio_flood"),
-            ack("acknowledges; 4 KiB of it were kept"),
+            "print",
+            Expected::Harmless("acknowledges; the host kept 4 KiB", Answer::Ack),
         ),
-        Row::new(
-            "clocks and randomness",
+        hostile(
+            "many cheap calls",
             "asks for the time and for random bytes 300,000 times",
-            || built("hostile_clocks"),
-            Expected::Harmless("answers", Answer::Says(|_| true)),
+            "clocks",
+            Expected::Harmless("acknowledges", Answer::Ack),
         ),
     ]
 }

@@ -1,9 +1,9 @@
-//! What a project has, by language. What a handler is written against travels inside the binary, so that a project is
-//! built with that of the host which made it.
+//! The project templates by language. The SDKs are part of this program, so that a project matches the host that
+//! created it.
 
 use crate::args::Language;
 
-/// Files by path, with `{name}`, `{component}` and `{deploy}` to be put in.
+/// Files or commands with their texts, which may contain placeholders such as `{name}`.
 type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! template {
@@ -18,12 +18,11 @@ macro_rules! guests {
     };
 }
 
-/// What the component implements.
+/// The interfaces that the component implements and imports.
 const WIT: Files = &[
     ("wit/deps/handler/handler.wit", guests!("sdk/wit/handler.wit")),
     ("wit/deps/config/config.wit", guests!("sdk/wit/deps/config/config.wit")),
     ("wit/deps/logging/logging.wit", guests!("sdk/wit/deps/logging/logging.wit")),
-    ("wit/deps/secrets/secrets.wit", guests!("sdk/wit/deps/secrets/secrets.wit")),
     ("wit/world.wit", template!("world.wit.in")),
 ];
 
@@ -43,12 +42,10 @@ const RUST_SDK: Files = &[
     ("sdk/src/log.rs", guests!("sdk/src/log.rs")),
     ("sdk/src/config.rs", guests!("sdk/src/config.rs")),
     ("sdk/src/secrets.rs", guests!("sdk/src/secrets.rs")),
-    ("sdk/src/secrets.rs", guests!("sdk/src/secrets.rs")),
     ("sdk/src/wit.rs", guests!("sdk/src/wit.rs")),
     ("sdk/wit/handler.wit", guests!("sdk/wit/handler.wit")),
     ("sdk/wit/deps/config/config.wit", guests!("sdk/wit/deps/config/config.wit")),
     ("sdk/wit/deps/logging/logging.wit", guests!("sdk/wit/deps/logging/logging.wit")),
-    ("sdk/wit/deps/secrets/secrets.wit", guests!("sdk/wit/deps/secrets/secrets.wit")),
 ];
 
 const C: Files = &[
@@ -111,45 +108,44 @@ const PYTHON: Files = &[
 ];
 
 const RUST_STEPS: Files = &[
-    ("cargo test", "the handler's own test, natively"),
+    ("cargo test", "runs the tests"),
     ("rustup target add wasm32-wasip2", "once"),
-    ("cargo build --release --target wasm32-wasip2", "the component"),
+    ("cargo build --release --target wasm32-wasip2", "builds the component"),
 ];
 
 const C_STEPS: Files = &[
-    ("make test", "the handler's own test, natively"),
-    ("python3 -m venv .venv", "the compiler, once"),
+    ("make test", "runs the tests"),
+    ("python3 -m venv .venv", "installs the compiler, once"),
     (".venv/bin/pip install -r requirements.txt", ""),
-    ("make PYTHON=.venv/bin/python", "the component"),
+    ("make PYTHON=.venv/bin/python", "builds the component"),
 ];
 
 const GO_STEPS: Files = &[
-    ("go test ./...", "the handler's own test, natively"),
+    ("go test ./...", "runs the tests"),
     ("GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o build/module.wasm .", ""),
-    ("pumphouse wrap build/module.wasm --output {component}", "the component"),
+    ("pumphouse wrap build/module.wasm --output {component}", "builds the component"),
 ];
 
 const NPM_STEPS: Files = &[
-    ("npm ci --ignore-scripts", "the compiler, once"),
-    ("npm test", "the handler's own test, in Node"),
-    ("npm run build", "the component"),
+    ("npm ci --ignore-scripts", "installs the compiler, once"),
+    ("npm test", "runs the tests"),
+    ("npm run build", "builds the component"),
 ];
 
 const PYTHON_STEPS: Files = &[
-    ("python3 -m unittest", "the handler's own test, natively"),
-    ("python3 -m venv .venv", "the compiler, once"),
+    ("python3 -m unittest", "runs the tests"),
+    ("python3 -m venv .venv", "installs the compiler, once"),
     (".venv/bin/pip install -r requirements.txt", ""),
     (
         ".venv/bin/componentize-py -d wit -w project componentize app -o {component}",
-        "the component",
+        "builds the component",
     ),
 ];
 
-/// A kind of project.
 pub(super) struct Project {
     files: &'static [Files],
     steps: Files,
-    /// Where the component goes.
+    /// Where the build writes the component.
     component: &'static str,
 }
 
@@ -175,16 +171,16 @@ impl Project {
         }
     }
 
-    /// Every file of a project, by its path within it.
+    /// All files of the project, with their paths inside it.
     pub(super) fn files(&self, name: &str) -> Vec<(&'static str, String)> {
         let message = ("message.json", template!("message.json.in"));
         let files = self.files.iter().copied().flatten().chain([&message]);
         files.map(|(path, text)| (*path, self.fill(text, name))).collect()
     }
 
-    /// From the project's folder to a call of the component, each command with what it is for.
+    /// The commands to build and call the component, each with an explanation.
     pub(super) fn steps(&self, name: &str) -> Vec<(String, &'static str)> {
-        let invoke = ("pumphouse invoke {component} message.json", "one message");
+        let invoke = ("pumphouse invoke {component} message.json", "handles a test message");
         let steps = self.steps.iter().chain([&invoke]);
         steps.map(|(command, about)| (self.fill(command, name), *about)).collect()
     }
@@ -215,6 +211,12 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn the_documentation_shows_the_handler_in_python() {
+        let (_, function) = template!("python/handler.py.in").split_once("\n\n\n").unwrap();
+        assert!(include_str!("../../../../../docs/handlers.md").contains(function));
     }
 
     #[test]

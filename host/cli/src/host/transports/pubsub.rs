@@ -1,4 +1,4 @@
-//! Google Pub/Sub.
+//! Opens sources and destinations on Google Pub/Sub.
 
 use std::sync::Arc;
 
@@ -9,30 +9,21 @@ use pumphouse_config::{
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::Sink;
 use pumphouse_pubsub::{
-    Mode, NativeDeadLetter, ProvisionError, Pubsub, PubsubSettings, RetryPolicy, SinkSpec,
-    SourceSpec, capabilities,
+    Mode, NativeDeadLetter, Pubsub, PubsubSettings, SinkSpec, SourceSpec, capabilities,
 };
 
 use super::{OpenSource, WireError};
 
-impl From<ProvisionError> for WireError {
-    fn from(error: ProvisionError) -> Self {
-        Self { away: error.is_retryable(), text: error.to_string() }
-    }
-}
-
-/// What a configuration may ask of it, which is the same in both modes, ordered or not.
+/// The capabilities for checking the configuration. They are the same in both modes, with and without ordering.
 pub(super) fn facts() -> TransportFacts {
     TransportFacts::new("pubsub", &capabilities(Mode::Stream, false), true)
 }
 
 pub(super) async fn connect(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Pubsub>> {
     let Some(section) = &config.pubsub else { return Ok(None) };
-    let credentials = section.credentials.as_ref().map(|secret| secret.resolve()).transpose()?;
     let settings = PubsubSettings {
         project: section.project.clone(),
         endpoint: section.endpoint.clone(),
-        credentials,
         ..PubsubSettings::new(clock.clone())
     };
     Ok(Some(Pubsub::connect(settings).await?))
@@ -40,14 +31,6 @@ pub(super) async fn connect(config: &Config, clock: &Arc<dyn Clock>) -> Result<O
 
 fn connected(pubsub: Option<&Pubsub>) -> Result<&Pubsub, WireError> {
     pubsub.ok_or_else(|| WireError::fatal("pubsub is not connected"))
-}
-
-fn provision(provision: Provision) -> pumphouse_pubsub::Provision {
-    match provision {
-        Provision::Create => pumphouse_pubsub::Provision::Create,
-        Provision::Validate => pumphouse_pubsub::Provision::Validate,
-        Provision::Assume => pumphouse_pubsub::Provision::Assume,
-    }
 }
 
 fn mode(mode: PubsubMode) -> Mode {
@@ -61,27 +44,25 @@ fn native(native: &Native) -> Option<NativeDeadLetter> {
     Some(NativeDeadLetter {
         max_delivery_attempts: native.limit,
         dead_letter: native.dead_letter.as_ref()?.spelled().to_owned(),
-        publisher_member: native.publisher_member.clone(),
-        subscriber_member: native.subscriber_member.clone(),
+        publisher_member: None,
+        subscriber_member: None,
     })
 }
 
 fn spec(source: &PubsubSource, config: &Config, subscription: &Subscription) -> SourceSpec {
-    let how = provision(subscription.provision);
+    let how = config.provision_of(&subscription.source);
     let spec = SourceSpec::new(&source.subscription.spelled, how);
     let mode = mode(source.mode);
-    let linger = capabilities(mode, source.ordered).settle_linger;
-    let lease = config.lease_of(subscription, linger).map(|lease| lease.length());
+    let lease = config.lease_of(subscription).map(|lease| lease.length());
     SourceSpec {
         topic: source.topic.as_ref().map(|topic| topic.spelled.clone()),
         mode,
         ordered: source.ordered,
         lease: lease.unwrap_or(spec.lease),
         native: subscription.native.as_ref().and_then(native),
-        retry: source.retry.map(|retry| RetryPolicy { min: retry.min, max: retry.max }),
-        rejected: subscription.reads_copies,
+        rejected: subscription.reads_dead_letters,
         concurrency: subscription.concurrency as usize,
-        held: source.held as usize,
+        held: source.max_buffered as usize,
         ..spec
     }
 }
@@ -96,7 +77,7 @@ pub(super) async fn source(
     };
     let (pubsub, spec) = (connected(pubsub)?, spec(source, config, subscription));
     let source = pubsub.source(spec.clone()).await?;
-    if subscription.provision == Provision::Assume {
+    if config.provision_of(&subscription.source) == Provision::Assume {
         return Ok(OpenSource::unasked(source));
     }
     let facts = pubsub.facts(&spec).await?;
@@ -104,23 +85,20 @@ pub(super) async fn source(
     Ok(OpenSource { native_limit, retention, ..OpenSource::unasked(source) })
 }
 
-/// A destination; of a source its topic, for what is published to it from outside.
+/// Opens a destination. For a source, this is its topic, so that `pumphouse publish` can send to it.
 pub(super) async fn sink(
     pubsub: Option<&Pubsub>,
     place: &PubsubPlace,
     how: Provision,
 ) -> Result<Arc<dyn Sink>, WireError> {
     let spec = match place {
-        PubsubPlace::Target(target) => SinkSpec {
-            subscription: target.subscription.as_ref().map(|one| one.spelled.clone()),
-            ..SinkSpec::new(&target.topic.spelled, provision(how))
-        },
-        PubsubPlace::Source(PubsubSource { topic: Some(topic), .. }) => {
-            SinkSpec::new(&topic.spelled, provision(how))
+        PubsubPlace::Target(topic)
+        | PubsubPlace::Source(PubsubSource { topic: Some(topic), .. }) => {
+            SinkSpec::new(&topic.spelled, how)
         }
         PubsubPlace::Source(source) => {
             return Err(WireError::fatal(format_args!(
-                "the topic of subscription {} is not known: say it as source.pubsub.topic",
+                "the topic of subscription {} is unknown: set source.pubsub.topic",
                 source.subscription.spelled
             )));
         }

@@ -1,4 +1,4 @@
-//! Apache RocketMQ.
+//! Opens sources and destinations on Apache RocketMQ.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,38 +10,31 @@ use pumphouse_config::{
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::Sink;
 use pumphouse_rocketmq::{
-    Access, Kind, ProvisionError, Rocketmq, RocketmqSettings, SinkSpec, SourceSpec, Tls,
-    capabilities,
+    Access, Kind, Rocketmq, RocketmqSettings, SinkSpec, SourceSpec, Tls, capabilities,
 };
 
 use super::{OpenSource, WireError};
 
-impl From<ProvisionError> for WireError {
-    fn from(error: ProvisionError) -> Self {
-        Self { away: error.is_retryable(), text: error.to_string() }
-    }
-}
-
-/// The connection, with the section that it was made for.
+/// A connection with the configuration section that it was created for.
 pub(super) struct Client {
     section: pumphouse_config::Rocketmq,
     rocketmq: Rocketmq,
 }
 
 impl Client {
-    /// Ends its threads. Bounded by the transport.
+    /// Stops the client's threads. The transport limits how long this takes.
     pub(super) async fn close(&self) {
         self.rocketmq.close().await;
     }
 }
 
-/// What a configuration may ask of it, which is the same for both kinds.
+/// The capabilities for checking the configuration. They are the same for both kinds of topics.
 pub(super) fn facts() -> TransportFacts {
     TransportFacts::new("rocketmq", &capabilities(Kind::Normal), false)
 }
 
-/// The one from before where its section is the same: a client has threads and connections, and whoever reads on
-/// over a reload uses them.
+/// Reuses the previous client if its section is unchanged, because running subscriptions use its threads and
+/// connections.
 pub(super) async fn connect(
     config: &Config,
     clock: &Arc<dyn Clock>,
@@ -75,10 +68,14 @@ fn settings(
 
 fn tls(tls: &pumphouse_config::Tls) -> Result<Tls> {
     let path = |path: &Option<std::path::PathBuf>| path.as_deref().map(text).transpose();
-    Ok(Tls { trust: path(&tls.trust)?, certificate: path(&tls.certificate)?, key: path(&tls.key)? })
+    Ok(Tls {
+        trust: path(&tls.ca_file)?,
+        certificate: path(&tls.cert_file)?,
+        key: path(&tls.key_file)?,
+    })
 }
 
-/// The client takes paths as text.
+/// The client needs paths as text.
 fn text(path: &Path) -> Result<String> {
     let text = path.to_str().map(str::to_owned);
     text.with_context(|| format!("the path {} is not UTF-8", path.display()))
@@ -87,14 +84,6 @@ fn text(path: &Path) -> Result<String> {
 fn connected(client: Option<&Client>) -> Result<&Rocketmq, WireError> {
     let client = client.ok_or_else(|| WireError::fatal("rocketmq is not connected"))?;
     Ok(&client.rocketmq)
-}
-
-fn provision(provision: Provision) -> pumphouse_rocketmq::Provision {
-    match provision {
-        Provision::Create => pumphouse_rocketmq::Provision::Create,
-        Provision::Validate => pumphouse_rocketmq::Provision::Validate,
-        Provision::Assume => pumphouse_rocketmq::Provision::Assume,
-    }
 }
 
 fn kind(kind: TopicKind) -> Kind {
@@ -110,16 +99,14 @@ fn spec(
     config: &Config,
     subscription: &Subscription,
 ) -> SourceSpec {
-    let how = provision(subscription.provision);
+    let how = config.provision_of(&subscription.source);
     let spec = SourceSpec::new(&place.topic, &reader.group, how);
-    let linger = capabilities(kind(place.kind)).settle_linger;
-    let lease = config.lease_of(subscription, linger).map(|lease| lease.length());
+    let lease = config.lease_of(subscription).map(|lease| lease.length());
     SourceSpec {
         kind: kind(place.kind),
         tags: reader.tags.clone(),
-        queues: place.queues,
         lease: lease.unwrap_or(spec.lease),
-        rejected: subscription.reads_copies,
+        rejected: subscription.reads_dead_letters,
         ..spec
     }
 }
@@ -135,23 +122,19 @@ pub(super) async fn source(
     };
     let (rocketmq, spec) = (connected(client)?, spec(place, reader, config, subscription));
     let source = rocketmq.source(spec.clone()).await?;
-    if subscription.provision == Provision::Assume {
+    if config.provision_of(&subscription.source) == Provision::Assume {
         return Ok(OpenSource::unasked(source));
     }
     let facts = rocketmq.facts(&spec).await?;
     Ok(OpenSource { advisory_limit: facts.retry_limit, ..OpenSource::unasked(source) })
 }
 
-/// A destination; of a source its topic, for what is published to it from outside.
+/// Opens a destination. For a source, this is its topic, so that `pumphouse publish` can send to it.
 pub(super) async fn sink(
     client: Option<&Client>,
     place: &RocketmqPlace,
     how: Provision,
 ) -> Result<Arc<dyn Sink>, WireError> {
-    let spec = SinkSpec {
-        kind: kind(place.kind),
-        queues: place.queues,
-        ..SinkSpec::new(&place.topic, provision(how))
-    };
+    let spec = SinkSpec { kind: kind(place.kind), ..SinkSpec::new(&place.topic, how) };
     Ok(connected(client)?.sink(spec).await?)
 }

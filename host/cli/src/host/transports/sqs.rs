@@ -1,4 +1,4 @@
-//! Amazon SQS, and SNS to SQS.
+//! Opens sources and destinations on Amazon SQS, including queues that receive from SNS.
 
 use std::sync::Arc;
 
@@ -6,33 +6,15 @@ use anyhow::Result;
 use pumphouse_config::{Config, Place, Provision, SqsPlace, Subscription};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::Sink;
-use pumphouse_sqs::{
-    Envelope, NativeRedrive, ProvisionError, SinkSpec, SourceSpec, Sqs, SqsSettings,
-    StaticCredentials,
-};
+use pumphouse_sqs::{Envelope, NativeRedrive, SinkSpec, SourceSpec, Sqs, SqsSettings};
 
 use super::{OpenSource, WireError};
 
-impl From<ProvisionError> for WireError {
-    fn from(error: ProvisionError) -> Self {
-        Self { away: error.is_retryable(), text: error.to_string() }
-    }
-}
-
 pub(super) async fn connect(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Sqs>> {
     let Some(section) = &config.sqs else { return Ok(None) };
-    let credentials = match &section.credentials {
-        None => None,
-        Some(given) => Some(StaticCredentials {
-            access_key_id: given.access_key_id.resolve()?,
-            secret_access_key: given.secret_access_key.resolve()?,
-            session_token: given.session_token.as_ref().map(|token| token.resolve()).transpose()?,
-        }),
-    };
     let settings = SqsSettings {
         region: section.region.clone(),
         endpoint: section.endpoint.clone(),
-        credentials,
         ..SqsSettings::new(clock.clone())
     };
     Ok(Some(Sqs::connect(settings).await?))
@@ -42,15 +24,7 @@ fn connected(sqs: Option<&Sqs>) -> Result<&Sqs, WireError> {
     sqs.ok_or_else(|| WireError::fatal("sqs is not connected"))
 }
 
-fn provision(provision: Provision) -> pumphouse_sqs::Provision {
-    match provision {
-        Provision::Create => pumphouse_sqs::Provision::Create,
-        Provision::Validate => pumphouse_sqs::Provision::Validate,
-        Provision::Assume => pumphouse_sqs::Provision::Assume,
-    }
-}
-
-fn spec(place: &SqsPlace, subscription: &Subscription) -> SourceSpec {
+fn spec(place: &SqsPlace, config: &Config, subscription: &Subscription) -> SourceSpec {
     SourceSpec {
         topic: place.topic.as_ref().map(|topic| topic.spelled.clone()),
         envelope: match place.envelope {
@@ -64,22 +38,19 @@ fn spec(place: &SqsPlace, subscription: &Subscription) -> SourceSpec {
                 dead_letter: to.queue.spelled.clone(),
             })
         }),
-        rejected: subscription.reads_copies,
-        ..SourceSpec::new(&place.queue.spelled, provision(subscription.provision))
+        rejected: subscription.reads_dead_letters,
+        ..SourceSpec::new(&place.queue.spelled, config.provision_of(&subscription.source))
     }
 }
 
 pub(super) async fn source(
     sqs: Option<&Sqs>,
     place: &SqsPlace,
+    config: &Config,
     subscription: &Subscription,
 ) -> Result<OpenSource, WireError> {
-    let (sqs, spec) = (connected(sqs)?, spec(place, subscription));
-    let source = sqs.source(spec.clone()).await?;
-    if subscription.provision == Provision::Assume {
-        return Ok(OpenSource::unasked(source));
-    }
-    let facts = sqs.facts(&spec).await?;
+    let (sqs, spec) = (connected(sqs)?, spec(place, config, subscription));
+    let (source, facts) = sqs.source_with_facts(spec).await?;
     let (native_limit, retention) = (facts.native_limit, facts.retention);
     Ok(OpenSource { native_limit, retention, ..OpenSource::unasked(source) })
 }
@@ -89,5 +60,5 @@ pub(super) async fn sink(
     place: &SqsPlace,
     how: Provision,
 ) -> Result<Arc<dyn Sink>, WireError> {
-    Ok(connected(sqs)?.sink(SinkSpec::new(&place.queue.spelled, provision(how))).await?)
+    Ok(connected(sqs)?.sink(SinkSpec::new(&place.queue.spelled, how)).await?)
 }

@@ -1,4 +1,4 @@
-//! The calls that look at topics and subscriptions and make them.
+//! Calls that read and create topics and subscriptions.
 
 use std::future::Future;
 use std::time::Duration;
@@ -10,69 +10,57 @@ use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
 use google_cloud_pubsub::model::{Subscription, Topic};
 use tonic::Code;
 
-use crate::calls::{Fault, Kind, of_library};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, of_library};
 use crate::{ProvisionError, Pubsub};
 
-/// Pages that are looked through for a topic's first subscription. A page may be empty though more follow.
+/// The maximum number of pages to search for a topic's first subscription. Pages can be empty.
 const MOST_PAGES: usize = 100;
 
-/// Calls on behalf of one resource, which errors name.
+/// Calls for one resource, which every error names.
 pub(crate) struct Admin {
     topics: TopicAdmin,
     subscriptions: SubscriptionAdmin,
-    /// Of one call.
+    /// The timeout of one call.
     limit: Duration,
     resource: String,
 }
 
-/// What came of making something.
 pub(crate) enum Made<T> {
     New(T),
-    /// Someone else was quicker.
+    /// Someone else created it first.
     Already,
 }
 
 impl Admin {
     pub(crate) async fn new(pubsub: &Pubsub, resource: &str) -> Result<Self, ProvisionError> {
-        let error = |error: client_builder::Error| ProvisionError::Refused {
-            resource: resource.to_owned(),
-            call: "making a client",
-            text: error.to_string(),
-        };
-        // Whoever asks us to provision waits and asks again; the library would wait without an end.
-        let topics = TopicAdmin::builder()
-            .with_endpoint(&pubsub.endpoint)
-            .with_credentials(pubsub.credentials.clone())
-            .with_retry_policy(NeverRetry);
-        let subscriptions = SubscriptionAdmin::builder()
-            .with_endpoint(&pubsub.endpoint)
-            .with_credentials(pubsub.credentials.clone())
-            .with_retry_policy(NeverRetry);
-        Ok(Self {
-            topics: topics.build().await.map_err(error)?,
-            subscriptions: subscriptions.build().await.map_err(error)?,
-            limit: pubsub.timeouts.admin,
-            resource: resource.to_owned(),
-        })
+        let clients = pubsub.admin.get_or_try_init(|| clients(pubsub)).await;
+        let (topics, subscriptions) =
+            clients.cloned().map_err(|error| ProvisionError::Refused {
+                resource: resource.to_owned(),
+                call: "making a client",
+                text: error.to_string(),
+            })?;
+        let (limit, resource) = (pubsub.timeouts.admin, resource.to_owned());
+        Ok(Self { topics, subscriptions, limit, resource })
     }
 
-    /// The topic as it is; none where there is none.
+    /// `None` if the topic doesn't exist.
     pub(crate) async fn topic(&self, name: &str) -> Result<Option<Topic>, ProvisionError> {
         let call = self.topics.get_topic().set_topic(name).send();
         self.found("GetTopic", self.bounded(call).await)
     }
 
-    /// Makes a topic with nothing but its name.
     pub(crate) async fn create_topic(&self, name: &str) -> Result<Made<Topic>, ProvisionError> {
         let call = self.topics.create_topic().set_name(name).send();
         let made = self.made("CreateTopic", self.bounded(call).await)?;
         if matches!(made, Made::New(_)) {
-            tracing::info!(topic = name, "topic made");
+            tracing::info!(topic = name, "topic created");
         }
         Ok(made)
     }
 
-    /// Whether some subscription keeps what is published to a topic.
     pub(crate) async fn has_subscription(&self, topic: &str) -> Result<bool, ProvisionError> {
         let mut token = String::new();
         for _ in 0..MOST_PAGES {
@@ -90,7 +78,7 @@ impl Admin {
         Ok(false)
     }
 
-    /// The subscription as it is; none where there is none.
+    /// `None` if the subscription doesn't exist.
     pub(crate) async fn subscription(
         &self,
         name: &str,
@@ -99,7 +87,6 @@ impl Admin {
         self.found("GetSubscription", self.bounded(call).await)
     }
 
-    /// Makes a subscription.
     pub(crate) async fn create_subscription(
         &self,
         wanted: Subscription,
@@ -107,8 +94,8 @@ impl Admin {
         self.made(CREATE_SUBSCRIPTION, self.send_subscription(wanted).await)
     }
 
-    /// Makes a subscription that keeps messages for as long as the service lets it: 31 days, and 7 days where
-    /// that is too long for it, as for the emulator.
+    /// Creates a subscription with this retention. If the service rejects that, as the emulator does, it uses the
+    /// default of 7 days.
     pub(crate) async fn create_keeping(
         &self,
         wanted: Subscription,
@@ -116,7 +103,7 @@ impl Admin {
     ) -> Result<Made<Subscription>, ProvisionError> {
         let long = wanted.clone().set_message_retention_duration(wire(longest));
         let answer = match self.send_subscription(long).await {
-            Err(fault) if fault.kind == Kind::Sender && !is_already(&fault) => {
+            Err(fault) if fault.kind == ErrorKind::Refused && !is_already(&fault) => {
                 self.send_subscription(wanted).await
             }
             answer => answer,
@@ -128,7 +115,7 @@ impl Admin {
         let (name, topic) = (wanted.name.clone(), wanted.topic.clone());
         let call = self.subscriptions.create_subscription().with_request(wanted).send();
         let made = self.bounded(call).await?;
-        tracing::info!(subscription = name, topic, "subscription made");
+        tracing::info!(subscription = name, topic, "subscription created");
         Ok(made)
     }
 
@@ -146,7 +133,7 @@ impl Admin {
     ) -> Result<Option<T>, ProvisionError> {
         match answer {
             Ok(found) => Ok(Some(found)),
-            Err(fault) if fault.kind == Kind::Missing => Ok(None),
+            Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
             Err(fault) => Err(self.error(call, fault)),
         }
     }
@@ -164,8 +151,23 @@ impl Admin {
     }
 
     fn error(&self, call: &'static str, fault: Fault) -> ProvisionError {
-        ProvisionError::from_fault(&self.resource, call, fault)
+        ProvisionError::new(&self.resource, call, fault.kind, fault.text)
     }
+}
+
+/// Disables the library's unlimited retries, because callers retry.
+async fn clients(
+    pubsub: &Pubsub,
+) -> Result<(TopicAdmin, SubscriptionAdmin), client_builder::Error> {
+    let topics = TopicAdmin::builder()
+        .with_endpoint(&pubsub.endpoint)
+        .with_credentials(pubsub.credentials.clone())
+        .with_retry_policy(NeverRetry);
+    let subscriptions = SubscriptionAdmin::builder()
+        .with_endpoint(&pubsub.endpoint)
+        .with_credentials(pubsub.credentials.clone())
+        .with_retry_policy(NeverRetry);
+    Ok((topics.build().await?, subscriptions.build().await?))
 }
 
 const CREATE_SUBSCRIPTION: &str = "CreateSubscription";
@@ -174,14 +176,13 @@ fn is_already(fault: &Fault) -> bool {
     fault.status.as_ref().is_some_and(|status| status.code() == Code::AlreadyExists)
 }
 
-/// A duration as the API takes it.
 pub(crate) fn wire(duration: Duration) -> google_cloud_wkt::Duration {
     let seconds = i64::try_from(duration.as_secs()).unwrap_or(i64::MAX);
     let nanos = i32::try_from(duration.subsec_nanos()).unwrap_or(0);
     google_cloud_wkt::Duration::clamp(seconds, nanos)
 }
 
-/// A duration that the API gave; none where it says nothing or less than nothing.
+/// `None` if the duration is missing or negative.
 pub(crate) fn read(duration: Option<google_cloud_wkt::Duration>) -> Option<Duration> {
     duration.and_then(|it| Duration::try_from(it).ok())
 }

@@ -1,52 +1,47 @@
-//! What a specification asks for that can't be, found without a call.
+//! Finds errors in a specification without calling Pub/Sub.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::{NativeDeadLetter, Provision, Pubsub, RetryPolicy, SinkSpec, SourceSpec, name};
+use crate::{NativeDeadLetter, Provision, Pubsub, SinkSpec, SourceSpec, name};
 
-/// What Pub/Sub takes as `max_delivery_attempts`.
+/// The values that Pub/Sub accepts as `max_delivery_attempts`.
 const ATTEMPTS: RangeInclusive<u32> = 5..=100;
 
-/// What Pub/Sub takes as an acknowledgement deadline, in seconds.
+/// The acknowledgement deadlines that Pub/Sub accepts, in seconds.
 const ACK_DEADLINES: RangeInclusive<u64> = 10..=600;
 
-const LONGEST_BACKOFF: Duration = Duration::from_secs(600);
-
-/// How many characters the id of a resource has.
+/// The lengths that Pub/Sub accepts for ids.
 const ID_LENGTHS: RangeInclusive<usize> = 3..=255;
 
-/// A source whose names are full names.
+/// The full names of a source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) subscription: String,
     pub(crate) topic: Option<String>,
-    /// Where the service itself forwards to.
+    /// Pub/Sub's own dead-letter policy.
     pub(crate) policy: Option<Policy>,
 }
 
-/// A dead-letter policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Policy {
     /// The full name.
     pub(crate) topic: String,
-    /// M.
+    /// `max_delivery_attempts`.
     pub(crate) attempts: u32,
-    /// The full name of the subscription that keeps what is forwarded, where none does yet.
+    /// The full name of the subscription to create if the topic has none.
     pub(crate) kept_by: String,
 }
 
-/// A sink whose names are full names.
+/// The full names of a sink.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) topic: String,
     pub(crate) kept_by: String,
 }
 
-/// Reads a source.
-///
 /// # Errors
-/// Everything that can't be.
+/// Lists every problem.
 pub(crate) fn source(pubsub: &Pubsub, spec: &SourceSpec) -> Result<Plan, Vec<String>> {
     let subscription = pubsub.subscription(&spec.subscription);
     let topic = spec.topic.as_deref().map(|topic| pubsub.topic(topic));
@@ -60,7 +55,6 @@ pub(crate) fn source(pubsub: &Pubsub, spec: &SourceSpec) -> Result<Plan, Vec<Str
         plan.policy.as_ref().and_then(|policy| misnamed("topics", &policy.topic)),
         plan.policy.as_ref().and_then(|policy| circle(plan.topic.as_deref(), policy)),
         spec.native.as_ref().and_then(attempts),
-        spec.retry.as_ref().and_then(backoffs),
     ]
     .into_iter()
     .flatten()
@@ -69,10 +63,8 @@ pub(crate) fn source(pubsub: &Pubsub, spec: &SourceSpec) -> Result<Plan, Vec<Str
     if problems.is_empty() { Ok(plan) } else { Err(problems) }
 }
 
-/// Reads a sink.
-///
 /// # Errors
-/// Everything that can't be.
+/// Lists every problem.
 pub(crate) fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<Target, Vec<String>> {
     let topic = pubsub.topic(&spec.topic);
     let kept_by = spec.subscription.as_deref().unwrap_or(name::id(&topic));
@@ -88,7 +80,7 @@ fn policy(pubsub: &Pubsub, native: &NativeDeadLetter) -> Policy {
     Policy { topic, attempts: native.max_delivery_attempts, kept_by }
 }
 
-/// The acknowledgement deadline that gives a lease: whole seconds, rounded up, within what the service takes.
+/// Converts a lease to whole seconds, rounded up, within the limits of Pub/Sub.
 pub(crate) fn ack_deadline(lease: Duration) -> u64 {
     let whole = lease.as_secs().saturating_add(u64::from(lease.subsec_nanos() > 0));
     whole.clamp(*ACK_DEADLINES.start(), *ACK_DEADLINES.end())
@@ -122,13 +114,6 @@ fn attempts(native: &NativeDeadLetter) -> Option<String> {
     let attempts = native.max_delivery_attempts;
     (!ATTEMPTS.contains(&attempts))
         .then(|| format!("max_delivery_attempts {attempts} is not allowed: use 5 to 100"))
-}
-
-fn backoffs(retry: &RetryPolicy) -> Option<String> {
-    let RetryPolicy { min, max } = retry;
-    (min > max || *max > LONGEST_BACKOFF).then(|| {
-        format!("retry from {min:?} to {max:?} is not allowed: use 0 s to 600 s, and min up to max")
-    })
 }
 
 fn empty_members(native: &NativeDeadLetter) -> impl Iterator<Item = String> {

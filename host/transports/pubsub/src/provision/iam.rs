@@ -1,9 +1,8 @@
-//! What Pub/Sub itself must be allowed to do so that it can forward a message (C-16).
+//! Grants Pub/Sub the roles that it needs to forward messages to a dead-letter topic (C-16).
 //!
-//! Its service agent publishes to the dead-letter topic and acknowledges on the source subscription. Whoever
-//! starts a host is often not allowed to look at policies, and an emulator has none: then the role is someone
-//! else's to grant, and the subscription is made all the same. What is tolerated so is a status, of these calls
-//! alone, or a client or credentials that can't be made ([`NoClient`]); everything else fails the creation.
+//! Its service agent publishes to that topic and acknowledges messages of the source's subscription. Many hosts may
+//! not read or change policies, and emulators have none. Someone else must then grant the roles, and the host only
+//! warns. Any other error stops the start.
 
 use std::time::Duration;
 
@@ -15,7 +14,9 @@ use tonic::{Code, Status};
 use wire::iam_policy_client::IamPolicyClient;
 
 use super::check::Policy;
-use crate::calls::{Fault, Kind, bounded};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, bounded};
 use crate::{NativeDeadLetter, ProvisionError, Pubsub, client};
 
 const RESOURCE_MANAGER: &str = "https://cloudresourcemanager.googleapis.com";
@@ -24,25 +25,21 @@ const GET_PROJECT: &str = "GetProject";
 const GET_POLICY: &str = "GetIamPolicy";
 const SET_POLICY: &str = "SetIamPolicy";
 
-/// What an operator has to know of a role that was not granted.
-const CONSEQUENCE: &str = "native dead-lettering may be inactive";
-
-/// The version that shows every binding, also one with a condition: whoever writes a policy back must have seen
-/// all of it.
+/// Includes conditional bindings. Writing the policy back without them would delete them.
 const WHOLE_POLICY: i32 = 3;
 
-/// How often a policy is written that others write as well.
+/// How often to try to write a policy that others are changing too.
 const MOST_WRITES: u32 = 5;
 
-/// Before a policy is read again, doubled each time.
+/// The first pause between attempts. It doubles each time.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// There is no client to call with, or no credentials: no call was made, and there is no status.
+/// The client or its credentials could not be created, so there was no call and no status.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("there is no client: {0}")]
 struct NoClient(String);
 
-/// Why a helper ended before the role was granted.
+/// Why a role was not granted.
 #[derive(Debug)]
 struct Abandoned {
     call: &'static str,
@@ -56,24 +53,24 @@ enum Why {
     Failed(Fault),
 }
 
-/// One of the two helpers: a role, on a resource, for a member.
+/// Grants a role on a resource to a member.
 struct Helper<'a> {
     name: &'static str,
     role: &'static str,
     /// The full name.
     resource: &'a str,
-    /// As configured.
+    /// As configured. `None` for the project's service agent.
     member: Option<&'a str>,
-    /// The id of the subscription's project, whose service agent forwards.
+    /// The id of the subscription's project, whose service agent forwards messages.
     project: &'a str,
     pubsub: &'a Pubsub,
 }
 
-/// Lets Pub/Sub forward from a subscription to the dead-letter topic of its policy. A helper that is not allowed
-/// to is abandoned with a warning; the other runs on its own terms.
+/// Lets Pub/Sub forward messages from a subscription to its dead-letter topic. If the host may not grant a role, it
+/// logs a warning and continues.
 ///
 /// # Errors
-/// A call failed in a way that is not tolerated.
+/// A call failed for any other reason.
 pub(super) async fn grant(
     pubsub: &Pubsub,
     subscription: &str,
@@ -111,9 +108,8 @@ impl Helper<'_> {
             call = abandoned.call,
             resource = abandoned.resource,
             status,
-            consequence = CONSEQUENCE,
             error = abandoned.text(),
-            "a role was not granted; native dead-lettering may be inactive"
+            "role not granted: the dead-letter policy may not work"
         );
         Ok(())
     }
@@ -126,7 +122,7 @@ impl Helper<'_> {
         let mut pause = PAUSE;
         for _ in 1..MOST_WRITES {
             match self.bind(&member).await {
-                // Someone else wrote the policy since it was read.
+                // Someone else changed the policy since it was read.
                 Err(abandoned) if abandoned.code() == Some(Code::Aborted) => {}
                 done => return done,
             }
@@ -136,7 +132,7 @@ impl Helper<'_> {
         self.bind(&member).await
     }
 
-    /// Reads the policy, and writes it back where the role is not yet the member's.
+    /// Does nothing if the member already has the role.
     async fn bind(&self, member: &str) -> Result<(), Abandoned> {
         let mut policy = self.policy().await?;
         if add(&mut policy, self.role, member) {
@@ -170,7 +166,7 @@ impl Helper<'_> {
         answer.map(drop).map_err(failed)
     }
 
-    /// The account that Pub/Sub forwards with, named after the number of the subscription's project.
+    /// The account with which Pub/Sub forwards messages. Its name contains the project's number.
     async fn service_agent(&self) -> Result<String, Abandoned> {
         let name = format!("projects/{}", self.project);
         let failed = |fault| Abandoned::failed(GET_PROJECT, &name, fault);
@@ -185,7 +181,7 @@ impl Helper<'_> {
         Ok(format!("serviceAccount:service-{number}@gcp-sa-pubsub.iam.gserviceaccount.com"))
     }
 
-    /// An emulator has no Resource Manager, and Google's takes no call without credentials.
+    /// Emulators have no Resource Manager, and Google's requires credentials.
     fn resource_manager(&self, project: &str) -> Result<Channel, Abandoned> {
         let configured = self.pubsub.resource_manager.as_deref();
         if configured.is_none() && self.pubsub.endpoint.starts_with("http://") {
@@ -201,7 +197,7 @@ impl Helper<'_> {
             .map_err(|error| Abandoned::no_client(GET_PROJECT, project, error.to_string()))
     }
 
-    /// A request with what proves who we are. Where nothing does for good, there is no client.
+    /// Credentials that can't provide a token count as a missing client.
     async fn request<T>(
         &self,
         message: T,
@@ -209,7 +205,7 @@ impl Helper<'_> {
         (field, resource): (&str, &str),
     ) -> Result<tonic::Request<T>, Abandoned> {
         self.pubsub.request(message, (field, resource)).await.map_err(|fault| match fault.kind {
-            Kind::Denied if fault.status.is_none() => {
+            ErrorKind::Denied if fault.status.is_none() => {
                 Abandoned::no_client(call, resource, fault.text)
             }
             _ => Abandoned::failed(call, resource, fault),
@@ -226,7 +222,7 @@ impl Abandoned {
         Self { call, resource: resource.to_owned(), why: Why::NoClient(NoClient(text)) }
     }
 
-    /// What the service answered, where it did.
+    /// The status code, if the service answered.
     fn code(&self) -> Option<Code> {
         match &self.why {
             Why::NoClient(_) => None,
@@ -234,7 +230,7 @@ impl Abandoned {
         }
     }
 
-    /// The status that is tolerated; none where it is not.
+    /// The status, if the host may start without the role.
     fn tolerated(&self) -> Option<String> {
         match (&self.why, self.code()) {
             (Why::NoClient(_), _) => Some("no client".to_owned()),
@@ -260,13 +256,12 @@ impl From<Abandoned> for ProvisionError {
         let Abandoned { call, resource, why } = abandoned;
         match why {
             Why::NoClient(_) => Self::Denied { resource, call, text },
-            Why::Failed(fault) => Self::from_fault(&resource, call, fault),
+            Why::Failed(fault) => Self::new(&resource, call, fault.kind, fault.text),
         }
     }
 }
 
-/// Adds a member to a role, and says whether that changed anything. A binding with a condition may not hold, and
-/// is left alone.
+/// Returns whether the policy changed. Ignores conditional bindings, because their conditions may be false.
 fn add(policy: &mut wire::Policy, role: &str, member: &str) -> bool {
     let mut ours =
         policy.bindings.iter_mut().filter(|it| it.role == role && it.condition.is_none());
@@ -293,7 +288,7 @@ fn is_number(text: &str) -> bool {
 fn no_number(name: &str) -> Fault {
     let text =
         format!("the project is called {name:?}, which has no number: configure the members");
-    Fault { kind: Kind::Sender, text, status: None }
+    Fault { kind: ErrorKind::Refused, text, status: None }
 }
 
 #[cfg(test)]

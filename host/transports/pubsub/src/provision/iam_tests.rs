@@ -1,4 +1,4 @@
-//! What no broker of the tests can be brought to.
+//! Errors that the tests' brokers can't produce.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -22,7 +22,7 @@ impl Clock for TestClock {
     }
 }
 
-/// Answers each request for a token with a status.
+/// Answers every request for a token with this status.
 async fn tokens(status: &'static str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = format!("http://{}/token", listener.local_addr().expect("an address"));
@@ -37,7 +37,7 @@ async fn tokens(status: &'static str) -> String {
     address
 }
 
-/// A connection whose credentials ask there for a token. Nobody listens at its own address.
+/// A connection whose credentials request tokens from this URL. Nothing listens at its own URL.
 async fn connected(token_uri: &str) -> Pubsub {
     let credentials = serde_json::json!({
         "type": "authorized_user",
@@ -76,7 +76,6 @@ async fn granted(pubsub: &Pubsub, members: bool) -> Result<(), ProvisionError> {
     grant(pubsub, "projects/works/subscriptions/orders", &policy, &native(members)).await
 }
 
-/// C-16: credentials that never give a token are no client, whichever call would have been the first.
 #[tokio::test]
 async fn c_16_credentials_that_cannot_be_had_abandon_each_helper() {
     let pubsub = connected(&tokens("400 Bad Request").await).await;
@@ -107,6 +106,6 @@ fn c_16_the_tolerance_is_by_status_and_by_what_was_never_called() {
     assert!(Abandoned::no_client(GET_PROJECT, "r", "no token".into()).tolerated().is_some());
     let silent = Abandoned::failed(GET_PROJECT, "r", Fault::unavailable("no answer"));
     assert_eq!(silent.tolerated(), None, "no answer is no status");
-    let denied = Fault { kind: Kind::Denied, text: String::new(), status: None };
+    let denied = Fault { kind: ErrorKind::Denied, text: String::new(), status: None };
     assert_eq!(Abandoned::failed(GET_PROJECT, "r", denied).tolerated(), None);
 }

@@ -1,4 +1,4 @@
-//! Topics, subscriptions and their policies, before they are used.
+//! Creates and checks topics, subscriptions and their policies before they are used.
 
 mod admin;
 mod check;
@@ -13,21 +13,20 @@ use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, Subscriptio
 use admin::{Admin, Made};
 use check::Plan;
 
-/// How long a subscription keeps what nobody acknowledges, at most. Rejected messages are kept so long.
+/// Pub/Sub's maximum retention. Subscriptions for rejected messages get it.
 const LONGEST_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60);
 
-/// What a source needs to know of its subscription.
+/// What a source needs to know about its subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Channelled {
-    /// Whether deliveries are counted: there is a dead-letter policy (C-8).
+    /// Whether Pub/Sub counts deliveries, which requires a dead-letter policy (C-8).
     pub(crate) counts: bool,
-    /// The lease of a pull.
+    /// The lease of pulled messages.
     pub(crate) ack_deadline: Duration,
-    /// Whether a settlement is answered for each message.
+    /// Whether a settlement has a separate result for each message.
     pub(crate) exactly_once: bool,
 }
 
-/// Provisions a subscription.
 pub(crate) async fn source(
     pubsub: &Pubsub,
     spec: &SourceSpec,
@@ -40,7 +39,7 @@ pub(crate) async fn source(
     let found = admin.subscription(&plan.subscription).await?;
     let differs = |it: &Subscription| subscription::differences(it, &plan, spec);
     let mut differences = found.as_ref().map(differs).unwrap_or_default();
-    // Nothing is made for a subscription that has to be put right first.
+    // Create nothing for a subscription that has to be fixed first.
     let create = spec.provision == Provision::Create && differences.is_empty();
     differences.extend(topics(&admin, &plan, found.as_ref(), create).await?);
     let found = match (found, plan.topic.as_deref().filter(|_| create)) {
@@ -64,7 +63,7 @@ pub(crate) async fn source(
     Ok(Channelled::of(&found))
 }
 
-/// Sees to it that the topic that feeds a source, and the one that its policy forwards to, are there.
+/// Creates or checks the source's topic and its dead-letter topic.
 async fn topics(
     admin: &Admin,
     plan: &Plan,
@@ -72,7 +71,7 @@ async fn topics(
     create: bool,
 ) -> Result<Vec<String>, ProvisionError> {
     let mut differences = Vec::new();
-    // A subscription that says its topic's name has its topic: it would say so were it deleted.
+    // If the topic had been deleted, the subscription would report another name.
     let unfed = |topic: &&String| found.is_none_or(|found| found.topic != **topic);
     if let Some(topic) = plan.topic.as_ref().filter(unfed) {
         differences.extend(ensure_topic(admin, topic, create).await?);
@@ -84,7 +83,7 @@ async fn topics(
     Ok(differences)
 }
 
-/// Makes a subscription, and gives what is there then: another host may have made it meanwhile, in its own way.
+/// Another host may have created the subscription in the meantime, with other settings.
 async fn make(admin: &Admin, wanted: Subscription) -> Result<Option<Subscription>, ProvisionError> {
     let name = wanted.name.clone();
     match admin.create_subscription(wanted).await? {
@@ -93,7 +92,6 @@ async fn make(admin: &Admin, wanted: Subscription) -> Result<Option<Subscription
     }
 }
 
-/// Provisions a topic to publish to.
 pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), ProvisionError> {
     let target = check::sink(pubsub, spec).map_err(|it| invalid(&spec.topic, it))?;
     if spec.provision == Provision::Assume {
@@ -107,13 +105,12 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     }
 }
 
-/// Whether some subscription keeps what is published to a topic. One that is missing is an error.
+/// Whether the topic has a subscription. A missing topic is an error.
 pub(crate) async fn is_kept(pubsub: &Pubsub, topic: &str) -> Result<bool, ProvisionError> {
     let admin = Admin::new(pubsub, topic).await?;
     admin.has_subscription(topic).await
 }
 
-/// What the subscription itself says.
 pub(crate) async fn facts(
     pubsub: &Pubsub,
     subscription: &str,
@@ -125,7 +122,7 @@ pub(crate) async fn facts(
     Ok(subscription::facts(&found))
 }
 
-/// Sees to it that there is a topic, and says so where there is none.
+/// Returns the problem if the topic is missing and `create` is false.
 async fn ensure_topic(
     admin: &Admin,
     topic: &str,
@@ -135,24 +132,24 @@ async fn ensure_topic(
         return Ok(None);
     }
     if create {
-        // It is the same topic, whoever was quicker.
+        // It doesn't matter if another host creates it first.
         admin.create_topic(topic).await?;
         return Ok(None);
     }
     Ok(Some(missing("topic", topic)))
 }
 
-/// A topic whose messages must be kept: without a subscription, what is published there is lost.
+/// A topic that needs a subscription. Without one, published messages are lost.
 struct Kept<'a> {
-    /// What the topic is to whoever configured it.
+    /// What errors call the topic.
     what: &'static str,
     topic: &'a str,
-    /// The name of the subscription that is made where there is none.
+    /// The subscription to create if there is none.
     by: &'a str,
 }
 
 impl Kept<'_> {
-    /// Sees to it that the topic is there and keeps what is published, and says how it does not.
+    /// Returns why the topic is missing or loses messages.
     async fn ensure(&self, admin: &Admin, create: bool) -> Result<Option<String>, ProvisionError> {
         if create {
             ensure_topic(admin, self.topic, true).await?;
@@ -180,7 +177,7 @@ impl Kept<'_> {
         if let Made::New(_) = admin.create_keeping(wanted, LONGEST_RETENTION).await? {
             return Ok(None);
         }
-        // Another host made it meanwhile, or the name belongs to a subscription of another topic.
+        // Another host created it in the meantime, or the name belongs to another topic's subscription.
         let found = admin.subscription(self.by).await?;
         let other = found.filter(|found| found.topic != self.topic);
         Ok(other.map(|other| {

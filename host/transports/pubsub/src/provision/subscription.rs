@@ -1,23 +1,17 @@
-//! A subscription: as it is to be made, and how one that is there differs.
+//! The settings of new subscriptions, and how existing ones differ.
 
 use std::time::Duration;
 
-use google_cloud_pubsub::model::{
-    DeadLetterPolicy, ExpirationPolicy, RetryPolicy as WireRetryPolicy, Subscription,
-};
+use google_cloud_pubsub::model::{DeadLetterPolicy, ExpirationPolicy, Subscription};
 
-use super::admin::{read, wire};
+use super::admin::read;
 use super::check::{Plan, Policy, ack_deadline};
-use crate::{Mode, RetryPolicy, SourceSpec, SubscriptionFacts};
+use crate::{Mode, SourceSpec, SubscriptionFacts};
 
-/// What the service writes where a topic was deleted.
+/// The topic that Pub/Sub reports after the real one was deleted.
 const DELETED: &str = "_deleted-topic_";
 
-/// What the service does where a retry policy leaves a bound out.
-const SHORTEST_BACKOFF: Duration = Duration::from_secs(10);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(600);
-
-/// A subscription without demands of its own. It stays however long nobody reads it.
+/// A subscription with default settings that never expires.
 pub(crate) fn keeping(name: &str, topic: &str) -> Subscription {
     Subscription::new()
         .set_name(name)
@@ -25,7 +19,6 @@ pub(crate) fn keeping(name: &str, topic: &str) -> Subscription {
         .set_expiration_policy(ExpirationPolicy::new())
 }
 
-/// The subscription of a source, as it is to be made.
 pub(crate) fn wanted(plan: &Plan, topic: &str, spec: &SourceSpec) -> Subscription {
     let seconds = i32::try_from(ack_deadline(spec.lease)).unwrap_or(i32::MAX);
     let policy = plan.policy.as_ref().map(|policy| {
@@ -33,24 +26,19 @@ pub(crate) fn wanted(plan: &Plan, topic: &str, spec: &SourceSpec) -> Subscriptio
             .set_dead_letter_topic(&policy.topic)
             .set_max_delivery_attempts(i32::try_from(policy.attempts).unwrap_or(i32::MAX))
     });
-    let retry = spec.retry.map(|RetryPolicy { min, max }| {
-        WireRetryPolicy::new().set_minimum_backoff(wire(min)).set_maximum_backoff(wire(max))
-    });
     keeping(&plan.subscription, topic)
         .set_ack_deadline_seconds(seconds)
         .set_enable_message_ordering(spec.ordered)
         .set_or_clear_dead_letter_policy(policy)
-        .set_or_clear_retry_policy(retry)
 }
 
-/// How a subscription differs from what is wanted, each difference with what to do.
+/// Describes each difference and how to fix it.
 pub(crate) fn differences(found: &Subscription, plan: &Plan, spec: &SourceSpec) -> Vec<String> {
     [
         other_topic(found, plan.topic.as_deref()),
         other_order(found, spec.ordered),
         short_deadline(found, spec),
         plan.policy.as_ref().and_then(|policy| other_policy(found, policy)),
-        spec.retry.as_ref().and_then(|retry| other_retry(found, retry)),
         pushes(found),
         found
             .detached
@@ -72,7 +60,7 @@ fn other_topic(found: &Subscription, wanted: Option<&str>) -> Option<String> {
     ))
 }
 
-/// The service never changes a subscription's order.
+/// Pub/Sub can't change this setting of an existing subscription.
 fn other_order(found: &Subscription, wanted: bool) -> Option<String> {
     let is = found.enable_message_ordering;
     (is != wanted).then(|| {
@@ -84,7 +72,7 @@ fn other_order(found: &Subscription, wanted: bool) -> Option<String> {
     })
 }
 
-/// A stream sets its own deadline.
+/// Only for pulls: a stream sets its own deadline.
 fn short_deadline(found: &Subscription, spec: &SourceSpec) -> Option<String> {
     let (is, needed) = (deadline(found), ack_deadline(spec.lease));
     (spec.mode == Mode::Pull && is < needed).then(|| {
@@ -114,24 +102,8 @@ fn other_policy(found: &Subscription, wanted: &Policy) -> Option<String> {
     Some(format!("dead-letter policy: {parts}: correct native or the subscription's policy"))
 }
 
-fn other_retry(found: &Subscription, wanted: &RetryPolicy) -> Option<String> {
-    let RetryPolicy { min, max } = wanted;
-    let Some(policy) = &found.retry_policy else {
-        return Some(format!(
-            "it has no retry policy where the configuration says {min:?} to {max:?}: set it, or remove retry"
-        ));
-    };
-    let shortest = read(policy.minimum_backoff).unwrap_or(SHORTEST_BACKOFF);
-    let longest = read(policy.maximum_backoff).unwrap_or(LONGEST_BACKOFF);
-    ((shortest, longest) != (*min, *max)).then(|| {
-        format!(
-            "its retry policy is {shortest:?} to {longest:?} where the configuration says {min:?} to {max:?}: correct \
-             retry or the subscription's policy"
-        )
-    })
-}
-
-/// Where messages are sent elsewhere, nobody can pull them. The endpoint may hold a secret and is not named.
+/// Subscriptions that send messages elsewhere can't be pulled. The endpoint may contain a secret, so the text omits
+/// it.
 fn pushes(found: &Subscription) -> Option<String> {
     let push = found.push_config.as_ref().is_some_and(|push| !push.push_endpoint.is_empty());
     let to = match () {
@@ -146,7 +118,6 @@ fn pushes(found: &Subscription) -> Option<String> {
     ))
 }
 
-/// What a subscription says for the findings.
 pub(crate) fn facts(found: &Subscription) -> SubscriptionFacts {
     let policy = found.dead_letter_policy.as_ref();
     SubscriptionFacts {
@@ -159,7 +130,7 @@ pub(crate) fn facts(found: &Subscription) -> SubscriptionFacts {
     }
 }
 
-/// 0 stands for the service's own default.
+/// 0 means the service's default.
 fn deadline(found: &Subscription) -> u64 {
     match u64::try_from(found.ack_deadline_seconds) {
         Ok(0) | Err(_) => ack_deadline(Duration::ZERO),
@@ -167,7 +138,7 @@ fn deadline(found: &Subscription) -> u64 {
     }
 }
 
-/// 0 stands for the service's own default, which is 5.
+/// 0 means the service's default, which is 5.
 fn limit(policy: &DeadLetterPolicy) -> u32 {
     match u32::try_from(policy.max_delivery_attempts) {
         Ok(0) | Err(_) => 5,
@@ -194,7 +165,7 @@ mod tests {
         SourceSpec { lease: Duration::ZERO, ..SourceSpec::new("s", Provision::Validate) }
     }
 
-    /// What no emulator can be brought to.
+    /// Emulators can't create such subscriptions.
     #[test]
     fn what_cannot_be_pulled_is_named() {
         let found = || keeping("projects/p/subscriptions/s", "projects/p/topics/t");
@@ -220,9 +191,6 @@ mod tests {
         let found = Subscription::new().set_dead_letter_policy(policy);
         let facts = facts(&found);
         assert_eq!((facts.native_limit, facts.ack_deadline), (Some(5), Duration::from_secs(10)));
-        let found = found.set_retry_policy(WireRetryPolicy::new());
-        let retry = RetryPolicy { min: SHORTEST_BACKOFF, max: LONGEST_BACKOFF };
-        assert_eq!(other_retry(&found, &retry), None);
     }
 
     #[test]
@@ -233,7 +201,7 @@ mod tests {
         }
     }
 
-    /// A subscription that nobody reads for a month stays.
+    /// By default, subscriptions expire after a month without a reader.
     #[test]
     fn what_is_made_does_not_expire() {
         let spec = SourceSpec::new("s", Provision::Create);

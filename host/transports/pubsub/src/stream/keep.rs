@@ -1,4 +1,4 @@
-//! What is held: extended before its lease ends, and given back where it can't stay.
+//! Extends the leases of buffered messages, and releases messages that can't stay in the buffer.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -14,14 +14,13 @@ use super::lane::Pushed;
 use super::shelf::{Arrived, Due, Left, Lost, Returns, Tried};
 use crate::settle::{BATCH, seconds};
 
-/// How often leases are looked at.
+/// How often to check leases.
 const TICK: Duration = Duration::from_millis(500);
 
-/// The subscriptions whose surplus was warned of.
+/// The subscriptions for which a full buffer was logged.
 static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 impl Stream {
-    /// Takes what was pushed.
     pub(super) async fn pushed(&self, messages: Vec<ReceivedMessage>) {
         let now = self.now();
         let until = now.plus(self.lease);
@@ -35,7 +34,7 @@ impl Stream {
         drop(order);
     }
 
-    /// Says what came of a push, and gives back what can't stay.
+    /// Logs the result of a push, and releases what can't stay.
     async fn arrived(&self, arrived: Arrived) {
         if arrived.duplicates > 0 {
             let messages = arrived.duplicates;
@@ -44,7 +43,7 @@ impl Stream {
             tracing::debug!(
                 subscription = self.name(),
                 messages,
-                "delivered again while it is handled"
+                "message delivered again while it is handled"
             );
         }
         if arrived.surplus > 0 {
@@ -58,13 +57,12 @@ impl Stream {
         if warned.insert(self.name().to_owned()) {
             tracing::warn!(
                 subscription = self.name(),
-                "more messages are pushed than may be held; those beyond it are given back, which counts as a \
-                 delivery of each"
+                "buffer full: pushed messages are released, and the broker counts a delivery for each"
             );
         }
     }
 
-    /// Gives back, in order and in as few requests as can be.
+    /// Releases messages in order, with as few requests as possible.
     pub(super) async fn give_back(&self, back: Returns) {
         for (delay, ids) in back.0 {
             for piece in ids.chunks(BATCH) {
@@ -79,12 +77,12 @@ impl Stream {
             tracing::error!(
                 subscription = self.name(),
                 messages,
-                "held messages could not be given back; they come again when their leases end"
+                "buffered messages not released: they come back when their leases end"
             );
         }
     }
 
-    /// These will not be settled: what is held of their keys goes back.
+    /// Releases the buffered messages of keys whose current message won't be settled.
     pub(super) async fn give_up(&self, ack_ids: &[String], lost: Lost) {
         let order = self.returning.lock().await;
         for id in ack_ids {
@@ -94,7 +92,7 @@ impl Stream {
         drop(order);
     }
 
-    /// A message went back, or did not.
+    /// Updates the buffer after an attempt to release a message.
     pub(super) async fn went_back(&self, ack_id: &str, left: Left) {
         let order = self.returning.lock().await;
         let arrived = self.state().shelf.released(ack_id, left, self.now());
@@ -102,7 +100,7 @@ impl Stream {
         drop(order);
     }
 
-    /// Extends leases; says of each whether, and until when.
+    /// Returns whether each lease was extended, and their new end.
     pub(super) async fn extend(&self, ids: Vec<String>) -> (Tried, Mono) {
         let from = self.now();
         let until = from.plus(self.lease);
@@ -118,7 +116,7 @@ impl Stream {
         (tried, until)
     }
 
-    /// Looks after what is held, until it is dropped.
+    /// Runs until it is dropped.
     pub(super) async fn keep(&self) {
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -138,7 +136,6 @@ impl Stream {
         }
     }
 
-    /// Gives back all that is held.
     pub(super) async fn give_all_back(&self) {
         let order = self.returning.lock().await;
         let back = self.state().shelf.close(self.now());

@@ -1,4 +1,4 @@
-//! What belongs together: the messages of one ordering key, or one message where there is no order.
+//! The messages of one ordering key, or a single message that has no order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -6,24 +6,23 @@ use std::time::Duration;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use pumphouse_contract::Mono;
 
-/// How long a key is remembered whose head went back, beyond the delay that it went back with.
+/// How long to wait for released messages after their delay.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The most messages of a key that went back and are waited for.
+/// The maximum number of released messages per key to wait for.
 const REMEMBERED: usize = 10_000;
 
-/// How long a message stays away at least that came before others that it goes after.
+/// The minimum delay of a message that arrived before others that must precede it.
 const AFTER_OTHERS: Duration = Duration::from_secs(1);
 
-/// A message that was pushed.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Pushed {
     pub(crate) received: ReceivedMessage,
-    /// When it came.
+    /// When it arrived.
     pub(crate) at: Mono,
-    /// When its lease began, or was extended.
+    /// When its lease began or was last extended.
     pub(crate) from: Mono,
-    /// Until when it is ours.
+    /// When its lease ends.
     pub(crate) until: Mono,
 }
 
@@ -40,15 +39,15 @@ impl Pushed {
         &self.received.ack_id
     }
 
-    /// Whether less than `need` is left of its lease. Never twice within a quarter of it, so that a need that no
-    /// lease can meet makes no stream of calls.
+    /// Whether less than `need` remains of the lease. At least a quarter of the lease must have passed, because no
+    /// extension may be long enough for `need`.
     pub(crate) fn is_due(&self, now: Mono, need: Duration) -> bool {
         let quarter = self.until.since(self.from) / 4;
         self.until.since(now) < need && now.since(self.from) >= quarter
     }
 }
 
-/// What a pump has.
+/// The message that the pump is handling.
 #[derive(Debug)]
 pub(crate) struct Out {
     pub(crate) id: String,
@@ -56,12 +55,12 @@ pub(crate) struct Out {
     pub(crate) until: Mono,
 }
 
-/// A hole behind what is held: messages that went back, which come again before any other.
+/// Released messages, which must return before later ones can be delivered.
 #[derive(Debug)]
 pub(crate) struct Gap {
-    /// In their order.
+    /// Their ids, in order.
     gone: VecDeque<String>,
-    /// When the first may be here again.
+    /// When the first one can return.
     back: Mono,
 }
 
@@ -72,8 +71,8 @@ impl Gap {
         gap
     }
 
-    /// Whether this one is what comes next. As a rule that is the first that is still away. Where a later one is here
-    /// although the first may be, those before it will not come, since the service keeps their order: the policy
+    /// Whether this message is next. Usually that is the first missing one. If a later one arrives although the first
+    /// had time to return, those before it won't come, because the service keeps their order: the dead-letter policy
     /// forwarded them, or another host has them.
     fn arrives(&mut self, id: &str, now: Mono) -> bool {
         if self.is_over(now) {
@@ -94,8 +93,7 @@ impl Gap {
         now >= self.back.plus(PATIENCE)
     }
 
-    /// Takes note of others that went back, behind those that did before. Beyond the bound it is left to the service's
-    /// own order.
+    /// Adds messages that were released after the others. Beyond the limit, only the service keeps the order.
     pub(crate) fn also(&mut self, ids: impl IntoIterator<Item = String>) {
         for id in ids {
             if self.gone.len() < REMEMBERED && !self.gone.contains(&id) {
@@ -105,28 +103,28 @@ impl Gap {
     }
 }
 
-/// What is to become of a message that arrives.
+/// Where an arriving message belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// The newer delivery of one that is held, at this index.
+    /// It replaces the older delivery at this index.
     Instead(usize),
-    /// The newer delivery of the one that a pump has: before all others.
+    /// First, because it is a new delivery of the message that the pump is handling.
     Front,
-    /// Behind the others.
+    /// Last.
     Back,
-    /// Not before others that went back: it goes after them, after this delay.
+    /// It must be released with this delay, because earlier messages are still missing.
     Away(Duration),
 }
 
-/// A settlement on its way that takes what is held along.
+/// A release in progress, which includes the key's buffered messages.
 #[derive(Debug)]
 pub(crate) struct Leaving {
     pub(crate) delay: Duration,
-    /// What goes along.
+    /// The messages that are released too.
     pub(crate) followers: VecDeque<Pushed>,
-    /// What arrives meanwhile; judged when it is answered.
+    /// Messages that arrived in the meantime. They get a place when the release ends.
     pub(crate) meanwhile: VecDeque<Pushed>,
-    /// What there was no room for meanwhile.
+    /// Messages that arrived in the meantime and didn't fit into the buffer.
     pub(crate) refused: Vec<String>,
 }
 
@@ -136,27 +134,27 @@ pub(crate) struct Lane {
     pub(crate) out: Option<Out>,
     pub(crate) leaving: Option<Leaving>,
     pub(crate) gap: Option<Gap>,
-    /// Whether it stands in the row of those that have something to hand over.
+    /// Whether the lane is in the queue of those with a message to deliver.
     pub(crate) listed: bool,
 }
 
 impl Lane {
-    /// Whether its first may be handed over.
+    /// Whether the first message can be delivered.
     pub(crate) fn is_free(&self) -> bool {
         self.out.is_none() && self.leaving.is_none() && !self.queue.is_empty()
     }
 
-    /// Whether there is nothing of it here.
+    /// Whether there are no messages.
     pub(crate) fn is_idle(&self) -> bool {
         self.out.is_none() && self.leaving.is_none() && self.queue.is_empty()
     }
 
-    /// Whether nothing needs to be known of it any more.
+    /// Whether the lane can be forgotten.
     pub(crate) fn is_over(&self, now: Mono) -> bool {
         self.is_idle() && self.gap.as_ref().is_none_or(|gap| gap.is_over(now))
     }
 
-    /// Where a message belongs. Takes note of it where it can't stay.
+    /// Finds the place of an arriving message. If it can't stay, remembers it.
     pub(crate) fn place(&mut self, id: &str, now: Mono) -> Place {
         if self.out.as_ref().is_some_and(|out| out.id == id) {
             let first = self.queue.front().is_some_and(|first| first.id() == id);
@@ -176,7 +174,7 @@ impl Lane {
         Place::Away(gap.back.since(now).max(AFTER_OTHERS))
     }
 
-    /// These went back, before others that did already.
+    /// Remembers released messages, which precede those that were released earlier.
     pub(crate) fn leave(
         &mut self,
         first: String,
@@ -188,7 +186,7 @@ impl Lane {
         self.gap = Some(gap);
     }
 
-    /// Takes everything from this index on out of the queue; what comes next is one of them.
+    /// Removes the messages from this index on. They must return before later ones can be delivered.
     pub(crate) fn cut(&mut self, from: usize, back: Mono) -> Vec<Pushed> {
         let cut: Vec<Pushed> = self.queue.drain(from.min(self.queue.len())..).collect();
         if let Some(first) = cut.first() {

@@ -1,8 +1,10 @@
-//! `StreamingPull`: the service pushes, and what nobody has asked for yet is held.
+//! Receives messages with `StreamingPull`. The service pushes them, and a buffer keeps them until the pump asks for
+//! them.
 //!
-//! - [`lane`] and [`shelf`] know what is held, in which order it may go, and what goes back with what. They are pure.
-//! - [`session`] keeps the call open.
-//! - [`keep`] extends what is held and gives back what can't stay.
+//! - [`lane`] and [`shelf`] are the buffer. They decide which message is next, and which must be released together.
+//!   They make no calls.
+//! - [`session`] keeps the stream open.
+//! - [`keep`] extends the leases of buffered messages, and releases messages that can't stay.
 
 mod keep;
 mod lane;
@@ -16,9 +18,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Action, Ask, BoxFuture, Capabilities, Failure, ReceiveError, Settlement, Source, Unsettled,
+    Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, SettleFailure,
+    Settlement, Source,
 };
-use pumphouse_contract::{Delivery, Lease, Mono};
+use pumphouse_contract::{Delivery, Lease, Mono, Receipt};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -31,30 +34,29 @@ use crate::pull::in_order;
 use crate::settle::{BATCH, LONGEST_DELAY, Settler, ack_id};
 use crate::{Pubsub, SourceSpec, capabilities};
 
-/// The least that a stream's lease is longer than the one that is needed: how long a message may be held before it
-/// costs a call.
+/// How much longer a stream's lease is than handlers need, at least. Messages can stay in the buffer for that long
+/// without an extension.
 const SLACK: Duration = Duration::from_secs(30);
 
-/// What a lease may fall short by where Pub/Sub has no longer one.
+/// How much shorter a lease may be than handlers need, if Pub/Sub allows no longer one.
 const TOLERANCE: Duration = Duration::from_secs(2);
 
-/// A subscription that pushes.
 pub(crate) struct StreamSource {
     stream: Arc<Stream>,
     capabilities: Capabilities,
     started: AtomicBool,
 }
 
-/// How the call is doing.
+/// The state of the stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Link {
-    /// Being opened: nothing is known yet, or it ended as it does every half hour.
+    /// The stream is being opened for the first time, or after the service's regular disconnect.
     Opening,
-    /// The service has answered.
+    /// The service is available.
     Up,
-    /// It could not be opened.
+    /// The last attempt failed.
     Down(ReceiveError),
-    /// Drained.
+    /// The source was closed.
     Closed,
 }
 
@@ -63,22 +65,22 @@ struct State {
     link: Link,
 }
 
-/// What a source shares with its task.
+/// Shared by a source and its background task.
 struct Stream {
     settler: Settler,
-    /// For the service: which key was ours, after a reconnect.
+    /// Lets the service transfer the state of a lost stream to the next one.
     client: String,
-    /// The most messages that the service should have outstanding.
+    /// The maximum number of messages that the service should have outstanding.
     outstanding: usize,
-    /// The lease of what is pushed.
+    /// The lease of pushed messages.
     lease: Duration,
-    /// What is left of it when a held message is extended.
+    /// Buffered messages are extended when less than this remains of their leases.
     need: Duration,
     reading: Reading,
     state: Mutex<State>,
-    /// Something can be handed over, or the link changed.
+    /// Notified if a message can be delivered or the link changed.
     changed: Notify,
-    /// One request at a time gives back what can't stay, so that their order is the service's.
+    /// Allows one request at a time to release messages, to keep their order.
     returning: tokio::sync::Mutex<()>,
     stop: CancellationToken,
     stopped: CancellationToken,
@@ -99,7 +101,7 @@ impl StreamSource {
         }
     }
 
-    /// The task begins with the first receive, so that a source that is only made does not take messages.
+    /// Starts the stream with the first receive. A source that is only created must not take messages.
     fn start(&self) {
         if !self.started.swap(true, Ordering::Relaxed) {
             tokio::spawn(self.stream.clone().run());
@@ -107,7 +109,6 @@ impl StreamSource {
     }
 }
 
-/// What a look at the shelf found.
 enum Look {
     Found(Vec<Pushed>),
     Nothing { up: bool },
@@ -172,9 +173,13 @@ impl Stream {
         }
     }
 
-    /// What is there, or comes in time. Until the service has answered, silence says nothing: that is waited for
-    /// as long as a request may take.
-    async fn receive(&self, ask: Ask, wait: Duration) -> Result<Vec<Delivery>, ReceiveError> {
+    /// Returns buffered messages, or waits for some. Until the service has answered, an empty buffer may mean that it
+    /// is unavailable. This therefore waits for as long as a request may take.
+    async fn receive(
+        &self,
+        ask: ReceiveRequest,
+        wait: Duration,
+    ) -> Result<Vec<Delivery>, ReceiveError> {
         let quiet = Instant::now() + wait;
         let answered = Instant::now() + self.settler.pubsub.timeouts.poll_margin;
         loop {
@@ -194,7 +199,7 @@ impl Stream {
         }
     }
 
-    /// Makes deliveries. None of them has less of its lease left than is asked for.
+    /// Extends leases that are shorter than requested, before it creates the deliveries.
     async fn hand_over(&self, mut found: Vec<Pushed>, lease: Duration) -> Vec<Delivery> {
         let least = lease.min(self.lease.saturating_sub(TOLERANCE));
         let now = self.now();
@@ -218,9 +223,9 @@ impl Stream {
         found.into_iter().map(deliver).collect()
     }
 
-    /// Settles, with what goes back along. To be run in a task of its own: whoever asked may give up, and the order
-    /// of a key depends on what came of it.
-    async fn settle(self: Arc<Self>, batch: Vec<Settlement>) -> Vec<Result<(), Unsettled>> {
+    /// Settles messages, and also releases the buffered messages that follow a released one. Needs a separate task:
+    /// the caller may give up, but the order of a key depends on the result.
+    async fn settle(self: Arc<Self>, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         let (mut whole, mut spans) = (Vec::new(), Vec::new());
         for settlement in batch {
             let followers = self.followers(&settlement);
@@ -229,7 +234,7 @@ impl Stream {
             whole.extend(followers);
         }
         let mut answers = Vec::with_capacity(whole.len());
-        // One request after another: they are in order.
+        // Send one request after the other, to keep the order.
         for piece in whole.chunks(BATCH) {
             answers.extend(self.settler.settle(piece.to_vec()).await);
         }
@@ -247,7 +252,7 @@ impl Stream {
         heads
     }
 
-    /// What goes back with a message that does.
+    /// The buffered messages that must be released together with this one.
     fn followers(&self, settlement: &Settlement) -> Vec<Settlement> {
         let Action::Release(delay) = settlement.action else { return Vec::new() };
         let ids = self.state().shelf.releasing(&ack_id(&settlement.receipt), delay);
@@ -255,26 +260,27 @@ impl Stream {
         ids.into_iter().map(|id| Settlement { receipt: id.into(), action }).collect()
     }
 
-    /// What came of a settlement.
-    async fn settled(&self, settlement: &Settlement, failure: Option<Failure>) {
+    async fn settled(&self, settlement: &Settlement, failure: Option<SettleFailure>) {
         let id = ack_id(&settlement.receipt);
         match (settlement.action, failure) {
             (Action::Ack, None) => self.state().shelf.acknowledged(&id, self.now()),
-            (Action::Ack, Some(Failure::Retry)) => {}
-            (Action::Ack, Some(Failure::Gone)) => self.give_up(&[id], Lost::Free).await,
-            (Action::Ack, Some(Failure::Refused)) => self.give_up(&[id], Lost::Leased).await,
-            (Action::Release(_), Some(Failure::Retry)) => self.went_back(&id, Left::Still).await,
-            (Action::Release(_), None | Some(Failure::Gone | Failure::Refused)) => {
+            (Action::Ack, Some(SettleFailure::Retry)) => {}
+            (Action::Ack, Some(SettleFailure::Gone)) => self.give_up(&[id], Lost::Free).await,
+            (Action::Ack, Some(SettleFailure::Refused)) => self.give_up(&[id], Lost::Leased).await,
+            (Action::Release(_), Some(SettleFailure::Retry)) => {
+                self.went_back(&id, Left::Still).await
+            }
+            (Action::Release(_), None | Some(SettleFailure::Gone | SettleFailure::Refused)) => {
                 self.went_back(&id, Left::Gone).await;
             }
         }
     }
 }
 
-/// Where the task of a settlement was ended with the runtime.
-fn unknown(settlement: Settlement) -> Result<(), Unsettled> {
+/// The runtime shut down before the settlement ended.
+fn unknown(settlement: Settlement) -> Result<(), SettleError> {
     let text = "the host ends".to_owned();
-    Err(Unsettled { settlement, failure: Failure::Retry, text })
+    Err(SettleError { settlement, failure: SettleFailure::Retry, text })
 }
 
 impl Source for StreamSource {
@@ -282,14 +288,14 @@ impl Source for StreamSource {
         &self.capabilities
     }
 
-    fn receive(&self, ask: Ask) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         self.start();
-        let wait = ask.wait.min(self.capabilities.longest_wait);
+        let wait = ask.wait.min(self.capabilities.max_wait);
         Box::pin(self.stream.receive(ask, wait))
     }
 
-    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), Unsettled>>> {
-        // The emulator puts what is released without a delay behind all others of its key.
+    fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        // The emulator would put a message that is released without a delay behind all others of its key.
         let ordered = self.capabilities.ordering == pumphouse_contract::ports::Ordering::Key;
         let batch: Vec<_> = if ordered { batch.into_iter().map(in_order).collect() } else { batch };
         Box::pin(async move {
@@ -298,7 +304,20 @@ impl Source for StreamSource {
         })
     }
 
-    /// Nothing is handed over any more: what is held goes back at once.
+    fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        Box::pin(async move {
+            let id = ack_id(&receipt);
+            let (tried, _) = self.stream.extend(vec![id.clone()]).await;
+            if tried.get(&id) == Some(&true) {
+                return Ok(());
+            }
+            let settlement = Settlement { receipt, action: Action::Release(lease) };
+            let text = "the lease could not be extended".to_owned();
+            Err(SettleError { settlement, failure: SettleFailure::Retry, text })
+        })
+    }
+
+    /// Stops delivering, and releases buffered messages immediately.
     fn interrupt(&self) {
         self.stream.set(Link::Closed);
         self.stream.stop.cancel();
@@ -312,7 +331,7 @@ impl Source for StreamSource {
         self.stream.duplicates.load(Ordering::Relaxed)
     }
 
-    /// Ends when what was held is given back.
+    /// Returns when all buffered messages are released.
     fn close(&self) -> BoxFuture<'_, ()> {
         self.interrupt();
         Box::pin(async {

@@ -1,33 +1,33 @@
-//! The call: opened, kept open, and opened again.
+//! Opens the stream, and opens it again when it ends.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::StreamingPullRequest;
-use pumphouse_contract::{Backoff, Count, Jitter, Roll};
+use pumphouse_contract::{Backoff, Count, Jitter, JitterSample};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, interval_at, sleep};
 use tonic::Status;
 
 use super::{Link, Stream};
-use crate::calls::{Fault, Kind};
-use crate::pull::receive_error;
+use pumphouse_transport::ErrorKind;
 
-/// The service ends a stream on which nothing was said for 90 s.
+use crate::calls::Fault;
+
+/// The service ends a stream after 90 s without a request.
 const SAY_SOMETHING: Duration = Duration::from_secs(30);
 
-/// A stream is answered with its first message. Where that does not come soon, another call tells whether the
-/// service is there.
+/// The service answers a new stream only with its first message. If none arrives within this time, a separate call
+/// checks whether the service is available.
 const FIRST: Duration = Duration::from_millis(200);
 
-/// A stream that lasted so long was a good one.
+/// A stream that lasted this long resets the backoff.
 const STEADY: Duration = Duration::from_secs(10);
 
-/// How long a stream that is stopped may take to its end. What was on its way is given back then; of a stream that is
-/// merely dropped it would stay leased.
+/// How long a stopped stream may take to end. Messages that still arrive are released. If the stream were dropped,
+/// they would stay leased.
 const LAST: Duration = Duration::from_millis(500);
 
-/// Waits between attempts.
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
     max: Duration::from_secs(10),
@@ -35,7 +35,7 @@ const BACKOFF: Backoff = Backoff {
 };
 
 impl Stream {
-    /// Keeps the stream open until it is stopped; gives back then what it holds.
+    /// Keeps the stream open until it is stopped, and then releases all buffered messages.
     pub(super) async fn run(self: Arc<Self>) {
         let overdue = async {
             self.stop.cancelled().await;
@@ -50,14 +50,14 @@ impl Stream {
         self.stopped.cancel();
     }
 
-    /// Whatever ends it but a stop, it is opened again: what is wrong may be put right. An end of one that was open is the
-    /// service's habit and no news; it is when it can't be opened anew, or ends again soon.
+    /// Reopens the stream after every error, because someone may fix the cause. The service regularly ends streams,
+    /// so that isn't reported as an error unless the next one can't be opened or ends soon.
     async fn stay_open(&self) {
         let mut failures = 0;
         loop {
             let began = Instant::now();
             let fault = self.session().await;
-            tracing::debug!(subscription = self.name(), problem = fault.text, "the stream ended");
+            tracing::debug!(subscription = self.name(), problem = fault.text, "stream ended");
             if self.stop.is_cancelled() {
                 return;
             }
@@ -67,7 +67,7 @@ impl Stream {
             let was_up = self.state().link == Link::Up;
             self.set(match was_up && failures == 0 && is_passing(&fault) {
                 true => Link::Opening,
-                false => Link::Down(receive_error(self.name(), fault)),
+                false => Link::Down(fault.kind.receive_error(self.name(), fault.text)),
             });
             tokio::select! {
                 () = sleep(backoff(failures)) => {}
@@ -77,7 +77,7 @@ impl Stream {
         }
     }
 
-    /// Opens the stream and reads it to its end; says why it ended.
+    /// Reads the stream to its end, and returns why it ended.
     async fn session(&self) -> Fault {
         match self.opened().await {
             Ok(fault) | Err(fault) => fault,
@@ -91,9 +91,9 @@ impl Stream {
         });
         let pubsub = &self.settler.pubsub;
         let request = pubsub.request(requests, ("subscription", self.name())).await?;
-        // There is room for one.
+        // The channel has room for one request.
         let _ = say.try_send(self.first());
-        // Without it the service knows that we are done, and ends the stream.
+        // Dropping the sender tells the service to end the stream.
         let mut say = Some(say);
         let mut client = pubsub.polls();
         let mut call = std::pin::pin!(client.streaming_pull(request));
@@ -115,7 +115,7 @@ impl Stream {
         };
         self.set(Link::Up);
         loop {
-            // Both can be dropped: a message that was not read to its end is read on.
+            // Dropping these futures is safe: the next call continues to read a message that was incomplete.
             tokio::select! {
                 biased;
                 () = self.stop.cancelled(), if say.is_some() => say = None,
@@ -133,7 +133,7 @@ impl Stream {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: i32::try_from(self.lease.as_secs()).unwrap_or(i32::MAX),
             client_id: self.client.clone(),
-            // Not trusted: the emulator takes no notice of it.
+            // The buffer has its own limit, because the emulator ignores this one.
             max_outstanding_messages: i64::try_from(self.outstanding).unwrap_or(i64::MAX),
             ..StreamingPullRequest::default()
         }
@@ -145,19 +145,16 @@ impl Stream {
     }
 }
 
-/// Whether an end is one of those that a stream has without anything being wrong.
+/// Whether a working stream can end like this.
 fn is_passing(fault: &Fault) -> bool {
-    match fault.kind {
-        Kind::Unavailable | Kind::Throttled => true,
-        Kind::Missing | Kind::Denied | Kind::Sender => false,
-    }
+    matches!(fault.kind, ErrorKind::Unavailable | ErrorKind::Throttled)
 }
 
 async fn tick(interval: &mut Interval) {
     interval.tick().await;
 }
 
-/// Where the one before was not sent yet, that one will do.
+/// If the previous request hasn't been sent yet, it is enough.
 fn say_something(say: Option<&mpsc::Sender<StreamingPullRequest>>) {
     if let Some(say) = say {
         let _ = say.try_send(StreamingPullRequest::default());
@@ -165,6 +162,6 @@ fn say_something(say: Option<&mpsc::Sender<StreamingPullRequest>>) {
 }
 
 fn backoff(failures: u32) -> Duration {
-    // Half of it is certain, so that an unlucky roll does not hammer a service that is down.
-    BACKOFF.after(Count(failures), Roll::new(0.5 + rand::random::<f64>() / 2.0))
+    // At least half of the delay, so that a service that is down isn't overloaded.
+    BACKOFF.after(Count(failures), JitterSample::new(0.5 + rand::random::<f64>() / 2.0))
 }

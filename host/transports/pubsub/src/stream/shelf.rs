@@ -1,7 +1,7 @@
-//! What was pushed and is not settled: what may be handed over, what goes back with what, what must be extended.
+//! The messages that were pushed and aren't settled: which can be delivered, which must be released together, and
+//! which leases must be extended.
 //!
-//! Nothing here waits or calls. Where messages go back, the answer says which and with what delay; whoever calls
-//! sends that, in the order given.
+//! This module makes no calls. It returns the messages that must be released, and callers release them in that order.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -10,16 +10,16 @@ use pumphouse_contract::Mono;
 
 use super::lane::{Gap, Lane, Leaving, Out, Place, Pushed};
 
-/// The delay of what there is no room for. At once, it would be pushed again at once.
+/// The delay of messages that the buffer has no room for. Without it, the service would push them again immediately.
 pub(crate) const SURPLUS_AFTER: Duration = Duration::from_secs(10);
 
-/// The longest that a message is held.
+/// The maximum time that a message stays in the buffer.
 pub(crate) const LONGEST_HELD: Duration = Duration::from_secs(3600);
 
-/// The most keys of which no more is known than that something of them went back.
+/// How many idle keys to remember because some of their messages were released.
 const REMEMBERED: usize = 10_000;
 
-/// What goes back: ids of acknowledgement in the order of publication, by delay.
+/// Messages to release: ack ids in the order of publication, grouped by delay.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Returns(pub(crate) Vec<(Duration, Vec<String>)>);
 
@@ -32,53 +32,53 @@ impl Returns {
     }
 }
 
-/// What came of a push.
+/// The result of a push.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Arrived {
-    /// What can't stay.
+    /// Messages that must be released.
     pub(crate) back: Returns,
-    /// How many of them for want of room.
+    /// How many of them didn't fit into the buffer.
     pub(crate) surplus: usize,
-    /// How many are being handled already.
+    /// How many messages were redelivered while they are being handled.
     pub(crate) duplicates: usize,
 }
 
-/// What time has brought.
+/// What has to be done at a certain time.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Due {
-    /// Held messages whose lease ends soon.
+    /// Buffered messages whose leases end soon.
     pub(crate) extend: Vec<String>,
-    /// Held messages that were held for too long, or whose order is lost.
+    /// Buffered messages that waited for too long, or that lost an earlier message of their key.
     pub(crate) back: Returns,
-    /// How many messages' leases ended, held or handed over.
+    /// How many leases ended, of buffered and of delivered messages.
     pub(crate) lapsed: usize,
 }
 
-/// Ids of acknowledgement, and whether their leases were extended.
+/// Whether a lease was extended, by ack id.
 pub(crate) type Tried = HashMap<String, bool>;
 
-/// One ordering key, or one message.
+/// An ordering key, or the id of a message that has no order.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Name {
     Key(String),
     Alone(String),
 }
 
-/// How a settlement ended that took followers along.
+/// The result of releasing a message and the buffered ones of its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Left {
-    /// It went back, or is no longer ours.
+    /// The message was released, or can't be settled any more.
     Gone,
-    /// It may be tried again.
+    /// The release can be retried.
     Still,
 }
 
-/// Why a message will not be settled.
+/// Why a message won't be settled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lost {
-    /// Its lease is over: the service may send it again.
+    /// Its lease has ended, so the service may deliver it again.
     Free,
-    /// It could not be settled. The service keeps it until its lease ends.
+    /// A call for it failed. The service won't deliver it again before its lease ends.
     Leased,
 }
 
@@ -89,9 +89,9 @@ pub(crate) struct Shelf {
     closed: bool,
     held: usize,
     lanes: HashMap<Name, Lane>,
-    /// The lanes that have something to hand over, in the order in which they came to.
+    /// The lanes with a message to deliver, in the order in which they became ready.
     row: VecDeque<Name>,
-    /// What is handed over, by id of acknowledgement.
+    /// Delivered messages, by ack id.
     out: HashMap<String, Name>,
 }
 
@@ -108,7 +108,7 @@ impl Shelf {
         }
     }
 
-    /// How many are held: pushed, and not handed over.
+    /// The number of buffered messages.
     pub(crate) fn held(&self) -> usize {
         self.held
     }
@@ -120,7 +120,7 @@ impl Shelf {
         }
     }
 
-    /// Takes what was pushed, in its order.
+    /// The messages must be in the order in which they arrived.
     pub(crate) fn push(&mut self, messages: Vec<Pushed>, now: Mono) -> Arrived {
         let mut arrived = Arrived::default();
         for pushed in messages {
@@ -142,11 +142,11 @@ impl Shelf {
         self.settle_in(lane, pushed, now, arrived);
     }
 
-    /// While the group of a message is on its way back nothing can be said of it.
+    /// While a key's messages are being released, new ones have to wait, because their place depends on the result.
     fn admit_meanwhile(&mut self, lane: &mut Lane, pushed: Pushed, arrived: &mut Arrived) {
         let full = self.held >= self.bound;
         let Some(leaving) = &mut lane.leaving else { return };
-        // Nothing may overtake one that was refused.
+        // No message may overtake one that was refused.
         if full || !leaving.refused.is_empty() {
             leaving.refused.push(pushed.id().to_owned());
             arrived.surplus += 1;
@@ -186,9 +186,9 @@ impl Shelf {
         }
     }
 
-    /// Puts a lane back where it was, into the row where it has something to hand over.
+    /// Puts a lane back, and queues it if it has a message to deliver.
     fn keep(&mut self, name: Name, mut lane: Lane, now: Mono) {
-        // The service keeps their order too; a key more or less that is only remembered does no harm.
+        // Idle keys can be forgotten, because the service keeps their order too.
         let many = self.lanes.len() >= self.bound.saturating_add(REMEMBERED);
         if lane.is_over(now) || (many && lane.is_idle()) {
             return;
@@ -200,7 +200,7 @@ impl Shelf {
         self.lanes.insert(name, lane);
     }
 
-    /// Hands over up to so many, one of each key.
+    /// Returns up to `max` messages to deliver, at most one per key.
     pub(crate) fn take(&mut self, max: usize, now: Mono) -> Vec<Pushed> {
         let mut taken = Vec::new();
         for _ in 0..self.row.len() {
@@ -213,7 +213,7 @@ impl Shelf {
             if !lane.is_free() {
                 continue;
             }
-            // One whose lease is over stays for `due` to find.
+            // `due` handles messages whose leases have ended.
             let Some(pushed) = lane.queue.pop_front_if(|first| first.until > now) else { continue };
             self.held -= 1;
             let ack_id = pushed.ack_id().to_owned();
@@ -228,8 +228,7 @@ impl Shelf {
         taken
     }
 
-    /// What was asked to be extended at `from`: those that were now last until `until`, and the others are not asked
-    /// for again at once.
+    /// Records the results of extensions that were requested at `from`. Failed ones aren't retried immediately.
     pub(crate) fn extended(&mut self, tried: &Tried, from: Mono, until: Mono) {
         for lane in self.lanes.values_mut() {
             for held in lane.queue.iter_mut() {
@@ -247,14 +246,14 @@ impl Shelf {
         }
     }
 
-    /// A message was acknowledged: the next of its key may go.
+    /// Makes the next message of the key available.
     pub(crate) fn acknowledged(&mut self, ack_id: &str, now: Mono) {
         let Some((name, mut lane)) = self.handed_over(ack_id) else { return };
         lane.out = None;
         self.keep(name, lane, now);
     }
 
-    /// A message will not be settled: what is held of its key goes back, for as long as the message itself may take.
+    /// Returns the buffered messages of the key for release. They come back no earlier than the message itself.
     pub(crate) fn lost(&mut self, ack_id: &str, lost: Lost, now: Mono) -> Returns {
         let mut back = Returns::default();
         let Some((name, mut lane)) = self.handed_over(ack_id) else { return back };
@@ -266,7 +265,7 @@ impl Shelf {
     fn lose(&mut self, lane: &mut Lane, lost: Lost, now: Mono, back: &mut Returns) {
         let Some(out) = lane.out.take() else { return };
         self.out.remove(&out.ack_id);
-        // Pushed again already: it is the next.
+        // The message was already pushed again, and is next.
         if lane.queue.front().is_some_and(|first| first.id() == out.id) {
             return;
         }
@@ -284,8 +283,8 @@ impl Shelf {
         }
     }
 
-    /// A message is to go back: what is held of its key goes with it, in this order, in the same request.
-    /// [`Shelf::released`] is told the end.
+    /// Begins to release a message. Returns the buffered messages of its key, which must be released in the same
+    /// request and in this order. [`Shelf::released`] must follow.
     pub(crate) fn releasing(&mut self, ack_id: &str, delay: Duration) -> Vec<String> {
         let lane = self.out.get(ack_id).and_then(|name| self.lanes.get_mut(name));
         let Some(lane) = lane.filter(|lane| lane.leaving.is_none()) else { return Vec::new() };
@@ -296,7 +295,7 @@ impl Shelf {
         ids
     }
 
-    /// The end of what [`Shelf::releasing`] began. What arrived meanwhile is judged now.
+    /// Ends what [`Shelf::releasing`] began, and finds a place for the messages that arrived in the meantime.
     pub(crate) fn released(&mut self, ack_id: &str, left: Left, now: Mono) -> Arrived {
         let mut arrived = Arrived::default();
         let Some(name) = self.out.get(ack_id).cloned() else { return arrived };
@@ -336,7 +335,7 @@ impl Shelf {
         }
     }
 
-    /// What time has brought. A held message is extended when less than `need` is left of its lease.
+    /// Returns what has to be done now. Buffered messages are extended when less than `need` remains of their leases.
     pub(crate) fn due(&mut self, now: Mono, need: Duration) -> Due {
         let mut due = Due::default();
         for (name, mut lane) in std::mem::take(&mut self.lanes) {
@@ -366,7 +365,7 @@ impl Shelf {
         due.extend.extend(ends_soon.map(|held| held.ack_id().to_owned()));
     }
 
-    /// Gives back all that is held, in order, and takes nothing any more.
+    /// Returns all buffered messages for release, in order. Later messages are returned immediately.
     pub(crate) fn close(&mut self, now: Mono) -> Returns {
         self.closed = true;
         self.row.clear();

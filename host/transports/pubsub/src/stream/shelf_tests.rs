@@ -15,7 +15,7 @@ fn at(seconds: u64) -> Mono {
     Mono(S(seconds))
 }
 
-/// `id` with its delivery, `a1`; of one key where that is not empty.
+/// `a1` is the first delivery of the message `a`. An empty key means no order.
 fn pushed(key: &str, ack_id: &str, now: u64) -> Pushed {
     let message = PubsubMessage {
         message_id: ack_id.split_at(1).0.to_owned(),
@@ -81,12 +81,12 @@ fn a_newer_delivery_takes_the_place_of_one_that_is_held() {
 #[test]
 fn what_arrives_while_the_group_is_on_its_way_is_judged_when_that_is_answered() {
     let cases: [(Left, &[&str], Returns, &[&str]); 4] = [
-        // The head is here again before its release was answered.
+        // The released message returns before the release is confirmed.
         (Left::Gone, &["a2", "b2"], Returns::default(), &["a2"]),
-        // One that was sent before the service had read the release goes behind the head.
+        // The service sent this one before it received the release, so it must come after the released ones.
         (Left::Gone, &["c1"], back(7, &["c1"]), &[]),
         (Left::Gone, &["c1", "a2", "b2", "c2"], back(7, &["c1"]), &["a2"]),
-        // The release is to be tried again: all wait.
+        // The release must be retried, so all wait.
         (Left::Still, &["a2", "b2", "c1"], Returns::default(), &[]),
     ];
     for (left, meanwhile, goes, next) in cases {
@@ -116,7 +116,7 @@ fn a_release_that_is_tried_again_takes_what_is_held_by_then() {
     assert_eq!(shelf.held(), 0);
 }
 
-/// Where the head was forwarded by the policy, its followers come without it.
+/// The dead-letter policy may have forwarded the first message.
 #[test]
 fn a_head_that_never_comes_again_holds_nobody_up() {
     let mut shelf = ordered();
@@ -128,7 +128,7 @@ fn a_head_that_never_comes_again_holds_nobody_up() {
     assert_eq!(take(&mut shelf, 0), ["b2"]);
 }
 
-/// S-6: a later message is not handed over between the returns of two that went back together.
+/// S-6: a new message can't go between two that were released together.
 #[test]
 fn all_that_went_back_are_waited_for() {
     let mut shelf = ordered();
@@ -156,7 +156,7 @@ fn a_message_behind_a_lost_head_goes_back_and_the_head_is_next() {
     assert_eq!(take(&mut shelf, 2), ["a2"]);
 }
 
-/// A head that could not be settled is the service's until its lease ends; nothing may come before it.
+/// The message could not be settled, so the service keeps it until its lease ends.
 #[test]
 fn behind_a_head_that_is_still_leased_nothing_comes_before_it() {
     let mut shelf = ordered();
@@ -207,7 +207,7 @@ fn a_need_that_no_lease_meets_makes_no_stream_of_extensions() {
     push(&mut shelf, "k", &["a1"], 0);
     assert_eq!(shelf.due(at(9), S(99)).extend, Vec::<String>::new());
     assert_eq!(shelf.due(at(10), S(99)).extend, ["a1"]);
-    // One that fails is not asked for again at once.
+    // A failed extension isn't retried immediately.
     shelf.extended(&Tried::from([("a1".to_owned(), false)]), at(10), at(50));
     assert_eq!(shelf.due(at(17), S(99)).extend, Vec::<String>::new());
     assert_eq!(shelf.due(at(18), S(99)).extend, ["a1"]);
@@ -221,7 +221,7 @@ fn past_the_bound_the_rest_of_a_key_goes_back_behind_what_is_held() {
     assert_eq!(take(&mut shelf, 0), ["a1"]);
     shelf.acknowledged("a1", at(0));
     assert_eq!(take(&mut shelf, 0), ["b1"]);
-    // There is room again, but c comes first.
+    // There is room again, but `c` must come first.
     assert_eq!(push(&mut shelf, "k", &["e1"], 4), back(6, &["e1"]));
     shelf.acknowledged("b1", at(4));
     push(&mut shelf, "k", &["c2", "d2", "e2"], 10);
@@ -239,9 +239,9 @@ fn a_closed_shelf_gives_back_and_keeps_nothing() {
     assert_eq!(shelf.releasing("a1", S(0)), Vec::<String>::new());
 }
 
-/// One key of a service that sends again, behind a message that goes back, all that it sent after it.
+/// A service with one key. If it sends a message again, it also resends all later ones.
 struct Service {
-    /// Of each message: how often it was sent, and whether it waits, until when, or is done.
+    /// How often each message was sent, and its state.
     messages: Vec<(u64, At)>,
 }
 
@@ -333,7 +333,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 0..60)
 }
 
-/// A pump with one handler for the key, a shelf and a service.
+/// A pump that handles one message of the key at a time, the buffer and the service.
 struct World {
     shelf: Shelf,
     service: Service,
@@ -368,7 +368,7 @@ impl World {
     fn acknowledge(&mut self) {
         let Some(ack_id) = self.handled.take() else { return };
         let Some(number) = self.service.number(&ack_id) else {
-            // The service says that the lease is lost.
+            // The service reports that the lease has ended.
             let back = self.shelf.lost(&ack_id, Lost::Free, at(self.now));
             return self.service.all_back(back, self.now);
         };
@@ -422,7 +422,7 @@ impl World {
 }
 
 proptest! {
-    /// S-6, and the bound: whatever happens, no message of a key overtakes another, and none is lost.
+    /// S-6.
     #[test]
     fn no_message_of_a_key_overtakes_another_and_none_is_lost(
         steps in steps(),

@@ -1,4 +1,4 @@
-//! The emulator, connections, and what other programs do to a topic.
+//! The emulator, connections and calls of other programs.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1 as api;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::publisher_client::PublisherClient;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
-use pumphouse_contract::ports::{Action, Ask, Settlement, Sink, Source, Unsettled};
+use pumphouse_contract::ports::{Action, ReceiveRequest, SettleError, Settlement, Sink, Source};
 use pumphouse_contract::{Count, Delivery, Outgoing};
 use pumphouse_pubsub::{
     Mode, NativeDeadLetter, Provision, Pubsub, PubsubSettings, SinkSpec, SourceSpec,
@@ -20,13 +20,13 @@ use tonic::transport::Channel;
 
 pub(crate) const PROJECT: &str = "works";
 
-/// How long a message that is there may take to come.
+/// How long to wait for a message that should arrive.
 pub(crate) const SOON: Duration = Duration::from_secs(10);
 
 /// The shortest lease that a subscription can have.
 pub(crate) const SHORT: Duration = Duration::from_secs(10);
 
-/// The endpoint of the one emulator of this test binary.
+/// Starts one emulator per test binary.
 pub(crate) async fn emulator() -> String {
     static SERVER: OnceCell<PubsubEmulator> = OnceCell::const_new();
     let start = || async { PubsubEmulator::start().await.expect("the emulator starts") };
@@ -37,7 +37,7 @@ pub(crate) fn settings(endpoint: &str) -> PubsubSettings {
     let mut settings = PubsubSettings::new(Arc::new(SystemClock::new()));
     settings.project = Some(PROJECT.into());
     settings.endpoint = Some(endpoint.to_owned());
-    // The emulator shares a small machine with everything else that is tested.
+    // The emulator may be slow while other tests run.
     settings.timeouts.admin = Duration::from_secs(30);
     settings
 }
@@ -46,7 +46,7 @@ pub(crate) async fn connect(endpoint: &str) -> Pubsub {
     Pubsub::connect(settings(endpoint)).await.expect("a connection")
 }
 
-/// A subscription that is pulled, of a topic of the same name.
+/// A subscription for pulls, whose topic has the same name.
 pub(crate) fn spec(name: &str) -> SourceSpec {
     SourceSpec {
         topic: Some(name.into()),
@@ -56,7 +56,7 @@ pub(crate) fn spec(name: &str) -> SourceSpec {
     }
 }
 
-/// With a dead-letter policy that is never reached, so that deliveries are counted.
+/// Adds a dead-letter policy, so that deliveries are counted. Its limit is never reached.
 pub(crate) fn counted(name: &str) -> SourceSpec {
     let native = NativeDeadLetter {
         max_delivery_attempts: 100,
@@ -79,11 +79,11 @@ pub(crate) fn outgoing(body: &str) -> Outgoing {
     Outgoing { body: body.as_bytes().to_vec().into(), ..Outgoing::default() }
 }
 
-pub(crate) fn ask(max: usize, wait: Duration) -> Ask {
-    Ask { max, wait, lease: SHORT }
+pub(crate) fn ask(max: usize, wait: Duration) -> ReceiveRequest {
+    ReceiveRequest { max, wait, lease: SHORT }
 }
 
-/// The next message, which must come soon. A wait may end early, with nothing.
+/// Expects a message soon. A wait may end early without one.
 pub(crate) async fn one(source: &dyn Source) -> Delivery {
     let until = Instant::now() + 2 * SOON;
     while Instant::now() < until {
@@ -94,7 +94,7 @@ pub(crate) async fn one(source: &dyn Source) -> Delivery {
     panic!("no message came");
 }
 
-/// Whether nothing comes within a second.
+/// Whether no message arrives within a second.
 pub(crate) async fn is_empty(source: &dyn Source) -> bool {
     source.receive(ask(1, Duration::from_secs(1))).await.expect("a receive").is_empty()
 }
@@ -103,7 +103,7 @@ pub(crate) async fn settle(
     source: &dyn Source,
     delivery: &Delivery,
     action: Action,
-) -> Result<(), Unsettled> {
+) -> Result<(), SettleError> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
     source.settle(vec![settlement]).await.pop().expect("an answer")
 }
@@ -117,7 +117,7 @@ pub(crate) async fn release(source: &dyn Source, delivery: &Delivery, after: Dur
 }
 
 pub(crate) fn count(delivery: &Delivery) -> Count {
-    delivery.counted.count()
+    delivery.broker_count.count()
 }
 
 pub(crate) fn topic(id: &str) -> String {
@@ -128,7 +128,7 @@ pub(crate) fn subscription(id: &str) -> String {
     format!("projects/{PROJECT}/subscriptions/{id}")
 }
 
-/// Another program, which knows nothing of us.
+/// Calls Pub/Sub without this crate, as another program would.
 pub(crate) struct Foreign {
     pub(crate) publisher: PublisherClient<Channel>,
     subscriber: SubscriberClient<Channel>,

@@ -1,4 +1,4 @@
-//! Receiving by pulls, settling and publishing: against the emulator, and through a proxy where something fails.
+//! Pulling, settling and publishing, against the emulator and with a proxy that simulates failures.
 
 #![allow(
     clippy::expect_used,

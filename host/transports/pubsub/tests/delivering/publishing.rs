@@ -2,10 +2,10 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1 as api;
-use pumphouse_contract::copy::{is_routed_copy, stamped_count};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, publish_copy};
 use pumphouse_contract::ports::{Depth, PublishError};
 use pumphouse_contract::{
-    Count, Delivery, Outgoing, Provenance, Reason, Timestamp, Why, rejected_copy,
+    Count, Delivery, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, rejected_copy,
 };
 use pumphouse_pubsub::{Provision, Pubsub, SinkSpec, SourceSpec};
 use pumphouse_test_brokers::grpc::{GrpcProxy, code};
@@ -15,23 +15,23 @@ use crate::common::{
     settings, sink, spec, topic, unique,
 };
 
-/// The copy that the host makes of a delivery for its rejection destination.
+/// The copy that the host publishes for a rejected delivery.
 fn rejected(delivery: &Delivery, why: &str) -> Outgoing {
-    let from = Provenance {
+    let from = RejectionOrigin {
         source: "orders",
         rejected_by: "orders/acme/orders@abc",
         now: Timestamp(1_796_007_014_123),
     };
-    let why = Why::Handler(why.into());
+    let why = RejectionCause::Handler(why.into());
     rejected_copy(&delivery.message, count(delivery), Reason::Unacceptable, &why, from)
 }
 
-/// Read as a rejection destination.
+/// A subscription that contains rejected copies.
 fn copies(name: &str) -> SourceSpec {
     SourceSpec { rejected: true, ..spec(name) }
 }
 
-/// C-11: the most attributes that an original can have.
+/// C-11: the original has as many attributes as Pub/Sub allows.
 #[tokio::test]
 async fn c_11_a_message_of_a_hundred_attributes_is_rejected_whole() {
     let endpoint = emulator().await;
@@ -53,11 +53,11 @@ async fn c_11_a_message_of_a_hundred_attributes_is_rejected_whole() {
         sink.publish(rejected(&original, "no good")).await.expect("published");
         ack(source.as_ref(), &original).await;
         let copy = one(copies.as_ref()).await;
-        assert!(is_routed_copy(&copy.message.headers));
+        assert!(is_rejected_copy(&copy.message.headers));
         for (name, value) in original.message.headers.iter() {
             assert_eq!(copy.message.headers.get(name), Some(value), "{count}: {name}");
         }
-        // The eight names of the metadata, and nothing else.
+        // Only the eight metadata headers are new.
         assert_eq!(copy.message.headers.len(), count + 8);
         assert_eq!(copy.message.body, original.message.body);
         assert_eq!(copy.message.ordering_key.as_deref(), Some("a key"));
@@ -65,7 +65,25 @@ async fn c_11_a_message_of_a_hundred_attributes_is_rejected_whole() {
     }
 }
 
-/// C-7: the stamped count, never the destination's own counter.
+/// C-11: otherwise the handler would be called until Pub/Sub deletes the message.
+#[tokio::test]
+async fn c_11_the_largest_message_can_be_rejected() {
+    let endpoint = emulator().await;
+    let (pubsub, name, dead) = (connect(&endpoint).await, unique("large"), unique("large-dead"));
+    let source = open(&pubsub, spec(&name)).await;
+    let (sink, copies) = (sink(&pubsub, &dead).await, open(&pubsub, copies(&dead)).await);
+    let data = vec![7; 10_000_000];
+    let message = api::PubsubMessage { data: data.into(), ..api::PubsubMessage::default() };
+    Foreign::connect(&endpoint).await.publish(&name, message).await;
+    let original = one(source.as_ref()).await;
+    publish_copy(sink.as_ref(), rejected(&original, "no good")).await.expect("published");
+    ack(source.as_ref(), &original).await;
+    let copy = one(copies.as_ref()).await;
+    assert!(copy.message.body == original.message.body && copy.message.headers.is_empty());
+    ack(copies.as_ref(), &copy).await;
+}
+
+/// C-7: the copy's count isn't the delivery count of the dead-letter subscription.
 #[tokio::test]
 async fn c_7_a_copy_keeps_its_count_however_often_it_is_read() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("kept"));
@@ -79,7 +97,7 @@ async fn c_7_a_copy_keeps_its_count_however_often_it_is_read() {
     ack(source.as_ref(), &original).await;
     for _ in 0..2 {
         let copy = one(copies.as_ref()).await;
-        assert_eq!(stamped_count(&copy.message.headers), Count(2));
+        assert_eq!(count_in_copy(&copy.message.headers), Count(2));
         release(copies.as_ref(), &copy, Duration::ZERO).await;
     }
 }
@@ -106,7 +124,7 @@ async fn c_11_metadata_are_readable_by_other_programs() {
         ("originalTopic", "orders"),
         ("originalMessageType", ""),
         ("rejectionReason", "Unacceptable"),
-        ("rejectionMessage", "\0 ü"),
+        ("rejectionMessage", "\u{fffd} ü"),
         ("rejectionTimestamp", "2026-11-30T02:50:14.123Z"),
         ("originalMessageId", id.as_str()),
         ("rejectedBy", "orders/acme/orders@abc"),
@@ -121,7 +139,7 @@ async fn is_missing(pubsub: &Pubsub, name: &str) -> bool {
     found.is_err_and(|error| !error.is_retryable())
 }
 
-/// C-13: a publish never makes its destination. A key is not blocked by what failed before.
+/// C-13. An earlier error must not block the ordering key.
 #[tokio::test]
 async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
     let endpoint = emulator().await;
@@ -135,7 +153,7 @@ async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
     }
     assert!(is_missing(&pubsub, &name).await);
     assert_eq!(assumed.depth().await, Ok(Depth::default()));
-    // A topic that was just made keeps nothing until it has a subscription.
+    // A new topic loses messages until it has a subscription.
     let mut foreign = Foreign::connect(&endpoint).await;
     let made = api::Topic { name: topic(&name), ..api::Topic::default() };
     foreign.publisher.create_topic(made).await.expect("made");
@@ -144,18 +162,18 @@ async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
         matches!(&error, PublishError::Missing(_, why) if why.contains("subscription")),
         "{error}"
     );
-    // Once it has one, the same sink works.
+    // The same sink works as soon as there is a subscription.
     let source = open(&pubsub, spec(&name)).await;
     assumed.publish(keyed()).await.expect("published");
     ack(source.as_ref(), &one(source.as_ref()).await).await;
-    // And says so again once it is gone.
+    // If the topic is deleted, the error comes back.
     let gone = api::DeleteTopicRequest { topic: topic(&name) };
     foreign.publisher.delete_topic(gone).await.expect("deleted");
     let error = assumed.publish(keyed()).await.expect_err("no topic");
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 }
 
-/// C-9: what the service says decides what is told, and nothing is tried twice.
+/// C-9: the error depends on the service's response.
 #[tokio::test]
 async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
     let endpoint = emulator().await;
@@ -180,7 +198,7 @@ async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// C-9: an unknown outcome is a failed one. The message may be there.
+/// C-9: an unknown result counts as a failure, even if the message was published.
 #[tokio::test]
 async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let endpoint = emulator().await;
@@ -191,7 +209,7 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let name = unique("unknown");
     let (source, sink) = (open(&pubsub, spec(&name)).await, sink(&pubsub, &name).await);
     let keyed = || Outgoing { ordering_key: Some("key".into()), ..outgoing("body") };
-    // A first call may take the emulator a while.
+    // The emulator's first response may be slow.
     while sink.publish(outgoing("first")).await.is_err() {}
     ack(source.as_ref(), &one(source.as_ref()).await).await;
     let lost = proxy.on("Publish").times(1).drop_after();
@@ -211,7 +229,6 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     assert_eq!(one(source.as_ref()).await.message.body, "body");
 }
 
-/// Nobody waits for a server that is away, and the same sink works when it is back.
 #[tokio::test]
 async fn a_publish_to_nobody_fails_and_works_again() {
     let endpoint = emulator().await;

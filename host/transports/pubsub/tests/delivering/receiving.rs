@@ -3,8 +3,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::PubsubMessage;
-use pumphouse_contract::ports::{LeaseSetting, ReceiveError};
-use pumphouse_contract::{Count, Counted, HeaderValue, Headers, Outgoing};
+use pumphouse_contract::ports::ReceiveError;
+use pumphouse_contract::{BrokerCount, Count, HeaderValue, Headers, Outgoing};
 use pumphouse_pubsub::{Provision, SourceSpec};
 use pumphouse_test_brokers::grpc::GrpcProxy;
 
@@ -45,7 +45,7 @@ async fn every_kind_of_header_and_body_comes_back() {
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// Also of Google's own clients, which put their trace among the attributes.
+/// Google's client libraries add trace context to the attributes.
 #[tokio::test]
 async fn plain_messages_of_other_programs_are_read() {
     let endpoint = emulator().await;
@@ -64,29 +64,28 @@ async fn plain_messages_of_other_programs_are_read() {
     assert_eq!((&got.message.ordering_key, &got.message.content_type), (&None, &None));
 }
 
-/// C-1, C-2, C-3: strictly more each time, whether given back at once, later, or left to lapse.
+/// Also C-2 and C-3: the count goes up by one, whether a message is released or its lease ends.
 #[tokio::test]
 async fn c_1_the_count_goes_up_with_releases_and_lapses() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("counts"));
     let source = open(&pubsub, counted(&name)).await;
     let capabilities = source.capabilities();
-    assert!(capabilities.count_advances && capabilities.lease_setting == LeaseSetting::OnSource);
+    assert!(capabilities.count_advances);
     sink(&pubsub, &name).await.publish(outgoing("counted")).await.expect("published");
     let mut seen = Vec::new();
     for after in [Duration::ZERO, Duration::from_secs(1), Duration::ZERO] {
         let got = one(source.as_ref()).await;
-        assert!(matches!(got.counted, Counted::AtLeast(_)));
+        assert!(matches!(got.broker_count, BrokerCount::Approximate(_)));
         seen.push(count(&got));
         release(source.as_ref(), &got, after).await;
     }
-    // Nobody settles these.
+    // These are never settled.
     for _ in 0..2 {
         seen.push(count(&one(source.as_ref()).await));
     }
     assert_eq!(seen, [0, 1, 2, 3, 4].map(Count));
 }
 
-/// C-8: the reason is the missing policy, and the source says so.
 #[tokio::test]
 async fn c_8_without_a_policy_nothing_is_counted() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("uncounted"));
@@ -95,14 +94,13 @@ async fn c_8_without_a_policy_nothing_is_counted() {
     sink(&pubsub, &name).await.publish(outgoing("uncounted")).await.expect("published");
     for _ in 0..3 {
         let got = one(source.as_ref()).await;
-        assert_eq!((got.counted, count(&got)), (Counted::Unreported, Count(0)));
+        assert_eq!((&got.broker_count, count(&got)), (&BrokerCount::Unreported, Count(0)));
         release(source.as_ref(), &got, Duration::ZERO).await;
     }
 }
 
-/// FR-32.
 #[tokio::test]
-async fn fr_32_a_delayed_release_comes_back_after_the_delay_and_not_before() {
+async fn a_delayed_release_comes_back_after_the_delay_and_not_before() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("delayed"));
     let source = open(&pubsub, spec(&name)).await;
     sink(&pubsub, &name).await.publish(outgoing("later")).await.expect("published");
@@ -115,7 +113,7 @@ async fn fr_32_a_delayed_release_comes_back_after_the_delay_and_not_before() {
     ack(source.as_ref(), &again).await;
 }
 
-/// The wait is the service's own: neither cut nor asked again without a pause.
+/// The service waits. The source neither ends the wait early nor polls in a tight loop.
 #[tokio::test]
 async fn an_empty_subscription_is_waited_for_as_long_as_asked() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("empty"));
@@ -139,7 +137,7 @@ async fn an_empty_subscription_is_waited_for_as_long_as_asked() {
     assert!(begun.elapsed() < 2 * SOON, "{:?}", begun.elapsed());
 }
 
-/// C-2: a message that comes while a wait ends is handed over, or not leased at all.
+/// C-2: a message that arrives as a wait ends must not lose a delivery.
 #[tokio::test]
 async fn c_2_a_message_that_comes_when_a_wait_ends_is_not_lost() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("edges"));
@@ -161,7 +159,7 @@ async fn c_2_a_message_that_comes_when_a_wait_ends_is_not_lost() {
     }
 }
 
-/// S-6: one of a key at a time, however many are asked for, and none overtakes another.
+/// S-6: the service delivers one message per key at a time, even if more are requested.
 #[tokio::test]
 async fn s_6_a_key_is_kept_in_order_over_releases() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("ordered"));
@@ -200,9 +198,9 @@ async fn a_missing_subscription_is_told_by_the_receive() {
     }
 }
 
-/// FR-33: a service that never answers is not taken for one that has no message.
+/// Without an answer, the subscription might not be empty.
 #[tokio::test]
-async fn fr_33_a_pull_that_is_never_answered_is_told() {
+async fn a_pull_that_is_never_answered_is_told() {
     let proxy = GrpcProxy::start(&emulator().await).await.expect("a proxy");
     let (pubsub, name) = (connect(&proxy.endpoint()).await, unique("silent"));
     let source = open(&pubsub, spec(&name)).await;
@@ -213,7 +211,7 @@ async fn fr_33_a_pull_that_is_never_answered_is_told() {
     proxy.on("GetSubscription").hang();
     let error = source.receive(ask(1, wait)).await.expect_err("nothing is answered");
     assert!(matches!(error, ReceiveError::Unavailable(..)), "{error}");
-    // What hung may take its connection along.
+    // The hanging calls may have broken the connection.
     proxy.heal().await;
     let began = Instant::now();
     while let Err(error) = source.receive(ask(1, wait)).await {
@@ -221,7 +219,6 @@ async fn fr_33_a_pull_that_is_never_answered_is_told() {
     }
 }
 
-/// Spelled in full, a name needs no project, nor do the ids beside it.
 #[tokio::test]
 async fn a_full_name_needs_no_project() {
     let endpoint = emulator().await;

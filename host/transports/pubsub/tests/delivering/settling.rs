@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Receipt;
-use pumphouse_contract::ports::{Action, Failure, Settlement};
+use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
 use pumphouse_test_brokers::grpc::{GrpcProxy, code};
 
 use crate::common::{
@@ -9,9 +9,9 @@ use crate::common::{
     spec, unique,
 };
 
-/// FR-34, and the table of calls: one request for the acknowledgements, one for each delay.
+/// The acknowledgements share one request, and so do the releases with the same delay.
 #[tokio::test]
-async fn fr_34_a_batch_is_one_request_for_each_kind_of_action() {
+async fn a_batch_is_one_request_for_each_kind_of_action() {
     let endpoint = emulator().await;
     let proxy = GrpcProxy::start(&endpoint).await.expect("a proxy");
     let (pubsub, name) = (connect(&proxy.endpoint()).await, unique("batch"));
@@ -42,9 +42,8 @@ async fn fr_34_a_batch_is_one_request_for_each_kind_of_action() {
     assert_eq!(proxy.count("Acknowledge") + proxy.count("ModifyAckDeadline"), 0);
 }
 
-/// FR-34: a failed settlement is told with what it means, and the delivery stays ours.
 #[tokio::test]
-async fn fr_34_a_failed_settlement_is_told_and_can_be_asked_again() {
+async fn a_failed_settlement_is_told_and_can_be_asked_again() {
     let endpoint = emulator().await;
     let proxy = GrpcProxy::start(&endpoint).await.expect("a proxy");
     let (pubsub, name) = (connect(&proxy.endpoint()).await, unique("refused"));
@@ -55,9 +54,9 @@ async fn fr_34_a_failed_settlement_is_told_and_can_be_asked_again() {
         [("Acknowledge", Action::Ack), ("ModifyAckDeadline", Action::Release(Duration::ZERO))]
     {
         for (status, failure) in [
-            (code::UNAVAILABLE, Failure::Retry),
-            (code::NOT_FOUND, Failure::Gone),
-            (code::PERMISSION_DENIED, Failure::Refused),
+            (code::UNAVAILABLE, SettleFailure::Retry),
+            (code::NOT_FOUND, SettleFailure::Gone),
+            (code::PERMISSION_DENIED, SettleFailure::Refused),
         ] {
             let rule = proxy.on(method).times(1).status(status, "as told");
             let unsettled = settle(source.as_ref(), &got, action).await.expect_err("refused");
@@ -70,7 +69,7 @@ async fn fr_34_a_failed_settlement_is_told_and_can_be_asked_again() {
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// An acknowledgement that was done and never confirmed is asked again, which harms nothing.
+/// Repeating an acknowledgement that took effect is harmless.
 #[tokio::test]
 async fn c_9_a_lost_or_late_answer_is_a_failed_settlement() {
     let endpoint = emulator().await;
@@ -84,15 +83,15 @@ async fn c_9_a_lost_or_late_answer_is_a_failed_settlement() {
     let got = one(source.as_ref()).await;
     let late = proxy.on("Acknowledge").times(1).hang();
     let unsettled = settle(source.as_ref(), &got, Action::Ack).await.expect_err("no answer");
-    assert!(unsettled.failure == Failure::Retry && late.count() == 1, "{}", unsettled.text);
+    assert!(unsettled.failure == SettleFailure::Retry && late.count() == 1, "{}", unsettled.text);
     let lost = proxy.on("Acknowledge").times(1).drop_after();
     let unsettled = settle(source.as_ref(), &got, Action::Ack).await.expect_err("no answer");
-    assert!(unsettled.failure == Failure::Retry && lost.count() == 1, "{}", unsettled.text);
+    assert!(unsettled.failure == SettleFailure::Retry && lost.count() == 1, "{}", unsettled.text);
     ack(source.as_ref(), &got).await;
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// The emulator says yes to them; Pub/Sub itself does, without exactly-once delivery.
+/// The emulator accepts old receipts. So does Pub/Sub, except with exactly-once delivery.
 #[tokio::test]
 async fn a_stale_receipt_harms_nothing() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("stale"));
@@ -109,12 +108,12 @@ async fn a_stale_receipt_harms_nothing() {
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// A receipt that is none of Pub/Sub's is refused, and is no reason to ask again.
+/// Retrying wouldn't help.
 #[tokio::test]
 async fn a_receipt_of_nobody_is_refused() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("nobody"));
     let source = open(&pubsub, spec(&name)).await;
     let settlement = Settlement { receipt: Receipt::from("x".to_owned()), action: Action::Ack };
     let answer = source.settle(vec![settlement]).await.pop().expect("an answer");
-    assert_eq!(answer.expect_err("no receipt").failure, Failure::Refused);
+    assert_eq!(answer.expect_err("no receipt").failure, SettleFailure::Refused);
 }

@@ -1,4 +1,4 @@
-//! The emulator, connections, and what other programs do to a subscription.
+//! The emulator, connections and calls of other programs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +18,10 @@ use crate::logs;
 
 pub(crate) const PROJECT: &str = "works";
 
-/// Nobody listens there.
+/// Nothing listens here.
 pub(crate) const NOWHERE: &str = "http://127.0.0.1:9";
 
-/// The endpoint of the one emulator of this test binary.
+/// Starts one emulator per test binary.
 pub(crate) async fn emulator() -> String {
     static SERVER: OnceCell<PubsubEmulator> = OnceCell::const_new();
     let start = || async { PubsubEmulator::start().await.expect("the emulator starts") };
@@ -29,12 +29,12 @@ pub(crate) async fn emulator() -> String {
 }
 
 pub(crate) fn settings(endpoint: &str) -> PubsubSettings {
-    // Before anything is logged.
+    // Must come before the first log line.
     logs::listen();
     let mut settings = PubsubSettings::new(Arc::new(SystemClock::new()));
     settings.project = Some(PROJECT.into());
     settings.endpoint = Some(endpoint.to_owned());
-    // The emulator shares a small machine with everything else that is tested.
+    // The emulator may be slow while other tests run.
     settings.timeouts.admin = Duration::from_secs(30);
     settings
 }
@@ -43,12 +43,12 @@ pub(crate) async fn connect(endpoint: &str) -> Pubsub {
     Pubsub::connect(settings(endpoint)).await.expect("a connection")
 }
 
-/// A subscription of a topic of the same name.
+/// A subscription whose topic has the same name.
 pub(crate) fn spec(name: &str, provision: Provision) -> SourceSpec {
     SourceSpec { topic: Some(name.into()), ..SourceSpec::new(name, provision) }
 }
 
-/// A policy whose members are named, so that nobody asks for the project.
+/// Configures the members, so that the project's number isn't needed.
 pub(crate) fn native(attempts: u32, dead_letter: &str) -> Option<NativeDeadLetter> {
     Some(NativeDeadLetter {
         max_delivery_attempts: attempts,
@@ -66,21 +66,21 @@ pub(crate) fn subscription(id: &str) -> String {
     format!("projects/{PROJECT}/subscriptions/{id}")
 }
 
-/// What a source differs in, which it must.
+/// Expects differences.
 pub(crate) async fn differences(pubsub: &Pubsub, spec: SourceSpec) -> Vec<String> {
     let error = pubsub.source(spec).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };
     differences
 }
 
-/// Whether there is one difference for each of these texts, in their order.
+/// Whether each difference contains the text at its position.
 pub(crate) fn assert_each(differences: &[String], texts: &[&str]) {
     let fits = differences.len() == texts.len()
         && differences.iter().zip(texts).all(|(difference, text)| difference.contains(text));
     assert!(fits, "{differences:#?} where {texts:#?} was expected");
 }
 
-/// Another program.
+/// Calls Pub/Sub without this crate, as another program would.
 pub(crate) struct Foreign {
     pub(crate) topics: TopicAdmin,
     pub(crate) subscriptions: SubscriptionAdmin,
@@ -88,7 +88,7 @@ pub(crate) struct Foreign {
 
 impl Foreign {
     pub(crate) async fn connect(endpoint: &str) -> Self {
-        // Google's library needs a cryptography, which our connection gives the process.
+        // Google's library needs a crypto provider, which our connection installs.
         connect(endpoint).await;
         let nobody = || anonymous::Builder::new().build();
         let topics = TopicAdmin::builder().with_endpoint(endpoint).with_credentials(nobody());
@@ -119,7 +119,6 @@ impl Foreign {
     }
 }
 
-/// A duration of the API in seconds.
 pub(crate) fn seconds(duration: Option<google_cloud_wkt::Duration>) -> Option<u64> {
     duration.and_then(|it| Duration::try_from(it).ok()).map(|it| it.as_secs())
 }

@@ -1,20 +1,14 @@
-//! What is made, what is left alone, and what is not even called.
+//! What is created, what stays unchanged, and when nothing is called.
 
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::LeaseSetting;
-use pumphouse_pubsub::{
-    Mode, Provision, ProvisionError, Pubsub, RetryPolicy, SinkSpec, SourceSpec,
-};
+use pumphouse_pubsub::{Mode, Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec};
 use tokio::net::TcpListener;
 
 use crate::common::{
-    Foreign, NOWHERE, assert_each, connect, differences, emulator, native, seconds, settings, spec,
+    Foreign, NOWHERE, assert_each, connect, differences, emulator, native, settings, spec,
     subscription, topic, unique,
 };
-
-const RETRY: RetryPolicy =
-    RetryPolicy { min: Duration::from_secs(2), max: Duration::from_secs(60) };
 
 #[tokio::test]
 async fn create_makes_everything_as_it_is_configured() {
@@ -26,7 +20,6 @@ async fn create_makes_everything_as_it_is_configured() {
         ordered: true,
         lease: Duration::from_millis(42_500),
         native: native(7, &dead),
-        retry: Some(RETRY),
         ..spec(&name, Provision::Create)
     };
     let source = pubsub.source(wanted.clone()).await.expect("a source");
@@ -37,9 +30,6 @@ async fn create_makes_everything_as_it_is_configured() {
     assert!(made.enable_message_ordering);
     let policy = made.dead_letter_policy.expect("a policy");
     assert_eq!((policy.dead_letter_topic, policy.max_delivery_attempts), (topic(&dead), 7));
-    let retry = made.retry_policy.expect("a retry policy");
-    assert_eq!(seconds(retry.minimum_backoff), Some(2));
-    assert_eq!(seconds(retry.maximum_backoff), Some(60));
     let kept = foreign.read(&dead).await.expect("what is forwarded is kept");
     assert_eq!(kept.topic, topic(&dead));
     for provision in [Provision::Validate, Provision::Create, Provision::Assume] {
@@ -49,7 +39,7 @@ async fn create_makes_everything_as_it_is_configured() {
     }
 }
 
-/// F-2, F-3, F-7: what the subscription itself says.
+/// Also F-3 and F-7, which need these settings.
 #[tokio::test]
 async fn f_2_the_facts_are_those_of_the_subscription() {
     let endpoint = emulator().await;
@@ -79,7 +69,7 @@ async fn f_2_the_facts_are_those_of_the_subscription() {
     assert!(error.to_string().contains("does not exist"), "{error}");
 }
 
-/// F-2 speaks of a policy that is found, whoever made it.
+/// F-2: the policy may come from another program.
 #[tokio::test]
 async fn f_2_a_policy_that_is_found_counts_though_none_is_configured() {
     let endpoint = emulator().await;
@@ -106,7 +96,6 @@ async fn c_15_create_never_edits_what_it_finds() {
     let asked = SourceSpec {
         native: native(8, &other),
         ordered: true,
-        retry: Some(RETRY),
         mode: Mode::Pull,
         lease: Duration::from_secs(90),
         ..made.clone()
@@ -116,13 +105,12 @@ async fn c_15_create_never_edits_what_it_finds() {
         "ordering is off",
         "is 60 s where",
         "max_delivery_attempts is 5 and not 8",
-        "no retry policy",
         "dead-letter topic",
     ];
     assert_each(&found, &texts);
     assert!(found[2].contains(&topic(&dead)) && found[2].contains(&topic(&other)), "{found:?}");
     assert!(!foreign.has_topic(&other).await, "nothing is made for what must be put right first");
-    // Without demands of its own, any policy is fine; and a policy is not added where there is none.
+    // Without `native`, any policy is accepted, and none is added.
     pubsub.source(spec(&name, Provision::Create)).await.expect("a source");
     assert_eq!(foreign.read(&name).await, before);
     let plain = unique("kept");
@@ -132,7 +120,7 @@ async fn c_15_create_never_edits_what_it_finds() {
     assert!(foreign.read(&plain).await.is_some_and(|it| it.dead_letter_policy.is_none()));
 }
 
-/// A host that was slower looks again.
+/// A host that was slower reads the subscription again.
 #[tokio::test]
 async fn hosts_that_make_the_same_at_once_both_have_it() {
     let endpoint = emulator().await;
@@ -157,13 +145,10 @@ async fn assume_calls_nothing() {
             SourceSpec { mode, native: native(5, "dead"), ..spec("orders", Provision::Assume) };
         let source = pubsub.source(assumed).await.expect("nobody is asked");
         assert!(source.capabilities().count_advances, "as the configuration says");
-        let setting = source.capabilities().lease_setting;
-        assert_eq!(setting == LeaseSetting::OnSource, mode == Mode::Pull);
     }
     pubsub.sink(SinkSpec::new("dead", Provision::Assume)).await.expect("nobody is asked");
 }
 
-/// A broker that is away is told apart from a configuration that is wrong, and waited for within a bound.
 #[tokio::test]
 async fn a_broker_that_is_away_or_silent_is_retryable_within_the_bound() {
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -185,7 +170,6 @@ async fn a_broker_that_is_away_or_silent_is_retryable_within_the_bound() {
     assert!(begin.elapsed() < Duration::from_secs(15));
 }
 
-/// Everything that can't be is said at once, and nobody is called for it.
 #[tokio::test]
 async fn what_cannot_be_is_said_at_once_without_a_call() {
     let pubsub = connect(NOWHERE).await;
@@ -196,24 +180,20 @@ async fn what_cannot_be_is_said_at_once_without_a_call() {
     };
     let mut wrong = SourceSpec::new("no name", Provision::Create);
     wrong.native = native(4, "googled");
-    wrong.retry = Some(RetryPolicy { min: Duration::from_secs(9), max: Duration::from_secs(601) });
     let found = problems(wrong.clone()).await;
-    assert_each(&found, &["no name is no name", "without a topic", "googled", "5 to 100", "601s"]);
+    assert_each(&found, &["no name is no name", "without a topic", "googled", "5 to 100"]);
     for wrong in ["ab", "9ine", "projects/p/topics/orders", "projects/p/subscriptions/", "a/b"] {
         let found = problems(SourceSpec::new(wrong, Provision::Assume)).await;
         assert_each(&found, &["is no name"]);
     }
-    let circle = SourceSpec {
-        native: native(5, &topic("orders")),
-        retry: Some(RetryPolicy { min: RETRY.max, max: RETRY.min }),
-        ..spec("orders", Provision::Validate)
-    };
-    assert_each(&problems(circle).await, &["its own topic", "min up to max"]);
+    let circle =
+        SourceSpec { native: native(5, &topic("orders")), ..spec("orders", Provision::Validate) };
+    assert_each(&problems(circle).await, &["its own topic"]);
     let error = pubsub.sink(SinkSpec::new("é-accented", Provision::Create)).await.err();
     assert!(matches!(error, Some(ProvisionError::Invalid { .. })), "{error:?}");
 }
 
-/// C-16: an empty member is a configuration error, in every mode.
+/// C-16: this applies to every mode.
 #[tokio::test]
 async fn c_16_an_empty_member_is_a_configuration_error() {
     let pubsub = connect(NOWHERE).await;
@@ -228,7 +208,7 @@ async fn c_16_an_empty_member_is_a_configuration_error() {
     }
 }
 
-/// A full name reaches another project's resources.
+/// They may belong to another project.
 #[tokio::test]
 async fn full_names_are_taken_as_they_are() {
     let endpoint = emulator().await;

@@ -1,4 +1,4 @@
-//! Topics to publish to: without a subscription, what is published there is lost.
+//! Topics to publish to. Without a subscription, published messages are lost.
 
 use google_cloud_pubsub::model::Subscription;
 use pumphouse_pubsub::{Provision, ProvisionError, SinkSpec};
@@ -24,7 +24,7 @@ async fn create_makes_a_topic_that_keeps_what_is_published() {
         }
         let kept = foreign.read(named.as_deref().unwrap_or(&id)).await.expect("it is kept");
         assert_eq!(kept.topic, topic(&id));
-        // The emulator takes at most seven days, where Google takes 31.
+        // The emulator allows at most 7 days, Google 31.
         assert_eq!(seconds(kept.message_retention_duration), Some(7 * 24 * 60 * 60));
         let validated = SinkSpec { provision: Provision::Validate, ..spec };
         pubsub.sink(validated).await.expect("a sink");

@@ -1,17 +1,15 @@
-//! Each way in which a subscription can differ, alone and all at once.
+//! Every difference that a subscription can have, one by one and all together.
 
 use std::time::Duration;
 
-use google_cloud_pubsub::model::{
-    DeadLetterPolicy, PushConfig, RetryPolicy as Backoff, Subscription,
-};
-use pumphouse_pubsub::{Mode, Provision, RetryPolicy, SourceSpec};
+use google_cloud_pubsub::model::{DeadLetterPolicy, PushConfig, Subscription};
+use pumphouse_pubsub::{Mode, Provision, SourceSpec};
 
 use crate::common::{
     Foreign, assert_each, connect, differences, emulator, native, spec, subscription, topic, unique,
 };
 
-/// A subscription of a topic of its name, both made by another program.
+/// A subscription whose topic has the same name, both created by another program.
 async fn plain(foreign: &Foreign, name: &str) -> Subscription {
     foreign.make_topic(name).await;
     Subscription::new().set_name(subscription(name)).set_topic(topic(name))
@@ -40,7 +38,7 @@ async fn what_fits_is_taken() {
     let endpoint = emulator().await;
     let (pubsub, foreign) = (connect(&endpoint).await, Foreign::connect(&endpoint).await);
     let name = unique("fits");
-    // A filter is no difference, and neither is a deadline longer than needed.
+    // A filter or a longer deadline isn't a difference.
     let made = plain(&foreign, &name).await;
     foreign.make(made.set_filter("attributes.a = \"b\"").set_ack_deadline_seconds(600)).await;
     for mode in [Mode::Pull, Mode::Stream] {
@@ -60,17 +58,12 @@ async fn each_difference_is_named_alone() {
     pubsub.source(spec(&other, Provision::Create)).await.expect("a topic with a subscription");
     let policy = DeadLetterPolicy::new().set_dead_letter_topic(topic(&dead));
     let policy = policy.set_max_delivery_attempts(6);
-    let backoff = Backoff::new().set_minimum_backoff(google_cloud_wkt::Duration::clamp(3, 0));
     let push = PushConfig::new().set_push_endpoint("https://example.com/secret-path");
-    let retry = |min, max| {
-        let (min, max) = (Duration::from_secs(min), Duration::from_secs(max));
-        Some(RetryPolicy { min, max })
-    };
 
     type Make = Box<dyn Fn(Subscription) -> Subscription>;
     type Ask = Box<dyn Fn(SourceSpec) -> SourceSpec>;
     let same = || -> Make { Box::new(|made| made) };
-    let (other_topic, with_policy, with_backoff) = (topic(&other), policy.clone(), backoff.clone());
+    let (other_topic, with_policy) = (topic(&other), policy.clone());
     let (native_7, native_other) = (native(7, &dead), native(6, &other));
     let cases: Vec<(Make, Ask, &str)> = vec![
         (Box::new(move |it| it.set_topic(other_topic.clone())), Box::new(|it| it), "its topic is"),
@@ -104,16 +97,6 @@ async fn each_difference_is_named_alone() {
             "dead_letter_topic is",
         ),
         (
-            same(),
-            Box::new(move |it| SourceSpec { retry: retry(10, 600), ..it }),
-            "it has no retry policy",
-        ),
-        (
-            Box::new(move |it| it.set_retry_policy(with_backoff.clone())),
-            Box::new(move |it| SourceSpec { retry: retry(3, 599), ..it }),
-            "its retry policy is 3s to 600s where the configuration says 3s to 599s",
-        ),
-        (
             Box::new(move |it| it.set_push_config(push.clone())),
             Box::new(|it| it),
             "pushes to an endpoint",
@@ -127,7 +110,7 @@ async fn each_difference_is_named_alone() {
         assert_each(&found, &[text]);
         assert!(!found[0].contains("secret-path"), "an endpoint may hold a secret: {found:?}");
     }
-    // A stream has a deadline of its own.
+    // A stream sets its own deadline.
     let name = unique("each");
     let made = plain(&foreign, &name).await;
     foreign.make(made).await;
@@ -148,7 +131,6 @@ async fn every_difference_is_named_at_once() {
         topic: Some(dead.clone()),
         lease: Duration::from_secs(60),
         native: native(5, &unique("all-absent")),
-        retry: Some(RetryPolicy { min: Duration::ZERO, max: Duration::from_secs(1) }),
         ..asked(&name)
     };
     let texts = [
@@ -156,13 +138,12 @@ async fn every_difference_is_named_at_once() {
         "message ordering is on",
         "is 10 s where the handler needs 60 s",
         "no dead-letter policy",
-        "no retry policy",
         "dead-letter topic",
     ];
     assert_each(&differences(&pubsub, wanted).await, &texts);
 }
 
-/// What the service calls `_deleted-topic_`, in both modes that ask.
+/// The subscription's topic is then `_deleted-topic_`.
 #[tokio::test]
 async fn a_subscription_whose_topic_was_deleted_is_refused() {
     let endpoint = emulator().await;
@@ -180,7 +161,7 @@ async fn a_subscription_whose_topic_was_deleted_is_refused() {
     assert!(!foreign.has_topic(&name).await, "a new topic would not feed it");
 }
 
-/// A dead-letter topic that keeps nothing loses what the service forwards.
+/// C-15: messages that Pub/Sub forwards to such a topic are lost.
 #[tokio::test]
 async fn c_15_a_dead_letter_topic_that_keeps_nothing_is_refused() {
     let endpoint = emulator().await;

@@ -1,4 +1,4 @@
-//! C-16: what is tolerated of the two helpers, and nothing else.
+//! C-16: which errors the host tolerates when it grants roles.
 
 use std::collections::HashMap;
 
@@ -18,7 +18,7 @@ use crate::scripted::{By, Call, NUMBER, Scripted};
 const TOLERATED: [Code; 3] = [Code::Unimplemented, Code::PermissionDenied, Code::Unauthenticated];
 const HELPERS: [By; 2] = [By::Publisher, By::Subscriber];
 
-/// A subscription with a policy, and what is not yet made for it.
+/// The names of a new subscription and its dead-letter topic.
 struct Channel {
     name: String,
     dead: String,
@@ -61,23 +61,21 @@ fn helper(by: By) -> &'static str {
     }
 }
 
-/// A connection to a scripted server, whose Resource Manager it is as well.
+/// Uses the scripted server for Resource Manager too.
 async fn scripted(server: &Scripted) -> Pubsub {
     let resource_manager = Some(server.endpoint.clone());
     let settings = PubsubSettings { resource_manager, ..settings(&server.endpoint) };
     Pubsub::connect(settings).await.expect("a connection")
 }
 
-/// The five parts.
+/// Checks every field of the warning.
 fn assert_parts(warning: &Warning, by: By, call: Call, resource: &str, status: &str) {
     let part = |name| warning.get(name).map(String::as_str);
     assert_eq!(part("helper"), Some(helper(by)));
     assert_eq!(part("call"), Some(called(call)));
     assert_eq!(part("resource"), Some(resource));
     assert_eq!(part("status"), Some(status));
-    assert_eq!(part("consequence"), Some("native dead-lettering may be inactive"));
-    let message = part("message").expect("a message");
-    assert!(message.contains("native dead-lettering may be inactive"), "{message}");
+    assert_eq!(part("message"), Some("role not granted: the dead-letter policy may not work"));
 }
 
 fn members(policy: Option<&Policy>, role: &str) -> Vec<String> {
@@ -109,7 +107,7 @@ async fn c_16_of_all_17_statuses_to_set_iam_policy_three_are_tolerated() {
     every_status_to(Call::Set).await;
 }
 
-/// Every status to a call of each helper, for a host that goes for the project's own members.
+/// Tries every status for both helpers, without configured members.
 async fn every_status_to(call: Call) {
     let emulator = emulator().await;
     let foreign = Foreign::connect(&emulator).await;
@@ -142,7 +140,6 @@ async fn every_status_to(call: Call) {
     }
 }
 
-/// A helper ends with the call that is refused: nothing is asked after it.
 #[tokio::test]
 async fn c_16_an_abandoned_helper_makes_no_further_call() {
     let emulator = emulator().await;
@@ -169,7 +166,7 @@ async fn c_16_configured_members_skip_the_resource_manager() {
     let (published, subscribed) = grants(&server, &channel);
     assert_eq!(published, ["serviceAccount:one@example.com"]);
     assert_eq!(subscribed, ["serviceAccount:two@example.com"]);
-    // Each member stands for itself.
+    // Only the missing member needs the project.
     let mut spec = Channel::new().spec(true);
     spec.native.as_mut().expect("a policy").subscriber_member = None;
     pubsub.source(spec).await.expect("a source");
@@ -184,16 +181,16 @@ async fn c_16_without_members_the_service_agent_of_the_project_is_granted_both_r
     let agent = format!("serviceAccount:service-{NUMBER}@gcp-sa-pubsub.iam.gserviceaccount.com");
     assert_eq!(grants(&server, &channel), (vec![agent.clone()], vec![agent]));
     assert_eq!(logs::take(), vec![]);
-    // What is granted is not written again.
+    // Roles that were already granted aren't written again.
     pubsub.source(channel.spec(false)).await.expect("a source");
     assert_eq!(server.script().count(Call::Set), 2);
-    // A project whose answer names no number can't be turned into a member.
+    // A member's name needs the project's number.
     server.script().project = Some("projects/works".into());
     let error = pubsub.source(Channel::new().spec(false)).await.err().expect("no number");
     assert!(matches!(error, ProvisionError::Refused { call: "GetProject", .. }), "{error}");
 }
 
-/// A policy keeps what others put in it, and a binding with a condition is none of ours.
+/// Conditional bindings don't count as granted.
 #[tokio::test]
 async fn c_16_the_bindings_of_others_stay() {
     let server = Scripted::start(&emulator().await).await;
@@ -218,7 +215,7 @@ async fn c_16_the_bindings_of_others_stay() {
     assert_eq!((policy.bindings, policy.version), (expected, 3));
 }
 
-/// Someone else writes the policy between our reading and our writing it.
+/// Someone else writes the policy after the host has read it.
 #[tokio::test]
 async fn c_16_a_lost_etag_race_is_run_again_within_a_bound() {
     let server = Scripted::start(&emulator().await).await;
@@ -240,7 +237,7 @@ async fn c_16_a_lost_etag_race_is_run_again_within_a_bound() {
     assert_eq!(server.script().count(Call::Set), 5);
 }
 
-/// The emulator has no policies, and no Resource Manager is asked on its behalf.
+/// The emulator has no policies, and Resource Manager isn't called for it.
 #[tokio::test]
 async fn c_16_a_channel_with_a_policy_is_made_on_the_emulator() {
     let pubsub = connect(&emulator().await).await;
@@ -278,7 +275,6 @@ async fn c_16_a_client_that_cannot_be_built_is_tolerated_and_one_that_is_unreach
     assert_eq!(logs::take(), vec![]);
 }
 
-/// Roles are made with the channel: no other mode asks, and no channel without a policy of its own.
 #[tokio::test]
 async fn c_16_roles_are_looked_at_under_create_and_with_a_policy_alone() {
     let server = Scripted::start(&emulator().await).await;

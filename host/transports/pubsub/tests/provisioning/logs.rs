@@ -1,4 +1,4 @@
-//! What is logged at warn while a test looks.
+//! Records warnings for the tests.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,15 +10,15 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::registry;
 
-/// One warning: its message and its fields by their names.
+/// The message and the fields, by name.
 pub(crate) type Warning = BTreeMap<&'static str, String>;
 
 thread_local! {
-    /// A test has a thread of its own, which its runtime does not leave.
+    /// Each test runs on one thread.
     static SEEN: RefCell<Vec<Warning>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Listens on all threads. One subscriber for all: whether a line is wanted is remembered for the whole process.
+/// Installs one subscriber for all threads, because `tracing` caches for the whole process which events are enabled.
 pub(crate) fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -26,7 +26,7 @@ pub(crate) fn listen() {
     });
 }
 
-/// What this test's thread warned of since the last look.
+/// Returns this test's warnings since the last call.
 pub(crate) fn take() -> Vec<Warning> {
     SEEN.take()
 }

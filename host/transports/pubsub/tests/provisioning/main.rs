@@ -1,5 +1,5 @@
-//! Making and checking topics, subscriptions and roles: against the emulator, and against a server that answers
-//! for the policies, of which the emulator has none.
+//! Creating and checking topics, subscriptions and roles. The emulator has no policies, so a scripted server answers
+//! those calls.
 
 #![allow(
     clippy::expect_used,

@@ -1,7 +1,7 @@
-//! A server that answers for policies and projects as a script says, and leaves everything else to the emulator.
+//! A server that follows a script for policies and projects, and forwards all other calls to the emulator.
 //!
-//! Policies are asked for by gRPC, which is HTTP/2; topics and subscriptions by HTTP/1.1: the first bytes of a
-//! connection tell which it is.
+//! Policies use gRPC over HTTP/2, and topics and subscriptions HTTP/1.1. The first bytes of a connection show the
+//! protocol.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -28,7 +28,6 @@ use tonic_prost::ProstCodec;
 
 pub(crate) const NUMBER: &str = "415104041262";
 
-/// The calls, as a script names them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Call {
     Project,
@@ -36,22 +35,21 @@ pub(crate) enum Call {
     Set,
 }
 
-/// The helper that makes a call: the first grants on a topic, the second on a subscription.
+/// Who makes a call: the helper for the topic's role, or the one for the subscription's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum By {
     Publisher,
     Subscriber,
 }
 
-/// What the server answers, and what it was asked.
 #[derive(Default)]
 pub(crate) struct Script {
-    /// What is answered in place of the answer.
+    /// Errors to return.
     pub(crate) codes: HashMap<(Call, By), Code>,
     pub(crate) policies: BTreeMap<String, Policy>,
-    /// How many writers are quicker than the next writes.
+    /// How many of the next writes fail because someone else was faster.
     pub(crate) races: u32,
-    /// What a project is called; none for its number.
+    /// The project's name. By default, it contains the number.
     pub(crate) project: Option<String>,
     pub(crate) calls: Vec<(Call, String)>,
     versions: u64,
@@ -70,7 +68,7 @@ impl Script {
         }
     }
 
-    /// The helpers run one after another, and each asks once.
+    /// The helpers run one after the other, and each asks once.
     fn project(&mut self, asked: &GetProjectRequest) -> Result<Project, Status> {
         let by = if self.count(Call::Project) == 0 { By::Publisher } else { By::Subscriber };
         self.begin(Call::Project, by, &asked.name)?;
@@ -106,7 +104,7 @@ fn by(resource: &str) -> By {
     if resource.contains("/topics/") { By::Publisher } else { By::Subscriber }
 }
 
-/// The running server; it ends when dropped.
+/// Stops when it is dropped.
 pub(crate) struct Scripted {
     pub(crate) endpoint: String,
     pub(crate) script: Arc<Mutex<Script>>,
@@ -185,7 +183,6 @@ impl Service<http::Request<Body>> for Policies {
     }
 }
 
-/// Answers one call.
 async fn answer<M, R>(
     request: http::Request<Body>,
     answer: impl FnMut(M) -> Result<R, Status>,

@@ -1,4 +1,4 @@
-//! The interface, by hand: the stubs have clients only.
+//! The gRPC service, written by hand because the generated code contains only clients.
 
 use std::convert::Infallible;
 use std::future::{Future, pending};
@@ -21,7 +21,7 @@ use tonic_prost::ProstCodec;
 
 use super::{Call, End, Script, Shared, status};
 
-/// How a lease is told from a delay: every lease of the tests is longer.
+/// Distinguishes delays from lease extensions, which are always longer in these tests.
 const LONGEST_DELAY: i32 = 30;
 
 #[derive(Clone)]
@@ -177,7 +177,7 @@ async fn push(
     shared: Arc<Shared>,
     lease: Duration,
     pushes: mpsc::Sender<Result<StreamingPullResponse, Status>>,
-    // An end of the requests ends the stream.
+    // The stream ends when its requests end.
     mut requests: Streaming<StreamingPullRequest>,
 ) {
     let born = shared.scripts().generation;

@@ -1,9 +1,8 @@
-//! A server of Pub/Sub's subscriber interface that follows a script, and counts deliveries as Pub/Sub does: one, and
-//! one for each time that a message went back or its lease ended.
+//! A Pub/Sub server that follows a script. It counts deliveries as Pub/Sub does: one, plus one for each release and
+//! each lease that ended.
 //!
-//! It keeps the order of a key as the service does: what was sent after a message that goes back is sent again
-//! after it. Like the service it answers a stream with its first message, and unlike it, it takes no notice of the
-//! client's flow control, as the emulator does not.
+//! It keeps the order of a key as Pub/Sub does: after a message is sent again, later ones are too. It answers a
+//! stream only with the first message. It ignores the client's flow control, as the emulator does.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 mod grpc;
@@ -23,18 +22,17 @@ use tonic::{Code, Status};
 
 pub(crate) use model::{Call, Model, Sent};
 
-/// How one call goes.
+/// The result of one call.
 #[derive(Debug, Clone)]
 pub(crate) enum Script {
-    /// It is done, and answered with this.
+    /// It takes effect, but returns this error.
     DoneBut(Code),
-    /// It is not done.
+    /// It has no effect and returns this error.
     Fails(Code),
-    /// It is never answered.
+    /// It never returns.
     Hangs,
 }
 
-/// How the open streams end.
 #[derive(Debug, Clone)]
 pub(crate) enum End {
     Clean,
@@ -46,9 +44,9 @@ pub(crate) struct Scripts {
     pub(crate) acknowledge: VecDeque<Script>,
     pub(crate) modify: VecDeque<Script>,
     pub(crate) streams: VecDeque<Script>,
-    /// Nothing is answered while it is set.
+    /// Whether all calls remain unanswered.
     pub(crate) silent: bool,
-    /// Told to every stream that is older.
+    /// Ends every stream of an earlier generation.
     pub(crate) ended: Option<(u64, End)>,
     pub(crate) generation: u64,
 }
@@ -93,7 +91,7 @@ impl Scripted {
         format!("http://{}", self.address)
     }
 
-    /// Publishes; an empty key is none.
+    /// An empty key means no order.
     pub(crate) fn publish(&self, key: &str, data: &[&str]) {
         for data in data {
             self.shared.model().publish(key, data);
@@ -118,7 +116,6 @@ impl Scripted {
         self.shared.changed.notify_waiters();
     }
 
-    /// Ends the streams that are open.
     pub(crate) fn end_streams(&self, end: End) {
         let mut scripts = self.shared.scripts();
         scripts.generation += 1;
@@ -134,12 +131,11 @@ impl Scripted {
         self.shared.changed.notify_waiters();
     }
 
-    /// Every delivery so far: what, and the count that it said.
+    /// Every delivery so far, with its count.
     pub(crate) fn sent(&self) -> Vec<Sent> {
         self.shared.model().sent.clone()
     }
 
-    /// How often a message was delivered.
     pub(crate) fn count(&self, data: &str) -> i32 {
         self.shared.model().count(data)
     }
@@ -148,12 +144,11 @@ impl Scripted {
         self.shared.model().calls.clone()
     }
 
-    /// How many streams were opened.
     pub(crate) fn streams(&self) -> usize {
         self.calls().iter().filter(|call| matches!(call, Call::Stream(..))).count()
     }
 
-    /// The calls that changed leases: what, and for how many seconds.
+    /// The calls that changed leases, with their messages and seconds.
     pub(crate) fn modified(&self) -> Vec<(Vec<String>, i32)> {
         let calls = self.calls().into_iter();
         calls
@@ -164,12 +159,11 @@ impl Scripted {
             .collect()
     }
 
-    /// What is not acknowledged.
+    /// The messages that aren't acknowledged.
     pub(crate) fn left(&self) -> Vec<String> {
         self.shared.model().left()
     }
 
-    /// Waits until something holds.
     pub(crate) async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
         let end = Instant::now() + Duration::from_secs(15);
         while !holds(self) {

@@ -1,13 +1,13 @@
-//! A subscription as Pub/Sub keeps it.
+//! Models how Pub/Sub keeps a subscription's messages.
 
 use std::time::{Duration, Instant};
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PubsubMessage, ReceivedMessage};
 
-/// A delivery: what, and the count that it said.
+/// A delivered message, with the delivery count that it had.
 pub(crate) type Sent = (String, i32);
 
-/// A call that was done, by the data of its messages.
+/// A call that took effect, with the data of its messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
     Stream(String, i32, i64),
@@ -17,7 +17,7 @@ pub(crate) enum Call {
 
 #[derive(Debug, Clone)]
 enum State {
-    /// May be sent from then on.
+    /// Can be sent from this time on.
     Waits(Instant),
     Leased {
         ack_id: String,
@@ -49,7 +49,7 @@ pub(crate) struct Model {
     next: u64,
     pub(crate) sent: Vec<Sent>,
     pub(crate) calls: Vec<Call>,
-    /// Whether a new message of a key is sent although one before it is on its way back, as the emulator does.
+    /// Whether a new message is sent although an earlier one of its key was released, as the emulator does.
     pub(crate) eager: bool,
 }
 
@@ -96,7 +96,7 @@ impl Model {
     pub(crate) fn acknowledge(&mut self, ack_ids: &[String]) {
         self.calls.push(Call::Acknowledge(self.data_of(ack_ids)));
         for id in ack_ids {
-            // An id that is not current does nothing, as with the service.
+            // Old ids have no effect, as in Pub/Sub.
             if let Some(at) = self.leased(id) {
                 self.entries[at].state = State::Acknowledged;
             }
@@ -115,7 +115,7 @@ impl Model {
         }
     }
 
-    /// What can be sent now. What was sent behind one of its key that went back is sent again behind it.
+    /// Returns the messages to send now. After a message is sent again, later ones of its key are too.
     pub(crate) fn due(&mut self, lease: Duration) -> Vec<ReceivedMessage> {
         let now = Instant::now();
         for entry in &mut self.entries {
@@ -135,7 +135,7 @@ impl Model {
         due
     }
 
-    /// Whether one of its key before it is on its way back.
+    /// Whether an earlier message of the key was released and can't be sent yet.
     fn is_behind(&self, at: usize, now: Instant) -> bool {
         let key = &self.entries[at].message.ordering_key;
         let before = self.entries[..at].iter();

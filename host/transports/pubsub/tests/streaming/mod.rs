@@ -1,19 +1,21 @@
-//! A stream's source as a pump drives it.
+//! Drives a stream's source as a pump does.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-use pumphouse_contract::ports::{Action, Ask, ReceiveError, Settlement, Source, Unsettled};
+use pumphouse_contract::ports::{
+    Action, ReceiveError, ReceiveRequest, SettleError, Settlement, Source,
+};
 use pumphouse_contract::{Clock, Delivery, Mono, Timestamp};
 use pumphouse_pubsub::{Provision, Pubsub, PubsubSettings, SourceSpec, Timeouts};
 
 pub(crate) const S: fn(u64) -> Duration = Duration::from_secs;
 
-/// As often as a pump asks. A server that has just started may take longer for its first answer than is waited here.
+/// A server that has just started may need several receives until its first answer.
 const TRIES: u32 = 3;
 
-/// The machine's clock, which can be put forward.
+/// The system clock, which tests can advance.
 pub(crate) struct TestClock {
     origin: Instant,
     ahead: Mutex<Duration>,
@@ -52,7 +54,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// A stream whose lease is 40 s: the shortest that there is.
+    /// A stream with the shortest possible lease, 40 s.
     pub(crate) async fn new(endpoint: &str, with: impl FnOnce(&mut SourceSpec)) -> Self {
         let clock = Arc::new(TestClock::default());
         let mut spec = SourceSpec::new("sub", Provision::Assume);
@@ -74,7 +76,7 @@ impl Reader {
         wait: Duration,
         lease: Duration,
     ) -> Result<Vec<Delivery>, ReceiveError> {
-        self.source.receive(ask(max, wait, lease)).await
+        self.source.receive(request(max, wait, lease)).await
     }
 
     pub(crate) async fn receive_for(
@@ -89,7 +91,7 @@ impl Reader {
         self.receive_for(max, S(5)).await
     }
 
-    /// The next, as a pump waits for it: through failures.
+    /// Waits for the next message, and retries after errors as a pump does.
     pub(crate) async fn one(&self) -> Delivery {
         let end = Instant::now() + S(60);
         loop {
@@ -105,7 +107,7 @@ impl Reader {
     pub(crate) async fn settle(
         &self,
         what: Vec<(&Delivery, Action)>,
-    ) -> Vec<Result<(), Unsettled>> {
+    ) -> Vec<Result<(), SettleError>> {
         let settlement = |(delivery, action): (&Delivery, Action)| Settlement {
             receipt: delivery.receipt.clone(),
             action,
@@ -135,8 +137,8 @@ impl Reader {
     }
 }
 
-pub(crate) fn ask(max: usize, wait: Duration, lease: Duration) -> Ask {
-    Ask { max, wait, lease }
+pub(crate) fn request(max: usize, wait: Duration, lease: Duration) -> ReceiveRequest {
+    ReceiveRequest { max, wait, lease }
 }
 
 pub(crate) fn text(delivery: &Delivery) -> String {

@@ -1,4 +1,4 @@
-//! The requests that look at topics and groups and make them.
+//! Requests that read and create topics and groups.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,17 +14,19 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::{group, topic};
-use crate::calls::{Fault, Meaning, bounded, millis};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::{Fault, bounded, millis};
 use crate::routes::MASTER;
 use crate::{Kind, ProvisionError, Rocketmq, request};
 
-/// How often a route is asked for that is not there yet.
+/// How often to ask for a route that doesn't exist yet.
 const ROUTE_POLL: Duration = Duration::from_millis(50);
 
 const ROUTE: &str = "GET_ROUTEINFO_BY_TOPIC";
 const CLUSTERS: &str = "GET_BROKER_CLUSTER_INFO";
 
-/// A broker that is no copy of another.
+/// A master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Broker {
     pub(super) name: CheetahString,
@@ -33,11 +35,11 @@ pub(super) struct Broker {
     cluster: String,
 }
 
-/// Requests on behalf of one resource, which errors name.
+/// Sends requests for one resource, which errors name.
 pub(super) struct Admin<'a> {
     rocketmq: &'a Rocketmq,
     resource: &'a str,
-    /// Of one request.
+    /// The time limit of one request.
     limit: Duration,
 }
 
@@ -46,12 +48,12 @@ impl<'a> Admin<'a> {
         Self { rocketmq, resource, limit: rocketmq.timeouts.admin }
     }
 
-    /// The masters that have a topic, by name; none where there is no such topic.
+    /// The masters that have the topic, sorted by name. `None` if the topic doesn't exist.
     pub(super) async fn route(&self, topic: &str) -> Result<Option<Vec<Broker>>, ProvisionError> {
         let answer =
             self.name_server(ROUTE, async |handle, limit| handle.topic_route(topic, limit).await);
         let Some(route) = answer.await? else {
-            // A name server without brokers knows no topics either.
+            // Without brokers, the name server knows no topics, so the topic may exist. This call then fails.
             self.masters().await?;
             return Ok(None);
         };
@@ -62,7 +64,7 @@ impl<'a> Admin<'a> {
         Ok(Some(masters))
     }
 
-    /// Every master of the cluster, by name.
+    /// All masters that the name server knows, sorted by name.
     pub(super) async fn masters(&self) -> Result<Vec<Broker>, ProvisionError> {
         let answer = self
             .name_server(CLUSTERS, async |handle, limit| handle.broker_cluster_info(limit).await);
@@ -74,7 +76,7 @@ impl<'a> Admin<'a> {
         Ok(masters)
     }
 
-    /// The masters that a topic is made on: all of the one cluster.
+    /// The masters to create a topic on. Fails if they belong to several clusters.
     pub(super) async fn masters_of_one(&self) -> Result<Vec<Broker>, ProvisionError> {
         let masters = self.masters().await?;
         let clusters: BTreeSet<&str> = masters.iter().map(|it| it.cluster.as_str()).collect();
@@ -83,13 +85,13 @@ impl<'a> Admin<'a> {
             let clusters = clusters.join(", ");
             let text =
                 format!("the name server leads to clusters {clusters}: make the topic in one");
-            let fault = Fault { meaning: Meaning::Refused, text, code: None };
+            let fault = Fault { kind: ErrorKind::Refused, text, code: None };
             return Err(self.error(CLUSTERS, fault));
         }
         Ok(masters)
     }
 
-    /// Waits until the name server leads to all of these brokers.
+    /// Waits until the topic's route contains all these brokers.
     pub(super) async fn wait_for_route(
         &self,
         topic: &str,
@@ -110,7 +112,7 @@ impl<'a> Admin<'a> {
         }
     }
 
-    /// The topic as a broker has it.
+    /// The topic's settings on a broker.
     pub(super) async fn topic(
         &self,
         broker: &Broker,
@@ -147,12 +149,11 @@ impl<'a> Admin<'a> {
         let code = RequestCode::UpdateAndCreateTopic;
         let request = RemotingCommand::create_request_command(code, header);
         self.ask("UPDATE_AND_CREATE_TOPIC", broker, request).await?;
-        tracing::info!(topic = name, broker = %broker.name, queues, "topic made");
+        tracing::info!(topic = name, broker = %broker.name, queues, "topic created");
         Ok(())
     }
 
-    /// The group as a broker has it. A broker that makes groups by itself (`autoCreateSubscriptionGroup`) makes one
-    /// that is asked for.
+    /// The group's settings on a broker. A broker with `autoCreateSubscriptionGroup` creates the group if it's missing.
     pub(super) async fn group(
         &self,
         broker: &Broker,
@@ -167,8 +168,8 @@ impl<'a> Admin<'a> {
         self.read("GET_SUBSCRIPTIONGROUP_CONFIG", broker, request).await
     }
 
-    /// Whether a broker has the group, without its being made by that: among all that it has. Who may not ask for
-    /// all asks for the one.
+    /// Whether a broker has the group. Searches the list of all groups, because asking for one group can create it.
+    /// Without permission for the list, asks for the one group anyway.
     pub(super) async fn has_group(
         &self,
         broker: &Broker,
@@ -193,7 +194,7 @@ impl<'a> Admin<'a> {
         let request = RemotingCommand::create_remoting_command(code);
         let request = request.set_body(group::wanted(name, kind).to_string());
         self.ask("UPDATE_AND_CREATE_SUBSCRIPTIONGROUP", broker, request).await?;
-        tracing::info!(group = name, broker = %broker.name, "consumer group made");
+        tracing::info!(group = name, broker = %broker.name, "consumer group created");
         Ok(())
     }
 
@@ -206,7 +207,7 @@ impl<'a> Admin<'a> {
         answer.map_err(|fault| self.error(call, fault))
     }
 
-    /// The JSON of an answer; none where what is asked for is not there.
+    /// The JSON in the answer. `None` if the broker doesn't have the resource.
     async fn read(
         &self,
         call: &'static str,
@@ -215,7 +216,7 @@ impl<'a> Admin<'a> {
     ) -> Result<Option<Value>, ProvisionError> {
         let answer = request::ask(self.rocketmq, &broker.address, request, self.limit).await;
         let answer = match answer {
-            Err(fault) if fault.meaning == Meaning::Missing => return Ok(None),
+            Err(fault) if fault.kind == ErrorKind::Missing => return Ok(None),
             answer => answer.map_err(|fault| self.error_at(call, broker, fault))?,
         };
         let body = answer.body().map(|body| serde_json::from_slice(body));
@@ -245,7 +246,7 @@ impl<'a> Admin<'a> {
     }
 
     fn error(&self, call: &'static str, fault: Fault) -> ProvisionError {
-        ProvisionError::from_fault(self.resource, call, fault)
+        ProvisionError::new(self.resource, call, fault.kind, fault.text)
     }
 }
 

@@ -1,21 +1,22 @@
-//! What a specification asks for that can't be, found without a request.
+//! Checks specifications without calling a server.
 
 use std::ops::RangeInclusive;
 
 use crate::{SinkSpec, SourceSpec};
 
-/// How many bytes the name of a topic has on the wire.
+/// The allowed length of a topic's name, with its namespace.
 const TOPIC_LENGTHS: RangeInclusive<usize> = 1..=127;
 
-/// The broker keeps what comes back in a topic of this name, its group's and its topic's.
+/// Prefixes of the topics in which the broker stores redeliveries and dead letters, and the maximum length of their
+/// names.
 const RETRY: &str = "%RETRY%";
 const DEAD: &str = "%DLQ%";
 const LONGEST_RETRY: usize = 255;
 
-/// How many queues a topic is made with, on one broker.
+/// The allowed number of queues on one broker.
 const QUEUES: RangeInclusive<u32> = 1..=1_024;
 
-/// Topics that RocketMQ uses itself; so does it those that begin with the prefix.
+/// Topics that RocketMQ itself uses.
 const SYSTEM_PREFIX: &str = "rmq_sys_";
 const SYSTEM: [&str; 10] = [
     "TBW102",
@@ -30,7 +31,7 @@ const SYSTEM: [&str; 10] = [
     "CHECKPOINT_TOPIC",
 ];
 
-/// Everything of a source that can't be; names are on the wire.
+/// All problems of a source's specification. `topic` and `group` include the namespace.
 pub(super) fn source(topic: &str, group: &str, spec: &SourceSpec) -> Vec<String> {
     let problems = [
         topic_name(topic, &spec.topic),
@@ -41,7 +42,7 @@ pub(super) fn source(topic: &str, group: &str, spec: &SourceSpec) -> Vec<String>
     problems.into_iter().flatten().collect()
 }
 
-/// Everything of a sink that can't be.
+/// All problems of a sink's specification. `topic` includes the namespace.
 pub(super) fn sink(topic: &str, spec: &SinkSpec) -> Vec<String> {
     let problems = [topic_name(topic, &spec.topic), broker_owned(&spec.topic), queues(spec.queues)];
     problems.into_iter().flatten().collect()

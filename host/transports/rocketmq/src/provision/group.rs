@@ -1,4 +1,4 @@
-//! A consumer group: as it is to be made, and how one that is there differs.
+//! Settings of consumer groups.
 
 use serde_json::{Value, json};
 
@@ -8,23 +8,22 @@ const ENABLED: &str = "consumeEnable";
 const ORDERLY: &str = "consumeMessageOrderly";
 const RETRIES: &str = "retryMaxTimes";
 
-/// A group as it is to be made; what it does not say is the broker's default.
+/// The settings for a new group. The broker has defaults for the others.
 pub(super) fn wanted(name: &str, kind: Kind) -> Value {
     json!({ "groupName": name, ENABLED: true, ORDERLY: kind == Kind::Fifo })
 }
 
-/// Whether a group is among all that a broker has.
 pub(super) fn is_among(all: &Value, name: &str) -> bool {
     all.get("subscriptionGroupTable").is_some_and(|table| table.get(name).is_some())
 }
 
-/// The most deliveries that clients which keep the group's retry maximum make of a message.
+/// The maximum number of deliveries for clients that apply the group's `retryMaxTimes`.
 pub(super) fn retry_limit(found: &Value) -> Option<u32> {
     let retries = found.get(RETRIES)?.as_u64()?;
     u32::try_from(retries.checked_add(1)?).ok()
 }
 
-/// How a broker's group differs from what is wanted, each difference with what to do.
+/// Describes how a broker's group differs from the configuration, and what to do about it.
 pub(super) fn differences(found: &Value, name: &str, kind: Kind, broker: &str) -> Vec<String> {
     let at = |text: String| format!("broker {broker}: group {name}: {text}");
     [disabled(found), other_order(found, kind)].into_iter().flatten().map(at).collect()
@@ -36,7 +35,7 @@ fn disabled(found: &Value) -> Option<String> {
     })
 }
 
-/// The broker goes by what a pop asks for; other clients of the group go by this.
+/// This setting doesn't affect POP, but other clients of the group follow it.
 fn other_order(found: &Value, kind: Kind) -> Option<String> {
     let (is, wanted) = (flag(found, ORDERLY), kind == Kind::Fifo);
     (is != wanted).then(|| {
@@ -54,7 +53,6 @@ fn flag(found: &Value, field: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// FR-22.
     #[test]
     fn every_difference_of_a_group_is_named() {
         let group = |enabled: bool, orderly: bool| json!({ ENABLED: enabled, ORDERLY: orderly });

@@ -1,4 +1,4 @@
-//! Topics and groups, before they are used.
+//! Creates and checks topics and groups before they are used.
 
 mod admin;
 mod check;
@@ -11,7 +11,7 @@ use crate::{GroupFacts, Kind, Provision, ProvisionError, Rocketmq, SinkSpec, Sou
 use admin::{Admin, Broker};
 use topic::Use;
 
-/// Provisions a topic and a group to read it as.
+/// Provisions a topic and the group that reads it.
 pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {
     let (topic, group) = (rocketmq.name(&spec.topic), rocketmq.name(&spec.group));
     let problems = check::source(&topic, &group, spec);
@@ -26,7 +26,7 @@ pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(),
     let wanted = Wanted { topic: &topic, kind: spec.kind, queues: spec.queues, usage: Use::Read };
     let found = wanted.ensure(&admin, create).await?;
     let mut differences = found.differences;
-    // Nothing is made for a topic that has to be put right first.
+    // Don't create groups for a topic that has to be corrected first.
     let create = create && differences.is_empty();
     for broker in &found.brokers {
         differences.extend(ensure_group(&admin, broker, &group, spec.kind, create).await?);
@@ -51,7 +51,7 @@ pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<(), Pro
     differing(topic, found.differences)
 }
 
-/// What the brokers say of a topic and a group.
+/// Asks the brokers for facts about a topic and its group.
 pub(crate) async fn facts(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
@@ -75,18 +75,18 @@ pub(crate) async fn facts(
     Ok(facts)
 }
 
-/// A topic as the configuration wants it.
+/// The topic that the configuration describes.
 struct Wanted<'a> {
-    /// On the wire.
+    /// With its namespace.
     topic: &'a str,
     kind: Kind,
     queues: u32,
     usage: Use,
 }
 
-/// What there is of a topic.
+/// The result of checking a topic.
 struct Found {
-    /// The masters that have it.
+    /// The masters that have the topic.
     brokers: Vec<Broker>,
     differences: Vec<String>,
 }
@@ -112,11 +112,12 @@ impl Wanted<'_> {
         Ok(Found { brokers, differences })
     }
 
-    /// Makes the topic on every master, and waits until the name server leads to all of them.
+    /// Creates the topic on every master, and waits until the name server knows all of them.
     async fn make(&self, admin: &Admin<'_>) -> Result<Vec<Broker>, ProvisionError> {
         let brokers = admin.masters_of_one().await?;
         for broker in &brokers {
-            // Another host may be making it: it is the same topic, unless it is another, and then it differs.
+            // Another host may have created the topic meanwhile. If its settings are different, the caller reports
+            // that.
             if admin.topic(broker, self.topic).await?.is_none() {
                 admin.create_topic(broker, self.topic, self.kind, self.queues).await?;
             }
@@ -126,7 +127,7 @@ impl Wanted<'_> {
     }
 }
 
-/// Sees to it that a broker has the group, and says how it does not.
+/// Creates the group on a broker if necessary, and returns the differences from the configuration.
 async fn ensure_group(
     admin: &Admin<'_>,
     broker: &Broker,

@@ -1,4 +1,4 @@
-//! A topic: as it is to be made, and how one that is there differs.
+//! Settings of topics.
 
 use serde_json::Value;
 
@@ -7,25 +7,24 @@ use crate::Kind;
 const READABLE: u64 = 4;
 const WRITABLE: u64 = 2;
 
-/// What a topic that is made may be used for.
+/// The permissions of a new topic.
 pub(super) const READ_WRITE: i32 = 6;
 
-/// The attribute that says what a topic promises.
+/// The attribute for the kind of the topic.
 const MESSAGE_TYPE: &str = "message.type";
 
-/// A topic without the attribute, or with this, is one for normal messages.
+/// A topic is also normal if its type is `UNSPECIFIED` or missing.
 const NORMAL: &str = "NORMAL";
 const UNSPECIFIED: &str = "UNSPECIFIED";
 const FIFO: &str = "FIFO";
 
-/// What a topic is used for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Read,
     Write,
 }
 
-/// What a topic that is made is given.
+/// The attributes of a new topic.
 pub(super) fn attributes(kind: Kind) -> String {
     format!("+{MESSAGE_TYPE}={}", name(kind))
 }
@@ -37,7 +36,7 @@ fn name(kind: Kind) -> &'static str {
     }
 }
 
-/// What a topic says that it promises.
+/// The kind that the topic's attributes name.
 pub(super) fn kind(found: &Value) -> Option<Kind> {
     match message_type(found)? {
         NORMAL => Some(Kind::Normal),
@@ -46,7 +45,7 @@ pub(super) fn kind(found: &Value) -> Option<Kind> {
     }
 }
 
-/// How a broker's topic differs from what is wanted, each difference with what to do.
+/// Describes how a broker's topic differs from the configuration, and what to do about it.
 pub(super) fn differences(found: &Value, kind: Kind, usage: Use, broker: &str) -> Vec<String> {
     let differences = [
         other_type(found, kind),
@@ -98,7 +97,7 @@ fn unusable(found: &Value, usage: Use) -> Option<String> {
         .then(|| format!("its {field} is 0, and it can't be {what}: give it queues"))
 }
 
-/// What is written to queues that are not read stays there.
+/// Messages in queues that are written but not read would never be delivered.
 fn unread(found: &Value) -> Option<String> {
     let (read, written) = (number(found, "readQueueNums")?, number(found, "writeQueueNums")?);
     (read > 0 && written > read).then(|| {
@@ -131,7 +130,7 @@ mod tests {
         })
     }
 
-    /// FR-22: each difference with both values, and a topic that does not say is one for normal messages.
+    /// Topics without a type are normal.
     #[test]
     fn every_difference_of_a_topic_is_named() {
         let cases = [

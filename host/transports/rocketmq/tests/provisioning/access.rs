@@ -1,7 +1,7 @@
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{Action, Ask, PublishError, Settlement};
+use pumphouse_contract::ports::{Action, PublishError, ReceiveRequest, Settlement};
 use pumphouse_rocketmq::{Access, Kind, Provision, ProvisionError, Rocketmq};
 use pumphouse_test_brokers::{RocketMq, Setup};
 
@@ -16,8 +16,7 @@ async fn signed(server: &RocketMq, secret: &str) -> Rocketmq {
     Rocketmq::connect(settings).await.expect("a connection")
 }
 
-/// A broker that asks for signatures is made topics at, published to and read from with the right ones; without, or
-/// with others, it is told as denied, and not waited for.
+/// The correct key can create, publish and read. A missing or wrong key is denied, which isn't retryable.
 #[tokio::test]
 async fn requests_are_signed() {
     let server = own(Setup::default().login(KEY, SECRET)).await;
@@ -36,7 +35,8 @@ async fn requests_are_signed() {
     sink.expect("it fits").publish(body()).await.expect("published");
     let until = Instant::now() + Duration::from_secs(20);
     let delivery = loop {
-        let ask = Ask { max: 1, wait: Duration::from_secs(2), lease: Duration::from_secs(60) };
+        let ask =
+            ReceiveRequest { max: 1, wait: Duration::from_secs(2), lease: Duration::from_secs(60) };
         if let Some(got) = source.receive(ask).await.expect("a receive").pop() {
             break got;
         }
@@ -46,7 +46,7 @@ async fn requests_are_signed() {
     let ack = Settlement { receipt: delivery.receipt.clone(), action: Action::Ack };
     source.settle(vec![ack]).await.pop().expect("an answer").expect("acknowledged");
     rocketmq.close().await;
-    // The topic is there, and the name server tells everyone of it.
+    // Even without a key, the name server returns the topic's route.
     let stranger = connect(&server.namesrv()).await;
     let sink = stranger.sink(destination(&name, Kind::Normal, Provision::Assume)).await;
     let error = sink.expect("a sink").publish(body()).await.expect_err("denied");

@@ -1,4 +1,4 @@
-//! Servers, connections, and what other programs do to topics and groups.
+//! Helpers for topics and groups on test servers.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use tokio::sync::OnceCell;
 
 pub(crate) use crate::shared::{own, settings, unique};
 
-/// The one server of the tests that do not stop it: two brokers.
+/// A server with two brokers. Tests that don't stop it share it.
 pub(crate) async fn server() -> &'static RocketMq {
     static SERVER: OnceCell<RocketMq> = OnceCell::const_new();
     SERVER.get_or_init(|| own(Setup::default().two_brokers())).await
@@ -20,7 +20,7 @@ pub(crate) async fn connect(namesrv: &str) -> Rocketmq {
     Rocketmq::connect(settings(namesrv)).await.expect("a connection")
 }
 
-/// A topic and a group of the same name.
+/// A topic and a group with the same name.
 pub(crate) fn spec(name: &str, kind: Kind, provision: Provision) -> SourceSpec {
     SourceSpec { kind, queues: 3, ..SourceSpec::new(name, name, provision) }
 }
@@ -33,14 +33,14 @@ pub(crate) async fn failure(rocketmq: &Rocketmq, spec: SourceSpec) -> ProvisionE
     rocketmq.source(spec).await.err().expect("an error")
 }
 
-/// What a source differs in, which it must.
+/// The differences that provisioning reports.
 pub(crate) async fn differences(rocketmq: &Rocketmq, spec: SourceSpec) -> Vec<String> {
     let error = failure(rocketmq, spec).await;
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };
     differences
 }
 
-/// Whether there is one difference for each of these texts, in their order.
+/// Checks that each difference contains the text at the same position.
 pub(crate) fn assert_each(differences: &[String], texts: &[&str]) {
     let fits = differences.len() == texts.len()
         && differences.iter().zip(texts).all(|(difference, text)| difference.contains(text));
@@ -53,12 +53,12 @@ async fn told(broker: &str, code: i32, fields: &[(&str, &str)], body: &[u8]) -> 
     answer
 }
 
-/// What a broker has of a topic; none where it has none.
+/// The topic's settings on a broker. `None` if it doesn't exist.
 pub(crate) async fn topic(broker: &str, name: &str) -> Option<Value> {
     read(broker, code::GET_TOPIC_CONFIG, ("topic", name)).await
 }
 
-/// What a broker has of a group; none where it has none.
+/// The group's settings on a broker. `None` if it doesn't exist.
 pub(crate) async fn group(broker: &str, name: &str) -> Option<Value> {
     read(broker, code::GET_SUBSCRIPTIONGROUP_CONFIG, ("group", name)).await
 }
@@ -68,7 +68,7 @@ async fn read(broker: &str, code: i32, field: (&str, &str)) -> Option<Value> {
     (answer.code == code::SUCCESS).then(|| serde_json::from_slice(&answer.body).expect("JSON"))
 }
 
-/// A topic as another program makes it, on one broker.
+/// Creates a topic on one broker, like another program would.
 pub(crate) async fn make_topic(broker: &str, name: &str, changes: &[(&str, &str)]) {
     let mut fields = vec![
         ("topic", name),
@@ -87,7 +87,7 @@ pub(crate) async fn make_topic(broker: &str, name: &str, changes: &[(&str, &str)
     told(broker, code::UPDATE_AND_CREATE_TOPIC, &fields, &[]).await;
 }
 
-/// A group as another program makes it, on one broker.
+/// Creates a group on one broker, like another program would.
 pub(crate) async fn make_group(broker: &str, name: &str, orderly: bool, changes: Value) {
     let mut group =
         json!({ "groupName": name, "consumeEnable": true, "consumeMessageOrderly": orderly });
@@ -98,7 +98,7 @@ pub(crate) async fn make_group(broker: &str, name: &str, orderly: bool, changes:
     told(broker, code, &[], group.to_string().as_bytes()).await;
 }
 
-/// Waits until the name server leads to a topic.
+/// Waits until the topic's route has this number of brokers.
 pub(crate) async fn wait_for_route(server: &RocketMq, name: &str, brokers: usize) {
     let until = Instant::now() + Duration::from_secs(20);
     loop {

@@ -7,9 +7,8 @@ use serde_json::json;
 
 use crate::common::*;
 
-/// FR-22: `create` makes topic and group on every broker, with the type, the queues and the order asked for.
 #[tokio::test]
-async fn fr_22_create_makes_topic_and_group_on_every_broker() {
+async fn create_makes_topic_and_group_on_every_broker() {
     let server = server().await;
     let rocketmq = connect(&server.namesrv()).await;
     for (kind, wanted, orderly) in [(Kind::Normal, "NORMAL", false), (Kind::Fifo, "FIFO", true)] {
@@ -24,7 +23,7 @@ async fn fr_22_create_makes_topic_and_group_on_every_broker() {
             let group = (&found["consumeEnable"], &found["consumeMessageOrderly"]);
             assert_eq!(group, (&json!(true), &json!(orderly)));
         }
-        // It fits as it was made, whoever looks.
+        // Provisioning again finds no differences.
         for provision in [Provision::Create, Provision::Validate] {
             rocketmq.source(spec(&name, kind, provision)).await.expect("it fits");
             rocketmq.sink(destination(&name, kind, provision)).await.expect("it fits");
@@ -35,13 +34,12 @@ async fn fr_22_create_makes_topic_and_group_on_every_broker() {
     rocketmq.close().await;
 }
 
-/// FR-22: what is there is not touched by `create`.
 #[tokio::test]
-async fn fr_22_create_edits_nothing() {
+async fn create_edits_nothing() {
     let (server, name) = (server().await, unique("theirs"));
     let rocketmq = connect(&server.namesrv()).await;
     let [first, second] = &server.brokers()[..] else { panic!("two brokers") };
-    // On one broker alone, with other queues, and a group with a maximum of its own.
+    // Only on one broker, with other numbers of queues and retries.
     make_topic(first, &name, &[("readQueueNums", "7"), ("writeQueueNums", "5")]).await;
     make_group(first, &name, false, json!({ "retryMaxTimes": 3 })).await;
     wait_for_route(server, &name, 1).await;
@@ -53,7 +51,7 @@ async fn fr_22_create_edits_nothing() {
     assert_eq!((topic(second, &name).await, group(second, &name).await), (None, None));
     let facts = rocketmq.facts(&wanted).await.expect("facts");
     assert_eq!((facts.retry_limit, facts.kind), (Some(4), None));
-    // Nor where it differs, and then nothing else is made either.
+    // `create` doesn't change a topic that differs either, and doesn't create the group for it.
     let other = SourceSpec { group: unique("other"), kind: Kind::Fifo, ..wanted };
     let found = differences(&rocketmq, other.clone()).await;
     assert_each(
@@ -64,9 +62,9 @@ async fn fr_22_create_edits_nothing() {
     rocketmq.close().await;
 }
 
-/// A broker that makes groups as soon as one asks makes none that `create` would have to edit.
+/// The broker must not create the group first, because it would have the wrong settings.
 #[tokio::test]
-async fn fr_22_create_is_before_a_broker_that_makes_groups_by_itself() {
+async fn create_is_before_a_broker_that_makes_groups_by_itself() {
     let server = own(Setup::default().auto_create_groups().auto_create_topics()).await;
     let (rocketmq, name) = (connect(&server.namesrv()).await, unique("auto"));
     rocketmq.source(spec(&name, Kind::Fifo, Provision::Create)).await.expect("made");
@@ -75,9 +73,8 @@ async fn fr_22_create_is_before_a_broker_that_makes_groups_by_itself() {
     rocketmq.close().await;
 }
 
-/// Two hosts that start at once make one topic.
 #[tokio::test]
-async fn fr_22_two_hosts_make_the_same_topic() {
+async fn two_hosts_make_the_same_topic() {
     let (server, name) = (server().await, unique("both"));
     let (one, other) = (connect(&server.namesrv()).await, connect(&server.namesrv()).await);
     let wanted = spec(&name, Kind::Fifo, Provision::Create);
@@ -87,15 +84,14 @@ async fn fr_22_two_hosts_make_the_same_topic() {
     other.close().await;
 }
 
-/// FR-22: `assume` calls nobody.
 #[tokio::test]
-async fn fr_22_assume_calls_nobody() {
+async fn assume_calls_nobody() {
     let rocketmq = connect("127.0.0.1:9").await;
     let begun = Instant::now();
     rocketmq.source(spec("any", Kind::Fifo, Provision::Assume)).await.expect("a source");
     rocketmq.sink(destination("any", Kind::Normal, Provision::Assume)).await.expect("a sink");
     assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
-    // And what can't be is told without a call, all at once.
+    // Invalid settings are reported without a call.
     let odd = SourceSpec { queues: 0, ..SourceSpec::new("a.b", "c d", Provision::Assume) };
     let ProvisionError::Invalid { problems, .. } = failure(&rocketmq, odd).await else {
         panic!("it is invalid")
@@ -116,9 +112,9 @@ async fn away(rocketmq: &Rocketmq, provision: Provision) {
     assert!(begun.elapsed() < Duration::from_secs(60), "{:?}", begun.elapsed());
 }
 
-/// Name servers and brokers that are away are waited for by whoever asks; they are not missing topics.
+/// Unavailable servers are a retryable error, not a missing topic.
 #[tokio::test]
-async fn fr_22_what_is_away_is_told_as_such() {
+async fn what_is_away_is_told_as_such() {
     let mut settings = settings("127.0.0.1:9");
     settings.timeouts.admin = Duration::from_secs(2);
     let rocketmq = Rocketmq::connect(settings.clone()).await.expect("a connection");
@@ -135,9 +131,8 @@ async fn fr_22_what_is_away_is_told_as_such() {
     rocketmq.close().await;
 }
 
-/// What a broker answers decides what is told, with its words and its name.
 #[tokio::test]
-async fn fr_22_what_a_broker_refuses_is_told_in_its_words() {
+async fn what_a_broker_refuses_is_told_in_its_words() {
     let server = server().await;
     let proxy = RemotingProxy::start(server).await.expect("a proxy");
     let rocketmq = connect(&proxy.namesrv()).await;
@@ -160,9 +155,8 @@ async fn fr_22_what_a_broker_refuses_is_told_in_its_words() {
     rocketmq.close().await;
 }
 
-/// Topics and groups of a namespace are others than those of the same name without.
 #[tokio::test]
-async fn fr_22_a_namespace_is_part_of_every_name() {
+async fn a_namespace_is_part_of_every_name() {
     let (server, name): (&RocketMq, _) = (server().await, unique("spaced"));
     let mut settings = settings(&server.namesrv());
     settings.namespace = Some("acme".into());

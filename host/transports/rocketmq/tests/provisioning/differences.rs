@@ -3,9 +3,8 @@ use serde_json::json;
 
 use crate::common::*;
 
-/// FR-22: `validate` makes nothing, and names each thing that is missing.
 #[tokio::test]
-async fn fr_22_validate_names_what_is_missing_and_makes_nothing() {
+async fn validate_names_what_is_missing_and_makes_nothing() {
     let (server, name) = (server().await, unique("missing"));
     let rocketmq = connect(&server.namesrv()).await;
     let wanted = spec(&name, Kind::Normal, Provision::Validate);
@@ -24,7 +23,7 @@ async fn fr_22_validate_names_what_is_missing_and_makes_nothing() {
     let found = differences(&rocketmq, wanted.clone()).await;
     let missing = |at: u32| format!("broker broker-{at}: group {name} does not exist");
     assert_each(&found, &[&missing(0), &missing(1)]);
-    // A group that one broker alone has.
+    // Only one broker has the group.
     make_group(&server.brokers()[0], &name, false, json!({})).await;
     assert_each(&differences(&rocketmq, wanted.clone()).await, &[&missing(1)]);
     make_group(&server.brokers()[1], &name, false, json!({})).await;
@@ -32,9 +31,9 @@ async fn fr_22_validate_names_what_is_missing_and_makes_nothing() {
     rocketmq.close().await;
 }
 
-/// FR-22: each difference, with both values and the broker that has it.
+/// Each difference names the broker and both values.
 #[tokio::test]
-async fn fr_22_validate_names_every_difference_of_every_broker() {
+async fn validate_names_every_difference_of_every_broker() {
     let (server, name) = (server().await, unique("differing"));
     let rocketmq = connect(&server.namesrv()).await;
     let [first, second] = &server.brokers()[..] else { panic!("two brokers") };
@@ -68,7 +67,7 @@ async fn fr_22_validate_names_every_difference_of_every_broker() {
     let sink = destination(&name, Kind::Fifo, Provision::Validate);
     let error = rocketmq.sink(sink).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };
-    // What can't be read can be written to.
+    // The first broker's topic can't be read, but a sink only writes.
     assert_each(&differences, &["broker broker-1: its message.type is NORMAL"]);
     make_topic(first, &name, &[("perm", "4")]).await;
     wait_for_route(server, &name, 2).await;
@@ -78,7 +77,6 @@ async fn fr_22_validate_names_every_difference_of_every_broker() {
     rocketmq.close().await;
 }
 
-/// What a topic does not say of its type is that it is for normal messages.
 #[tokio::test]
 async fn a_topic_without_a_type_is_a_normal_one() {
     let (server, name) = (server().await, unique("untyped"));

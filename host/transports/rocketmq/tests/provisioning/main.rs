@@ -1,4 +1,4 @@
-//! Making and checking topics and groups against real brokers.
+//! Creates and checks topics and groups on real brokers.
 
 #![allow(
     clippy::expect_used,

@@ -6,7 +6,7 @@ use pumphouse_test_brokers::{Certificate, RocketMq, Setup};
 
 use crate::common::*;
 
-/// Makes a topic over TLS and publishes to it.
+/// Creates a topic over TLS and publishes to it.
 async fn speak(server: &RocketMq, tls: Tls) -> Result<String, ProvisionError> {
     let mut settings = settings(&server.namesrv());
     settings.timeouts.admin = Duration::from_secs(10);
@@ -22,7 +22,7 @@ async fn speak(server: &RocketMq, tls: Tls) -> Result<String, ProvisionError> {
     told
 }
 
-/// Name server and brokers are spoken to by TLS, with a certificate of ours, and believed as far as they are trusted.
+/// The client and the servers check each other's certificates.
 #[tokio::test]
 async fn tls_is_spoken_both_ways() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use pumphouse_contract::ports::{Action, Ask, Settlement, Source, Unsettled};
+use pumphouse_contract::ports::{Action, ReceiveRequest, SettleError, Settlement, Source};
 use pumphouse_contract::{Count, Delivery};
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, RocketmqSettings, SourceSpec, Timeouts};
 use pumphouse_test_brokers::remoting::{call, code};
@@ -10,44 +10,44 @@ use tokio::sync::{Mutex, MutexGuard, OnceCell};
 
 pub(crate) use crate::shared::own;
 
-/// How long a message that is there may take to come, a redelivery's round of the broker included.
+/// Time limit for a message to arrive. Includes the broker's delay for redeliveries.
 pub(crate) const SOON: Duration = Duration::from_secs(60);
 
-/// A lease that nobody waits for.
+/// A lease that doesn't end during a test.
 pub(crate) const LONG: Duration = Duration::from_secs(60);
 
 pub(crate) const WAIT: Duration = Duration::from_secs(2);
 
-/// The one broker of the tests that do not stop it.
+/// A server with one broker. Tests that don't stop it share it.
 pub(crate) async fn server() -> MutexGuard<'static, RocketMq> {
     static SERVER: OnceCell<Mutex<RocketMq>> = OnceCell::const_new();
     let start = || async { Mutex::new(own(Setup::default()).await) };
     SERVER.get_or_init(start).await.lock().await
 }
 
-/// With the limits that a host has, which some of the tests measure.
+/// Has the default timeouts, because some tests measure them.
 pub(crate) fn settings(namesrv: &str) -> RocketmqSettings {
     RocketmqSettings { timeouts: Timeouts::default(), ..crate::shared::settings(namesrv) }
 }
 
-/// A topic with a group of the same name, and who reads it.
+/// A topic, a group with the same name, and a source that reads them.
 pub(crate) struct Room {
     pub(crate) name: String,
     pub(crate) rocketmq: Rocketmq,
     pub(crate) source: Arc<dyn Source>,
-    /// Where messages are sent to.
+    /// The addresses of the brokers.
     pub(crate) brokers: Vec<String>,
 }
 
 impl Room {
-    /// On the broker that all share.
+    /// Uses the shared server.
     pub(crate) async fn open(kind: Kind) -> Self {
         let server = server().await;
         let namesrv = server.namesrv();
         Self::on(&server, &namesrv, kind).await
     }
 
-    /// On a server of one's own, perhaps by another name server.
+    /// Uses the given server. The name server's address can be a proxy's.
     pub(crate) async fn on(server: &RocketMq, namesrv: &str, kind: Kind) -> Self {
         Self::with(server, settings(namesrv), kind, 2).await
     }
@@ -69,7 +69,7 @@ impl Room {
         Self { name, rocketmq, source, brokers: server.brokers() }
     }
 
-    /// Sends to a queue of the first broker.
+    /// Sends to the first broker.
     pub(crate) async fn send(&self, body: &str) {
         self.send_to(0, body).await;
     }
@@ -92,7 +92,7 @@ impl Room {
         settle(self.source.as_ref(), delivery, release).await.expect("a release");
     }
 
-    /// Whether nothing comes for so long.
+    /// Whether no message arrives during this time.
     pub(crate) async fn is_empty_for(&self, time: Duration) -> bool {
         let until = Instant::now() + time;
         while Instant::now() < until {
@@ -105,7 +105,7 @@ impl Room {
     }
 }
 
-/// The name server hears of a topic a moment after the broker.
+/// The name server learns of a new topic shortly after the broker.
 async fn wait_for_route(server: &RocketMq, topic: &str) {
     let until = Instant::now() + SOON;
     let (brokers, namesrv, fields) = (server.brokers(), server.namesrv(), [("topic", topic)]);
@@ -129,7 +129,7 @@ pub(crate) async fn open(rocketmq: &Rocketmq, name: &str, kind: Kind) -> Arc<dyn
     rocketmq.source(spec(name, kind)).await.expect("a source")
 }
 
-/// Sends as a foreign program does, with the properties as they are on the wire.
+/// Sends like another program would, with the properties in RocketMQ's text format.
 pub(crate) async fn send(
     broker: &str,
     topic: &str,
@@ -157,7 +157,7 @@ pub(crate) async fn send(
     let until = Instant::now() + SOON;
     loop {
         let answer = call(broker, code::SEND_MESSAGE, &fields, body).await.expect("an answer");
-        // A broker on a machine with much to do sends some away, who may try again.
+        // An overloaded broker refuses some messages, and senders may try again.
         if answer.code != code::SYSTEM_BUSY || Instant::now() > until {
             assert_eq!(answer.code, code::SUCCESS, "{:?}", answer.remark);
             return;
@@ -166,11 +166,11 @@ pub(crate) async fn send(
     }
 }
 
-pub(crate) fn ask(max: usize, wait: Duration, lease: Duration) -> Ask {
-    Ask { max, wait, lease }
+pub(crate) fn ask(max: usize, wait: Duration, lease: Duration) -> ReceiveRequest {
+    ReceiveRequest { max, wait, lease }
 }
 
-/// The next message, which must come soon.
+/// The next message. Fails if none arrives in time.
 pub(crate) async fn one(source: &dyn Source, lease: Duration) -> Delivery {
     let until = Instant::now() + SOON;
     while Instant::now() < until {
@@ -181,7 +181,7 @@ pub(crate) async fn one(source: &dyn Source, lease: Duration) -> Delivery {
     panic!("no message came");
 }
 
-/// The next message, and how long it took to come. While the broker is away, asks again.
+/// The next message. Retries while the broker is unavailable.
 pub(crate) async fn patiently(source: &dyn Source, lease: Duration, limit: Duration) -> Delivery {
     let until = Instant::now() + limit;
     while Instant::now() < until {
@@ -198,13 +198,13 @@ pub(crate) async fn settle(
     source: &dyn Source,
     delivery: &Delivery,
     action: Action,
-) -> Result<(), Unsettled> {
+) -> Result<(), SettleError> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
     source.settle(vec![settlement]).await.pop().expect("an answer")
 }
 
 pub(crate) fn count(delivery: &Delivery) -> Count {
-    delivery.counted.count()
+    delivery.broker_count.count()
 }
 
 pub(crate) fn body(delivery: &Delivery) -> &str {

@@ -5,8 +5,7 @@ use pumphouse_rocketmq::Kind;
 
 use crate::common::{LONG, Room, count, one, open};
 
-/// C-1, C-2, C-3: the first delivery presents 0, and each one after it one more: after a lapse, a release, and a release
-/// with a delay.
+/// C-1, C-2, C-3: the count starts at 0 and increases after an expired lease, a release, and a delayed release.
 #[tokio::test]
 async fn c_1_every_delivery_presents_a_greater_count() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -28,7 +27,7 @@ async fn c_1_every_delivery_presents_a_greater_count() {
     }
 }
 
-/// C-1: the broker keeps the number, so another host goes on with it.
+/// C-1: the broker stores the count, so all hosts see the same one.
 #[tokio::test]
 async fn c_1_another_host_goes_on_with_the_count() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -47,9 +46,9 @@ async fn c_1_another_host_goes_on_with_the_count() {
     }
 }
 
-/// FR-04: a deferral is told to the broker, and the message is back after it, not after the old lease.
+/// The message comes back after the delay, not at the end of the old lease.
 #[tokio::test]
-async fn fr_04_a_deferral_of_15_s_is_over_after_15_s() {
+async fn a_deferral_of_15_s_is_over_after_15_s() {
     let rooms = [Room::open(Kind::Normal).await, Room::open(Kind::Fifo).await];
     let checks = rooms.map(|room| async move {
         room.send("body").await;

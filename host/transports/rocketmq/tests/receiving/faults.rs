@@ -1,18 +1,19 @@
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Count;
-use pumphouse_contract::ports::{Action, Failure, ReceiveError};
+use pumphouse_contract::ports::{Action, ReceiveError, SettleFailure};
 use pumphouse_rocketmq::Kind;
 use pumphouse_test_brokers::remoting::{RemotingProxy, code};
 use pumphouse_test_brokers::{RocketMq, Setup};
 
 use crate::common::{
-    LONG, Room, SOON, ask, count, one, open, own, patiently, server, settings, settle,
+    LONG, Room, SOON, ask, count, one, open, own, patiently, send, server, settings, settle,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The reader goes through a proxy.
+/// A source that is connected through a proxy.
 async fn behind_proxy(kind: Kind) -> (Room, RemotingProxy) {
     let server = server().await;
     let proxy = RemotingProxy::start(&server).await.expect("a proxy");
@@ -24,12 +25,12 @@ async fn through(server: &RocketMq, proxy: &RemotingProxy, kind: Kind) -> Room {
     Room::with(server, settings(&proxy.namesrv()), kind, 2).await
 }
 
-/// C-6: a delivery, an acknowledgement and a release are one request each, and nothing else is asked.
+/// C-6: a receive, a release and an acknowledgement need one request each.
 #[tokio::test]
 async fn c_6_each_of_them_is_one_request() {
     for kind in [Kind::Normal, Kind::Fifo] {
         let (room, proxy) = behind_proxy(kind).await;
-        // The route is asked once.
+        // The first receive also asks for the route.
         assert!(
             room.source.receive(ask(1, Duration::ZERO, LONG)).await.expect("nothing").is_empty()
         );
@@ -46,7 +47,7 @@ async fn c_6_each_of_them_is_one_request() {
     }
 }
 
-/// C-2: a pop whose answer was lost has delivered: the message comes when its lease is over, counted once more.
+/// C-2: the broker delivered the messages in the lost answer, so their count increases.
 #[tokio::test]
 async fn c_2_a_pop_whose_answer_was_lost_is_counted() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -62,12 +63,38 @@ async fn c_2_a_pop_whose_answer_was_lost_is_counted() {
     }
 }
 
-/// A drain waits for a pop without an answer as long as the pop itself was to wait, and a second. What it took comes
-/// again all the same, counted once more.
+/// The host doesn't know which queue the lost message is in, and gets each message once.
+#[tokio::test]
+async fn a_fifo_message_comes_again_within_seconds_if_its_answer_was_lost() {
+    let server = server().await;
+    let proxy = RemotingProxy::start(&server).await.expect("a proxy");
+    for is_cancelled in [false, true] {
+        let room = Room::with(&server, settings(&proxy.namesrv()), Kind::Fifo, 8).await;
+        for queue in 0..8 {
+            let id = format!("UNIQ_KEY\u{1}{queue}\u{2}");
+            send(&room.brokers[0], &room.name, queue, &id, b"body", 0).await;
+        }
+        let lost = proxy.on(code::POP_MESSAGE).nth(1).drop_after();
+        let receive = room.source.receive(ask(1, SECOND, LONG));
+        let limit = if is_cancelled { SECOND } else { SOON };
+        let answer = tokio::time::timeout(limit, receive).await;
+        assert!(answer.map_or(is_cancelled, |it| it.is_err()) && lost.count() == 1);
+        let (start, mut ids) = (Instant::now(), BTreeSet::new());
+        for _ in 0..8 {
+            let got = room.one().await;
+            assert_eq!(count(&got), Count(0));
+            ids.insert(got.message.id.clone());
+        }
+        assert!(ids.len() == 8 && start.elapsed() < 10 * SECOND, "{ids:?}, {:?}", start.elapsed());
+        assert!(room.is_empty_for(SECOND).await);
+    }
+}
+
+/// At shutdown, a pop may finish its wait and gets one more second. Its message comes back with a higher count.
 #[tokio::test]
 async fn c_2_a_pop_without_an_answer_is_given_up_in_a_hurry() {
     let (room, proxy) = behind_proxy(Kind::Normal).await;
-    // The route is asked once.
+    // The first receive also asks for the route.
     assert!(room.source.receive(ask(1, Duration::ZERO, LONG)).await.expect("nothing").is_empty());
     room.send("body").await;
     let lost = proxy.on(code::POP_MESSAGE).nth(1).drop_after();
@@ -79,7 +106,7 @@ async fn c_2_a_pop_without_an_answer_is_given_up_in_a_hurry() {
     let (got, ()) = tokio::join!(room.source.receive(ask(1, 2 * SECOND, 2 * SECOND)), hurry);
     let error = got.expect_err("no answer");
     assert!(matches!(error, ReceiveError::Unavailable(..)) && lost.count() == 1, "{error}");
-    // Without a hurry it is 10 s.
+    // Without a shutdown, it takes 10 s.
     let took = begun.elapsed();
     assert!((3 * SECOND..7 * SECOND).contains(&took), "{took:?}");
     let again = room.one().await;
@@ -87,7 +114,7 @@ async fn c_2_a_pop_without_an_answer_is_given_up_in_a_hurry() {
     room.ack(&again).await;
 }
 
-/// A pop of which the connection was closed just then is no different, and what is asked afterwards is answered.
+/// Later calls work, because they use a new connection.
 #[tokio::test]
 async fn a_pop_of_a_closed_connection_is_given_up_in_a_hurry() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -108,7 +135,7 @@ async fn a_pop_of_a_closed_connection_is_given_up_in_a_hurry() {
     }
 }
 
-/// C-9: an acknowledgement that was done and never confirmed is asked again, which harms nothing.
+/// C-9: repeating an acknowledgement is harmless.
 #[tokio::test]
 async fn c_9_a_lost_acknowledgement_is_asked_again() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -118,17 +145,21 @@ async fn c_9_a_lost_acknowledgement_is_asked_again() {
         let lost = proxy.on(code::ACK_MESSAGE).nth(1).drop_after();
         let unsettled = settle(room.source.as_ref(), &got, Action::Ack).await;
         let unsettled = unsettled.expect_err("no answer");
-        assert!(unsettled.failure == Failure::Retry && lost.count() == 1, "{}", unsettled.text);
+        assert!(
+            unsettled.failure == SettleFailure::Retry && lost.count() == 1,
+            "{}",
+            unsettled.text
+        );
         room.ack(&got).await;
         assert!(room.is_empty_for(15 * SECOND).await, "{kind:?}");
     }
 }
 
-/// C-4: a release of a normal topic's message that was sent and not confirmed is not sent again, or the message would
-/// come twice, each with a count of its own. Of a FIFO topic it may be.
+/// C-4: on a normal topic, a second release would create a second copy of the message. On a FIFO topic, it's harmless.
 #[tokio::test]
 async fn c_4_a_lost_release_brings_the_message_once() {
-    for (kind, failure) in [(Kind::Normal, Failure::Gone), (Kind::Fifo, Failure::Retry)] {
+    for (kind, failure) in [(Kind::Normal, SettleFailure::Gone), (Kind::Fifo, SettleFailure::Retry)]
+    {
         let (room, proxy) = behind_proxy(kind).await;
         room.send("body").await;
         let got = one(room.source.as_ref(), 20 * SECOND).await;
@@ -139,7 +170,7 @@ async fn c_4_a_lost_release_brings_the_message_once() {
         let repeated = settle(room.source.as_ref(), &got, release).await;
         assert_eq!(
             repeated.map_err(|it| it.failure).err(),
-            (kind == Kind::Normal).then_some(Failure::Gone)
+            (kind == Kind::Normal).then_some(SettleFailure::Gone)
         );
         let again = room.one().await;
         assert_eq!(count(&again), Count(1), "{kind:?}");
@@ -148,9 +179,8 @@ async fn c_4_a_lost_release_brings_the_message_once() {
     }
 }
 
-/// FR-34: a failed settlement is told with what it means, and the delivery stays ours.
 #[tokio::test]
-async fn fr_34_a_failed_settlement_is_told_and_can_be_asked_again() {
+async fn a_failed_settlement_is_told_and_can_be_asked_again() {
     let (room, proxy) = behind_proxy(Kind::Normal).await;
     room.send("body").await;
     let got = room.one().await;
@@ -159,12 +189,12 @@ async fn fr_34_a_failed_settlement_is_told_and_can_be_asked_again() {
         [(code::ACK_MESSAGE, Action::Ack), (code::CHANGE_MESSAGE_INVISIBLETIME, release)]
     {
         for (answer, failure) in [
-            (code::SYSTEM_BUSY, Failure::Retry),
-            (code::SERVICE_NOT_AVAILABLE, Failure::Retry),
-            (code::TOPIC_NOT_EXIST, Failure::Gone),
-            (208, Failure::Gone),
-            (code::NO_PERMISSION, Failure::Refused),
-            (code::MESSAGE_ILLEGAL, Failure::Refused),
+            (code::SYSTEM_BUSY, SettleFailure::Retry),
+            (code::SERVICE_NOT_AVAILABLE, SettleFailure::Retry),
+            (code::TOPIC_NOT_EXIST, SettleFailure::Gone),
+            (208, SettleFailure::Gone),
+            (code::NO_PERMISSION, SettleFailure::Refused),
+            (code::MESSAGE_ILLEGAL, SettleFailure::Refused),
         ] {
             let rule = proxy.on(request).times(1).answer(answer, "as told");
             let unsettled = settle(room.source.as_ref(), &got, action).await.expect_err("refused");
@@ -177,9 +207,9 @@ async fn fr_34_a_failed_settlement_is_told_and_can_be_asked_again() {
     assert!(room.is_empty_for(3 * SECOND).await);
 }
 
-/// FR-33: what a broker says instead of messages is told, and is none of the answers that there are none.
+/// Error codes must not look like an answer without messages.
 #[tokio::test]
-async fn fr_33_a_refused_pop_is_told() {
+async fn a_refused_pop_is_told() {
     let (room, proxy) = behind_proxy(Kind::Normal).await;
     for (answer, label) in [
         (code::SYSTEM_BUSY, "unavailable"),
@@ -194,7 +224,7 @@ async fn fr_33_a_refused_pop_is_told() {
         let error = room.source.receive(ask(1, SECOND, LONG)).await.expect_err("refused");
         assert!(error.label() == label && error.to_string().contains("as told"), "{error}");
     }
-    // A broker that ends each wait at once is not asked without a pause.
+    // If the broker ends each wait immediately, the source pauses between its requests.
     let _rule = proxy.on(code::POP_MESSAGE).answer(code::POLLING_TIMEOUT, "");
     proxy.reset();
     let begun = Instant::now();
@@ -204,8 +234,7 @@ async fn fr_33_a_refused_pop_is_told() {
     assert!(proxy.count(code::POP_MESSAGE) <= 11, "{}", proxy.count(code::POP_MESSAGE));
 }
 
-/// A broker that is away is told as such; when it is back, messages and counts go on, and what was out lapses or is
-/// settled.
+/// The messages and their counts are still there after the restart.
 #[tokio::test]
 async fn a_broker_that_is_killed_and_comes_back_has_everything() {
     let mut server = own(Setup::default()).await;
@@ -219,7 +248,7 @@ async fn a_broker_that_is_killed_and_comes_back_has_everything() {
         room.release(&first, Duration::ZERO).await;
         held.push(one(room.source.as_ref(), 4 * SECOND).await);
     }
-    // FIFO counts and offsets are written ten seconds after the start, and every five.
+    // The broker saves FIFO counts and offsets ten seconds after its start, and then every five seconds.
     tokio::time::sleep(12 * SECOND).await;
     server.kill_broker(0);
     for (room, got) in rooms.iter().zip(&held) {
@@ -228,7 +257,7 @@ async fn a_broker_that_is_killed_and_comes_back_has_everything() {
         assert!(matches!(error, ReceiveError::Unavailable(..)), "{error}");
         assert!(begun.elapsed() < 10 * SECOND, "{:?}", begun.elapsed());
         let unsettled = settle(room.source.as_ref(), got, Action::Ack).await.expect_err("away");
-        assert_eq!(unsettled.failure, Failure::Retry, "{}", unsettled.text);
+        assert_eq!(unsettled.failure, SettleFailure::Retry, "{}", unsettled.text);
     }
     server.restart_broker(0).await.expect("it starts");
     for room in &rooms {
@@ -242,7 +271,6 @@ async fn a_broker_that_is_killed_and_comes_back_has_everything() {
     }
 }
 
-/// A name server that is away stops nobody who knows the way.
 #[tokio::test]
 async fn a_known_route_outlives_its_name_server() {
     let mut server = own(Setup::default()).await;
@@ -265,7 +293,7 @@ async fn a_known_route_outlives_its_name_server() {
     assert!(matches!(error, ReceiveError::Missing(..)), "{error}");
 }
 
-/// What is closed is closed soon, also while a pop waits and while the broker is dead.
+/// Closing is fast even if a pop is waiting or the broker is down.
 #[tokio::test]
 async fn a_close_takes_less_than_5_s() {
     for kill in [false, true] {

@@ -1,4 +1,4 @@
-//! Receiving and settling on the real broker, and through a proxy where something fails.
+//! Receives and settles messages on real brokers, partly through a proxy that causes failures.
 
 #![allow(
     clippy::expect_used,

@@ -14,7 +14,7 @@ async fn fill(room: &Room, queue: u32, bodies: &[&str]) {
     }
 }
 
-/// S-6, FR-11: while a head is out or deferred nothing of its queue is given, and other queues go on.
+/// S-6: a queue gives nothing while its first message is leased or deferred. Other queues aren't affected.
 #[tokio::test]
 async fn s_6_nothing_overtakes_a_head_and_other_queues_go_on() {
     let room = Room::open(Kind::Fifo).await;
@@ -40,7 +40,8 @@ async fn s_6_nothing_overtakes_a_head_and_other_queues_go_on() {
     assert_eq!(order, expected.map(|(body, count)| (body.to_owned(), count)));
 }
 
-/// C-18: a pop of several brings several of one queue, and each of them was delivered; so a pump asks for one.
+/// C-18: a pop for several messages delivers several of one queue, and all their counts increase. This is why the pump
+/// asks for one at a time.
 #[tokio::test]
 async fn c_18_followers_of_one_pop_count_with_their_head() {
     let room = Room::open(Kind::Fifo).await;

@@ -6,7 +6,7 @@ use pumphouse_rocketmq::Kind;
 
 use crate::common::{LONG, Room, ask, body, one, open, send, settle};
 
-/// A message is what its sender sent: properties are headers, RocketMQ's own are not.
+/// User properties become headers, and RocketMQ's own don't.
 #[tokio::test]
 async fn a_message_is_what_was_sent() {
     let room = Room::open(Kind::Normal).await;
@@ -25,7 +25,6 @@ async fn a_message_is_what_was_sent() {
     room.ack(&got).await;
 }
 
-/// Never more than was asked for, and as many as there are.
 #[tokio::test]
 async fn a_receive_gives_what_was_asked_for() {
     let room = Room::open(Kind::Normal).await;
@@ -44,11 +43,11 @@ async fn a_receive_gives_what_was_asked_for() {
     assert!(room.is_empty_for(Duration::from_secs(1)).await);
 }
 
-/// A wait ends with the first message, and without one not before its time.
+/// A wait ends with the first message, or after the requested time.
 #[tokio::test]
 async fn a_wait_is_as_long_as_asked() {
     let room = Room::open(Kind::Normal).await;
-    // The route is asked once.
+    // The first receive also asks for the route.
     assert!(room.is_empty_for(Duration::from_millis(1)).await);
     for (wait, least) in [(0, 0), (2_000, 1_900)] {
         let begun = Instant::now();
@@ -67,7 +66,6 @@ async fn a_wait_is_as_long_as_asked() {
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A drain does not wait for messages.
 #[tokio::test]
 async fn nobody_waits_after_an_interruption() {
     let room = Room::open(Kind::Normal).await;
@@ -79,7 +77,6 @@ async fn nobody_waits_after_an_interruption() {
     assert_eq!(body(&one(room.source.as_ref(), LONG).await), "body");
 }
 
-/// What a foreign client compressed is read as it was.
 #[tokio::test]
 async fn a_compressed_body_is_what_it_was() {
     let room = Room::open(Kind::Normal).await;
@@ -98,7 +95,7 @@ async fn a_compressed_body_is_what_it_was() {
     assert!(room.is_empty_for(SECOND).await);
 }
 
-/// A sender that copied a message with all of its properties sent a receipt along. It settles nothing.
+/// A sender may have copied a message with all its properties, including a receipt. It must not be used.
 #[tokio::test]
 async fn a_sender_s_receipt_is_not_ours() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -108,13 +105,13 @@ async fn a_sender_s_receipt_is_not_ours() {
         let first = room.one().await;
         room.release(&first, Duration::ZERO).await;
         let again = room.one().await;
-        assert_eq!(again.counted.count().0, 1, "{kind:?}");
+        assert_eq!(again.broker_count.count().0, 1, "{kind:?}");
         room.ack(&again).await;
         assert!(room.is_empty_for(3 * SECOND).await, "{kind:?}");
     }
 }
 
-/// Tags choose, of redeliveries as well.
+/// Tags also filter redeliveries.
 #[tokio::test]
 async fn tags_choose() {
     let room = Room::open(Kind::Normal).await;
@@ -130,7 +127,7 @@ async fn tags_choose() {
     let mut seen = Vec::new();
     while seen.len() < 4 {
         let got = one(source.as_ref(), LONG).await;
-        let again = got.counted.count().0 > 0;
+        let again = got.broker_count.count().0 > 0;
         let action = if again { Action::Ack } else { Action::Release(Duration::ZERO) };
         settle(source.as_ref(), &got, action).await.expect("settled");
         seen.push(body(&got).to_owned());
@@ -140,7 +137,6 @@ async fn tags_choose() {
     assert!(source.receive(ask(1, SECOND, LONG)).await.expect("a receive").is_empty());
 }
 
-/// FR-33: what is not there is said.
 #[tokio::test]
 async fn what_is_missing_is_said() {
     let room = Room::open(Kind::Normal).await;

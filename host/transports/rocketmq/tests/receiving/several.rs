@@ -9,7 +9,7 @@ use crate::common::{LONG, Room, ask, body, own, settle};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// All brokers of a topic are read, none before the others, and a broker that is away holds nobody up.
+/// Both brokers get their turn, and one that is down doesn't delay the other's messages.
 #[tokio::test]
 async fn a_topic_on_two_brokers_is_read_from_both() {
     let mut server = own(Setup::default().two_brokers()).await;
@@ -36,7 +36,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
     assert_eq!(room.source.settle(settlements).await, vec![Ok(()); 20]);
     assert!(room.is_empty_for(3 * SECOND).await);
 
-    // One at a time, each broker in its turn.
+    // Single receives alternate between the brokers.
     for broker in [0, 1] {
         for number in 0..4 {
             room.send_to(broker, &format!("{broker}-{number}")).await;
@@ -55,7 +55,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
         room.ack(&got).await;
     }
 
-    // Whoever waits at both is told of a message at either, within the same wait.
+    // One wait notices messages on either broker.
     for broker in [0, 1] {
         let waits = room.source.receive(ask(1, 3 * SECOND, LONG));
         let sends = async {
@@ -68,7 +68,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
         room.ack(&got[0]).await;
     }
 
-    // One is away: what lies at the other is read and settled.
+    // If one broker is down, the other's messages are still received and settled.
     room.send_to(1, "there").await;
     let held = room.one().await;
     server.kill_broker(0);
@@ -82,7 +82,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
     assert!(room.is_empty_for(SECOND).await);
     server.restart_broker(0).await.expect("it starts");
     room.send_to(0, "back").await;
-    // A broker that was killed forgets the acknowledgements of its last seconds.
+    // A killed broker forgets the acknowledgements of its last seconds.
     loop {
         let got = room.one().await;
         room.ack(&got).await;

@@ -1,11 +1,12 @@
-//! The server, connections, and what a test sends and reads.
+//! Helpers for sending and reading test messages.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{Action, Ask, Settlement, Sink, Source};
+use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement, Sink, Source};
 use pumphouse_contract::{
-    Count, Delivery, Message, Outgoing, Provenance, Reason, Timestamp, Why, rejected_copy,
+    Count, Delivery, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp,
+    rejected_copy,
 };
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, SinkSpec, SourceSpec};
 use pumphouse_test_brokers::{Received, RocketMq, Setup};
@@ -13,10 +14,10 @@ use tokio::sync::OnceCell;
 
 pub(crate) use crate::shared::{own, settings, unique};
 
-/// How long a message that is there may take to come.
+/// Time limit for a message to arrive.
 pub(crate) const SOON: Duration = Duration::from_secs(60);
 
-/// The one server of the tests that do not stop it.
+/// A server that is shared by the tests that don't stop it.
 pub(crate) async fn server() -> &'static RocketMq {
     static SERVER: OnceCell<RocketMq> = OnceCell::const_new();
     SERVER.get_or_init(|| own(Setup::default())).await
@@ -26,12 +27,12 @@ pub(crate) async fn connect(namesrv: &str) -> Rocketmq {
     Rocketmq::connect(settings(namesrv)).await.expect("a connection")
 }
 
-/// A topic and a group of the same name.
+/// A topic and a group with the same name.
 pub(crate) fn spec(name: &str, kind: Kind) -> SourceSpec {
     SourceSpec { kind, queues: 4, ..SourceSpec::new(name, name, Provision::Create) }
 }
 
-/// One that knows rejected copies.
+/// A source that unpacks rejected copies.
 pub(crate) fn copies(name: &str, kind: Kind) -> SourceSpec {
     SourceSpec { rejected: true, ..spec(name, kind) }
 }
@@ -45,7 +46,7 @@ pub(crate) async fn sink(rocketmq: &Rocketmq, name: &str, kind: Kind) -> Arc<dyn
     rocketmq.sink(spec).await.expect("a sink")
 }
 
-/// A sink that called nothing at its start.
+/// A sink that wasn't provisioned.
 pub(crate) async fn assumed(rocketmq: &Rocketmq, name: &str, kind: Kind) -> Arc<dyn Sink> {
     let spec = SinkSpec { kind, ..SinkSpec::new(name, Provision::Assume) };
     rocketmq.sink(spec).await.expect("a sink")
@@ -59,26 +60,27 @@ pub(crate) fn keyed(body: &str, key: &str) -> Outgoing {
     Outgoing { ordering_key: Some(key.to_owned()), ..outgoing(body) }
 }
 
-/// The copy that a host makes of a message.
+/// A rejected copy, like the host creates it.
 pub(crate) fn rejected(original: &Delivery, description: &str) -> Outgoing {
-    copy_of(&original.message, original.counted.count(), description)
+    copy_of(&original.message, original.broker_count.count(), description)
 }
 
 pub(crate) fn copy_of(message: &Message, count: Count, description: &str) -> Outgoing {
-    let from = Provenance {
+    let from = RejectionOrigin {
         source: "orders",
         rejected_by: "orders/acme/orders@abc",
         now: Timestamp(1_796_007_014_123),
     };
-    let why = Why::Handler(description.to_owned());
+    let why = RejectionCause::Handler(description.to_owned());
     rejected_copy(message, count, Reason::Unacceptable, &why, from)
 }
 
-/// The next message, which must come soon.
+/// The next message. Fails if none arrives in time.
 pub(crate) async fn one(source: &dyn Source) -> Delivery {
     let until = Instant::now() + SOON;
     while Instant::now() < until {
-        let ask = Ask { max: 1, wait: Duration::from_secs(2), lease: Duration::from_secs(60) };
+        let ask =
+            ReceiveRequest { max: 1, wait: Duration::from_secs(2), lease: Duration::from_secs(60) };
         if let Some(got) = source.receive(ask).await.expect("a receive").pop() {
             return got;
         }
@@ -91,7 +93,7 @@ pub(crate) async fn ack(source: &dyn Source, delivery: &Delivery) {
     source.settle(vec![settlement]).await.pop().expect("an answer").expect("an acknowledgement");
 }
 
-/// What RocketMQ's own client reads of a topic.
+/// Reads messages with RocketMQ's own client.
 pub(crate) async fn foreign(server: &RocketMq, topic: &str, count: u32) -> Vec<Received> {
     let group = unique("foreign");
     server.create_group(&group, false).await.expect("a group");

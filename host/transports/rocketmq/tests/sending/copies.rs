@@ -2,14 +2,14 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use pumphouse_contract::copy::{is_routed_copy, names, stamped_count};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, names, publish_copy};
 use pumphouse_contract::{Count, HeaderValue, Headers, Message, Outgoing};
 use pumphouse_rocketmq::{Kind, PACKED};
 use pumphouse_test_brokers::JavaMessage;
 
 use crate::common::*;
 
-/// What is published is what RocketMQ's own client reads, and has the id that was told.
+/// RocketMQ's own client sees the same id and content.
 #[tokio::test]
 async fn another_program_reads_what_is_published() {
     let (server, name) = (server().await, unique("read"));
@@ -29,7 +29,7 @@ async fn another_program_reads_what_is_published() {
     let own = ["own", "content-type"].map(|name| got.properties.get(name).map(String::as_str));
     assert_eq!(own, [Some("ü \0 {\"\n}"), Some("text/plain")]);
     assert!((got.store_ms - got.born_ms).abs() < 10_000, "{got:?}");
-    // And so does our own source.
+    // Our own source reads the same.
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
     let ours = one(source.as_ref()).await;
     assert_eq!((&ours.message.id, &ours.message.body[..]), (&id, "\0body ü".as_bytes()));
@@ -40,7 +40,7 @@ async fn another_program_reads_what_is_published() {
     rocketmq.close().await;
 }
 
-/// A body of nothing, which RocketMQ does not take, and one of the most that it does.
+/// From an empty body, which RocketMQ doesn't accept, to the largest one that it does.
 #[tokio::test]
 async fn bodies_of_every_size_arrive_byte_for_byte() {
     let (server, name) = (server().await, unique("sizes"));
@@ -58,7 +58,7 @@ async fn bodies_of_every_size_arrive_byte_for_byte() {
     rocketmq.close().await;
 }
 
-/// C-11, C-7: whatever an original of another program's has, its copy has, read by us.
+/// C-7, C-11: the copy of another program's message has the same headers, body and group.
 #[tokio::test]
 async fn c_11_a_copy_is_the_original_and_its_metadata() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -80,10 +80,10 @@ async fn c_11_a_copy_is_the_original_and_its_metadata() {
         for (name, value) in original.message.headers.iter() {
             assert_eq!(headers.get(name), Some(value), "{name}");
         }
-        // The eight names of the metadata, and nothing else.
+        // The eight metadata headers and nothing else.
         assert_eq!(headers.len(), original.message.headers.len() + 8, "{headers:?}");
-        assert!(is_routed_copy(headers));
-        assert_eq!(stamped_count(headers), Count(1));
+        assert!(is_rejected_copy(headers));
+        assert_eq!(count_in_copy(headers), Count(1));
         assert_eq!(headers.text(names::ORIGINAL_MESSAGE_TYPE), Some(""));
         assert_eq!(copy.message.ordering_key.as_deref(), Some("a key"));
         assert_eq!(copy.message.body, original.message.body);
@@ -92,7 +92,7 @@ async fn c_11_a_copy_is_the_original_and_its_metadata() {
     }
 }
 
-/// C-11: the metadata are what other programs read as properties; nothing of RocketMQ's own travelled.
+/// C-11: the metadata is stored as normal properties. The copy has none of the original's system properties.
 #[tokio::test]
 async fn c_11_metadata_are_readable_by_other_programs() {
     let (server, name, dead) = (server().await, unique("orders"), unique("dead"));
@@ -120,7 +120,7 @@ async fn c_11_metadata_are_readable_by_other_programs() {
     for (name, value) in &expected {
         assert_eq!(got.properties.get(*name).map(String::as_str), Some(*value), "{name}");
     }
-    // What the broker and its client add to any message.
+    // The broker and its client add these to every message.
     let system = ["UNIQ_KEY", "CLUSTER", "MSG_REGION", "TRACE_ON", "MIN_OFFSET", "MAX_OFFSET"];
     let client = ["CONSUME_START_TIME", "WAIT"];
     for (name, value) in &got.properties {
@@ -132,7 +132,7 @@ async fn c_11_metadata_are_readable_by_other_programs() {
     rocketmq.close().await;
 }
 
-/// C-11: what can be no property, and more than there is room for.
+/// C-11: headers that can't be properties, and more headers than fit.
 #[tokio::test]
 async fn c_11_headers_that_are_no_properties_survive_a_copy() {
     let (server, dead) = (server().await, unique("odd"));
@@ -176,7 +176,29 @@ async fn c_11_headers_that_are_no_properties_survive_a_copy() {
     rocketmq.close().await;
 }
 
-/// C-11: a message that was delayed once makes no delayed copy.
+/// C-11: the headers leave no room for the metadata, and the body leaves no room for the headers.
+#[tokio::test]
+async fn c_11_metadata_give_way_to_a_message_that_is_full() {
+    let (server, dead) = (server().await, unique("full"));
+    let rocketmq = connect(&server.namesrv()).await;
+    let destination = sink(&rocketmq, &dead, Kind::Normal).await;
+    let copies = open(&rocketmq, copies(&dead, Kind::Normal)).await;
+    let message = Message {
+        id: "m-1".into(),
+        headers: [("h", "v".repeat(31_680))].into_iter().collect(),
+        body: vec![7; 4 * 1024 * 1024].into(),
+        ..Message::default()
+    };
+    let copy = copy_of(&message, Count(2), "no");
+    publish_copy(destination.as_ref(), copy).await.expect("published");
+    let copy = one(copies.as_ref()).await;
+    assert!(copy.message.body == message.body && is_rejected_copy(&copy.message.headers));
+    assert_eq!(copy.message.headers.get("h"), message.headers.get("h"));
+    ack(copies.as_ref(), &copy).await;
+    rocketmq.close().await;
+}
+
+/// C-11: the original's delay must not delay its copy.
 #[tokio::test]
 async fn c_11_the_copy_of_a_delayed_message_comes_at_once() {
     let (server, name, dead) = (server().await, unique("delayed"), unique("dead"));
@@ -188,7 +210,7 @@ async fn c_11_the_copy_of_a_delayed_message_comes_at_once() {
     server.java_client().send(&name, &[message]).await.expect("sent");
     let original = one(source.as_ref()).await;
     let mut copy = rejected(&original, "no");
-    // As another transport's original may have it.
+    // An original from another transport can have such headers.
     copy.headers.set("DELAY", "9");
     copy.headers.set("TIMER_DELAY_SEC", "3600");
     let begun = Instant::now();

@@ -21,8 +21,8 @@ async fn delete(server: &RocketMq, name: &str) {
     }
 }
 
-/// C-13: a publish never makes its destination, also at a broker that makes topics by itself, and also where the
-/// topic was there a moment ago.
+/// C-13: publishing never creates the topic, even if the broker creates topics automatically or the topic was deleted a
+/// moment ago.
 #[tokio::test]
 async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
     let server = own(Setup::default().auto_create_topics()).await;
@@ -35,14 +35,14 @@ async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
     }
     assert!(!has_topic(&server, &name).await);
     assert_eq!(sink.depth().await, Ok(Depth::default()));
-    // Once it is there, the same sink works.
+    // The same sink works after the topic was created.
     server.create_topic(&name, 2, TopicKind::Normal).await.expect("made");
     let until = Instant::now() + SOON;
     while let Err(error) = sink.publish(outgoing("body")).await {
         assert!(Instant::now() < until, "{error}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    // And says so again once it is gone: the route is known, and the broker is asked.
+    // After the topic was deleted, the broker reports it as missing, although the sink still knows the route.
     delete(&server, &name).await;
     for _ in 0..2 {
         let error = sink.publish(outgoing("body")).await.expect_err("no topic");
@@ -52,7 +52,7 @@ async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
     rocketmq.close().await;
 }
 
-/// C-9: what the broker says decides what is told, and nothing is tried twice.
+/// C-9: the error depends on the broker's answer, and nothing is retried.
 #[tokio::test]
 async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
     let (server, name) = (server().await, unique("failing"));
@@ -64,7 +64,7 @@ async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
         (code::SYSTEM_ERROR, "unavailable"),
         (code::SYSTEM_BUSY, "unavailable"),
         (code::SERVICE_NOT_AVAILABLE, "unavailable"),
-        // Stored, but not as safely as the broker is configured to.
+        // The message is stored, but not as safely as configured.
         (code::FLUSH_DISK_TIMEOUT, "not flushed"),
         (11, "not replicated"),
         (code::NO_PERMISSION, "refused"),
@@ -82,7 +82,7 @@ async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
     rocketmq.close().await;
 }
 
-/// C-9: an unknown outcome is a failed one. The message may be there.
+/// C-9: without an answer, the publish counts as failed, although the broker may have stored the message.
 #[tokio::test]
 async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let (server, name) = (server().await, unique("unknown"));
@@ -92,7 +92,7 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
     let sink = sink(&rocketmq, &name, Kind::Normal).await;
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
-    // A first request may take the server a while.
+    // A new server may be slow to answer the first request.
     while sink.publish(outgoing("first")).await.is_err() {}
     ack(source.as_ref(), &one(source.as_ref()).await).await;
     let lost = proxy.on(code::SEND_MESSAGE_V2).times(1).drop_after();
@@ -115,7 +115,7 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     rocketmq.close().await;
 }
 
-/// What the broker does not take is refused, in its words; what it would take and not carry, by name.
+/// The error contains the broker's message, or the name of the header that RocketMQ would act on.
 #[tokio::test]
 async fn what_rocketmq_does_not_take_is_refused() {
     let (server, name) = (server().await, unique("refused"));
@@ -135,12 +135,11 @@ async fn what_rocketmq_does_not_take_is_refused() {
         let text = refused(Outgoing { body, ..Outgoing::default() }).await;
         assert!(text.contains("4194304") || text.contains("16252928"), "{text}");
     }
-    // The connection that everything shares is none the worse.
+    // The shared connection still works.
     sink.publish(outgoing("body")).await.expect("published");
     rocketmq.close().await;
 }
 
-/// A broker that is away is passed over by the next publish, and used again once it is back.
 #[tokio::test]
 async fn a_broker_that_is_away_is_passed_over_by_the_next_publish() {
     let mut server = own(Setup::default().two_brokers()).await;
@@ -162,7 +161,7 @@ async fn a_broker_that_is_away_is_passed_over_by_the_next_publish() {
     assert!(failed <= 1, "{failed}");
     server.kill_broker(0);
     let begun = Instant::now();
-    // So often that the client's own breaker would not let the broker be tried for half a minute.
+    // After so many failures, the client's own circuit breaker would block the broker for 30 seconds.
     for _ in 0..10 {
         let error = sink.publish(outgoing("nobody")).await.expect_err("nobody is there");
         assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
@@ -178,7 +177,7 @@ async fn a_broker_that_is_away_is_passed_over_by_the_next_publish() {
     rocketmq.close().await;
 }
 
-/// A name server that is away holds up nobody who knows the route; nobody there is told as such.
+/// Publishing continues with a known route. Without one, the error is retryable.
 #[tokio::test]
 async fn a_name_server_that_is_away_does_not_stop_publishing() {
     let mut server = own(Setup::default()).await;

@@ -1,4 +1,4 @@
-//! Publishing: what arrives, in which queue, and what is said where it does not.
+//! Publishes messages to real brokers, and checks their content, their queues and the errors.
 
 #![allow(
     clippy::expect_used,

@@ -9,14 +9,13 @@ fn place(received: &Received) -> (String, i32) {
     (received.broker.clone(), received.queue)
 }
 
-/// A message group is where the Java client puts it, also over several brokers.
 #[tokio::test]
 async fn a_message_group_has_the_queue_of_the_java_client() {
     let server = own(Setup::default().two_brokers()).await;
     let name = unique("groups");
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Fifo).await;
-    // The last has the least hash that there is.
+    // The hash of the last one is the smallest 32-bit integer.
     let groups: Vec<String> = (0..12).map(|at| format!("group-{at}")).collect();
     let groups = groups.iter().map(String::as_str).chain(["ü", "键", "🦀", "polygenelubricants"]);
     let groups: Vec<&str> = groups.collect();
@@ -39,7 +38,6 @@ async fn a_message_group_has_the_queue_of_the_java_client() {
     rocketmq.close().await;
 }
 
-/// Messages without order go round all queues of all brokers.
 #[tokio::test]
 async fn messages_without_order_go_round_every_queue() {
     let server = own(Setup::default().two_brokers()).await;
@@ -58,7 +56,7 @@ async fn messages_without_order_go_round_every_queue() {
     rocketmq.close().await;
 }
 
-/// C-11: to an ordered topic, what has no key gets one: its own id, or its original's.
+/// C-11: a message without an ordering key gets its own id as its group.
 #[tokio::test]
 async fn every_message_of_an_ordered_topic_has_a_group() {
     let (server, name) = (server().await, unique("keyless"));

@@ -1,4 +1,4 @@
-//! What all tests against real servers have in common.
+//! Helpers for all tests with real servers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use pumphouse_rocketmq::RocketmqSettings;
 pub(crate) use pumphouse_test_brokers::unique;
 use pumphouse_test_brokers::{RocketMq, Setup};
 
-/// A server that a test has for itself.
+/// Starts a server for a single test.
 pub(crate) async fn own(setup: Setup) -> RocketMq {
     RocketMq::start(setup).await.expect("the server starts")
 }
@@ -16,7 +16,7 @@ pub(crate) async fn own(setup: Setup) -> RocketMq {
 pub(crate) fn settings(namesrv: &str) -> RocketmqSettings {
     let mut settings =
         RocketmqSettings::new(vec![namesrv.to_owned()], Arc::new(SystemClock::new()));
-    // The servers share a small machine with everything else that is tested.
+    // The test machine is small and busy, so calls may take longer.
     settings.timeouts.admin = Duration::from_secs(30);
     settings
 }

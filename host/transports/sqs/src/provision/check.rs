@@ -1,4 +1,4 @@
-//! What a specification asks for that can't be, found without a call.
+//! Finds errors in a specification without calling AWS.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -8,10 +8,9 @@ use crate::{NativeRedrive, SinkSpec, SourceSpec};
 
 const SHORTEST_RETENTION: Duration = Duration::from_secs(60);
 
-/// What SQS takes as `maxReceiveCount`.
+/// The values that SQS accepts as `maxReceiveCount`.
 const RECEIVE_COUNTS: RangeInclusive<u32> = 1..=1_000;
 
-/// A redrive policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Redrive {
     /// `maxReceiveCount`.
@@ -20,7 +19,7 @@ pub(crate) struct Redrive {
     pub(crate) target: String,
 }
 
-/// A specification whose names are names.
+/// The parsed names of a specification.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) queue: QueueName,
@@ -28,10 +27,8 @@ pub(crate) struct Plan {
     pub(crate) dead_letter: Option<QueueName>,
 }
 
-/// Reads a source's names.
-///
 /// # Errors
-/// Everything that can't be.
+/// Lists every problem.
 pub(crate) fn source(spec: &SourceSpec, region: &str) -> Result<Plan, Vec<String>> {
     let mut problems = Vec::new();
     let queue = keep(QueueName::parse(&spec.queue), &mut problems);
@@ -55,10 +52,8 @@ pub(crate) fn source(spec: &SourceSpec, region: &str) -> Result<Plan, Vec<String
     }
 }
 
-/// Reads a sink's name.
-///
 /// # Errors
-/// Everything that can't be.
+/// Lists every problem.
 pub(crate) fn sink(spec: &SinkSpec, region: &str) -> Result<QueueName, Vec<String>> {
     let mut problems = Vec::new();
     let queue = keep(QueueName::parse(&spec.queue), &mut problems);

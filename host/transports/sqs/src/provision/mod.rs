@@ -1,4 +1,4 @@
-//! Making and checking queues, topics and subscriptions before they are used.
+//! Creates and checks queues, topics and subscriptions before they are used.
 
 mod check;
 mod policy;
@@ -13,29 +13,34 @@ use crate::calls::{Fault, bounded};
 use crate::name::{QueueName, TopicName};
 use crate::{NativeRedrive, Provision, ProvisionError, QueueFacts, SinkSpec, SourceSpec, Sqs};
 use check::Redrive;
-use queue::{Found, Queues};
+use queue::Queues;
 
-/// How long SQS keeps a message at most; rejected messages are kept as long as can be.
+/// SQS's maximum retention.
 const LONGEST_RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
-/// The same keeps a dead-letter queue's messages that a redrive policy moves.
+/// The retention of the dead-letter queues that the host creates.
 const REJECTED_RETENTION: Duration = LONGEST_RETENTION;
 
-/// A destination that was looked up.
 pub(crate) struct Target {
     pub(crate) name: QueueName,
     pub(crate) url: Option<String>,
-    /// The most bytes of one message, where it was asked for.
+    /// The maximum message size in bytes. `None` under `Assume`, and if the queue doesn't report it.
     pub(crate) limit: Option<usize>,
 }
 
-/// Provisions a source and gives its URL.
-pub(crate) async fn source(sqs: &Sqs, spec: &SourceSpec) -> Result<String, ProvisionError> {
+pub(crate) struct Origin {
+    pub(crate) url: String,
+    /// Empty under `Assume`.
+    pub(crate) facts: QueueFacts,
+}
+
+pub(crate) async fn source(sqs: &Sqs, spec: &SourceSpec) -> Result<Origin, ProvisionError> {
     let plan = check::source(spec, sqs.region.as_ref())
-        .map_err(|problems| ProvisionError::Invalid { queue: spec.queue.clone(), problems })?;
+        .map_err(|problems| ProvisionError::Invalid { resource: spec.queue.clone(), problems })?;
     let queues = Queues { sqs, configured: &spec.queue };
     if spec.provision == Provision::Assume {
-        return queues.url(&plan.queue).await?.ok_or_else(|| missing(&spec.queue));
+        let url = queues.url(&plan.queue).await?.ok_or_else(|| missing(&spec.queue))?;
+        return Ok(Origin { url, facts: QueueFacts::default() });
     }
     let create = spec.provision == Provision::Create;
     let mut differences = Vec::new();
@@ -43,32 +48,31 @@ pub(crate) async fn source(sqs: &Sqs, spec: &SourceSpec) -> Result<String, Provi
     let wanted = queue::Wanted { retention: spec.retention, redrive: redrive.as_ref() };
     let found = queues.ensure(&plan.queue, &wanted, create).await?;
     differences.extend(found.iter().flat_map(|found| found.differences(&plan.queue, &wanted)));
-    match (found, &plan.topic) {
-        (None, _) => differences.push(format!("queue {} does not exist", spec.queue)),
-        (Some(found), None) => return fine(&spec.queue, found.url, differences),
-        (Some(found), Some(topic)) => {
-            let topics = topic::Topics { sqs, configured: &spec.queue, spec };
-            differences.extend(topics.ensure(topic, &found, create).await?);
-            return fine(&spec.queue, found.url, differences);
-        }
+    let Some(found) = found else {
+        differences.push(format!("queue {} does not exist", spec.queue));
+        return Err(ProvisionError::Differs { resource: spec.queue.clone(), differences });
+    };
+    if let Some(topic) = &plan.topic {
+        let topics = topic::Topics { sqs, configured: &spec.queue, spec };
+        differences.extend(topics.ensure(topic, &found, create).await?);
     }
-    Err(ProvisionError::Differs { queue: spec.queue.clone(), differences })
+    let facts = found.facts();
+    Ok(Origin { url: fine(&spec.queue, found.url, differences)?, facts })
 }
 
 fn fine(queue: &str, url: String, differences: Vec<String>) -> Result<String, ProvisionError> {
     if differences.is_empty() {
         return Ok(url);
     }
-    Err(ProvisionError::Differs { queue: queue.to_owned(), differences })
+    Err(ProvisionError::Differs { resource: queue.to_owned(), differences })
 }
 
 fn missing(queue: &str) -> ProvisionError {
     let differences = vec![format!("queue {queue} does not exist")];
-    ProvisionError::Differs { queue: queue.to_owned(), differences }
+    ProvisionError::Differs { resource: queue.to_owned(), differences }
 }
 
-/// The policy that the queue must have, with the ARN of its dead-letter queue; none where none is asked for, or
-/// where that queue is missing.
+/// The redrive policy that the queue must have. `None` if none is configured, or if the dead-letter queue is missing.
 async fn redrive(
     queues: &Queues<'_>,
     plan: &check::Plan,
@@ -85,10 +89,9 @@ async fn redrive(
     Ok(Some(Redrive { limit: native.max_receive_count, target: found.arn() }))
 }
 
-/// Provisions a sink.
 pub(crate) async fn sink(sqs: &Sqs, spec: &SinkSpec) -> Result<Target, ProvisionError> {
     let name = check::sink(spec, sqs.region.as_ref())
-        .map_err(|problems| ProvisionError::Invalid { queue: spec.queue.clone(), problems })?;
+        .map_err(|problems| ProvisionError::Invalid { resource: spec.queue.clone(), problems })?;
     let queues = Queues { sqs, configured: &spec.queue };
     if spec.provision == Provision::Assume {
         let url = queues.url(&name).await?;
@@ -105,24 +108,16 @@ pub(crate) async fn sink(sqs: &Sqs, spec: &SinkSpec) -> Result<Target, Provision
     Ok(Target { name, url: Some(url), limit: limit.and_then(|it| it.try_into().ok()) })
 }
 
-/// What the queue itself says.
 pub(crate) async fn facts(sqs: &Sqs, queue: &str) -> Result<QueueFacts, ProvisionError> {
     let invalid =
-        |problem| ProvisionError::Invalid { queue: queue.to_owned(), problems: vec![problem] };
+        |problem| ProvisionError::Invalid { resource: queue.to_owned(), problems: vec![problem] };
     let name = QueueName::parse(queue).map_err(invalid)?;
     let queues = Queues { sqs, configured: queue };
-    let found: Found = queues.find(&name).await?.ok_or_else(|| missing(queue))?;
-    let redrive = found.redrive();
-    Ok(QueueFacts {
-        native_limit: redrive.as_ref().map(|it| it.limit),
-        native_dead_letter: redrive.map(|it| it.target),
-        retention: found
-            .number(&QueueAttributeName::MessageRetentionPeriod)
-            .map(Duration::from_secs),
-    })
+    let found = queues.find(&name).await?.ok_or_else(|| missing(queue))?;
+    Ok(found.facts())
 }
 
-/// The URL of a queue.
+/// Returns a configured URL without checking it.
 pub(crate) async fn look_up(
     client: &aws_sdk_sqs::Client,
     name: &QueueName,

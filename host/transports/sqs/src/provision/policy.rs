@@ -1,8 +1,8 @@
-//! A queue's access policy: whether it lets a topic send.
+//! Checks whether a queue's access policy lets a topic send to it.
 
 use serde_json::{Value, json};
 
-/// The policy that lets a topic, and nobody else by this policy, send to a queue.
+/// A policy that lets only this topic send to the queue.
 pub(crate) fn allowing(topic: &str, queue: &str) -> String {
     json!({
         "Version": "2012-10-17",
@@ -18,7 +18,7 @@ pub(crate) fn allowing(topic: &str, queue: &str) -> String {
     .to_string()
 }
 
-/// Whether some statement of a policy lets the topic send. Its principals are not looked at.
+/// Whether any statement lets the topic send. Ignores the principals.
 pub(crate) fn allows(policy: &str, topic: &str) -> bool {
     let Ok(policy) = serde_json::from_str::<Value>(policy) else { return false };
     let statements = policy.get("Statement").map(each).unwrap_or_default();
@@ -35,7 +35,7 @@ fn statement_allows(statement: &Value, topic: &str) -> bool {
     effect == Some("Allow") && sends && condition_allows(statement.get("Condition"), topic)
 }
 
-/// Every condition must name the topic; one that is about something else is not ours to judge.
+/// Conditions on `aws:SourceArn` must match the topic. Others can't be checked here and count as met.
 fn condition_allows(condition: Option<&Value>, topic: &str) -> bool {
     let operators = condition.and_then(Value::as_object).into_iter().flatten();
     operators.filter_map(|(_, keys)| keys.as_object()).flatten().all(|(key, values)| {
@@ -44,12 +44,12 @@ fn condition_allows(condition: Option<&Value>, topic: &str) -> bool {
     })
 }
 
-/// A value, or each of several.
+/// AWS allows a single value in place of a list.
 fn each(value: &Value) -> Vec<&Value> {
     value.as_array().map_or_else(|| vec![value], |all| all.iter().collect())
 }
 
-/// Whether a text is matched by a pattern with `*`.
+/// Supports `*` only.
 fn glob(pattern: &str, text: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };

@@ -1,4 +1,4 @@
-//! Queues: finding, making and comparing.
+//! Finds, creates and compares queues.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -8,26 +8,27 @@ use serde_json::{Value, json};
 
 use super::check::Redrive;
 use super::look_up;
-use crate::calls::{Kind, bounded};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::bounded;
 use crate::name::QueueName;
-use crate::{ProvisionError, Sqs};
+use crate::{ProvisionError, QueueFacts, Sqs};
 
 type Attributes = HashMap<QueueAttributeName, String>;
 
-/// Queues on behalf of one configured queue, which errors name.
+/// Calls for one configured queue. Every error names it, even if the call is about its dead-letter queue.
 pub(crate) struct Queues<'a> {
     pub(crate) sqs: &'a Sqs,
     pub(crate) configured: &'a str,
 }
 
-/// What a queue must be like, where anything is asked of it.
+/// The required settings. `None` accepts any value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wanted<'a> {
     pub(crate) retention: Option<Duration>,
     pub(crate) redrive: Option<&'a Redrive>,
 }
 
-/// A queue that exists.
 #[derive(Debug, Clone)]
 pub(crate) struct Found {
     pub(crate) url: String,
@@ -35,16 +36,18 @@ pub(crate) struct Found {
 }
 
 impl Queues<'_> {
-    /// The URL; none where the queue does not exist. A URL is taken as it is.
+    /// `None` if the queue doesn't exist. A configured URL isn't checked.
     pub(crate) async fn url(&self, name: &QueueName) -> Result<Option<String>, ProvisionError> {
         match look_up(&self.sqs.work, name, self.sqs.timeouts.admin).await {
             Ok(url) => Ok(Some(url)),
-            Err(fault) if fault.kind == Kind::Missing => Ok(None),
-            Err(fault) => Err(ProvisionError::from_fault(self.configured, "GetQueueUrl", fault)),
+            Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
+            Err(fault) => {
+                Err(ProvisionError::new(self.configured, "GetQueueUrl", fault.kind, fault.text))
+            }
         }
     }
 
-    /// The queue as it is; none where it does not exist.
+    /// `None` if the queue doesn't exist.
     pub(crate) async fn find(&self, name: &QueueName) -> Result<Option<Found>, ProvisionError> {
         let Some(url) = self.url(name).await? else { return Ok(None) };
         let call = self
@@ -58,15 +61,18 @@ impl Queues<'_> {
             Ok(answer) => {
                 Ok(Some(Found { url, attributes: answer.attributes.unwrap_or_default() }))
             }
-            Err(fault) if fault.kind == Kind::Missing => Ok(None),
-            Err(fault) => {
-                Err(ProvisionError::from_fault(self.configured, "GetQueueAttributes", fault))
-            }
+            Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
+            Err(fault) => Err(ProvisionError::new(
+                self.configured,
+                "GetQueueAttributes",
+                fault.kind,
+                fault.text,
+            )),
         }
     }
 
-    /// The queue as it is. Under `create` a missing one is made as wanted, and one without a redrive policy is
-    /// given the one that is wanted; nothing that is set is edited.
+    /// Finds the queue. With `create`, it creates a missing queue and adds a missing redrive policy, but never
+    /// changes an existing setting.
     pub(crate) async fn ensure(
         &self,
         name: &QueueName,
@@ -103,12 +109,14 @@ impl Queues<'_> {
             .send();
         match bounded(self.sqs.timeouts.admin, call).await {
             Ok(_) => {
-                tracing::info!(queue = bare, "queue made");
+                tracing::info!(queue = bare, "queue created");
                 Ok(())
             }
-            // Someone else made it meanwhile, in their way; what differs is found next.
+            // Someone else created it in the meantime. The caller finds any differences.
             Err(fault) if is_already_there(&fault.code) => Ok(()),
-            Err(fault) => Err(ProvisionError::from_fault(self.configured, "CreateQueue", fault)),
+            Err(fault) => {
+                Err(ProvisionError::new(self.configured, "CreateQueue", fault.kind, fault.text))
+            }
         }
     }
 
@@ -122,9 +130,12 @@ impl Queues<'_> {
             self.sqs.work.set_queue_attributes().queue_url(url).attributes(name, value).send();
         match bounded(self.sqs.timeouts.admin, call).await {
             Ok(_) => Ok(()),
-            Err(fault) => {
-                Err(ProvisionError::from_fault(self.configured, "SetQueueAttributes", fault))
-            }
+            Err(fault) => Err(ProvisionError::new(
+                self.configured,
+                "SetQueueAttributes",
+                fault.kind,
+                fault.text,
+            )),
         }
     }
 }
@@ -155,7 +166,7 @@ impl Redrive {
         json!({ "deadLetterTargetArn": self.target, "maxReceiveCount": self.limit }).to_string()
     }
 
-    /// The count is a number or a text, depending on who wrote the policy.
+    /// Some tools write the count as a string.
     fn parse(text: &str) -> Option<Self> {
         let policy: Value = serde_json::from_str(text).ok()?;
         let count = policy.get("maxReceiveCount")?;
@@ -178,12 +189,22 @@ impl Found {
         self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default().to_owned()
     }
 
-    /// The redrive policy, where there is one that says something.
+    /// `None` if there is no policy or it can't be parsed.
     pub(crate) fn redrive(&self) -> Option<Redrive> {
         self.attribute(&QueueAttributeName::RedrivePolicy).and_then(Redrive::parse)
     }
 
-    /// How it differs from what is wanted, each difference with both sides.
+    pub(crate) fn facts(&self) -> QueueFacts {
+        let redrive = self.redrive();
+        let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
+        QueueFacts {
+            native_limit: redrive.as_ref().map(|it| it.limit),
+            native_dead_letter: redrive.map(|it| it.target),
+            retention: retention.map(Duration::from_secs),
+        }
+    }
+
+    /// Describes each difference with both values.
     pub(crate) fn differences(&self, name: &QueueName, wanted: &Wanted<'_>) -> Vec<String> {
         let differences = [
             self.other_kind(name),

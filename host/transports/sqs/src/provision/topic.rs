@@ -1,4 +1,4 @@
-//! Topics and their subscriptions.
+//! Creates and checks topics and their subscriptions.
 
 use aws_sdk_sns::types::Subscription;
 use aws_sdk_sqs::types::QueueAttributeName;
@@ -6,18 +6,20 @@ use aws_sdk_sqs::types::QueueAttributeName;
 use super::TopicName;
 use super::policy::{allowing, allows};
 use super::queue::{Found, Queues};
-use crate::calls::{Kind, bounded};
+use pumphouse_transport::ErrorKind;
+
+use crate::calls::bounded;
 use crate::{Envelope, ProvisionError, SourceSpec, Sqs};
 
 const RAW: &str = "RawMessageDelivery";
 
-/// SNS gives this in place of the ARN until whoever owns the queue has confirmed.
+/// SNS returns this instead of an ARN until the queue's owner confirms the subscription.
 const PENDING: &str = "PendingConfirmation";
 
-/// A topic has at most so many pages of subscriptions that are looked through, of 100 each.
+/// The maximum number of pages to search for a subscription. A page has 100.
 const MOST_PAGES: usize = 1_000;
 
-/// Topics on behalf of one configured queue, which errors name.
+/// Calls for one configured queue, which every error names.
 pub(crate) struct Topics<'a> {
     pub(crate) sqs: &'a Sqs,
     pub(crate) configured: &'a str,
@@ -25,8 +27,8 @@ pub(crate) struct Topics<'a> {
 }
 
 impl Topics<'_> {
-    /// Sees to it that the topic feeds the queue, and says how it does not. Under `create` a missing topic, a
-    /// missing subscription and a missing access policy are made; nothing that is set is edited.
+    /// Returns what keeps the topic from sending to the queue. With `create`, it first creates a missing topic,
+    /// subscription or access policy, but never changes an existing setting.
     pub(crate) async fn ensure(
         &self,
         topic: &TopicName,
@@ -60,7 +62,7 @@ impl Topics<'_> {
         let call = self.sqs.topics.get_topic_attributes().topic_arn(arn).send();
         match bounded(self.sqs.timeouts.admin, call).await {
             Ok(_) => Ok(true),
-            Err(fault) if fault.kind == Kind::Missing => Ok(false),
+            Err(fault) if fault.kind == ErrorKind::Missing => Ok(false),
             Err(fault) => Err(self.error("GetTopicAttributes", fault)),
         }
     }
@@ -159,11 +161,11 @@ impl Topics<'_> {
     }
 
     fn error(&self, call: &'static str, fault: crate::calls::Fault) -> ProvisionError {
-        ProvisionError::from_fault(self.configured, call, fault)
+        ProvisionError::new(self.configured, call, fault.kind, fault.text)
     }
 }
 
-/// The ARN of a topic of that name beside a queue: in its partition, region and account.
+/// The ARN of a topic in the queue's partition, region and account.
 fn sibling(queue_arn: &str, topic: &str) -> String {
     let parts: Vec<&str> = queue_arn.split(':').collect();
     match parts.as_slice() {

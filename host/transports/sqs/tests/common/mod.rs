@@ -1,10 +1,10 @@
-//! What the tests of this crate share: servers, connections, and what other programs do to a queue.
+//! Servers, connections and calls of other programs, for the tests of this crate.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Action, Ask, Settlement, Sink, Source, Unsettled};
+use pumphouse_contract::ports::{Action, ReceiveRequest, SettleError, Settlement, Sink, Source};
 use pumphouse_contract::{Count, Delivery, Outgoing};
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials};
@@ -13,13 +13,13 @@ use pumphouse_test_brokers::{ElasticMq, Fauxqs, Storage, raw};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
-/// Long enough for every lease that a test does not let lapse.
+/// A lease that doesn't end during a test.
 pub(crate) const LEASE: Duration = Duration::from_secs(60);
 
-/// How long a message that is there may take to come.
+/// How long to wait for a message that should arrive.
 pub(crate) const SOON: Duration = Duration::from_secs(5);
 
-/// Runs each case against both servers.
+/// Runs each test against both servers.
 #[macro_export]
 macro_rules! against_both {
     ($($case:ident),+ $(,)?) => {
@@ -32,21 +32,20 @@ macro_rules! against_both {
     };
 }
 
-/// The endpoint of the one fauxqs of this test binary.
+/// Starts one fauxqs per test binary.
 pub(crate) async fn fauxqs() -> String {
     static SERVER: OnceCell<Fauxqs> = OnceCell::const_new();
     let start = || async { Fauxqs::start().await.expect("fauxqs starts") };
     SERVER.get_or_init(start).await.endpoint()
 }
 
-/// The endpoint of the one ElasticMQ of this test binary.
+/// Starts one ElasticMQ per test binary.
 pub(crate) async fn elasticmq() -> String {
     static SERVER: OnceCell<ElasticMq> = OnceCell::const_new();
     let start = || async { ElasticMq::start(Storage::Memory).await.expect("ElasticMQ starts") };
     SERVER.get_or_init(start).await.endpoint()
 }
 
-/// Settings for a server on this machine.
 pub(crate) fn settings(endpoint: &str) -> SqsSettings {
     SqsSettings {
         region: Some("us-east-1".into()),
@@ -64,18 +63,16 @@ pub(crate) async fn connect(endpoint: &str) -> Sqs {
     Sqs::connect(settings(endpoint)).await.expect("a connection")
 }
 
-/// A new queue to read from.
 pub(crate) async fn source(sqs: &Sqs, queue: &str) -> Arc<dyn Source> {
     sqs.source(SourceSpec::new(queue, Provision::Create)).await.expect("a source")
 }
 
-/// A new queue to read rejected copies from.
+/// A queue that contains rejected copies.
 pub(crate) async fn rejected_source(sqs: &Sqs, queue: &str) -> Arc<dyn Source> {
     let spec = SourceSpec { rejected: true, ..SourceSpec::new(queue, Provision::Create) };
     sqs.source(spec).await.expect("a source")
 }
 
-/// A new queue to publish to.
 pub(crate) async fn sink(sqs: &Sqs, queue: &str) -> Arc<dyn Sink> {
     sqs.sink(SinkSpec::new(queue, Provision::Create)).await.expect("a sink")
 }
@@ -84,26 +81,26 @@ pub(crate) fn outgoing(body: &str) -> Outgoing {
     Outgoing { body: body.as_bytes().to_vec().into(), ..Outgoing::default() }
 }
 
-pub(crate) fn ask(max: usize, wait: Duration, lease: Duration) -> Ask {
-    Ask { max, wait, lease }
+pub(crate) fn request(max: usize, wait: Duration, lease: Duration) -> ReceiveRequest {
+    ReceiveRequest { max, wait, lease }
 }
 
-/// The next message, which must come soon.
+/// Expects a message soon.
 pub(crate) async fn one(source: &dyn Source, lease: Duration) -> Delivery {
-    let mut got = source.receive(ask(1, SOON, lease)).await.expect("a receive");
+    let mut got = source.receive(request(1, SOON, lease)).await.expect("a receive");
     got.pop().expect("a message")
 }
 
-/// Whether nothing comes within a second.
+/// Whether no message arrives within a second.
 pub(crate) async fn is_empty(source: &dyn Source) -> bool {
-    source.receive(ask(1, Duration::from_secs(1), LEASE)).await.expect("a receive").is_empty()
+    source.receive(request(1, Duration::from_secs(1), LEASE)).await.expect("a receive").is_empty()
 }
 
 pub(crate) async fn settle(
     source: &dyn Source,
     delivery: &Delivery,
     action: Action,
-) -> Result<(), Unsettled> {
+) -> Result<(), SettleError> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
     source.settle(vec![settlement]).await.pop().expect("an answer")
 }
@@ -117,10 +114,10 @@ pub(crate) async fn release(source: &dyn Source, delivery: &Delivery) {
 }
 
 pub(crate) fn count(delivery: &Delivery) -> Count {
-    delivery.counted.count()
+    delivery.broker_count.count()
 }
 
-/// Calls as another program, and expects to be served.
+/// Calls the server without this crate, as another program would.
 pub(crate) async fn foreign(endpoint: &str, operation: &str, input: Value) -> Value {
     let answer = raw::sqs(endpoint, operation, &input).await.expect("an answer");
     assert!(answer.status == 200, "{operation}: {} {}", answer.status, answer.body);
@@ -132,7 +129,7 @@ pub(crate) async fn url(endpoint: &str, queue: &str) -> String {
     found["QueueUrl"].as_str().expect("a URL").to_owned()
 }
 
-/// Sends as another program.
+/// Sends without this crate, as another program would.
 pub(crate) async fn send(endpoint: &str, queue: &str, mut message: Value) {
     message["QueueUrl"] = url(endpoint, queue).await.into();
     foreign(endpoint, "SendMessage", message).await;

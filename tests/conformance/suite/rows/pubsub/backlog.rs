@@ -1,9 +1,10 @@
-//! How many messages a subscription has, told by Pub/Sub itself.
+//! Counts the messages of a subscription.
 //!
-//! No call says it. But a snapshot of a subscription holds what it has not acknowledged, leased and delayed messages
-//! included, and a second subscription of the same topic that is set to the snapshot hands out exactly that. So each
-//! queue has such a second subscription from the beginning; nothing of it is ever acknowledged, and the first one
-//! notices nothing. A host could not do it: it makes resources, and takes five calls.
+//! Pub/Sub has no call for this. But a snapshot of a subscription contains all its unacknowledged messages, including
+//! leased and delayed ones. A second subscription of the same topic delivers exactly these after a seek to the
+//! snapshot. So each queue has a second subscription from the beginning. The count never acknowledges anything, and
+//! doesn't affect the first subscription. A host can't count this way: it would have to create resources, and needs at
+//! least five calls.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,22 +16,22 @@ use serde_json::{Value, json};
 
 use super::foreign::{call, full};
 
-/// How many messages one pull may bring.
+/// Maximum number of messages of one pull.
 const PULL: u32 = 1_000;
 
-/// What counts.
+/// The name of the second subscription.
 fn probe(queue: &str) -> String {
     format!("{queue}-backlog")
 }
 
-/// Makes the second subscription of a queue, which must have no message yet.
+/// Creates the second subscription of a queue. The queue must still be empty.
 pub(super) async fn watch(endpoint: &str, queue: &str) -> Result<()> {
     let input = json!({ "topic": full(&format!("topics/{queue}")), "ackDeadlineSeconds": 600 });
     call(endpoint, "PUT", &format!("subscriptions/{}", probe(queue)), input).await?;
     Ok(())
 }
 
-/// The backlog of one queue. It is no destination: nothing can be published to it.
+/// Reports the depth of one queue. Publishing always fails.
 pub(super) struct Backlog {
     endpoint: String,
     queue: String,
@@ -59,7 +60,7 @@ impl Backlog {
         Ok(ids.len() as u64)
     }
 
-    /// Pulls once, and takes note of the messages that came.
+    /// Pulls once and adds the ids of the received messages. Returns the number of messages.
     async fn pull(&self, probe: &str, ids: &mut BTreeSet<String>) -> Result<usize> {
         let input = json!({ "maxMessages": PULL, "returnImmediately": true });
         let answer = self.call("POST", &format!("{probe}:pull"), input).await?;

@@ -1,4 +1,4 @@
-//! Pub/Sub as a program uses it that is not ours: by its REST interface, past the proxy.
+//! Uses Pub/Sub as another program would: through its REST interface, without the proxy.
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use serde_json::{Map, Value, json};
 use super::PROJECT;
 use crate::rows::Foreign;
 
-/// The name of a resource: `topics/ID`, `subscriptions/ID` or `snapshots/ID`.
+/// Returns the full name of `topics/ID`, `subscriptions/ID` or `snapshots/ID`.
 pub(super) fn full(resource: &str) -> String {
     format!("projects/{PROJECT}/{resource}")
 }
 
-/// A call that must succeed.
+/// Calls the server, and fails if the call doesn't succeed.
 pub(super) async fn call(
     endpoint: &str,
     method: &str,
@@ -39,17 +39,17 @@ pub(super) async fn exists(endpoint: &str, queue: &str) -> Result<bool> {
     Ok(raw::pubsub(endpoint, "GET", &topic, &Value::Null).await?.status == 200)
 }
 
-/// How a subscription is made.
+/// The settings of a new subscription.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Subscribed {
     pub(super) ordered: bool,
     /// The acknowledgement deadline.
     pub(super) lease: Duration,
-    /// The dead-letter policy: where to, and after how many deliveries.
+    /// The topic and the delivery limit of the dead-letter policy.
     pub(super) policy: Option<(&'static str, u32)>,
 }
 
-/// Makes a topic; one that is there is as good.
+/// Creates a topic, unless it exists.
 pub(super) async fn make_topic(endpoint: &str, topic: &str) -> Result<()> {
     let resource = full(&format!("topics/{topic}"));
     let answer = raw::pubsub(endpoint, "PUT", &resource, &json!({})).await?;
@@ -58,7 +58,7 @@ pub(super) async fn make_topic(endpoint: &str, topic: &str) -> Result<()> {
     Ok(())
 }
 
-/// Makes a topic and a subscription of one name.
+/// Creates a topic and a subscription with the same name.
 pub(super) async fn make(endpoint: &str, queue: &str, subscribed: Subscribed) -> Result<()> {
     make_topic(endpoint, queue).await?;
     let policy = subscribed.policy.map(|(topic, limit)| {
@@ -77,9 +77,9 @@ pub(super) async fn make(endpoint: &str, queue: &str, subscribed: Subscribed) ->
     Ok(())
 }
 
-/// Publishes. Headers are text, and a body needs no encoding of ours.
+/// Publishes a message. Headers must be text. The body needs no special encoding.
 pub(super) async fn send(endpoint: &str, queue: &str, message: Outgoing) -> Result<()> {
-    ensure!(message.stamp.is_none(), "a copy is the host's to send");
+    ensure!(message.rejection.is_none(), "a copy is the host's to send");
     let attributes = message.headers.iter().map(attribute).collect::<Result<Map<_, _>>>()?;
     let mut sent = json!({ "data": STANDARD.encode(&message.body), "attributes": attributes });
     if let Some((sent, key)) = sent.as_object_mut().zip(message.ordering_key) {
@@ -98,7 +98,7 @@ fn attribute((name, value): (&str, &HeaderValue)) -> Result<(String, Value)> {
     Ok((name.to_owned(), text.into()))
 }
 
-/// The one message of a queue.
+/// Reads the only message of a queue.
 pub(super) async fn read(endpoint: &str, queue: &str) -> Result<Foreign> {
     let subscription = format!("subscriptions/{queue}:pull");
     let input = json!({ "maxMessages": 10, "returnImmediately": true });

@@ -1,10 +1,11 @@
-//! How many messages a group has left of a topic, told by RocketMQ itself.
+//! Counts the messages that a consumer group hasn't acknowledged yet.
 //!
-//! On a FIFO topic the group's offset says it: a queue's goes on when its head is acknowledged, and not before. On a
-//! normal topic no number says it. A message there is popped once, and what becomes of it stands in the broker's own
-//! log of check points: one for each pop and each change of a lease, and one line for each acknowledgement. The broker
-//! puts a message on the group's retry topic when it finds a check point that lapsed without one; so does this: a
-//! message is gone when every check point of its last copy is acknowledged. Reading takes nothing away.
+//! On a FIFO topic the group's offset is enough: a queue's offset advances only when its first message is acknowledged.
+//!
+//! On a normal topic no number is enough. The broker logs a checkpoint for each pop and each change of a lease, and an
+//! entry for each acknowledgement. When a checkpoint expires without an acknowledgement, the broker puts the message on
+//! the group's retry topic. The count reads the same log: a message is done when every checkpoint of its last copy is
+//! acknowledged. Reading the log removes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,14 +19,14 @@ use tokio::sync::Mutex;
 
 use super::wire::{self, Offsets, Stored};
 
-/// Where check points wait until their lease is over, and where they go then.
+/// The broker's topics for checkpoints before and after their lease ends.
 const WAITING: &str = "rmq_sys_wheel_timer";
 const DUE: &str = "rmq_sys_REVIVE_LOG_test";
 
-/// A place in a queue, for a group: topic, group, queue, offset.
+/// The position of a message for a group: topic, group, queue, offset.
 type Spot = (String, String, u32, u64);
 
-/// A check point: some messages of one pop, until a time.
+/// A checkpoint: the messages of one pop, and the time of the pop.
 #[derive(Debug, Deserialize)]
 struct CheckPoint {
     #[serde(rename = "so")]
@@ -40,7 +41,7 @@ struct CheckPoint {
     topic: String,
     #[serde(rename = "c")]
     group: String,
-    /// The offsets of its messages, from the start.
+    /// The offsets of the messages, relative to `start`.
     #[serde(rename = "d", default)]
     distances: Vec<u64>,
 }
@@ -61,22 +62,22 @@ struct Acknowledged {
     group: String,
 }
 
-/// Which check point of a spot: where its pop began, and when it was.
+/// Identifies a checkpoint: the first offset and the time of its pop.
 type Pop = (u64, u64);
 
 #[derive(Debug, Default)]
 struct Pages {
-    /// What was read of each queue: topic, queue, next offset.
+    /// The next offset to read: topic, queue, offset.
     read: Vec<(&'static str, u32, u64)>,
     points: BTreeMap<Spot, BTreeSet<Pop>>,
-    /// Acknowledgements that were read and don't hold yet.
+    /// Acknowledgements that don't count yet, see [`Log::look`].
     fresh: Vec<(Spot, Pop)>,
     acknowledged: BTreeMap<Spot, BTreeSet<Pop>>,
-    /// When the last look began.
+    /// When the last read of the log began.
     at: Option<Instant>,
 }
 
-/// The broker's log of check points, as far as it was read.
+/// The part of the broker's checkpoint log that was read so far.
 #[derive(Debug)]
 pub(super) struct Log {
     broker: String,
@@ -91,7 +92,7 @@ impl Log {
         Self { broker: broker.to_owned(), pages }
     }
 
-    /// How many of these are not gone, after a look that begins now or later.
+    /// Counts the messages that aren't done, after a read of the log that began after this call.
     async fn left(&self, spots: impl Iterator<Item = Spot>) -> Result<u64> {
         let asked = Instant::now();
         let mut pages = self.pages.lock().await;
@@ -102,8 +103,8 @@ impl Log {
         Ok(spots.filter(|spot| !pages.is_gone(spot)).count() as u64)
     }
 
-    /// A change of a lease is a new check point and then an acknowledgement of the old one. They may stand in two
-    /// queues, so an acknowledgement holds only when every queue was read once more after it.
+    /// A change of a lease writes a new checkpoint and then acknowledges the old one, possibly in two queues. So an
+    /// acknowledgement counts only after another read of all queues.
     async fn look(&self, pages: &mut Pages) -> Result<()> {
         self.read_on(pages).await?;
         let fresh = std::mem::take(&mut pages.fresh);
@@ -171,17 +172,17 @@ impl CheckPoint {
     }
 }
 
-/// What is read of a topic and of its group's retry topic.
+/// The messages of a topic and of its group's retry topic that were read so far.
 #[derive(Debug, Default)]
 struct Copies {
     offsets: Option<Offsets>,
-    /// What was read of each queue.
+    /// The next offset to read, by topic and queue.
     read: BTreeMap<(String, u32), u64>,
-    /// The last copy of each message by its id: how often it came back, and where it is.
+    /// The last copy of each message by its id: the number of redeliveries, and the position.
     last: BTreeMap<String, (i32, Spot)>,
 }
 
-/// The backlog of one queue: a topic and a group of one name. It is no destination: nothing can be published to it.
+/// Reports the depth of one queue. Publishing always fails.
 pub(super) struct Backlog {
     log: Arc<Log>,
     queue: String,

@@ -1,4 +1,4 @@
-//! RocketMQ as a program uses it that is not ours: requests of the remoting protocol, past the proxy.
+//! Uses RocketMQ as another program would: with requests of the remoting protocol, without the proxy.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,30 +9,30 @@ use pumphouse_contract::{HeaderValue, Outgoing};
 use pumphouse_test_brokers::remoting::{Answer, call, code};
 use serde_json::{Map, Value, json};
 
-/// How many messages one pull may bring.
+/// Maximum number of messages of one pull.
 const PULL: &str = "32";
 
-/// The flag of a pull that brings its subscription along.
+/// The flag of a pull request that includes its subscription.
 const WITH_SUBSCRIPTION: &str = "4";
 
-/// The answer to a pull from beyond the end of a queue.
+/// The response code of a pull beyond the end of a queue.
 const OFFSET_MOVED: i32 = 21;
 
-/// The numbers of every queue of some topics, for a group.
+/// The request code for a group's offsets in all queues of some topics.
 const GET_CONSUME_STATS: i32 = 208;
 
-/// Flags of a message: a body as it is, and one by zlib.
+/// The system flags of a message with a plain body and with a zlib body.
 pub(super) const PLAIN: &str = "0";
 pub(super) const COMPRESSED: &str = "1";
 
-/// Between a property's name and its value, and after the value.
+/// The separators after a property's name and after its value.
 const NAME_END: char = '\u{1}';
 const VALUE_END: char = '\u{2}';
 
-/// The group that looks at queues. What it reads stays there.
+/// The consumer group for reading queues. It removes nothing.
 pub(super) const LOOKER: &str = "looker";
 
-/// A request that must succeed.
+/// Calls the broker, and fails if the call doesn't succeed.
 async fn done(broker: &str, code: i32, fields: &[(&str, &str)], body: &[u8]) -> Result<Answer> {
     let answer = call(broker, code, fields, body).await?;
     let remark = answer.remark.as_deref().unwrap_or_default();
@@ -40,7 +40,7 @@ async fn done(broker: &str, code: i32, fields: &[(&str, &str)], body: &[u8]) -> 
     Ok(answer)
 }
 
-/// Makes a consumer group that other clients are to stop after so many deliveries.
+/// Creates a consumer group with a delivery limit, which only other clients apply.
 pub(super) async fn make_group(broker: &str, name: &str, fifo: bool, limit: u32) -> Result<()> {
     let group = json!({
         "groupName": name,
@@ -53,7 +53,6 @@ pub(super) async fn make_group(broker: &str, name: &str, fifo: bool, limit: u32)
     Ok(())
 }
 
-/// Whether a topic is there.
 pub(super) async fn exists(broker: &str, topic: &str) -> Result<bool> {
     let answer = call(broker, code::GET_TOPIC_CONFIG, &[("topic", topic)], &[]).await?;
     ensure!(
@@ -64,18 +63,18 @@ pub(super) async fn exists(broker: &str, topic: &str) -> Result<bool> {
     Ok(answer.code == code::SUCCESS)
 }
 
-/// Where a message goes that is sent.
+/// The destination of a message, and how it is sent.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Target<'a> {
     pub(super) topic: &'a str,
     pub(super) queues: u32,
     pub(super) fifo: bool,
-    /// What the body is said to be: [`PLAIN`] or [`COMPRESSED`].
+    /// The declared encoding of the body: [`PLAIN`] or [`COMPRESSED`].
     pub(super) flag: &'a str,
 }
 
 impl Target<'_> {
-    /// The queue of a group, as the Java client chooses it.
+    /// Chooses the queue of a message group like the Java client does.
     fn queue(self, group: Option<&str>, number: u64) -> u64 {
         let queues = u64::from(self.queues);
         match group.filter(|_| self.fifo) {
@@ -90,10 +89,10 @@ fn hash(text: &str) -> i32 {
     text.encode_utf16().fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
 }
 
-/// Sends, with an id as every client makes one. Properties are text, and a body needs no encoding.
+/// Sends a message with a unique id, as every client does. Headers must be text or numbers.
 pub(super) async fn send(broker: &str, target: Target<'_>, message: Outgoing) -> Result<()> {
     static NEXT: AtomicU64 = AtomicU64::new(0);
-    ensure!(message.stamp.is_none(), "a copy is the host's to send");
+    ensure!(message.rejection.is_none(), "a copy is the host's to send");
     let number = NEXT.fetch_add(1, Ordering::SeqCst);
     let mut text =
         property("UNIQ_KEY", &format!("7F000001{:08X}{number:016X}", std::process::id()));
@@ -131,7 +130,7 @@ fn property(name: &str, value: &str) -> String {
     format!("{name}{NAME_END}{value}{VALUE_END}")
 }
 
-/// A message as a broker keeps it.
+/// A message as the broker stores it.
 #[derive(Debug)]
 pub(super) struct Stored {
     pub(super) queue: u32,
@@ -146,7 +145,7 @@ impl Stored {
         self.properties.get(name).map(String::as_str).unwrap_or_default()
     }
 
-    /// The next message of an answer. The order of its fields is the protocol's.
+    /// Decodes the next message of an answer. The protocol defines the order of the fields.
     fn decode(bytes: &mut Bytes) -> Result<Self> {
         let size = usize::try_from(bytes.try_get_u32()?)?;
         let rest = size.checked_sub(4).filter(|rest| *rest <= bytes.len());
@@ -155,7 +154,7 @@ impl Stored {
         let (queue, _flag, offset) = (one.try_get_u32()?, one.try_get_u32()?, one.try_get_u64()?);
         let (_physical, _system, _born) =
             (one.try_get_u64()?, one.try_get_u32()?, one.try_get_u64()?);
-        // Hosts are of IPv4, on loopback.
+        // These sizes are right for IPv4 addresses, and the test broker listens on loopback.
         let (_born_host, _stored, _host) =
             (one.try_get_u64()?, one.try_get_u64()?, one.try_get_u64()?);
         let (reconsumed, _prepared) = (one.try_get_i32()?, one.try_get_u64()?);
@@ -176,7 +175,7 @@ fn part(bytes: &mut Bytes, length: usize) -> Result<Bytes> {
     Ok(bytes.split_to(length))
 }
 
-/// What one queue holds from an offset on, at most one answer full.
+/// Reads the messages of a queue from an offset on, at most one answer full.
 pub(super) async fn pull(broker: &str, topic: &str, queue: u32, from: u64) -> Result<Vec<Stored>> {
     let (queue, from) = (queue.to_string(), from.to_string());
     let fields = [
@@ -205,7 +204,7 @@ pub(super) async fn pull(broker: &str, topic: &str, queue: u32, from: u64) -> Re
     Ok(messages)
 }
 
-/// How many messages the queues of some topics ever got, and how many of them a group is done with, where it says so.
+/// The number of messages that the queues of some topics received, and the number that a group finished.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Offsets {
     pub(super) sent: u64,
@@ -220,7 +219,7 @@ pub(super) async fn offsets(broker: &str, group: &str, topics: &[&str]) -> Resul
     Ok(Offsets { sent: sum(text, "brokerOffset")?, done: sum(text, "consumerOffset")? })
 }
 
-/// The sum of a field. The text is not quite JSON: its objects have objects for keys.
+/// Adds up all values of a field. The text isn't valid JSON: its objects have objects as keys.
 fn sum(text: &str, field: &str) -> Result<u64> {
     let name = format!("\"{field}\":");
     let numbers = text.split(&name).skip(1).map(|rest| {
@@ -231,7 +230,7 @@ fn sum(text: &str, field: &str) -> Result<u64> {
     numbers.sum()
 }
 
-/// The metadata of a copy: properties, plain ones and those that are packed.
+/// Returns the metadata of a rejected copy, from plain and from packed properties.
 pub(super) fn metadata(message: &Stored) -> Result<BTreeMap<String, String>> {
     let mut metadata = message.properties.clone();
     if let Some(packed) = metadata.remove("pumphouse") {

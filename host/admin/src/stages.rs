@@ -1,0 +1,78 @@
+//! Limits the connections at each stage of a request by closing the oldest one.
+//!
+//! Slow clients therefore only replace each other, and fast ones are served.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::Notify;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The client sends the request line and headers.
+    Request,
+    /// The host prepares the response. The client may still send a body.
+    Handling,
+    /// The client reads the response.
+    Answer,
+}
+
+impl Stage {
+    const fn max_connections(self) -> usize {
+        match self {
+            // Tokio accepts up to 128 connections in a row. A new one needs time to send its request.
+            Self::Request => 256,
+            // Each may use 4 MiB for a message.
+            Self::Handling => 128,
+            // Each may use many MiB for a response.
+            Self::Answer => 32,
+        }
+    }
+}
+
+/// The connections of one listener, in the order in which they reached their stages.
+#[derive(Debug, Default)]
+pub(crate) struct Stages(Mutex<Vec<(Stage, Arc<Notify>)>>);
+
+impl Stages {
+    fn connections(&self) -> MutexGuard<'_, Vec<(Stage, Arc<Notify>)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// One connection. Dropping it makes room for another.
+#[derive(Debug)]
+pub(crate) struct Connection {
+    stages: Arc<Stages>,
+    replaced: Arc<Notify>,
+}
+
+impl Connection {
+    pub(crate) fn new(stages: Arc<Stages>) -> Self {
+        let connection = Self { stages, replaced: Arc::default() };
+        connection.enter(Stage::Request);
+        connection
+    }
+
+    /// Moves to another stage. If that is full, closes its oldest connection.
+    pub(crate) fn enter(&self, stage: Stage) {
+        let mut all = self.stages.connections();
+        all.retain(|(_, other)| !Arc::ptr_eq(other, &self.replaced));
+        all.push((stage, self.replaced.clone()));
+        let at_stage = all.iter().filter(|(at, _)| *at == stage).count();
+        let oldest = all.iter().position(|(at, _)| *at == stage);
+        if let Some(oldest) = oldest.filter(|_| at_stage > stage.max_connections()) {
+            all.remove(oldest).1.notify_one();
+        }
+    }
+
+    /// Completes when this connection must close to make room for a newer one.
+    pub(crate) async fn replaced(&self) {
+        self.replaced.notified().await;
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.stages.connections().retain(|(_, other)| !Arc::ptr_eq(other, &self.replaced));
+    }
+}

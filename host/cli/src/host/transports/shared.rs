@@ -1,0 +1,69 @@
+//! Shares destinations between subscriptions.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use pumphouse_config::Place;
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use super::WireError;
+
+/// How long a depth is reused. Shorter than the interval at which one subscription measures it.
+const MAX_DEPTH_AGE: Duration = Duration::from_secs(10);
+
+type Opened = Result<Arc<dyn Sink>, WireError>;
+
+/// The destinations of subscriptions that are opened together. Each is checked only once, even if the check fails. A
+/// retry starts with an empty set.
+#[derive(Default)]
+pub(crate) struct SharedSinks(Mutex<HashMap<Place, Arc<OnceCell<Opened>>>>);
+
+impl SharedSinks {
+    /// Returns the destination. Only the first caller runs `open`.
+    pub(super) async fn get(&self, place: &Place, open: BoxFuture<'_, Opened>) -> Opened {
+        let cell = {
+            let mut cells = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(cells.entry(place.clone()).or_default())
+        };
+        let open = async { open.await.map(SharedSink::wrap) };
+        cell.get_or_init(|| open).await.clone()
+    }
+}
+
+/// Reuses the depth, so that the broker isn't asked for each subscription.
+struct SharedSink {
+    sink: Arc<dyn Sink>,
+    depth: tokio::sync::Mutex<Option<(Instant, Depth)>>,
+}
+
+impl SharedSink {
+    fn wrap(sink: Arc<dyn Sink>) -> Arc<dyn Sink> {
+        Arc::new(Self { sink, depth: tokio::sync::Mutex::default() })
+    }
+}
+
+impl Sink for SharedSink {
+    fn name(&self) -> &str {
+        self.sink.name()
+    }
+
+    fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        self.sink.publish(message)
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        Box::pin(async {
+            let mut last = self.depth.lock().await;
+            if let Some((_, depth)) = last.filter(|(asked, _)| asked.elapsed() < MAX_DEPTH_AGE) {
+                return Ok(depth);
+            }
+            let depth = self.sink.depth().await?;
+            *last = Some((Instant::now(), depth));
+            Ok(depth)
+        })
+    }
+}

@@ -1,0 +1,243 @@
+//! Reserves capacity before each receive, so that a subscription receives only what its handler can start now (C-18).
+
+use std::num::NonZeroUsize;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::select_all;
+use pumphouse_contract::ports::Handler;
+use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::health::Health;
+use crate::progress::Progress;
+use crate::rate_limiter::RateLimiter;
+use crate::settings::Subscription;
+use crate::shared_limit::{SharedLimit, acquire};
+
+/// After this time without messages, a receive lends its slots to other subscriptions.
+const LEND_AFTER: Duration = Duration::from_millis(50);
+/// Maximum wait of a receive that can't lend its slots.
+const SHORT_POLL: Duration = Duration::from_secs(1);
+/// How long a subscription that can't lend its slots leaves them to others after an empty receive.
+const EMPTY_PAUSE: Duration = Duration::from_millis(200);
+/// The handler only counts calls that have started. This gives the calls of the previous receive time to start.
+const START_TIME: Duration = Duration::from_millis(5);
+
+/// The right to process one message. Dropping it lets the next message start.
+#[derive(Debug)]
+pub(crate) struct Slot {
+    _own: OwnedSemaphorePermit,
+    /// One permit of each shared limit. `None` while they are lent.
+    shared: Option<Vec<OwnedSemaphorePermit>>,
+}
+
+impl Slot {
+    /// Lets other subscriptions use the shared permits until [`Capacity::reacquire_shared`]. A message that waits for
+    /// another one must lend its slot, because the other one may need it.
+    pub(crate) fn lend(&mut self) {
+        self.shared = None;
+    }
+
+    pub(crate) fn is_lent(&self) -> bool {
+        self.shared.is_none()
+    }
+}
+
+/// The slots for one receive.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    pub(crate) slots: Vec<Slot>,
+    /// Held until the messages are dispatched, if the tenant's capacity is short.
+    _receive_lock: Option<OwnedMutexGuard<()>>,
+}
+
+/// All limits on the number of messages that a subscription processes at the same time.
+pub(crate) struct Capacity {
+    /// The subscription's own `concurrency`.
+    own: Arc<Semaphore>,
+    /// The limits of the handler and the tenant. All subscriptions acquire them in this order, to avoid deadlocks.
+    shared: Vec<Arc<SharedLimit>>,
+    rate_limiter: Option<Arc<RateLimiter>>,
+    handler: Arc<dyn Handler>,
+    progress: Arc<Progress>,
+    health: Arc<Health>,
+    max_batch: usize,
+    /// How long a receive for less than a full batch waits for more slots.
+    linger: Duration,
+    /// Whether received messages can wait for a slot, because their leases can be extended.
+    extends_lease: bool,
+    receive_lock: Arc<Mutex<()>>,
+}
+
+impl Capacity {
+    pub(crate) fn new(
+        subscription: &Subscription,
+        progress: Arc<Progress>,
+        health: Arc<Health>,
+    ) -> Self {
+        let capabilities = subscription.source.capabilities();
+        let concurrency = subscription.settings.concurrency;
+        let concurrency = subscription.handler.max_calls().unwrap_or(concurrency).min(concurrency);
+        Self {
+            own: Arc::new(Semaphore::new(concurrency.max(1))),
+            shared: subscription.limits.clone(),
+            rate_limiter: subscription.rate_limiter.clone(),
+            handler: subscription.handler.clone(),
+            progress,
+            health,
+            // Messages behind a deferred one with the same key would lose a delivery (C-18).
+            max_batch: if capabilities.batch_may_share_key {
+                1
+            } else {
+                capabilities.receive_batch.max(1)
+            },
+            linger: capabilities.receive_linger,
+            extends_lease: capabilities.extends_lease,
+            receive_lock: Arc::default(),
+        }
+    }
+
+    /// The maximum number of messages in progress.
+    pub(crate) fn max(&self) -> usize {
+        let shared = self.shared.iter().map(|limit| limit.max());
+        shared.fold(self.own.available_permits(), usize::min)
+    }
+
+    /// The maximum number of messages of one receive.
+    pub(crate) fn max_batch(&self) -> usize {
+        self.max_batch
+    }
+
+    /// Waits until the handler can start a message. Reserves a slot for it, and for each further message that one receive
+    /// can return and the handler can start. Cancel-safe.
+    pub(crate) async fn acquire_batch(&self) -> Batch {
+        let own = acquire(&self.own).await;
+        let (room, receive_lock) = self.wait_for_room().await;
+        let allowed = match &self.rate_limiter {
+            Some(rate_limiter) => rate_limiter.wait().await,
+            None => usize::MAX,
+        };
+        let shared = if self.is_first_receive() && self.extends_lease {
+            self.try_acquire_shared()
+        } else {
+            Some(self.acquire_shared().await)
+        };
+        let mut slots = vec![Slot { _own: own, shared }];
+        self.fill(&mut slots, self.max_batch.min(room).min(allowed)).await;
+        Batch { slots, _receive_lock: receive_lock }
+    }
+
+    /// Whether the next receive is the first one, or the first after a failure. It doesn't wait for the calls of other
+    /// subscriptions, because the host isn't ready until it succeeds.
+    fn is_first_receive(&self) -> bool {
+        !self.health.is_connected()
+    }
+
+    /// Waits until the tenant can run more calls, and returns how many. If that number is limited, also returns a lock, so
+    /// that no other receive uses the same room.
+    async fn wait_for_room(&self) -> (usize, Option<OwnedMutexGuard<()>>) {
+        if self.handler_room().await.is_none() {
+            return (usize::MAX, None);
+        }
+        let lock = self.receive_lock.clone().lock_owned().await;
+        sleep(START_TIME).await;
+        let room = self.handler_room().await;
+        (room.map_or(usize::MAX, NonZeroUsize::get), Some(lock))
+    }
+
+    async fn handler_room(&self) -> Option<NonZeroUsize> {
+        match self.handler.wait_for_room().now_or_never() {
+            Some(room) => room,
+            None if self.is_first_receive() => Some(NonZeroUsize::MIN),
+            None => self.handler.wait_for_room().await,
+        }
+    }
+
+    /// Adds free slots, up to `max`. If receives are expensive, waits briefly for more.
+    async fn fill(&self, slots: &mut Vec<Slot>, max: usize) {
+        self.add_free(slots, max);
+        let until = Instant::now() + self.linger;
+        while !self.linger.is_zero() && slots.len() < max {
+            // Lets calls end that can end now. Otherwise, this would wake up once for each of them.
+            yield_now().await;
+            self.add_free(slots, max);
+            if slots.len() >= max || self.progress.undecided() == 0 {
+                break;
+            }
+            let Ok(own) = timeout_at(until, acquire(&self.own)).await else { break };
+            let Some(shared) = self.try_acquire_shared() else { break };
+            slots.push(Slot { _own: own, shared: Some(shared) });
+        }
+    }
+
+    fn add_free(&self, slots: &mut Vec<Slot>, max: usize) {
+        while slots.len() < max
+            && let Ok(own) = self.own.clone().try_acquire_owned()
+            && let Some(shared) = self.try_acquire_shared()
+        {
+            slots.push(Slot { _own: own, shared: Some(shared) });
+        }
+    }
+
+    fn try_acquire_shared(&self) -> Option<Vec<OwnedSemaphorePermit>> {
+        self.shared.iter().map(|limit| limit.try_acquire()).collect()
+    }
+
+    async fn acquire_shared(&self) -> Vec<OwnedSemaphorePermit> {
+        let mut permits = Vec::with_capacity(self.shared.len());
+        for limit in &self.shared {
+            permits.push(limit.acquire().await);
+        }
+        permits
+    }
+
+    /// Gets the shared permits of a lent slot back. Cancel-safe.
+    pub(crate) async fn reacquire_shared(&self, slot: &mut Slot) {
+        slot.shared = Some(self.acquire_shared().await);
+    }
+
+    /// Runs a receive. If it waits for messages while other subscriptions need its slots, lends the slots.
+    pub(crate) async fn lend_during<T>(
+        &self,
+        slots: &mut [Slot],
+        receive: impl Future<Output = T>,
+    ) -> T {
+        if self.shared.is_empty() || !self.extends_lease {
+            return receive.await;
+        }
+        let mut receive = pin!(receive);
+        tokio::select! {
+            biased;
+            received = &mut receive => return received,
+            () = self.wanted_by_others() => {}
+        }
+        slots.iter_mut().for_each(Slot::lend);
+        receive.await
+    }
+
+    async fn wanted_by_others(&self) {
+        sleep(LEND_AFTER).await;
+        select_all(self.shared.iter().map(|limit| Box::pin(limit.wanted()))).await;
+    }
+
+    /// The maximum wait of a receive that can't lend its slots. `None` if it can, or if nothing is shared.
+    pub(crate) fn max_wait(&self) -> Option<Duration> {
+        let keeps_slots = !self.shared.is_empty() && !self.extends_lease;
+        keeps_slots.then(|| if self.is_wanted() { Duration::ZERO } else { SHORT_POLL })
+    }
+
+    /// Leaves the slots to other subscriptions for a while after an empty receive that couldn't lend them.
+    pub(crate) async fn yield_to_others(&self) {
+        if !self.extends_lease && self.is_wanted() {
+            sleep(EMPTY_PAUSE).await;
+        }
+    }
+
+    fn is_wanted(&self) -> bool {
+        self.shared.iter().any(|limit| limit.is_wanted())
+    }
+}

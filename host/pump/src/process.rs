@@ -1,0 +1,266 @@
+//! Handles a single message: checks it, calls the handler, decides and settles.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering as Memory;
+use std::time::Duration;
+
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, without_counters};
+use pumphouse_contract::ports::{
+    Action, Call, Event, Invocation, SettleError, SettleFailure, Version,
+};
+use pumphouse_contract::{
+    Admission, BrokerCount, CallReport, Count, Decision, Delivery, DeliveryInfo, Fault,
+    JitterSample, admit, decide, delay_after_failed_copy,
+};
+use tokio::sync::oneshot::error::RecvError;
+
+use crate::capacity::Slot;
+use crate::deduplicate::{Deduplicator, KeyLock};
+use crate::progress::Undecided;
+use crate::pump::{Disposition, Inner};
+use crate::settings::Subscription;
+use crate::waiting::MustRelease;
+
+/// Safety margin below the broker's maximum delay, for rounding and latency.
+const DELAY_MARGIN: Duration = Duration::from_secs(2);
+
+/// Delay of a message whose delivery count can't be read (C-6).
+const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
+
+/// A message that is being processed.
+pub(crate) struct Job<'a> {
+    pub(crate) delivery: &'a mut Delivery,
+    pub(crate) slot: Slot,
+    /// The delivery count that the handler sees.
+    pub(crate) count: Count,
+    pub(crate) version: Arc<dyn Version>,
+}
+
+impl Inner {
+    /// Handles one message: checks it, calls the handler, decides and settles.
+    ///
+    /// Can be interrupted at any point. The message belongs to the broker until the broker confirms the settlement, and
+    /// is delivered again when its lease ends. If the host dies between a confirmed copy and the removal of the original,
+    /// the destination may get a second copy.
+    ///
+    /// Rare paths are boxed so they don't enlarge every message's future.
+    pub(crate) async fn process(
+        &self,
+        delivery: &mut Delivery,
+        slot: Slot,
+        undecided: Undecided,
+    ) -> Disposition {
+        if self.drain.is_cancelled() {
+            drop(undecided);
+            return Box::pin(self.release_without_call(delivery, slot, Duration::ZERO)).await;
+        }
+        if let BrokerCount::Unreadable(counter) = &delivery.broker_count {
+            drop(undecided);
+            self.log_unreadable_count(counter, delivery);
+            return Box::pin(self.release_without_call(delivery, slot, UNREADABLE_DELAY)).await;
+        }
+        let _in_progress = self.progress.begin(self.now());
+        let count = self.count_for_handler(delivery);
+        let version = self.subscription.handler.version();
+        let mut job = Job { delivery, slot, count, version };
+        let mut key_lock = None; // other copies of the message wait until this one is settled
+        let decision = match &self.deduplicator {
+            Some(deduplicator) if job.delivery.undecodable.is_none() => {
+                Box::pin(self.decide_once(deduplicator, &mut key_lock, &mut job)).await
+            }
+            Some(_) | None => self.decide(&mut job).await,
+        };
+        let decision = decision.unwrap_or_else(|MustRelease| self.release_decision(job.delivery));
+        let action = match decision {
+            Decision::Ack => Action::Ack,
+            Decision::Release { delay, is_shortened } => {
+                if is_shortened {
+                    self.log_shortened_delay(delay, job.delivery);
+                }
+                Action::Release(delay)
+            }
+            Decision::Reject(reason, cause) => {
+                Box::pin(self.publish_rejected(&job, reason, &cause)).await
+            }
+        };
+        drop(undecided);
+        let settled = self.settle_queue.enqueue(job.delivery, action).await;
+        drop(job.slot); // the next message can start while this one is being settled
+        self.disposition(job.delivery, action, settled.await)
+    }
+
+    /// Releases a message without calling the handler. The broker still counts the delivery (C-18).
+    pub(crate) async fn release_without_call(
+        &self,
+        delivery: &Delivery,
+        slot: Slot,
+        delay: Duration,
+    ) -> Disposition {
+        self.subscription.observer.record(Event::ReleasedWithoutCall);
+        drop(slot);
+        let action = Action::Release(delay);
+        let settled = self.settle_queue.enqueue(delivery, action).await;
+        self.disposition(delivery, action, settled.await)
+    }
+
+    /// Checks the message, waits for an instance and calls the handler.
+    async fn decide(&self, job: &mut Job<'_>) -> Result<Decision, MustRelease> {
+        if let Some(decision) = self.reject_without_call(job, 0) {
+            return Ok(decision);
+        }
+        if let Some(guard) = self.crash_guard_for(job) {
+            return Box::pin(self.decide_suspect(guard, job)).await;
+        }
+        let call = self.wait_for_instance(job).await?;
+        Ok(self.call(call, job).await)
+    }
+
+    /// Handles a message unless it's a duplicate, and marks it as handled (S-5). The caller must keep the lock until the
+    /// message is settled.
+    async fn decide_once<'a>(
+        &self,
+        deduplicator: &'a Deduplicator,
+        key_lock: &mut Option<KeyLock<'a>>,
+        job: &mut Job<'_>,
+    ) -> Result<Decision, MustRelease> {
+        let key = deduplicator.key(&job.delivery.message);
+        let lock = self.wait_for_others(job, deduplicator.lock(&key)).await?;
+        let lock = key_lock.insert(lock);
+        if self.read_state(job, || deduplicator.was_handled(&key)).await? {
+            self.subscription.observer.record(Event::Duplicate);
+            return Ok(Decision::Ack);
+        }
+        let decision = self.decide(job).await?;
+        if decision == Decision::Ack {
+            job.slot.lend(); // the call has ended, so others can use the slot
+            let marked = self.write_state(job, || lock.mark_handled()).await;
+            marked.inspect_err(|MustRelease| self.log_unmarked(job.delivery))?;
+        }
+        Ok(decision)
+    }
+
+    /// The decision for a message that the handler doesn't get. `None` if it gets the message.
+    pub(crate) fn reject_without_call(
+        &self,
+        job: &Job<'_>,
+        unfinished_calls: u32,
+    ) -> Option<Decision> {
+        match admit(&DeliveryInfo { unfinished_calls, ..self.info(job.delivery, job.count) }) {
+            Admission::Call => None,
+            Admission::Reject(reason, cause) => {
+                self.subscription.observer.record(Event::RejectedWithoutCall { reason });
+                Some(Decision::Reject(reason, cause))
+            }
+        }
+    }
+
+    /// Calls the handler and decides.
+    pub(crate) async fn call(
+        &self,
+        call: Result<Box<dyn Call>, Fault>,
+        job: &mut Job<'_>,
+    ) -> Decision {
+        let count = job.count;
+        let Subscription { name, observer, settings, source_name, .. } = &self.subscription;
+        let message = without_counters(&job.delivery.message);
+        let (source, subscription) = (source_name.clone(), name.clone());
+        let invocation = Invocation { message, source, subscription, count };
+        observer.record(Event::CallStarted);
+        let started = self.now();
+        let report = match call {
+            Err(fault) => CallReport::fault(fault),
+            Ok(call) => match self.wait_during_call(job.delivery, call.run(invocation)).await {
+                Ok(report) => report,
+                Err(MustRelease) => return self.release_decision(job.delivery),
+            },
+        };
+        let took = self.now().since(started);
+        let CallReport { result, usage } = report;
+        // Only now, because the call's duration changes the message's age and its maximum delay.
+        let info = self.info(job.delivery, count);
+        let decision = decide(&result, &info, &settings.policy, random_jitter());
+        let fault = result.err();
+        if let Some(fault) = &fault {
+            self.log_fault(fault, job.delivery, &*job.version);
+        }
+        let fault = fault.map(|fault| fault.kind);
+        observer.record(Event::CallEnded { decision: &decision, fault, count, took, usage });
+        decision
+    }
+
+    /// Logs a failed settlement, and returns where the message is now.
+    fn disposition(
+        &self,
+        delivery: &Delivery,
+        action: Action,
+        settled: Result<Result<(), SettleError>, RecvError>,
+    ) -> Disposition {
+        let (failure, text) = match settled {
+            Ok(Ok(())) if action == Action::Ack => return Disposition::Acked,
+            Ok(Ok(())) => return Disposition::Requeued,
+            Ok(Err(error)) => (error.failure, error.text),
+            Err(_) => (SettleFailure::Retry, "the pump ended before it was settled".to_owned()),
+        };
+        self.left_unsettled.fetch_or(self.drain.is_cancelled(), Memory::SeqCst);
+        self.log_unsettled(delivery, action, failure, &text);
+        Disposition::Requeued
+    }
+
+    /// The broker's count, or the count in a rejected copy (C-7).
+    fn count_for_handler(&self, delivery: &Delivery) -> Count {
+        if !self.is_copy(delivery) {
+            return delivery.broker_count.count();
+        }
+        self.log_copy_mode();
+        count_in_copy(&delivery.message.headers)
+    }
+
+    pub(crate) fn is_copy(&self, delivery: &Delivery) -> bool {
+        self.subscription.settings.reads_dead_letters && is_rejected_copy(&delivery.message.headers)
+    }
+
+    fn info<'a>(&self, delivery: &'a Delivery, count: Count) -> DeliveryInfo<'a> {
+        let is_rejected_copy = self.is_copy(delivery);
+        let count_advances = self.subscription.source.capabilities().count_advances;
+        let first_seen = delivery.first_received_at.or(delivery.message.published_at);
+        DeliveryInfo {
+            count,
+            count_advances: count_advances && !is_rejected_copy,
+            is_rejected_copy,
+            undecodable: delivery.undecodable.as_deref(),
+            unfinished_calls: 0,
+            age: first_seen.map(|time| self.subscription.clock.wall().since(time)),
+            max_delay: self.max_delay(delivery),
+        }
+    }
+
+    fn max_delay(&self, delivery: &Delivery) -> Duration {
+        let capabilities = self.subscription.source.capabilities();
+        if !capabilities.delay_counts_from_receive {
+            return capabilities.max_delay;
+        }
+        let used = self.now().since(delivery.lease.received).saturating_add(DELAY_MARGIN);
+        capabilities.max_delay.saturating_sub(used)
+    }
+
+    /// The decision for a message that must be released without an answer from the handler.
+    fn release_decision(&self, delivery: &Delivery) -> Decision {
+        self.subscription.observer.record(Event::ReleasedWithoutCall);
+        if self.drain.is_cancelled() {
+            return Decision::RELEASE_NOW;
+        }
+        let delay = self.short_backoff(delivery, delivery.broker_count.count());
+        Decision::Release { delay, is_shortened: false }
+    }
+
+    /// The delay of a message that returns because of a problem outside its handler: the usual backoff, but ten seconds at
+    /// most.
+    pub(crate) fn short_backoff(&self, delivery: &Delivery, count: Count) -> Duration {
+        let policy = &self.subscription.settings.policy;
+        delay_after_failed_copy(&self.info(delivery, count), policy, random_jitter())
+    }
+}
+
+fn random_jitter() -> JitterSample {
+    JitterSample::new(rand::random())
+}

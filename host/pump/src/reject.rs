@@ -1,0 +1,140 @@
+//! Publishes the copies of rejected messages. The original is removed only after its copy is confirmed (C-9 to C-13).
+
+use std::time::Duration;
+
+use pumphouse_contract::copy::{publish_copy, shorten};
+use pumphouse_contract::ports::{Action, Event, PublishError, Sink};
+use pumphouse_contract::{Outgoing, Reason, RejectionCause, RejectionOrigin, rejected_copy};
+use tokio::time::timeout;
+use tracing::Instrument;
+
+use crate::process::Job;
+use crate::pump::Inner;
+
+/// The limits of a publish's timeout.
+const MIN_PUBLISH_TIME: Duration = Duration::from_millis(500);
+const MAX_PUBLISH_TIME: Duration = Duration::from_secs(10);
+
+/// The maximum length of a description in the log, in bytes. Handlers may return a megabyte.
+const MAX_LOGGED_DESCRIPTION: usize = 1024;
+
+/// A rejected message.
+struct Rejected<'a> {
+    pump: &'a Inner,
+    job: &'a Job<'a>,
+    reason: Reason,
+    cause: &'a RejectionCause,
+}
+
+impl Inner {
+    /// Publishes the copy of a rejected message. Returns what to do with the original.
+    pub(crate) async fn publish_rejected(
+        &self,
+        job: &Job<'_>,
+        reason: Reason,
+        cause: &RejectionCause,
+    ) -> Action {
+        let rejected = Rejected { pump: self, job, reason, cause };
+        if rejected.publish().instrument(self.span(job.delivery)).await {
+            Action::Ack
+        } else {
+            Action::Release(self.short_backoff(job.delivery, job.count))
+        }
+    }
+}
+
+impl Rejected<'_> {
+    /// Returns whether the original can be removed: the copy is confirmed, or no destination is configured.
+    async fn publish(&self) -> bool {
+        let (subscription, reason) = (&self.pump.subscription, self.reason);
+        let Some((to, sink)) = subscription.sinks.for_reason(reason) else {
+            self.log_discarded();
+            subscription.observer.record(Event::Discarded { reason });
+            return true;
+        };
+        let started = self.pump.now();
+        let published = timeout(self.publish_timeout(), publish_copy(sink.as_ref(), self.copy()));
+        let published = published.await.unwrap_or_else(|_| {
+            Err(PublishError::Unavailable(sink.name().to_owned(), "no confirmation in time".into()))
+        });
+        match published {
+            Ok(copy) => {
+                self.log_published(&copy, sink.as_ref(), to.label());
+                let took = self.pump.now().since(started);
+                subscription.observer.record(Event::CopyPublished { to, reason, took });
+                true
+            }
+            Err(error) => {
+                self.log_failed(&error);
+                subscription.observer.record(Event::CopyFailed { to, reason });
+                false
+            }
+        }
+    }
+
+    /// Leaves enough of the lease to settle the original (C-9).
+    fn publish_timeout(&self) -> Duration {
+        let left = self.job.delivery.lease.left(self.pump.now());
+        let settle_timeout = self.pump.subscription.settings.lease.settle_timeout;
+        left.saturating_sub(settle_timeout).clamp(MIN_PUBLISH_TIME, MAX_PUBLISH_TIME)
+    }
+
+    fn copy(&self) -> Outgoing {
+        let subscription = &self.pump.subscription;
+        let (name, digest) = (self.job.version.name(), self.job.version.digest());
+        let version = digest.get(..12).unwrap_or(digest);
+        let origin = RejectionOrigin {
+            source: &subscription.source_name,
+            rejected_by: &format!("{}/{name}@{version}", subscription.name),
+            now: subscription.clock.wall(),
+        };
+        rejected_copy(&self.job.delivery.message, self.job.count, self.reason, self.cause, origin)
+    }
+
+    fn description(&self) -> String {
+        shorten(&self.cause.to_string(), MAX_LOGGED_DESCRIPTION)
+    }
+
+    fn log_published(&self, copy: &Outgoing, sink: &dyn Sink, kind: &str) {
+        if copy.is_bare_copy() {
+            tracing::warn!(
+                subscription = self.pump.name(),
+                message_id = self.job.delivery.message.id,
+                reason = self.reason.label(),
+                destination = sink.name(),
+                rejection = self.description(),
+                "rejected copy has no metadata, because the message fills its destination's size limit"
+            );
+        }
+        tracing::info!(
+            subscription = self.pump.name(),
+            message_id = self.job.delivery.message.id,
+            reason = self.reason.label(),
+            destination = sink.name(),
+            kind,
+            count = self.job.count.0,
+            rejection = self.description(),
+            "message rejected"
+        );
+    }
+
+    fn log_discarded(&self) {
+        tracing::warn!(
+            subscription = self.pump.name(),
+            message_id = self.job.delivery.message.id,
+            reason = self.reason.label(),
+            rejection = self.description(),
+            "rejected message discarded; no destination is configured"
+        );
+    }
+
+    fn log_failed(&self, error: &PublishError) {
+        tracing::error!(
+            subscription = self.pump.name(),
+            message_id = self.job.delivery.message.id,
+            reason = self.reason.label(),
+            error = %error,
+            "rejected copy not published; the message stays at its source"
+        );
+    }
+}

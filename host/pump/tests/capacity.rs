@@ -1,0 +1,241 @@
+//! A subscription receives only what its handler, its tenant and the rate limit allow (C-18).
+
+#![allow(clippy::unwrap_used, reason = "a test's helpers")]
+
+mod common;
+
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use common::{
+    BOTH, CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually,
+    setup, stop,
+};
+use pumphouse_contract::ports::{BoxFuture, Capabilities, Handler, Version};
+use pumphouse_contract::{Budget, Outcome};
+use pumphouse_pump::{RateLimiter, SharedLimit};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+/// A handler with room for a changeable number of calls. `None` means any number.
+struct LimitedHandler {
+    inner: FakeHandler,
+    room: watch::Receiver<Option<usize>>,
+}
+
+impl Handler for LimitedHandler {
+    fn version(&self) -> Arc<dyn Version> {
+        self.inner.version()
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        None
+    }
+
+    fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
+        Box::pin(async move {
+            let mut room = self.room.clone();
+            let room = *room.wait_for(|room| *room != Some(0)).await.unwrap();
+            room.and_then(NonZeroUsize::new)
+        })
+    }
+}
+
+fn limited(room: Option<usize>) -> (Setup, watch::Sender<Option<usize>>) {
+    let mut setup = setup(CAPABILITIES, 32, always(Outcome::Ack));
+    let (sender, receiver) = watch::channel(room);
+    setup.subscription.handler =
+        Arc::new(LimitedHandler { inner: setup.handler.clone(), room: receiver });
+    for n in 0..40 {
+        setup.source.publish(&format!("m{n:02}"), None);
+    }
+    (setup, sender)
+}
+
+/// With little room, there is one small receive after another. The first receive doesn't wait for room.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_pump_receives_only_what_its_handler_has_room_for() {
+    let (setup, room) = limited(Some(0));
+    let pump = setup.start();
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(setup.handler.calls().len(), 1);
+    assert_eq!(pump.status().condition.label(), "running");
+    setup.source.receives.lock().unwrap().clear();
+    room.send(Some(3)).unwrap();
+    sleep(Duration::from_millis(28)).await;
+    room.send(Some(0)).unwrap();
+    sleep(Duration::from_secs(60)).await;
+    let requests = setup.source.receives.lock().unwrap().clone();
+    assert!((4..=8).contains(&requests.len()), "{requests:?}");
+    assert!(requests.iter().all(|(_, request)| request.max <= 3), "{requests:?}");
+    let mut pauses = requests.windows(2).map(|two| two[1].0 - two[0].0);
+    assert!(pauses.all(|pause| pause >= Duration::from_millis(5)), "{requests:?}");
+    let before = setup.handler.calls().len();
+    assert!(before <= 1 + 3 * requests.len() && setup.source.left() == 40 - before, "{before}");
+    room.send(None).unwrap();
+    eventually("all handled", || setup.source.left() == 0).await;
+    let max = setup.source.receives.lock().unwrap().iter().map(|(_, request)| request.max).max();
+    assert_eq!(max, Some(10));
+    assert!(pump.stop(Duration::from_secs(30)).await.clean);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_does_not_wait_for_room() {
+    let (setup, _room) = limited(Some(0));
+    let pump = setup.start();
+    eventually("it waits for room", || setup.handler.calls().len() == 1).await;
+    sleep(Duration::from_secs(1)).await;
+    let started = Instant::now();
+    assert!(pump.stop(Duration::from_secs(30)).await.clean);
+    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
+    assert_eq!(setup.source.left(), 39);
+}
+
+/// With leases that can be extended, and without, like RocketMQ.
+const SOURCES: [Capabilities; 2] =
+    [CAPABILITIES, Capabilities { extends_lease: false, ..CAPABILITIES }];
+
+/// Two subscriptions that share a limit, with this many messages each.
+fn sharing(
+    capabilities: Capabilities,
+    concurrency: usize,
+    handler: &FakeHandler,
+    limit: usize,
+    messages: [usize; 2],
+) -> [Setup; 2] {
+    let limit = Arc::new(SharedLimit::new(limit));
+    messages.map(|messages| {
+        let mut setup = setup(capabilities, concurrency, handler.clone());
+        setup.subscription.limits = vec![limit.clone()];
+        setup.subscription.settings.policy.budget = Budget::Deliveries(2);
+        (0..messages).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
+        setup
+    })
+}
+
+/// Each call takes longer than a message can wait without an extended lease.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_busy_tenant_costs_no_deliveries() {
+    for (capabilities, concurrency, limit) in SOURCES
+        .into_iter()
+        .flat_map(|it| BOTH.map(|concurrency| (it, concurrency, 1)))
+        .chain([(CAPABILITIES, CONCURRENT, 3)])
+    {
+        let (handler, max) = counting_concurrency(Duration::from_secs(20));
+        let both = sharing(capabilities, concurrency, &handler, limit, [10, 10]);
+        let pumps = both.each_ref().map(Setup::start);
+        sleep(Duration::from_secs(600)).await;
+        assert!(both.iter().all(|setup| setup.source.left() == 0), "concurrency {concurrency}");
+        let calls = handler.calls();
+        assert!(calls.len() == 20 && calls.iter().all(|(_, count)| *count == 0), "{calls:?}");
+        assert!(max.load(Ordering::SeqCst) as usize <= limit);
+        assert!(both.iter().all(|setup| setup.events.count("ReleasedWithoutCall") == 0));
+        for pump in &pumps {
+            stop(pump).await;
+        }
+    }
+}
+
+/// The idle one waits for messages for up to 15 s. Meanwhile, the other one uses the tenant's only slot.
+#[tokio::test(start_paused = true)]
+async fn an_idle_subscription_lends_its_slot() {
+    for capabilities in SOURCES {
+        let (handler, _) = counting_concurrency(Duration::from_millis(100));
+        let [idle, busy] = sharing(capabilities, CONCURRENT, &handler, 1, [0, 0]);
+        let pumps = [&idle, &busy].map(Setup::start);
+        sleep(Duration::from_secs(5)).await;
+        let started = Instant::now();
+        (0..50).for_each(|n| busy.source.publish(&format!("m{n:02}"), None));
+        eventually("the busy one is done", || busy.source.left() == 0).await;
+        assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
+        idle.source.publish("late", None);
+        eventually("the idle one, too", || idle.source.left() == 0).await;
+        assert!(handler.calls().iter().all(|(_, count)| *count == 0));
+        for pump in &pumps {
+            stop(pump).await;
+        }
+    }
+}
+
+/// The first copy waits for the tenant's only slot. The second was received with that slot and waits for the first.
+#[tokio::test(start_paused = true)]
+async fn two_copies_of_a_message_do_not_block_their_tenant() {
+    let (handler, _) = counting_concurrency(Duration::from_secs(20));
+    let [copies, other] = sharing(CAPABILITIES, CONCURRENT, &handler, 1, [0, 0]);
+    let copies = copies.with_deduplication();
+    let pumps = [&copies, &other].map(Setup::start);
+    sleep(Duration::from_secs(1)).await;
+    other.source.publish("long", None);
+    sleep(Duration::from_secs(1)).await;
+    for _ in 0..2 {
+        copies.source.publish("m", None);
+        sleep(Duration::from_secs(1)).await;
+    }
+    eventually("both copies are gone", || copies.source.left() == 0).await;
+    assert_eq!((handler.calls().len(), copies.events.count("Duplicate")), (2, 1));
+    for pump in &pumps {
+        stop(pump).await;
+    }
+}
+
+/// Messages above the rate stay at the broker.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_tenants_subscriptions_share_its_rate() {
+    for concurrency in BOTH {
+        let rate_limiter = Arc::new(RateLimiter::new(10));
+        let both = [(), ()].map(|()| {
+            let mut setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
+            setup.subscription.rate_limiter = Some(rate_limiter.clone());
+            (0..50).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
+            setup
+        });
+        let started = Instant::now();
+        let pumps = both.each_ref().map(Setup::start);
+        eventually("all handled", || both.iter().all(|setup| setup.source.left() == 0)).await;
+        let took = started.elapsed();
+        // A hundred messages, ten per second. Receives may exceed the rate by a second's worth.
+        assert!((8..=12).contains(&took.as_secs()), "concurrency {concurrency} took {took:?}");
+        let shares = both.each_ref().map(|setup| setup.handler.calls().len());
+        assert_eq!(shares, [50, 50]);
+        assert!(both.iter().all(|setup| setup.events.count("ReleasedWithoutCall") == 0));
+        for pump in &pumps {
+            stop(pump).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_subscription_uses_nothing_of_its_tenants_rate() {
+    let rate_limiter = Arc::new(RateLimiter::new(10));
+    let both = [(), ()].map(|()| {
+        let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+        setup.subscription.rate_limiter = Some(rate_limiter.clone());
+        setup
+    });
+    let pumps = both.each_ref().map(Setup::start);
+    sleep(Duration::from_secs(5)).await;
+    let started = Instant::now();
+    (0..30).for_each(|n| both[0].source.publish(&format!("m{n:02}"), None));
+    eventually("all handled", || both[0].source.left() == 0).await;
+    // A second's worth immediately, the rest at ten per second.
+    assert!((1..=4).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
+    for pump in &pumps {
+        stop(pump).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_does_not_wait_for_the_rate() {
+    let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    setup.subscription.rate_limiter = Some(Arc::new(RateLimiter::new(1)));
+    (0..50).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
+    let pump = setup.start();
+    eventually("the first", || !setup.handler.calls().is_empty()).await;
+    let started = Instant::now();
+    stop(&pump).await;
+    assert!(started.elapsed() < Duration::from_millis(500), "{:?}", started.elapsed());
+    assert!(setup.source.left() > 40);
+    assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
+}

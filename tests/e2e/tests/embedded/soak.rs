@@ -1,0 +1,146 @@
+//! Checks that every message reaches its handler, with random settings, messages and restarts.
+//!
+//! Each round starts a host with a random configuration and publishes messages while the host is killed, stopped and
+//! reloaded. It waits until nothing is left to do, and then checks every message. A round's choices follow from its
+//! seed, which is printed. `cargo xtask soak` runs rounds for as long as you like.
+#![expect(clippy::print_stdout, reason = "the seed repeats a run")]
+
+mod evidence;
+mod leaks;
+mod plan;
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use pumphouse_e2e::{Host, LONG, Scene, Signal, get};
+use serde_json::Value;
+
+use evidence::Evidence;
+use leaks::a_busy_host_leaks_neither_memory_nor_files;
+use plan::{Event, Message, Plan};
+
+pumphouse_e2e::tests! {
+    every_message_reaches_its_handler,
+    a_busy_host_leaks_neither_memory_nor_files,
+}
+
+/// How many minutes the soak takes. `cargo xtask soak` sets it.
+const LENGTH: &str = "PUMPHOUSE_SOAK_MINUTES";
+/// A round takes some fifteen seconds, and one that has begun is finished.
+const SHORT_RUN_MINUTES: f64 = 0.2;
+/// Much longer than a round's messages need, even on a busy machine.
+const MAX_DRAIN: Duration = Duration::from_secs(180);
+
+fn every_message_reaches_its_handler() {
+    let minutes = variable(LENGTH).unwrap_or(SHORT_RUN_MINUTES);
+    let end = Instant::now() + Duration::from_secs_f64(minutes * 60.0);
+    let first = variable("PUMPHOUSE_SOAK_SEED").unwrap_or_else(rand::random::<u32>);
+    for seed in first.. {
+        println!("soak: repeat this round with `cargo xtask soak --seed {seed}`");
+        println!("soak: {}", Round::new(seed).run());
+        if Instant::now() > end {
+            break;
+        }
+    }
+}
+
+fn variable<T: FromStr>(name: &str) -> Option<T> {
+    let text = std::env::var(name).ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{name} is no such number: {text}")))
+}
+
+/// One seed's configuration and messages.
+struct Round {
+    plan: Plan,
+    scene: Scene,
+    published: BTreeMap<String, Message>,
+    /// The start and the end of each kill, stop and reload. Each may cost a message one delivery.
+    interruptions: Vec<(Timestamp, Timestamp)>,
+    /// The killed hosts, as indexes into `Scene::logs`.
+    killed: Vec<usize>,
+}
+
+impl Round {
+    fn new(seed: u32) -> Self {
+        let mut plan = Plan::new(seed);
+        let scene = Scene::with_host(&plan.host(), &plan.configuration());
+        Self {
+            plan,
+            scene,
+            published: BTreeMap::new(),
+            interruptions: Vec::new(),
+            killed: Vec::new(),
+        }
+    }
+
+    fn run(mut self) -> String {
+        let began = Instant::now();
+        let mut host = self.scene.start();
+        for event in self.plan.events() {
+            self.publish();
+            std::thread::sleep(self.plan.pause());
+            let began = Timestamp::now();
+            host = self.interrupt(host, event);
+            self.interruptions.push((began, Timestamp::now()));
+        }
+        host.until(MAX_DRAIN, "every queue is empty", || {
+            self.plan.queues().all(|queue| waiting(&self.scene, queue).is_empty())
+        });
+        let evidence = self.evidence();
+        assert_eq!(host.stop(), 0, "the host didn't stop in order");
+        evidence.check(&self.published, &self.interruptions);
+        format!("{evidence}, {} interruptions, {:.0?}", self.interruptions.len(), began.elapsed())
+    }
+
+    fn publish(&mut self) {
+        for batch in self.plan.batches() {
+            let bodies: Vec<Value> = batch.messages.iter().map(|one| one.body.clone()).collect();
+            let key: Vec<&str> = batch.key.iter().flat_map(|key| ["--key", *key]).collect();
+            let ids = self.scene.publish_all(&batch.queue, &key, &bodies);
+            self.published.extend(ids.into_iter().zip(batch.messages));
+        }
+    }
+
+    fn interrupt(&mut self, host: Host, event: Event) -> Host {
+        let configuration = self.plan.configuration();
+        match event {
+            Event::Reload => {
+                let reloads = || host.log.saying("configuration reloaded").len();
+                // The host also watches the file.
+                let before = reloads();
+                self.scene.configure(&configuration);
+                host.signal(Signal::HUP);
+                host.until(LONG, "the reload", || reloads() > before);
+                return host;
+            }
+            Event::Kill => {
+                self.killed.push(self.scene.logs().len() - 1);
+                host.kill();
+            }
+            Event::Stop => assert_eq!(host.stop(), 0, "the host didn't stop in order"),
+        }
+        self.scene.configure(&configuration);
+        self.scene.start()
+    }
+
+    fn evidence(&self) -> Evidence {
+        let mut evidence = Evidence::default();
+        for (number, log) in self.scene.logs().iter().enumerate() {
+            evidence.add_log(log, self.killed.contains(&number));
+        }
+        for queue in self.plan.queues() {
+            evidence.add_dead_letters(&waiting(&self.scene, &plan::dead_letters_of(queue)));
+        }
+        evidence
+    }
+}
+
+/// The first hundred messages of a queue. A round publishes fewer to each.
+fn waiting(scene: &Scene, queue: &str) -> Vec<Value> {
+    let url = format!("{}/v1/queues/{queue}/messages", scene.admin());
+    let answer = get(&url).unwrap_or_else(|| panic!("no answer from {url}"));
+    let answer = answer.json();
+    answer["messages"].as_array().unwrap_or_else(|| panic!("{url}: {answer}")).clone()
+}
