@@ -43,7 +43,7 @@ pub(crate) fn test() -> Result<()> {
 }
 
 fn ensure_target() -> Result<()> {
-    if installed().is_ok_and(|there| there) {
+    if installed().is_ok_and(|is_installed| is_installed) {
         return Ok(());
     }
     if run(Command::new("rustup").args(["target", "add", TARGET])).is_err() {

@@ -28,7 +28,7 @@ struct Language {
     sources: &'static [&'static str],
     /// Whether the tools only build a module, which the host's binary turns into a component.
     wraps: bool,
-    build: fn(&Workshop, &Path) -> Result<()>,
+    build: fn(&Builder, &Path) -> Result<()>,
 }
 
 const LANGUAGES: [Language; 4] = [
@@ -86,7 +86,7 @@ pub(crate) fn build_with_host(pumphouse: &Path) -> Result<()> {
 }
 
 fn build_some(pumphouse: &Path, which: fn(&Language) -> bool) -> Result<()> {
-    let workshop = Workshop::open(pumphouse)?;
+    let builder = Builder::open(pumphouse)?;
     for language in LANGUAGES.iter().filter(|language| which(language)) {
         if let Some(missing) = language.missing() {
             let text = format!(
@@ -99,7 +99,7 @@ fn build_some(pumphouse: &Path, which: fn(&Language) -> bool) -> Result<()> {
             println!("skipped: {text}");
             continue;
         }
-        workshop.build(language).with_context(|| format!("the handler in {}", language.name))?;
+        builder.build(language).with_context(|| format!("the handler in {}", language.name))?;
     }
     Ok(())
 }
@@ -112,27 +112,30 @@ fn folder() -> PathBuf {
 impl Language {
     /// Returns the first required program that doesn't run.
     fn missing(&self) -> Option<&'static str> {
-        let there = |program: &str, arguments: &[&str]| {
+        let is_installed = |program: &str, arguments: &[&str]| {
             let mut command = Command::new(program);
             command.args(arguments).stdout(Stdio::null()).stderr(Stdio::null());
             command.status().is_ok_and(|status| status.success())
         };
-        self.needs.iter().find(|(program, arguments)| !there(program, arguments)).map(|need| need.0)
+        self.needs
+            .iter()
+            .find(|(program, arguments)| !is_installed(program, arguments))
+            .map(|need| need.0)
     }
 }
 
-struct Workshop {
+struct Builder {
     pumphouse: PathBuf,
     /// The folder with the WIT world, for tools that need one.
     wit: PathBuf,
     tools: PathBuf,
 }
 
-impl Workshop {
+impl Builder {
     fn open(pumphouse: &Path) -> Result<Self> {
-        let kept =
+        let cache =
             std::env::var_os(CACHE).map_or_else(|| target().join("test-servers"), PathBuf::from);
-        let (wit, tools) = (folder().join("wit"), kept.join("guests"));
+        let (wit, tools) = (folder().join("wit"), cache.join("guests"));
         fs::create_dir_all(&tools)?;
         copy(&root().join("wit/deps"), &wit.join("deps"))?;
         copy(&root().join("wit/handler.wit"), &wit.join("deps/handler/handler.wit"))?;
@@ -143,21 +146,23 @@ impl Workshop {
     fn build(&self, language: &Language) -> Result<()> {
         let component = folder().join(format!("orders-{}.wasm", language.name));
         let sources = SHARED.iter().chain(language.sources);
-        let mark = mark(sources.map(|path| root().join(path)))?;
-        let marked = component.with_extension("mark");
-        if component.exists() && fs::read_to_string(&marked).is_ok_and(|found| found == mark) {
-            println!("the handler in {} is as it was built", language.name);
+        let fingerprint = fingerprint(sources.map(|path| root().join(path)))?;
+        let fingerprint_file = component.with_extension("mark");
+        if component.exists()
+            && fs::read_to_string(&fingerprint_file).is_ok_and(|found| found == fingerprint)
+        {
+            println!("the handler in {} is up to date", language.name);
             return Ok(());
         }
         (language.build)(self, &component)?;
-        Ok(fs::write(marked, mark)?)
+        Ok(fs::write(fingerprint_file, fingerprint)?)
     }
 
     /// Installs the Python packages of a requirements file, unless they are installed. Returns their folder.
     fn packages(&self, requirements: &str) -> Result<PathBuf> {
         let requirements = root().join(requirements);
         let folder =
-            self.tools.join(format!("python-{}", mark([requirements.clone()].into_iter())?));
+            self.tools.join(format!("python-{}", fingerprint([requirements.clone()].into_iter())?));
         if !folder.join("done").exists() {
             let mut pip = Command::new("python3");
             pip.args(["-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", "--target"]);
@@ -172,7 +177,7 @@ impl Workshop {
     fn modules(&self) -> Result<PathBuf> {
         let template = root().join("host/cli/template/ts");
         let lock = template.join("package-lock.json.in");
-        let folder = self.tools.join(format!("node-{}", mark([lock.clone()].into_iter())?));
+        let folder = self.tools.join(format!("node-{}", fingerprint([lock.clone()].into_iter())?));
         if !folder.join("done").exists() {
             fs::create_dir_all(&folder)?;
             for (from, to) in
@@ -194,8 +199,8 @@ impl Workshop {
     }
 }
 
-fn c(shop: &Workshop, component: &Path) -> Result<()> {
-    let packages = shop.packages("host/cli/template/c/requirements.txt")?;
+fn c(builder: &Builder, component: &Path) -> Result<()> {
+    let packages = builder.packages("host/cli/template/c/requirements.txt")?;
     let (sources, module) = (root().join("guests/c"), component.with_extension("module"));
     let mut zig = Command::new("python3");
     zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2"]);
@@ -206,39 +211,39 @@ fn c(shop: &Workshop, component: &Path) -> Result<()> {
         zig.arg(sources.join(file));
     }
     zig.env("PYTHONPATH", packages)
-        .env("ZIG_GLOBAL_CACHE_DIR", shop.tools.join("zig"))
-        .env("ZIG_LOCAL_CACHE_DIR", shop.tools.join("zig"));
+        .env("ZIG_GLOBAL_CACHE_DIR", builder.tools.join("zig"))
+        .env("ZIG_LOCAL_CACHE_DIR", builder.tools.join("zig"));
     run(zig.arg("-o").arg(&module))?;
-    shop.wrap(&module, component)
+    builder.wrap(&module, component)
 }
 
-fn go(shop: &Workshop, component: &Path) -> Result<()> {
+fn go(builder: &Builder, component: &Path) -> Result<()> {
     let module = component.with_extension("module");
     let mut go = Command::new("go");
     go.args(["build", "-buildmode=c-shared", "-o"]).arg(&module).arg(".");
     go.env("GOOS", "wasip1").env("GOARCH", "wasm").current_dir(root().join("guests/go/orders"));
     run(&mut go)?;
-    shop.wrap(&module, component)
+    builder.wrap(&module, component)
 }
 
-fn ts(shop: &Workshop, component: &Path) -> Result<()> {
-    let (bin, sources) = (shop.modules()?, root().join("guests/js"));
+fn ts(builder: &Builder, component: &Path) -> Result<()> {
+    let (bin, sources) = (builder.modules()?, root().join("guests/js"));
     let bundle = component.with_extension("js");
     run(Command::new(bin.join("tsc")).arg("--project").arg(sources.join("orders")))?;
     let mut esbuild = Command::new(bin.join("esbuild"));
     esbuild.arg(sources.join("orders/handler.ts")).args(["--bundle", "--format=esm"]);
     run(esbuild.arg(format!("--outfile={}", bundle.display())))?;
     let mut tool = Command::new(bin.join("componentize-qjs"));
-    tool.arg("--wit").arg(&shop.wit).arg("--js").arg(&bundle).arg("--module-root").arg(folder());
+    tool.arg("--wit").arg(&builder.wit).arg("--js").arg(&bundle).arg("--module-root").arg(folder());
     run(tool.arg("--sync").arg("--output").arg(component))
 }
 
-fn python(shop: &Workshop, component: &Path) -> Result<()> {
-    let packages = shop.packages("host/cli/template/python/requirements.txt")?;
+fn python(builder: &Builder, component: &Path) -> Result<()> {
+    let packages = builder.packages("host/cli/template/python/requirements.txt")?;
     let sources = root().join("guests/python");
     let mut tool = Command::new("python3");
     tool.arg(packages.join("bin/componentize-py"));
-    tool.arg("--wit-path").arg(&shop.wit).args(["--world", "project", "componentize", "app"]);
+    tool.arg("--wit-path").arg(&builder.wit).args(["--world", "project", "componentize", "app"]);
     tool.arg("--python-path").arg(&sources).arg("--python-path").arg(sources.join("orders"));
     // Otherwise Python writes compiled modules next to the sources.
     tool.env("PYTHONPATH", packages).env("PYTHONDONTWRITEBYTECODE", "1");
@@ -246,19 +251,19 @@ fn python(shop: &Workshop, component: &Path) -> Result<()> {
 }
 
 /// Returns a hash of the files' paths and contents.
-fn mark(paths: impl Iterator<Item = PathBuf>) -> Result<String> {
+fn fingerprint(paths: impl Iterator<Item = PathBuf>) -> Result<String> {
     let mut files = Vec::new();
     paths.into_iter().try_for_each(|path| collect(&path, &mut files))?;
     files.sort();
-    let mut number = 0xcbf2_9ce4_8422_2325_u64;
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     for file in files {
         let bytes = fs::read(&file).with_context(|| format!("{}", file.display()))?;
         let path = file.strip_prefix(root()).unwrap_or(&file).to_string_lossy().into_owned();
         for byte in path.bytes().chain(bytes) {
-            number = (number ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
         }
     }
-    Ok(format!("{number:016x}"))
+    Ok(format!("{hash:016x}"))
 }
 
 fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
@@ -280,10 +285,11 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     let mut files = Vec::new();
     collect(from, &mut files)?;
     for file in files {
-        let within = file.strip_prefix(from).unwrap_or(Path::new(""));
-        let place = if within.as_os_str().is_empty() { to.to_owned() } else { to.join(within) };
-        fs::create_dir_all(place.parent().unwrap_or(to))?;
-        fs::copy(&file, place)?;
+        let relative = file.strip_prefix(from).unwrap_or(Path::new(""));
+        let destination =
+            if relative.as_os_str().is_empty() { to.to_owned() } else { to.join(relative) };
+        fs::create_dir_all(destination.parent().unwrap_or(to))?;
+        fs::copy(&file, destination)?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::guests;
-use crate::run::{cargo, forget_own, root, run};
+use crate::run::{cargo, remove_package_variables, root, run};
 
 const MINUTES: &str = "10";
 const SECONDS: &str = "60";
@@ -45,7 +45,11 @@ pub(crate) fn fuzz(arguments: &[&str]) -> Result<()> {
     let seconds: u64 = seconds.parse().context("the number of seconds")?;
     let targets = targets()?;
     if let Some(only) = only {
-        ensure!(targets.iter().any(|it| it == only), "there are {}", targets.join(", "));
+        ensure!(
+            targets.iter().any(|it| it == only),
+            "unknown target; expected one of {}",
+            targets.join(", ")
+        );
     }
     for target in targets.iter().filter(|it| only.is_none_or(|only| it.as_str() == only)) {
         run(&mut fuzz_one(target, seconds))?;
@@ -62,7 +66,7 @@ fn fuzz_one(target: &str, seconds: u64) -> Command {
     let mut command = Command::new("cargo");
     // This toolchain's variables would override `+nightly`.
     command.env_remove("CARGO").env_remove("RUSTUP_TOOLCHAIN").current_dir(root());
-    forget_own(&mut command);
+    remove_package_variables(&mut command);
     command.args([
         "+nightly",
         "fuzz",

@@ -16,45 +16,45 @@ use serde_json::Value;
 use crate::run::{cargo, run, target};
 
 /// Packages whose tests start whole hosts and brokers and have time limits. Their programs run one after another.
-const ALONE: [&str; 2] = ["pumphouse-conformance", "pumphouse-e2e"];
+const SEQUENTIAL: [&str; 2] = ["pumphouse-conformance", "pumphouse-e2e"];
 /// Number of other packages that run concurrently. Their tests spend about half of the time waiting.
-const AT_ONCE: usize = 2;
+const CONCURRENCY: usize = 2;
 /// The slowest packages. They start first, so that none runs alone at the end.
-const LONGEST: [&str; 3] = ["pumphouse-rocketmq", "pumphouse-sandbox", "pumphouse-test-brokers"];
+const SLOWEST: [&str; 3] = ["pumphouse-rocketmq", "pumphouse-sandbox", "pumphouse-test-brokers"];
 /// A package whose tests mostly wait for brokers, and its number of test threads. More threads than processors help it.
 const WAITING: (&str, &str) = ("pumphouse-rocketmq", "6");
 
 /// Builds and runs the tests of these packages, with additional environment variables. `packages` are cargo arguments.
 pub(crate) fn test(packages: &[&str], environment: &[(&str, &str)]) -> Result<()> {
-    let ended = run_all(build(packages)?, environment);
-    let (many, failed) = (ended.len(), ended.into_iter().filter_map(Result::err));
+    let results = run_all(build(packages)?, environment);
+    let (total, failed) = (results.len(), results.into_iter().filter_map(Result::err));
     let failed: Vec<String> = failed.map(|error| format!("{error:#}")).collect();
     if !failed.is_empty() {
-        bail!("{} of {many} test programs failed:\n  {}", failed.len(), failed.join("\n  "));
+        bail!("{} of {total} test programs failed:\n  {}", failed.len(), failed.join("\n  "));
     }
-    println!("\n{many} test programs passed");
+    println!("\n{total} test programs passed");
     let arguments: Vec<&str> = ["test", "--doc"].into_iter().chain(packages.to_vec()).collect();
     run(&mut cargo(&arguments))
 }
 
 /// Runs all programs. Those of one package never run concurrently.
 fn run_all(programs: Vec<Program>, environment: &[(&str, &str)]) -> Vec<Result<()>> {
-    let (alone, others): (Vec<_>, Vec<_>) =
-        programs.into_iter().partition(|program| ALONE.contains(&program.package.as_str()));
-    let mut ended: Vec<_> = alone.iter().map(|program| program.run(environment)).collect();
+    let (sequential, others): (Vec<_>, Vec<_>) =
+        programs.into_iter().partition(|program| SEQUENTIAL.contains(&program.package.as_str()));
+    let mut results: Vec<_> = sequential.iter().map(|program| program.run(environment)).collect();
     let packages = Mutex::new(by_package(others));
     let next = || packages.lock().unwrap_or_else(PoisonError::into_inner).pop();
-    let lane = || {
+    let worker = || {
         let programs = iter::from_fn(next).flatten();
         programs.map(|program| program.run(environment)).collect::<Vec<_>>()
     };
     thread::scope(|scope| {
-        let lanes: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(lane)).collect();
-        for lane in lanes {
-            ended.extend(lane.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        let workers: Vec<_> = (0..CONCURRENCY).map(|_| scope.spawn(worker)).collect();
+        for worker in workers {
+            results.extend(worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
         }
     });
-    ended
+    results
 }
 
 /// Groups the programs by package. The caller takes packages from the end, so the slowest come last.
@@ -63,7 +63,7 @@ fn by_package(programs: Vec<Program>) -> Vec<Vec<Program>> {
     for program in programs {
         packages.entry(program.package.clone()).or_default().push(program);
     }
-    let rank = |name: &str| LONGEST.iter().rev().position(|long| *long == name);
+    let rank = |name: &str| SLOWEST.iter().rev().position(|slow| *slow == name);
     let mut packages: Vec<_> = packages.into_iter().collect();
     packages.sort_by_key(|(name, _)| rank(name));
     packages.into_iter().map(|(_, programs)| programs).collect()
@@ -99,10 +99,10 @@ impl Program {
             return None;
         }
         // For example `path+file:///…/host/cli#pumphouse@0.1.0`. Cargo omits the name if the folder has the same name.
-        let (place, id) = message["package_id"].as_str()?.rsplit_once('#')?;
+        let (path, id) = message["package_id"].as_str()?.rsplit_once('#')?;
         let (package, version) = match id.split_once('@') {
             Some((package, version)) => (package, version),
-            None => (place.rsplit('/').next()?, id),
+            None => (path.rsplit('/').next()?, id),
         };
         Some(Self {
             executable: message["executable"].as_str()?.into(),
@@ -116,16 +116,16 @@ impl Program {
     /// Runs the program in the same environment as cargo would, and prints its output when it ends.
     fn run(&self, environment: &[(&str, &str)]) -> Result<()> {
         let name = format!("{}/{}", self.package, self.target);
-        let began = Instant::now();
+        let started = Instant::now();
         let folder = target().join("tests");
         std::fs::create_dir_all(&folder)
-            .with_context(|| format!("{} can't be made", folder.display()))?;
+            .with_context(|| format!("can't create {}", folder.display()))?;
         let log = folder.join(format!("{}.log", name.replace('/', "-")));
         let output = File::create(&log).with_context(|| format!("{}", log.display()))?;
         let mut command = Command::new(&self.executable);
-        let (waiting, at_once) = WAITING;
+        let (waiting, threads) = WAITING;
         if self.package == waiting {
-            command.env("RUST_TEST_THREADS", at_once);
+            command.env("RUST_TEST_THREADS", threads);
         }
         let status = command
             .current_dir(&self.folder)
@@ -139,7 +139,7 @@ impl Program {
             .status()
             .with_context(|| format!("{} could not be started", self.executable.display()))?;
         let text = std::fs::read(&log).unwrap_or_default();
-        let seconds = began.elapsed().as_secs();
+        let seconds = started.elapsed().as_secs();
         println!("\n== {name}: {status} after {seconds} s\n{}", String::from_utf8_lossy(&text));
         if status.success() { Ok(()) } else { bail!("{name}: {status}; see {}", log.display()) }
     }

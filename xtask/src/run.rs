@@ -17,21 +17,24 @@ pub(crate) fn target() -> PathBuf {
 }
 
 /// Prefixes of the variables that describe xtask's own package.
-const OWN: [&str; 2] = ["CARGO_PKG_", "CARGO_MANIFEST_"];
+const PACKAGE_VARIABLES: [&str; 2] = ["CARGO_PKG_", "CARGO_MANIFEST_"];
 
 /// Prepares a cargo command in the root of the repository.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(root());
-    forget_own(&mut command);
+    remove_package_variables(&mut command);
     command
 }
 
 /// Removes the variables that describe xtask's own package. Build scripts read them, so cargo would compile many
 /// packages again whenever it is started without xtask.
-pub(crate) fn forget_own(command: &mut Command) {
+pub(crate) fn remove_package_variables(command: &mut Command) {
     for (name, _) in std::env::vars_os() {
-        if OWN.iter().any(|own| name.as_encoded_bytes().starts_with(own.as_bytes())) {
+        if PACKAGE_VARIABLES
+            .iter()
+            .any(|prefix| name.as_encoded_bytes().starts_with(prefix.as_bytes()))
+        {
             command.env_remove(name);
         }
     }
@@ -39,16 +42,16 @@ pub(crate) fn forget_own(command: &mut Command) {
 
 /// Prints the command, runs it, and shows its output.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
-    let said = say(command);
-    println!("\n$ {said}");
-    let status = command.status().with_context(|| format!("{said} could not be started"))?;
+    let line = command_line(command);
+    println!("\n$ {line}");
+    let status = command.status().with_context(|| format!("{line} could not be started"))?;
     if !status.success() {
-        bail!("{said} failed: {status}");
+        bail!("{line} failed: {status}");
     }
     Ok(())
 }
 
-fn say(command: &Command) -> String {
+fn command_line(command: &Command) -> String {
     let program = Path::new(command.get_program()).file_name().unwrap_or_default();
     let words = std::iter::once(program).chain(command.get_args());
     words.map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
@@ -56,10 +59,10 @@ fn say(command: &Command) -> String {
 
 /// Runs the command and returns its output.
 pub(crate) fn output(command: &mut Command) -> Result<String> {
-    let said = say(command);
-    let output = command.output().with_context(|| format!("{said} could not be started"))?;
+    let line = command_line(command);
+    let output = command.output().with_context(|| format!("{line} could not be started"))?;
     if !output.status.success() {
-        bail!("{said} failed: {}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
+        bail!("{line} failed: {}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

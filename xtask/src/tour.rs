@@ -31,11 +31,11 @@ pub(crate) fn tour() -> Result<()> {
     println!("\n2/2  building the host without the cloud SDKs");
     println!("     (with the WebAssembly engine in it, which takes a few minutes the first time)");
     run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
-    let began = Instant::now();
+    let started = Instant::now();
     let mut host = Host::prepare(folder()?, &COMPONENTS.map(|(_, file)| file))?;
     steps::all(&mut host)?;
     host.stop()?;
-    println!("\nEverything above was as expected; the tour took {:.0?}.", began.elapsed());
+    println!("\nEverything above was as expected; the tour took {:.0?}.", started.elapsed());
     println!("{}", what_next(&host));
     Ok(())
 }
@@ -45,7 +45,7 @@ fn folder() -> Result<PathBuf> {
     let folder = target().join("quickstart");
     if folder.exists() {
         std::fs::remove_dir_all(&folder)
-            .with_context(|| format!("{} can't be cleared", folder.display()))?;
+            .with_context(|| format!("can't remove {}", folder.display()))?;
     }
     std::fs::create_dir_all(folder.join("handlers"))?;
     Ok(folder)
@@ -62,6 +62,6 @@ What to try next, with the configuration of the tour:
   {binary} check {folder}/pumphouse.toml
   {binary} run {folder}/pumphouse.toml
   {binary} publish {folder}/pumphouse.toml orders --body '{{\"id\":\"A-1\",\"quantity\":2}}'
-  {binary} new my-handler          # a handler of your own; docs/handlers.md goes on from there"
+  {binary} new my-handler          # your own handler; see docs/handlers.md"
     )
 }

@@ -149,13 +149,19 @@ pub(crate) struct Peek {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Status {
+pub(crate) struct RunningHost {
     /// The host's configuration file
     #[arg(required_unless_present = "admin")]
     pub(crate) config: Option<PathBuf>,
     /// The host's admin address, instead of the configuration file
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     pub(crate) admin: Option<std::net::SocketAddr>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Status {
+    #[command(flatten)]
+    pub(crate) host: RunningHost,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -163,12 +169,8 @@ pub(crate) struct Status {
 
 #[derive(Debug, Args)]
 pub(crate) struct Tenants {
-    /// The host's configuration file
-    #[arg(required_unless_present = "admin")]
-    pub(crate) config: Option<PathBuf>,
-    /// The host's admin address, instead of the configuration file
-    #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
-    pub(crate) admin: Option<std::net::SocketAddr>,
+    #[command(flatten)]
+    pub(crate) host: RunningHost,
     /// Show the handlers of this tenant
     #[arg(long, value_name = "TENANT")]
     pub(crate) handlers: Option<String>,
@@ -220,7 +222,7 @@ pub(crate) struct Version {
 #[derive(Debug, Args)]
 pub(crate) struct CompileWorker {
     /// Written by the host
-    pub(crate) orders: Vec<std::ffi::OsString>,
+    pub(crate) arguments: Vec<std::ffi::OsString>,
 }
 
 #[derive(Debug, Args)]

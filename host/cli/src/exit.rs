@@ -29,27 +29,34 @@ impl From<Exit> for ExitCode {
 }
 
 /// Whether writing to standard output failed.
-static UNSAID: AtomicBool = AtomicBool::new(false);
+static PRINT_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Prints to standard output. Ignores a closed pipe, but remembers other errors, such as a full disk.
-pub(crate) fn say(text: impl std::fmt::Display) {
+pub(crate) fn print(text: impl std::fmt::Display) {
     let mut out = std::io::stdout().lock();
-    let said = writeln!(out, "{text}").and_then(|()| out.flush());
-    if said.is_err_and(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
-        UNSAID.store(true, Ordering::Relaxed);
+    let result = writeln!(out, "{text}").and_then(|()| out.flush());
+    if result.is_err_and(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
+        PRINT_FAILED.store(true, Ordering::Relaxed);
     }
 }
 
-/// Whether all output was written.
-pub(crate) fn all_said() -> bool {
-    !UNSAID.load(Ordering::Relaxed)
+/// Whether some output is missing.
+pub(crate) fn has_print_failed() -> bool {
+    PRINT_FAILED.load(Ordering::Relaxed)
 }
 
-pub(crate) fn warn(text: impl std::fmt::Display) {
-    let _ = writeln!(std::io::stderr().lock(), "{text}");
-}
+/// The rendered errors of a configuration file.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct InvalidConfig(pub(crate) String);
 
-/// Prints an error and its causes.
-pub(crate) fn complain(error: &anyhow::Error) {
-    warn(format!("error: {error:#}"));
+/// Prints an error and its causes, and returns its exit code.
+pub(crate) fn report(error: &anyhow::Error) -> Exit {
+    let (prefix, exit) = if error.is::<InvalidConfig>() {
+        ("", Exit::Configuration)
+    } else {
+        ("error: ", Exit::Failed)
+    };
+    let _ = writeln!(std::io::stderr().lock(), "{prefix}{error:#}");
+    exit
 }

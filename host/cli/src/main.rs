@@ -27,7 +27,7 @@ fn main() -> ExitCode {
             return if error.use_stderr() { Exit::Usage.into() } else { ExitCode::SUCCESS };
         }
     };
-    let done = match arguments.command {
+    let result = match arguments.command {
         Command::Run(run) => commands::run(&run),
         Command::Check(check) => commands::check(&check),
         Command::Invoke(invoke) => commands::invoke(&invoke),
@@ -39,17 +39,15 @@ fn main() -> ExitCode {
         Command::Wrap(wrap) => commands::wrap(&wrap),
         Command::Version(version) => commands::version(&version),
         Command::Completions(completions) => commands::completions(&completions),
-        Command::CompileWorker(worker) => return pumphouse_sandbox::compile_worker(worker.orders),
+        Command::CompileWorker(worker) => {
+            return pumphouse_sandbox::compile_worker(worker.arguments);
+        }
     };
-    match done {
-        Ok(_) if !exit::all_said() => {
-            exit::warn("error: standard output could not be written");
-            Exit::Failed.into()
+    ExitCode::from(match result {
+        Ok(_) if exit::has_print_failed() => {
+            exit::report(&anyhow::anyhow!("can't write to standard output"))
         }
-        Ok(exit) => exit.into(),
-        Err(error) => {
-            exit::complain(&error);
-            Exit::Failed.into()
-        }
-    }
+        Ok(exit) => exit,
+        Err(error) => exit::report(&error),
+    })
 }

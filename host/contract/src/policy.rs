@@ -100,6 +100,13 @@ impl Backoff {
         self.randomize(age.saturating_add(self.base), jitter)
     }
 
+    /// The delay before the next request to a broker, after this many failures in a row. `random` is between 0 and 1.
+    /// The jitter removes at most half of the delay, so that an unavailable broker gets few requests.
+    #[must_use]
+    pub fn reconnect_delay(&self, failures: u32, random: f64) -> Duration {
+        self.after(Count(failures), JitterSample::new(0.5 + random / 2.0))
+    }
+
     fn randomize(&self, delay: Duration, jitter: JitterSample) -> Duration {
         let delay = delay.min(self.max);
         match self.jitter {

@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Condition, ReceiveError, StateError};
-use pumphouse_contract::{Backoff, Count, Jitter, JitterSample};
+use pumphouse_contract::{Backoff, Jitter};
 
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
@@ -122,6 +122,5 @@ impl Health {
 
 /// The delay before the next receive after this many consecutive failures.
 pub(crate) fn receive_backoff(failures: u32) -> Duration {
-    // At least half of the delay, so that an unavailable broker gets few requests.
-    RECEIVE_BACKOFF.after(Count(failures), JitterSample::new(0.5 + rand::random::<f64>() / 2.0))
+    RECEIVE_BACKOFF.reconnect_delay(failures, rand::random())
 }

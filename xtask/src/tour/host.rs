@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::run::{output, root, target};
 
 /// Time limit for each expected event.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const CONFIGURATION: &str = include_str!("tour.toml");
 
 pub(crate) struct Host {
@@ -48,11 +48,11 @@ impl Host {
     /// Replaces a component by renaming a complete copy, as a deployment should.
     pub(crate) fn deploy(&self, file: &str, name: &str) -> Result<()> {
         let built = root().join("guests/target/wasm32-wasip2/release").join(file);
-        let (fresh, there) =
+        let (temporary, destination) =
             (self.folder.join("handlers/.new"), self.folder.join("handlers").join(name));
-        std::fs::copy(&built, &fresh)
-            .with_context(|| format!("{} can't be copied", built.display()))?;
-        std::fs::rename(fresh, there)?;
+        std::fs::copy(&built, &temporary)
+            .with_context(|| format!("can't copy {}", built.display()))?;
+        std::fs::rename(temporary, destination)?;
         Ok(())
     }
 
@@ -72,7 +72,7 @@ impl Host {
             let status = host.status()?;
             let subscriptions = status["subscriptions"].as_array().cloned().unwrap_or_default();
             Ok(!subscriptions.is_empty()
-                && subscriptions.iter().all(|one| one["condition"] == "running"))
+                && subscriptions.iter().all(|entry| entry["condition"] == "running"))
         })
     }
 
@@ -89,7 +89,7 @@ impl Host {
     pub(crate) fn stop(&mut self) -> Result<()> {
         let Some(mut process) = self.process.take() else { return Ok(()) };
         output(Command::new("kill").args(["-TERM", &process.id().to_string()]))?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while Instant::now() < end {
             if let Some(status) = process.try_wait()? {
                 if !status.success() {
@@ -103,7 +103,7 @@ impl Host {
             std::thread::sleep(Duration::from_millis(50));
         }
         process.kill()?;
-        bail!("the host did not end within {PATIENCE:?}; its log is {}", self.log().display())
+        bail!("the host did not end within {TIMEOUT:?}; its log is {}", self.log().display())
     }
 
     pub(crate) fn log(&self) -> PathBuf {
@@ -156,7 +156,7 @@ impl Host {
     }
 
     /// Returns the texts that a handler logged.
-    pub(crate) fn said_by(&self, handler: &str) -> Result<Vec<String>> {
+    pub(crate) fn guest_log(&self, handler: &str) -> Result<Vec<String>> {
         let lines = self.logged("guest log")?.into_iter().filter(|line| line["handler"] == handler);
         Ok(lines.map(|line| line["text"].as_str().unwrap_or_default().to_owned()).collect())
     }
@@ -165,20 +165,20 @@ impl Host {
     pub(crate) fn wait_for(
         &self,
         what: &str,
-        mut holds: impl FnMut(&Self) -> Result<bool>,
+        mut condition: impl FnMut(&Self) -> Result<bool>,
     ) -> Result<()> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         let mut last = None;
         while Instant::now() < end {
-            match holds(self) {
+            match condition(self) {
                 Ok(true) => return Ok(()),
                 Ok(false) => last = None,
                 Err(error) => last = Some(error),
             }
             std::thread::sleep(Duration::from_millis(100));
         }
-        let why = last.map(|error| format!(" ({error:#})")).unwrap_or_default();
-        bail!("waited {PATIENCE:?} for {what}{why}; the host's log is {}", self.log().display())
+        let cause = last.map(|error| format!(" ({error:#})")).unwrap_or_default();
+        bail!("waited {TIMEOUT:?} for {what}{cause}; the host's log is {}", self.log().display())
     }
 }
 

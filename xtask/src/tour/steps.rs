@@ -41,16 +41,16 @@ fn ack(host: &Host) -> Result<()> {
 }
 
 fn deferral(host: &Host) -> Result<()> {
-    title("a message that is deferred: it comes back, counted, until its budget of 3 is spent");
-    host.publish("patience", r#"{"do":"defer"}"#)?;
+    title("a message that is deferred: it comes back until it reaches max_deliveries = 3");
+    host.publish("retries", r#"{"do":"defer"}"#)?;
     host.wait_for("the message to be dead-lettered", |host| {
-        Ok(host.peek("patience-dead-letter")?.len() == 1)
+        Ok(host.peek("retries-dead-letter")?.len() == 1)
     })?;
-    let said = host.said_by("acme/patience")?;
-    let counts: Vec<&str> = said.iter().filter_map(|text| word(text, "count=")).collect();
+    let lines = host.guest_log("acme/retries")?;
+    let counts: Vec<&str> = lines.iter().filter_map(|text| word(text, "count=")).collect();
     println!("     its handler saw the delivery counts {}", counts.join(", "));
     ensure!(counts == ["0", "1", "2"], "the counts should be 0, 1, 2");
-    show_metadata(&host.peek("patience-dead-letter")?, "DeliveryError")
+    show_metadata(&host.peek("retries-dead-letter")?, "DeliveryError")
 }
 
 fn rejection(host: &Host) -> Result<()> {
@@ -66,7 +66,7 @@ fn rejection(host: &Host) -> Result<()> {
 }
 
 fn faults(host: &Host) -> Result<()> {
-    title("handlers that panic and that never end: contained, named, and their messages kept");
+    title("one handler panics, another never returns: their messages go to a dead-letter queue");
     host.publish("panicking", "panic")?;
     host.publish("endless", "loop")?;
     host.wait_for("both to be dead-lettered", |host| Ok(host.peek("trouble")?.len() == 2))?;
@@ -81,8 +81,8 @@ fn faults(host: &Host) -> Result<()> {
     let kinds: BTreeSet<&str> = faults.iter().filter_map(|line| line["fault"].as_str()).collect();
     ensure!(kinds == BTreeSet::from(["deadline", "trap"]), "the faults were {kinds:?}");
     host.publish("orders", r#"{"id":"A-2","quantity":1}"#)?;
-    host.wait_for("the neighbour to go on", |host| Ok(host.peek("orders")?.is_empty()))?;
-    println!("     the host and the other handlers went on");
+    host.wait_for("the next order to be handled", |host| Ok(host.peek("orders")?.is_empty()))?;
+    println!("     the host and the other handlers keep running");
     Ok(())
 }
 
@@ -107,10 +107,10 @@ fn swap(host: &Host) -> Result<()> {
     host.publish_lines("greetings", &lines(sent, sent + 40))?;
     sent += 40;
     host.wait_for("all greetings to be handled", |host| Ok(host.peek("greetings")?.is_empty()))?;
-    let said = host.said_by("acme/greeter")?;
-    let ids: BTreeSet<&str> = said.iter().filter_map(|text| word(text, "id=")).collect();
+    let lines = host.guest_log("acme/greeter")?;
+    let ids: BTreeSet<&str> = lines.iter().filter_map(|text| word(text, "id=")).collect();
     let by =
-        |version: &str| said.iter().filter(|text| word(text, "version=") == Some(version)).count();
+        |version: &str| lines.iter().filter(|text| word(text, "version=") == Some(version)).count();
     println!("     published {sent}; version 1 handled {}, version 2 handled {}", by("1"), by("2"));
     println!(
         "     messages lost: {}, messages failed: {}",
@@ -126,7 +126,7 @@ fn swap(host: &Host) -> Result<()> {
 }
 
 fn kill(host: &mut Host) -> Result<()> {
-    title("the host is killed (SIGKILL) with messages under way, and started again");
+    title("the host is killed (SIGKILL) with messages in progress, and started again");
     let commands = |n: usize| {
         (0..n).fold(String::new(), |mut lines, _| {
             lines.push_str("{\"do\":\"sequence\",\"steps\":[{\"do\":\"defer\",\"ms\":2000},{\"do\":\"ack\"}]}\n");
@@ -134,13 +134,13 @@ fn kill(host: &mut Host) -> Result<()> {
         })
     };
     let before: BTreeSet<String> = ids(host)?;
-    host.publish_lines("patience", &commands(KILLED))?;
+    host.publish_lines("retries", &commands(KILLED))?;
     host.kill()?;
     println!(
         "     {KILLED} messages were published, some deferred, some not yet delivered; the host was killed"
     );
     host.start()?;
-    host.wait_for("all of them to be handled", |host| Ok(host.peek("patience")?.is_empty()))?;
+    host.wait_for("all of them to be handled", |host| Ok(host.peek("retries")?.is_empty()))?;
     let after: BTreeSet<String> = ids(host)?.difference(&before).cloned().collect();
     println!(
         "     after the restart all were handled; messages lost: {}",
@@ -148,16 +148,16 @@ fn kill(host: &mut Host) -> Result<()> {
     );
     ensure!(after.len() == KILLED, "{} of {KILLED} were handled", after.len());
     ensure!(
-        host.peek("patience-dead-letter")?.len() == 1,
+        host.peek("retries-dead-letter")?.len() == 1,
         "a message was rejected because of the kill"
     );
     Ok(())
 }
 
-/// The ids of the messages that the `acme/patience` handler received.
+/// The ids of the messages that the `acme/retries` handler received.
 fn ids(host: &Host) -> Result<BTreeSet<String>> {
-    let said = host.said_by("acme/patience")?;
-    Ok(said.iter().filter_map(|text| word(text, "id=")).map(str::to_owned).collect())
+    let lines = host.guest_log("acme/retries")?;
+    Ok(lines.iter().filter_map(|text| word(text, "id=")).map(str::to_owned).collect())
 }
 
 /// Finds `name` in a text of `name=value` words, and returns its value. `name` includes the `=`.
@@ -167,7 +167,7 @@ fn word<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 
 fn digest(status: &Value) -> Option<String> {
     let handlers = status["handlers"].as_array()?;
-    let greeter = handlers.iter().find(|one| one["name"] == "acme/greeter")?;
+    let greeter = handlers.iter().find(|entry| entry["name"] == "acme/greeter")?;
     Some(greeter["digest"].as_str()?.to_owned())
 }
 

@@ -6,7 +6,7 @@ use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Li
 use serde_json::{Value, json};
 
 use crate::args::Check;
-use crate::exit::{Exit, say};
+use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
@@ -19,22 +19,22 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let settings = config.as_ref().map(|config| EffectiveSettings::of(config, &build));
     let settings = settings.unwrap_or_default();
     if arguments.json {
-        say(settings.json(findings.iter().map(diagnostic).collect()));
+        print(settings.json(findings.iter().map(diagnostic).collect()));
         return Ok(exit);
     }
     if !findings.is_empty() {
-        say(findings.render(host::is_terminal()));
+        print(findings.render(host::is_terminal()));
     }
     if arguments.verbose {
-        settings.tenants.iter().for_each(say);
-        settings.handlers.iter().for_each(say);
+        settings.tenants.iter().for_each(print);
+        settings.handlers.iter().for_each(print);
     }
     for one in &settings.subscriptions {
-        say(one);
+        print(one);
         let rows = one.rows().into_iter().filter(|_| arguments.verbose);
-        rows.for_each(|(name, value)| say(format!("  {name:<22}{value}")));
+        rows.for_each(|(name, value)| print(format!("  {name:<22}{value}")));
     }
-    say(format!("{} errors, {} warnings", findings.errors(), findings.warnings()));
+    print(format!("{} errors, {} warnings", findings.errors(), findings.warnings()));
     Ok(exit)
 }
 

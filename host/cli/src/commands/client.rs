@@ -1,7 +1,6 @@
 //! Calls the admin interface of a running host.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -9,7 +8,7 @@ use pumphouse_config::Config;
 use serde_json::Value;
 use ureq::Agent;
 
-use crate::exit::Exit;
+use crate::args::RunningHost;
 use crate::host;
 
 /// Maximum duration of a request. Publishing waits for the disk.
@@ -21,30 +20,22 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Connects to the given address, or to the host of the configuration file. Returns the exit code if neither is
-    /// usable.
-    pub(crate) fn found(
-        admin: Option<SocketAddr>,
-        config: Option<&Path>,
-    ) -> Result<std::result::Result<Self, Exit>> {
-        match (admin, config) {
-            (Some(address), _) => Ok(Ok(Self::at(address))),
-            (None, Some(path)) => match host::load(path) {
-                Some(config) => Self::of(&config).map(Ok),
-                None => Ok(Err(Exit::Configuration)),
-            },
-            (None, None) => Ok(Err(Exit::Usage)),
+    /// A client for the host that the command line names.
+    pub(crate) fn find(arguments: &RunningHost) -> Result<Self> {
+        match &arguments.config {
+            Some(path) => Self::from_config(&host::load(path)?.config),
+            None => arguments.admin.map(Self::new).context("give a configuration file or --admin"),
         }
     }
 
-    pub(crate) fn of(config: &Config) -> Result<Self> {
+    pub(crate) fn from_config(config: &Config) -> Result<Self> {
         let Some(listen) = config.host.admin_listen else {
-            bail!("the configuration has admin.listen = \"off\": a running host can't be asked");
+            bail!("can't reach the host, because the configuration has admin.listen = \"off\"");
         };
-        Ok(Self::at(listen))
+        Ok(Self::new(listen))
     }
 
-    pub(crate) fn at(listen: SocketAddr) -> Self {
+    fn new(listen: SocketAddr) -> Self {
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
@@ -56,14 +47,14 @@ impl Client {
 
     pub(crate) fn get(&self, path: &str) -> Result<Value> {
         let url = format!("{}{path}", self.base);
-        let answer = self.agent.get(&url).call().with_context(|| self.unreachable())?;
-        read(answer)
+        let response = self.agent.get(&url).call().with_context(|| self.unreachable())?;
+        read(response)
     }
 
     pub(crate) fn post(&self, path: &str, body: &Value) -> Result<Value> {
         let url = format!("{}{path}", self.base);
-        let answer = self.agent.post(&url).send_json(body).with_context(|| self.unreachable())?;
-        read(answer)
+        let response = self.agent.post(&url).send_json(body).with_context(|| self.unreachable())?;
+        read(response)
     }
 
     fn unreachable(&self) -> String {
@@ -74,13 +65,13 @@ impl Client {
     }
 }
 
-fn read(mut answer: ureq::http::Response<ureq::Body>) -> Result<Value> {
-    let status = answer.status();
-    let text = answer.body_mut().read_to_string().context("the host's answer can't be read")?;
+fn read(mut response: ureq::http::Response<ureq::Body>) -> Result<Value> {
+    let status = response.status();
+    let text = response.body_mut().read_to_string().context("can't read the host's response")?;
     let value: Value = serde_json::from_str(&text).unwrap_or(Value::String(text));
     if !status.is_success() {
-        let said = value.get("error").and_then(Value::as_str).map(str::to_owned);
-        bail!("the host answers {}: {}", status, said.unwrap_or_else(|| value.to_string()));
+        let error = value.get("error").and_then(Value::as_str).map(str::to_owned);
+        bail!("the host answers {}: {}", status, error.unwrap_or_else(|| value.to_string()));
     }
     Ok(value)
 }

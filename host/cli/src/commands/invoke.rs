@@ -18,14 +18,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::args::Invoke;
-use crate::commands::{pair, read};
-use crate::exit::{Exit, say};
+use crate::commands::{read, split_pair};
+use crate::exit::{Exit, print};
 use crate::host;
 
 /// The message file's format.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Described {
+struct MessageFile {
     #[serde(default = "example_id")]
     id: String,
     #[serde(default)]
@@ -48,44 +48,44 @@ fn example_id() -> String {
 
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let invocation = invocation(arguments)?;
-    host::log_plainly()?;
+    host::log_as_text()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (ended, digest) = runtime.block_on(call(arguments, invocation))?;
-    let answer = describe(&ended, &digest);
+    let (report, digest) = runtime.block_on(call(arguments, invocation))?;
+    let answer = describe(&report, &digest);
     if arguments.json {
-        say(&answer);
+        print(&answer);
     } else {
-        say(serde_json::to_string_pretty(&answer)?);
+        print(serde_json::to_string_pretty(&answer)?);
     }
-    Ok(if ended.result.is_ok() { Exit::Done } else { Exit::Failed })
+    Ok(if report.result.is_ok() { Exit::Done } else { Exit::Failed })
 }
 
 fn invocation(arguments: &Invoke) -> Result<Invocation> {
     let path = arguments.message.display();
-    let described: Described = serde_json::from_slice(&read(&arguments.message)?)
-        .with_context(|| format!("{path} describes no message"))?;
-    let body = match &described.body_base64 {
+    let file: MessageFile = serde_json::from_slice(&read(&arguments.message)?)
+        .with_context(|| format!("{path} isn't a valid message"))?;
+    let body = match &file.body_base64 {
         Some(text) => STANDARD.decode(text).with_context(|| format!("body_base64 of {path}"))?,
-        None => described.body.into_bytes(),
+        None => file.body.into_bytes(),
     };
     Ok(Invocation {
         message: Arc::new(Message {
-            id: described.id,
-            headers: described.headers.into_iter().collect(),
-            content_type: described.content_type,
-            ordering_key: described.ordering_key,
-            published_at: described.published_at.map(Timestamp),
+            id: file.id,
+            headers: file.headers.into_iter().collect(),
+            content_type: file.content_type,
+            ordering_key: file.ordering_key,
+            published_at: file.published_at.map(Timestamp),
             body: Bytes::from(body),
         }),
-        source: described.source.into(),
+        source: file.source.into(),
         subscription: "invoke".into(),
-        count: Count(described.delivery_count),
+        count: Count(file.delivery_count),
     })
 }
 
 async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport, String)> {
     let settings: BTreeMap<String, String> =
-        arguments.settings.iter().map(|text| pair(text)).collect::<Result<_>>()?;
+        arguments.settings.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
     let memory = arguments.memory.saturating_mul(1 << 20);
     let spec = HandlerSpec {
         name: "invoke/handler".to_owned(),
@@ -116,14 +116,16 @@ async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport,
 }
 
 /// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.
-fn secrets(written: &[String]) -> Result<BTreeMap<String, SecretText>> {
-    let references = written.iter().map(|text| {
-        let (name, from) = pair(text)?;
+fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
+    let references = arguments.iter().map(|text| {
+        let (name, from) = split_pair(text)?;
         let secret = match from.split_once(':') {
             Some(("env", variable)) => Secret::Env(variable.to_owned()),
             Some(("file", path)) => Secret::File(path.into()),
             // Don't print the value, because it may be the secret itself.
-            _ => bail!("--secret {name}=… names no secret: write env:VARIABLE or file:PATH"),
+            _ => bail!(
+                "--secret {name}=… isn't a reference to a secret; write env:VARIABLE or file:PATH"
+            ),
         };
         Ok((name, secret))
     });
@@ -143,8 +145,8 @@ fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
     host::grants::http(&grants, Duration::from_millis(arguments.deadline))
 }
 
-fn describe(ended: &CallReport, digest: &str) -> Value {
-    let mut answer = match &ended.result {
+fn describe(report: &CallReport, digest: &str) -> Value {
+    let mut answer = match &report.result {
         Ok(Outcome::Ack) => json!({ "outcome": "ack" }),
         Ok(Outcome::Defer(after)) => {
             json!({ "outcome": "defer", "after_ms": after.map(|after| after.as_millis() as u64) })
@@ -163,11 +165,11 @@ fn describe(ended: &CallReport, digest: &str) -> Value {
     };
     if let Some(object) = answer.as_object_mut() {
         object.insert("version".to_owned(), digest.into());
-        object.insert("cpu_us".to_owned(), (ended.usage.cpu.as_micros() as u64).into());
-        object.insert("memory_peak".to_owned(), ended.usage.memory_peak.into());
-        object.insert("host_calls".to_owned(), ended.usage.host_calls.into());
-        object.insert("bytes_in".to_owned(), ended.usage.bytes_in.into());
-        object.insert("bytes_out".to_owned(), ended.usage.bytes_out.into());
+        object.insert("cpu_us".to_owned(), (report.usage.cpu.as_micros() as u64).into());
+        object.insert("memory_peak".to_owned(), report.usage.memory_peak.into());
+        object.insert("host_calls".to_owned(), report.usage.host_calls.into());
+        object.insert("bytes_in".to_owned(), report.usage.bytes_in.into());
+        object.insert("bytes_out".to_owned(), report.usage.bytes_out.into());
     }
     answer
 }

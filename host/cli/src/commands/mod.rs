@@ -26,15 +26,17 @@ use anyhow::{Context, Result};
 use clap::CommandFactory;
 
 use crate::args::{Arguments, Completions, Version};
-use crate::exit::{Exit, say};
+use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn version(arguments: &Version) -> Result<Exit> {
     let (version, transports) = (env!("CARGO_PKG_VERSION"), host::TRANSPORTS);
     if arguments.json {
-        say(serde_json::json!({ "version": version, "transports": transports, "wit": host::WIT }));
+        print(
+            serde_json::json!({ "version": version, "transports": transports, "wit": host::WIT }),
+        );
     } else {
-        say(format!(
+        print(format!(
             "pumphouse {version} (transports: {}; handlers: {})",
             transports.join(", "),
             host::WIT
@@ -46,12 +48,12 @@ pub(crate) fn version(arguments: &Version) -> Result<Exit> {
 pub(crate) fn completions(arguments: &Completions) -> Result<Exit> {
     let mut text = Vec::new();
     clap_complete::generate(arguments.shell, &mut Arguments::command(), "pumphouse", &mut text);
-    say(String::from_utf8_lossy(&text).trim_end());
+    print(String::from_utf8_lossy(&text).trim_end());
     Ok(Exit::Done)
 }
 
 /// Splits `NAME=VALUE`.
-fn pair(text: &str) -> Result<(String, String)> {
+fn split_pair(text: &str) -> Result<(String, String)> {
     let (name, value) =
         text.split_once('=').with_context(|| format!("{text:?} is not NAME=VALUE"))?;
     Ok((name.to_owned(), value.to_owned()))
@@ -62,9 +64,9 @@ fn read(path: &std::path::Path) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if path.as_os_str() == "-" {
         std::io::Read::read_to_end(&mut std::io::stdin().lock(), &mut bytes)
-            .context("standard input can't be read")?;
+            .context("can't read standard input")?;
     } else {
-        bytes = std::fs::read(path).with_context(|| format!("{} can't be read", path.display()))?;
+        bytes = std::fs::read(path).with_context(|| format!("can't read {}", path.display()))?;
     }
     Ok(bytes)
 }

@@ -5,43 +5,46 @@ use serde_json::Value;
 
 use crate::args::Peek;
 use crate::commands::client::Client;
-use crate::exit::{Exit, say};
+use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn peek(arguments: &Peek) -> Result<Exit> {
-    let Some(config) = host::load(&arguments.config) else { return Ok(Exit::Configuration) };
-    let odd = |c: char| !(c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
-    if arguments.queue.is_empty() || arguments.queue.contains(odd) {
-        bail!("{:?} is no queue name: letters, digits, `-`, `_` and `.`", arguments.queue);
+    let config = host::load(&arguments.config)?.config;
+    let is_invalid = |c: char| !(c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
+    if arguments.queue.is_empty() || arguments.queue.contains(is_invalid) {
+        bail!("invalid queue name {:?}; use letters, digits, `-`, `_` and `.`", arguments.queue);
     }
     let path = format!("/v1/queues/{}/messages?max={}", arguments.queue, arguments.max);
-    let answer = Client::of(&config)?.get(&path)?;
+    let response = Client::from_config(&config)?.get(&path)?;
     if arguments.json {
-        say(&answer);
+        print(&response);
         return Ok(Exit::Done);
     }
-    let messages = answer.get("messages").and_then(Value::as_array).cloned().unwrap_or_default();
+    let messages = response.get("messages").and_then(Value::as_array).cloned().unwrap_or_default();
     for message in &messages {
         show(message);
     }
-    say(format!("{} shown", messages.len()));
+    print(format!("{} shown", messages.len()));
     Ok(Exit::Done)
 }
 
 fn show(message: &Value) {
-    let text = |name: &str| message.get(name).map(plain).unwrap_or_default();
-    say(format!("{} ({}, delivered {} times)", text("id"), text("state"), text("deliveries")));
+    let text = |name: &str| message.get(name).map(printable).unwrap_or_default();
+    print(format!("{} ({}, delivered {} times)", text("id"), text("state"), text("deliveries")));
     for header in message.get("headers").and_then(Value::as_array).into_iter().flatten() {
         if let Some([name, value]) = header.as_array().map(Vec::as_slice) {
-            say(format!("  {}: {}", plain(name), plain(value)));
+            print(format!("  {}: {}", printable(name), printable(value)));
         }
     }
     let body = message.get("body").filter(|body| !body.is_null());
-    say(format!("  {}", body.map_or_else(|| format!("base64 {}", text("body_base64")), plain)));
+    print(format!(
+        "  {}",
+        body.map_or_else(|| format!("base64 {}", text("body_base64")), printable)
+    ));
 }
 
 /// Text without quotation marks, and with control characters escaped to protect the terminal.
-fn plain(value: &Value) -> String {
+fn printable(value: &Value) -> String {
     let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     text.chars()
         .flat_map(|c| if c.is_control() { c.escape_default().collect::<Vec<_>>() } else { vec![c] })

@@ -13,12 +13,12 @@ use serde_json::{Value, json};
 
 use crate::args::Publish;
 use crate::commands::client::Client;
-use crate::commands::{pair, read};
-use crate::exit::{Exit, say};
+use crate::commands::{read, split_pair};
+use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
-    let Some(config) = host::load(&arguments.config) else { return Ok(Exit::Configuration) };
+    let config = host::load(&arguments.config)?.config;
     let place = source(&config, &arguments.subscription)?;
     let template = template(arguments)?;
     let mut publisher = Publisher::new(&config, place)?;
@@ -29,22 +29,29 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
             let message = Outgoing { body: body.clone(), ..template.clone() };
             let id = publisher
                 .publish(message)
-                .with_context(|| format!("{published} published before this one"))?;
+                .with_context(|| format!("publishing failed after {published} messages"))?;
             published += 1;
             if arguments.json {
-                say(json!({ "id": id }));
+                print(json!({ "id": id }));
             }
         }
     }
     if !arguments.json {
-        say(format!("published {published} to {place}"));
+        print(format!("published {published} to {place}"));
     }
     Ok(Exit::Done)
 }
 
 fn source<'a>(config: &'a Config, name: &str) -> Result<&'a Place> {
-    let subscription = config.subscriptions.iter().find(|one| one.name == name);
-    let names = || config.subscriptions.iter().map(|one| &*one.name).collect::<Vec<_>>().join(", ");
+    let subscription = config.subscriptions.iter().find(|subscription| subscription.name == name);
+    let names = || {
+        config
+            .subscriptions
+            .iter()
+            .map(|subscription| &*subscription.name)
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
     let found = subscription
         .with_context(|| format!("no subscription {name:?}; the configuration has: {}", names()))?;
     Ok(&found.source)
@@ -52,11 +59,11 @@ fn source<'a>(config: &'a Config, name: &str) -> Result<&'a Place> {
 
 fn template(arguments: &Publish) -> Result<Outgoing> {
     let headers: Vec<(String, String)> =
-        arguments.headers.iter().map(|text| pair(text)).collect::<Result<_>>()?;
+        arguments.headers.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
     let headers: Headers = headers.into_iter().collect();
     let reserved = reserved_names(&headers);
     if !reserved.is_empty() {
-        bail!("headers of these names belong to rejected copies: {}", reserved.join(", "));
+        bail!("these header names are reserved for rejected messages: {}", reserved.join(", "));
     }
     Ok(Outgoing {
         headers,
@@ -70,7 +77,7 @@ fn template(arguments: &Publish) -> Result<Outgoing> {
 fn bodies(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Vec<u8>>>>> {
     if arguments.lines {
         let lines = std::io::stdin().lock().split(b'\n');
-        return Ok(Box::new(lines.map(|line| line.context("standard input can't be read"))));
+        return Ok(Box::new(lines.map(|line| line.context("can't read standard input"))));
     }
     let body = match (&arguments.body, &arguments.file) {
         (Some(body), _) => body.clone().into_bytes(),
@@ -95,7 +102,7 @@ impl Publisher {
     fn new(config: &Config, place: &Place) -> Result<Self> {
         match place {
             Place::Embedded { queue } => {
-                Ok(Self::Host { client: Client::of(config)?, queue: queue.clone() })
+                Ok(Self::Host { client: Client::from_config(config)?, queue: queue.clone() })
             }
             Place::Sqs(_) | Place::Pubsub(_) | Place::Rocketmq(_) => {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -108,9 +115,9 @@ impl Publisher {
     fn publish(&mut self, message: Outgoing) -> Result<String> {
         match self {
             Self::Host { client, queue } => {
-                let answer =
+                let response =
                     client.post(&format!("/v1/queues/{queue}/messages"), &as_json(&message))?;
-                Ok(answer.get("id").and_then(Value::as_str).unwrap_or_default().to_owned())
+                Ok(response.get("id").and_then(Value::as_str).unwrap_or_default().to_owned())
             }
             Self::Broker { runtime, sink, .. } => Ok(runtime.block_on(sink.publish(message))?),
         }

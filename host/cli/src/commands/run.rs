@@ -9,9 +9,7 @@ use crate::host;
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
     // Create the watch before reading the file, so that it notices changes during the start.
     let watch = host::Watch::new(arguments.config.clone());
-    let Some(loaded) = host::load_with_warnings(&arguments.config) else {
-        return Ok(Exit::Configuration);
-    };
+    let loaded = host::load(&arguments.config)?;
     host::log(&loaded.config)?;
     // Handlers run on a separate runtime, so they can't delay the tasks on this one.
     let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -6,26 +6,23 @@ use serde_json::Value;
 use crate::args::Status;
 use crate::commands::client::Client;
 use crate::commands::table::{Column, table};
-use crate::exit::{Exit, say};
+use crate::exit::{Exit, print};
 
 pub(crate) fn status(arguments: &Status) -> Result<Exit> {
-    let client = match Client::found(arguments.admin, arguments.config.as_deref())? {
-        Ok(client) => client,
-        Err(exit) => return Ok(exit),
-    };
-    let answer = client.get("/status")?;
+    let client = Client::find(&arguments.host)?;
+    let response = client.get("/status")?;
     if arguments.json {
-        say(&answer);
+        print(&response);
         return Ok(Exit::Done);
     }
-    if let Some(problem) = answer.get("configuration_problem").and_then(Value::as_str) {
-        say(format!(
+    if let Some(problem) = response.get("configuration_problem").and_then(Value::as_str) {
+        print(format!(
             "the configuration file has errors, and an earlier one is in use: {problem}\n"
         ));
     }
     let rows = |list: &str, fields: &[&str]| -> Vec<Vec<String>> {
-        let all = answer.get(list).and_then(Value::as_array).into_iter().flatten();
-        all.map(|one| fields.iter().map(|field| text(one, field)).collect()).collect()
+        let all = response.get(list).and_then(Value::as_array).into_iter().flatten();
+        all.map(|entry| fields.iter().map(|field| text(entry, field)).collect()).collect()
     };
     let subscriptions =
         rows("subscriptions", &["name", "condition", "in_flight", "handler", "problem"]);
@@ -36,15 +33,15 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
         Column::Left("HANDLER"),
         Column::Left("PROBLEM"),
     ];
-    say(table(&columns, &subscriptions));
+    print(table(&columns, &subscriptions));
     let handlers = rows("handlers", &["name", "digest", "problem"]);
     let columns = [Column::Left("HANDLER"), Column::Left("VERSION"), Column::Left("PROBLEM")];
-    say(format!("\n{}", table(&columns, &handlers)));
+    print(format!("\n{}", table(&columns, &handlers)));
     Ok(Exit::Done)
 }
 
-fn text(one: &Value, field: &str) -> String {
-    match one.get(field) {
+fn text(entry: &Value, field: &str) -> String {
+    match entry.get(field) {
         None | Some(Value::Null) => String::new(),
         // Enough of the digest to distinguish versions.
         Some(Value::String(text)) if field == "digest" => text.chars().take(12).collect(),

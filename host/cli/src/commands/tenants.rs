@@ -6,23 +6,20 @@ use serde_json::{Value, json};
 use crate::args::Tenants;
 use crate::commands::client::Client;
 use crate::commands::table::{Column, table};
-use crate::exit::{Exit, say};
+use crate::exit::{Exit, print};
 
 /// Number of entries per request.
 const PAGE: usize = 1_000;
 
 pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
-    let client = match Client::found(arguments.admin, arguments.config.as_deref())? {
-        Ok(client) => client,
-        Err(exit) => return Ok(exit),
-    };
+    let client = Client::find(&arguments.host)?;
     let (list, path) = match &arguments.handlers {
         Some(tenant) => ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={tenant}")),
         None => ("tenants", format!("/v1/tenants?limit={PAGE}")),
     };
     let all = pages(&client, &path, list)?;
     if arguments.json {
-        say(json!({ list: all }));
+        print(json!({ list: all }));
         return Ok(Exit::Done);
     }
     let name = Column::Left(if list == "handlers" { "HANDLER" } else { "TENANT" });
@@ -35,7 +32,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         Column::Right("MEMORY"),
         Column::Left("NOTES"),
     ];
-    say(table(&columns, &all.iter().map(row).collect::<Vec<_>>()));
+    print(table(&columns, &all.iter().map(row).collect::<Vec<_>>()));
     Ok(Exit::Done)
 }
 
@@ -53,14 +50,14 @@ fn pages(client: &Client, path: &str, list: &str) -> Result<Vec<Value>> {
     }
 }
 
-fn row(one: &Value) -> Vec<String> {
-    let usage = |name: &str| one.pointer(&format!("/usage/{name}"));
+fn row(entry: &Value) -> Vec<String> {
+    let usage = |name: &str| entry.pointer(&format!("/usage/{name}"));
     let number = |name: &str| usage(name).and_then(Value::as_u64).unwrap_or_default();
     let seconds =
         |name: &str| format!("{:.1}s", usage(name).and_then(Value::as_f64).unwrap_or_default());
     let faults = usage("faults").and_then(Value::as_object).into_iter().flatten();
     let faults: u64 = faults.filter_map(|(_, faults)| faults.as_u64()).sum();
-    let name = one.get("name").and_then(Value::as_str).unwrap_or_default();
+    let name = entry.get("name").and_then(Value::as_str).unwrap_or_default();
     vec![
         name.to_owned(),
         number("calls").to_string(),
@@ -68,22 +65,22 @@ fn row(one: &Value) -> Vec<String> {
         seconds("cpu_seconds"),
         seconds("wait_seconds"),
         size(number("memory_peak_bytes")),
-        notes(one),
+        notes(entry),
     ]
 }
 
-fn notes(one: &Value) -> String {
-    let trips = one.pointer("/usage/limit_trips").and_then(Value::as_object);
+fn notes(entry: &Value) -> String {
+    let trips = entry.pointer("/usage/limit_trips").and_then(Value::as_object);
     let trips = trips
         .into_iter()
         .flatten()
         .map(|(limit, trips)| format!("{trips} times over limits.{limit}"));
-    let throttled = one.get("throttled").and_then(Value::as_bool).unwrap_or_default();
+    let throttled = entry.get("throttled").and_then(Value::as_bool).unwrap_or_default();
     let problem =
-        one.get("problem").and_then(Value::as_str).map(|_| "new version rejected".to_owned());
-    let problems = one.get("problems").and_then(Value::as_u64).filter(|problems| *problems > 0);
+        entry.get("problem").and_then(Value::as_str).map(|_| "new version rejected".to_owned());
+    let problems = entry.get("problems").and_then(Value::as_u64).filter(|problems| *problems > 0);
     let problems = problems.map(|problems| format!("{problems} new versions rejected"));
-    let dropped = one.pointer("/usage/log_dropped").and_then(Value::as_u64);
+    let dropped = entry.pointer("/usage/log_dropped").and_then(Value::as_u64);
     let dropped =
         dropped.filter(|lines| *lines > 0).map(|lines| format!("{lines} log lines dropped"));
     let throttled = throttled.then(|| "throttled".to_owned());
@@ -106,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_row_shows_the_usage_and_what_needs_attention() {
-        let one = json!({
+        let entry = json!({
             "name": "acme", "throttled": true, "problems": 1,
             "usage": {
                 "calls": 12, "faults": { "memory": 2, "trap": 1 }, "limit_trips": { "memory": 2 },
@@ -115,6 +112,6 @@ mod tests {
         });
         let notes =
             "2 times over limits.memory, 7 log lines dropped, throttled, 1 new versions rejected";
-        assert_eq!(row(&one), ["acme", "12", "3", "1.5s", "0.0s", "1.5MiB", notes]);
+        assert_eq!(row(&entry), ["acme", "12", "3", "1.5s", "0.0s", "1.5MiB", notes]);
     }
 }

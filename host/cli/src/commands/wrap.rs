@@ -12,7 +12,7 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
 use crate::args::Wrap;
 use crate::commands::read;
-use crate::exit::{Exit, say};
+use crate::exit::{Exit, print};
 
 /// The interfaces that a module may use. The component imports only those that the module imports.
 const PACKAGES: [(&str, &str); 3] = [
@@ -26,12 +26,13 @@ const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
 
 pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     let module = read(&arguments.module)?;
-    let shown = arguments.module.display();
-    let component = component(module).with_context(|| format!("{shown} makes no component"))?;
+    let path = arguments.module.display();
+    let component =
+        component(module).with_context(|| format!("can't turn {path} into a component"))?;
     let output = &arguments.output;
     std::fs::write(output, &component)
-        .with_context(|| format!("{} can't be written", output.display()))?;
-    say(format!("made {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
+        .with_context(|| format!("can't write {}", output.display()))?;
+    print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
     Ok(Exit::Done)
 }
 
@@ -39,8 +40,8 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
 fn component(mut module: Vec<u8>) -> Result<Vec<u8>> {
     match (module.get(..4), module.get(4..8)) {
         (Some(MAGIC), Some(CORE_MODULE)) => {}
-        (Some(MAGIC), Some(_)) => bail!("it is a component already"),
-        _ => bail!("it is no WebAssembly module"),
+        (Some(MAGIC), Some(_)) => bail!("it is already a component"),
+        _ => bail!("it isn't a WebAssembly module"),
     }
     let (resolve, world) = world()?;
     embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)?;
@@ -64,15 +65,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_module_is_said_to_be_none() {
+    fn other_files_than_modules_are_refused() {
         let error = |bytes: &[u8]| component(bytes.to_vec()).unwrap_err().to_string();
-        assert_eq!(error(b""), "it is no WebAssembly module");
-        assert_eq!(error(b"#!/bin/sh"), "it is no WebAssembly module");
-        assert_eq!(error(b"\0asm\x0d\0\x01\0"), "it is a component already");
+        assert_eq!(error(b""), "it isn't a WebAssembly module");
+        assert_eq!(error(b"#!/bin/sh"), "it isn't a WebAssembly module");
+        assert_eq!(error(b"\0asm\x0d\0\x01\0"), "it is already a component");
     }
 
     #[test]
-    fn a_module_without_a_handler_is_refused_by_what_it_lacks() {
+    fn the_error_names_a_missing_export() {
         let error = component(b"\0asm\x01\0\0\0".to_vec()).unwrap_err();
         assert!(format!("{error:#}").contains("incoming-handler"), "{error:#}");
     }

@@ -10,9 +10,9 @@ use pumphouse_telemetry::Metrics;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
-const EVERY: Duration = Duration::from_secs(15);
+const INTERVAL: Duration = Duration::from_secs(15);
 /// Maximum duration of one request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures a subscription's destinations until `stop` is cancelled. If a request fails, the metric keeps the last
 /// depth instead of showing an empty destination. Failures to publish there have a separate metric.
@@ -22,7 +22,7 @@ pub(crate) async fn watch(
     metrics: Metrics,
     stop: CancellationToken,
 ) {
-    let mut ticks = interval(EVERY);
+    let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -30,7 +30,7 @@ pub(crate) async fn watch(
             _ = ticks.tick() => {}
         }
         for (destination, sink) in destinations(&sinks) {
-            if let Ok(Ok(depth)) = timeout(PATIENCE, sink.depth()).await {
+            if let Ok(Ok(depth)) = timeout(TIMEOUT, sink.depth()).await {
                 metrics.depth(&subscription, destination, depth);
             }
         }

@@ -14,19 +14,19 @@ pub(crate) struct StateLock {
 
 impl StateLock {
     /// Locks the directory, and creates it if it doesn't exist.
-    pub(crate) fn take(state: &Path) -> Result<Self> {
+    pub(crate) fn acquire(state: &Path) -> Result<Self> {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700);
         builder
             .create(state)
-            .with_context(|| format!("host.state {} can't be made", state.display()))?;
+            .with_context(|| format!("can't create host.state {}", state.display()))?;
         let path = state.join("host.lock");
         let file = OpenOptions::new()
             .create(true)
             .truncate(false)
             .write(true)
             .open(&path)
-            .with_context(|| format!("{} can't be opened", path.display()))?;
+            .with_context(|| format!("can't open {}", path.display()))?;
         match file.try_lock() {
             Ok(()) => Ok(Self { file, path }),
             Err(TryLockError::WouldBlock) => bail!(
@@ -34,17 +34,17 @@ impl StateLock {
                 state.display()
             ),
             Err(TryLockError::Error(error)) => {
-                Err(error).with_context(|| format!("{} can't be locked", path.display()))
+                Err(error).with_context(|| format!("can't lock {}", path.display()))
             }
         }
     }
 
     /// Whether the locked directory is still in place. If it was removed or replaced, everything the host stores is
     /// lost, and another host may have locked the new directory.
-    pub(crate) fn holds(&self) -> bool {
+    pub(crate) fn is_held(&self) -> bool {
         let identity = |data: std::fs::Metadata| (data.dev(), data.ino());
         let held = self.file.metadata().map(identity);
-        matches!((held, std::fs::metadata(&self.path).map(identity)), (Ok(held), Ok(there)) if held == there)
+        matches!((held, std::fs::metadata(&self.path).map(identity)), (Ok(held), Ok(current)) if held == current)
     }
 }
 
@@ -56,12 +56,12 @@ mod tests {
     fn a_directory_that_is_removed_or_replaced_is_no_longer_held() {
         let home = tempfile::tempdir().expect("a folder");
         let state = home.path().join("state");
-        let lock = StateLock::take(&state).expect("taken");
-        assert!(lock.holds());
-        assert!(StateLock::take(&state).is_err(), "by one host at a time");
+        let lock = StateLock::acquire(&state).expect("taken");
+        assert!(lock.is_held());
+        assert!(StateLock::acquire(&state).is_err(), "by one host at a time");
         std::fs::remove_dir_all(&state).expect("removed");
-        assert!(!lock.holds());
-        let _other = StateLock::take(&state).expect("taken again");
-        assert!(!lock.holds());
+        assert!(!lock.is_held());
+        let _other = StateLock::acquire(&state).expect("taken again");
+        assert!(!lock.is_held());
     }
 }

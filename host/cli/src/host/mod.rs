@@ -1,34 +1,34 @@
-//! The host, as `run` starts it, and helpers for the other commands.
+//! The host, as `run` starts it, and helpers for the other commands. Start at `run.rs`.
 
+mod active;
 mod crypto;
 mod depths;
 pub(crate) mod grants;
 mod handlers;
 mod lock;
+mod open;
+mod registry;
 mod reload;
-mod running;
-mod slot;
-mod start;
+mod run;
+mod starter;
+mod subscription;
 mod transports;
 mod usage;
-mod view;
 
 use std::io::IsTerminal;
 use std::path::Path;
-use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_config::{Config, Loaded, Place};
-use pumphouse_contract::ports::Sink;
+use pumphouse_config::{Config, Loaded};
 use pumphouse_telemetry::{LogFormat, LogSettings, init_logs};
 
-use crate::exit::warn;
+use crate::exit::InvalidConfig;
 
 pub(crate) use crypto::choose as choose_crypto;
 pub(crate) use handlers::compile_worker;
 pub(crate) use reload::Watch;
-pub(crate) use start::run;
-pub(crate) use transports::{TRANSPORTS, Transports, build};
+pub(crate) use run::run;
+pub(crate) use transports::{TRANSPORTS, Transports, build, sink_alone};
 
 /// The interface that handlers implement.
 pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
@@ -41,22 +41,10 @@ pub(crate) fn is_terminal() -> bool {
     std::io::stdout().is_terminal()
 }
 
-/// Loads the configuration for a command that doesn't report warnings. Prints errors.
-pub(crate) fn load(path: &Path) -> Option<Config> {
-    match pumphouse_config::load(path, &build()) {
-        Ok(loaded) => Some(loaded.config),
-        Err(found) => {
-            warn(found.render(std::io::stderr().is_terminal()));
-            None
-        }
-    }
-}
-
-/// Loads the configuration. The caller reports the warnings. Prints errors.
-pub(crate) fn load_with_warnings(path: &Path) -> Option<Loaded> {
+/// Loads the configuration and its warnings.
+pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
     pumphouse_config::load(path, &build())
-        .inspect_err(|found| warn(found.render(std::io::stderr().is_terminal())))
-        .ok()
+        .map_err(|findings| InvalidConfig(findings.render(std::io::stderr().is_terminal())))
 }
 
 /// Sets up logging as configured.
@@ -80,15 +68,7 @@ fn filter(level: &str) -> String {
 }
 
 /// Sets up logging for interactive commands.
-pub(crate) fn log_plainly() -> Result<()> {
+pub(crate) fn log_as_text() -> Result<()> {
     let (format, beneath) = (LogFormat::Text, QUIET.to_owned());
     Ok(init_logs(&LogSettings { format, beneath, ..LogSettings::default() })?)
-}
-
-/// Opens a sink for a command that publishes without a host. The caller must close the transports afterwards.
-pub(crate) async fn sink_alone(
-    config: &Config,
-    place: &Place,
-) -> Result<(Arc<dyn Sink>, Transports)> {
-    transports::sink_alone(config, place).await
 }

@@ -9,25 +9,25 @@ use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use pumphouse_config::{Changes, Config, Delta};
 
+use crate::host::active::{ActiveConfig, Services};
 use crate::host::handlers;
-use crate::host::running::{Common, InForce};
-use crate::host::start::{Opened, open_all, say_findings};
+use crate::host::open::{Attempt, log_broker_findings, open_all};
+use crate::host::registry::Registry;
 use crate::host::transports::build;
-use crate::host::view::View;
 
 /// How often to check the file.
-pub(crate) const SCAN_EVERY: Duration = Duration::from_secs(1);
+pub(crate) const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Identifies the state of a file without reading it. Follows links.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Mark {
+pub(crate) struct Fingerprint {
     device: u64,
     inode: u64,
     size: u64,
     modified: (i64, i64),
 }
 
-impl Mark {
+impl Fingerprint {
     fn of(path: &Path) -> Option<Self> {
         let data = std::fs::metadata(path).ok()?;
         Some(Self {
@@ -42,14 +42,14 @@ impl Mark {
 /// Detects when a file has changed and is no longer being written.
 pub(crate) struct Watch {
     path: PathBuf,
-    taken: Option<Mark>,
-    before: Option<Mark>,
+    loaded: Option<Fingerprint>,
+    last_seen: Option<Fingerprint>,
 }
 
 impl Watch {
     pub(crate) fn new(path: PathBuf) -> Self {
-        let taken = Mark::of(&path);
-        Self { path, taken, before: taken }
+        let loaded = Fingerprint::of(&path);
+        Self { path, loaded, last_seen: loaded }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -57,59 +57,49 @@ impl Watch {
     }
 
     /// Whether the file has changed since it was last loaded, but not since the last check.
-    pub(crate) fn changed(&mut self) -> bool {
-        let now = Mark::of(&self.path);
-        let still = now == self.before;
-        self.before = now;
-        if !still || now == self.taken || now.is_none() {
+    pub(crate) fn has_changed(&mut self) -> bool {
+        let now = Fingerprint::of(&self.path);
+        let is_stable = now == self.last_seen;
+        self.last_seen = now;
+        if !is_stable || now == self.loaded || now.is_none() {
             return false;
         }
-        self.taken = now;
+        self.loaded = now;
         true
     }
 }
 
 /// Applies the configuration in the file. If anything in it is wrong, logs the problem and keeps the current one.
-pub(crate) async fn reload(
-    path: &Path,
-    common: &Common,
-    in_force: InForce,
-    view: &Arc<View>,
-) -> InForce {
-    match take(path, common, &in_force, view).await {
-        Ok(taken) => {
-            view.reject(None);
-            taken
-        }
-        Err(error) => {
-            let why = format!("{error:#}");
-            tracing::error!(problem = why, "configuration rejected");
-            view.reject(Some(why));
-            in_force
-        }
+pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry) {
+    let problem =
+        try_reload(path, services, registry).await.err().map(|error| format!("{error:#}"));
+    if let Some(problem) = &problem {
+        tracing::error!(problem, "configuration rejected");
     }
+    registry.set_reload_error(problem);
 }
 
-async fn take(path: &Path, common: &Common, old: &InForce, view: &Arc<View>) -> Result<InForce> {
+async fn try_reload(path: &Path, services: &Services, registry: &Registry) -> Result<()> {
+    let old = registry.active();
     let file = path.to_owned();
     let loaded =
         tokio::task::spawn_blocking(move || pumphouse_config::load(&file, &build())).await?;
     let loaded = match loaded {
         Ok(loaded) => loaded,
-        Err(found) => bail!("{}", found.render(false).trim()),
+        Err(findings) => bail!("{}", findings.render(false).trim()),
     };
     // The file may be empty by mistake or still being written. That must not stop all subscriptions.
     if loaded.config.subscriptions.is_empty() && !old.config.subscriptions.is_empty() {
-        bail!("it has no subscription: stop the host where that is meant");
+        bail!("the file has no subscriptions; to stop all of them, stop the host");
     }
     let changes = Config::changes(&old.config, &loaded.config);
     if changes.is_empty() {
         tracing::info!("configuration unchanged");
-        return Ok(old.clone());
+        return Ok(());
     }
-    let (new, opened) = prepare(loaded.config, &changes, common, old).await?;
-    apply(&changes, common, &new, opened, view).await;
-    Ok(new)
+    let (new, attempts) = prepare(loaded.config, &changes, services, &old).await?;
+    apply(&changes, services, new, attempts, registry).await;
+    Ok(())
 }
 
 /// Does everything that can fail before the old configuration is touched. Opens sources and destinations first, and
@@ -117,50 +107,50 @@ async fn take(path: &Path, common: &Common, old: &InForce, view: &Arc<View>) -> 
 async fn prepare(
     config: Config,
     changes: &Changes,
-    common: &Common,
-    old: &InForce,
-) -> Result<(InForce, Vec<Opened>)> {
-    let transports = old.transports.reopen(&config, &common.clock).await?;
-    let opened = open_all(&fresh(&changes.subscriptions), &config, &transports).await?;
+    services: &Services,
+    old: &ActiveConfig,
+) -> Result<(Arc<ActiveConfig>, Vec<Attempt>)> {
+    let transports = old.transports.reopen(&config, &services.clock).await?;
+    let attempts = open_all(&to_start(&changes.subscriptions), &config, &transports).await?;
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading fails.
-    handlers::set_tenants(&common.sandbox, &config, &changes.tenants);
-    let names = fresh(&changes.handlers);
-    let loaded = handlers::load(&common.sandbox, &config, &names, &old.handlers).await;
+    handlers::set_tenants(&services.sandbox, &config, &changes.tenants);
+    let names = to_start(&changes.handlers);
+    let loaded = handlers::load(&services.sandbox, &config, &names, &old.handlers).await;
     let loaded = loaded.inspect_err(|_| {
-        handlers::set_tenants(&common.sandbox, &old.config, &changes.tenants);
+        handlers::set_tenants(&services.sandbox, &old.config, &changes.tenants);
     })?;
-    say_findings(&config, &opened);
+    log_broker_findings(&config, &attempts);
     let mut handlers = old.handlers.clone();
     handlers.retain(|name, _| config.handlers.contains_key(name));
     handlers.extend(loaded);
-    Ok((InForce::new(Arc::new(config), transports, handlers, Some(old)), opened))
+    Ok((ActiveConfig::new(config, transports, handlers, Some(old)), attempts))
 }
 
-fn fresh(delta: &Delta) -> Vec<String> {
+fn to_start(delta: &Delta) -> Vec<String> {
     delta.started.iter().chain(&delta.restarted).cloned().collect()
 }
 
 async fn apply(
     changes: &Changes,
-    common: &Common,
-    new: &InForce,
-    opened: Vec<Opened>,
-    view: &Arc<View>,
+    services: &Services,
+    new: Arc<ActiveConfig>,
+    attempts: Vec<Attempt>,
+    registry: &Registry,
 ) {
     let subscriptions = &changes.subscriptions;
     let names = || subscriptions.stopped.iter().chain(&subscriptions.restarted);
-    let leaving: Vec<_> = names().filter_map(|name| view.get(name)).collect();
-    join_all(leaving.iter().map(|slot| slot.stop(common.shutdown_timeout))).await;
-    names().for_each(|name| view.remove(name));
-    view.show(new);
-    view.open(opened, common, new);
+    let to_stop: Vec<_> = names().filter_map(|name| registry.get(name)).collect();
+    join_all(to_stop.iter().map(|subscription| subscription.stop(services.shutdown_timeout))).await;
+    names().for_each(|name| registry.remove(name));
+    registry.set_active(new);
+    registry.start(attempts, services);
     for name in &changes.handlers.stopped {
-        common.sandbox.unload(name);
+        services.sandbox.unload(name);
     }
-    say(changes);
+    log_changes(changes);
 }
 
-fn say(changes: &Changes) {
+fn log_changes(changes: &Changes) {
     let subscriptions = &changes.subscriptions;
     tracing::info!(
         started = subscriptions.started.join(", "),
@@ -179,20 +169,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_taken_when_it_has_changed_and_stands_still() {
+    fn a_change_is_reported_once_the_file_is_no_longer_written() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("c.toml");
         std::fs::write(&path, "a").expect("written");
         let mut watch = Watch::new(path.clone());
-        assert!(!watch.changed());
+        assert!(!watch.has_changed());
         std::fs::write(&path, "ab").expect("written");
-        assert!(!watch.changed(), "it may still be written");
-        assert!(watch.changed());
-        assert!(!watch.changed(), "taken once");
+        assert!(!watch.has_changed(), "it may still be written");
+        assert!(watch.has_changed());
+        assert!(!watch.has_changed(), "reported only once");
         std::fs::remove_file(&path).expect("removed");
-        assert!(!watch.changed() && !watch.changed(), "a file that is gone changes nothing");
+        assert!(
+            !watch.has_changed() && !watch.has_changed(),
+            "a file that is gone changes nothing"
+        );
         std::fs::write(&path, "abc").expect("written");
-        assert!(!watch.changed());
-        assert!(watch.changed());
+        assert!(!watch.has_changed());
+        assert!(watch.has_changed());
     }
 }

@@ -201,13 +201,13 @@ mod tests {
         [Language::Rust, Language::Js, Language::Ts, Language::Python, Language::C, Language::Go];
 
     #[test]
-    fn nothing_is_left_to_be_put_in() {
+    fn every_placeholder_is_replaced() {
         for language in ALL {
             let project = Project::of(language);
             let texts = project.files("my-orders").into_iter().map(|(_, text)| text);
             for text in texts.chain(project.steps("my-orders").into_iter().map(|(step, _)| step)) {
-                for hole in ["{name}", "{component}", "{deploy}", "{module}"] {
-                    assert!(!text.contains(hole), "{language:?}: {text}");
+                for placeholder in ["{name}", "{component}", "{deploy}", "{module}"] {
+                    assert!(!text.contains(placeholder), "{language:?}: {text}");
                 }
             }
         }

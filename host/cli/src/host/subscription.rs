@@ -4,76 +4,77 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Condition, Source, SubscriptionStatus};
-use pumphouse_pump::{Pump, Stopped};
+use pumphouse_pump::{Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
-enum State {
+enum Phase {
     /// Not started yet. Contains the problem, if there is one.
     Waiting(Option<String>),
-    Pumping(Arc<Pump>, Arc<dyn Source>),
+    Running(Arc<Pump>, Arc<dyn Source>),
     Stopped,
 }
 
-pub(crate) struct Slot {
+pub(crate) struct SubscriptionState {
     name: String,
     handler: String,
-    state: Mutex<State>,
+    phase: Mutex<Phase>,
     /// Cancelled when the subscription stops.
     pub(crate) stopping: CancellationToken,
 }
 
-impl Slot {
+impl SubscriptionState {
     pub(crate) fn new(name: &str, handler: &str) -> Self {
         Self {
             name: name.to_owned(),
             handler: handler.to_owned(),
-            state: Mutex::new(State::Waiting(None)),
+            phase: Mutex::new(Phase::Waiting(None)),
             stopping: CancellationToken::new(),
         }
     }
 
-    fn state(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn phase(&self) -> std::sync::MutexGuard<'_, Phase> {
+        self.phase.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records why the subscription can't start. Returns whether the problem is new.
-    pub(crate) fn waits(&self, problem: String) -> bool {
-        match &mut *self.state() {
-            State::Waiting(before) => before.replace(problem.clone()).as_ref() != Some(&problem),
-            State::Pumping(..) | State::Stopped => false,
+    pub(crate) fn set_problem(&self, problem: String) -> bool {
+        match &mut *self.phase() {
+            Phase::Waiting(before) => before.replace(problem.clone()).as_ref() != Some(&problem),
+            Phase::Running(..) | Phase::Stopped => false,
         }
     }
 
-    /// Starts the pump, unless the slot was stopped in the meantime.
-    pub(crate) fn pump(&self, source: Arc<dyn Source>, start: impl FnOnce() -> Pump) {
-        let mut state = self.state();
-        if matches!(*state, State::Waiting(_)) {
-            *state = State::Pumping(Arc::new(start()), source);
+    /// Starts the pump, unless the subscription was stopped in the meantime.
+    pub(crate) fn start_pump(&self, subscription: Subscription) {
+        let mut phase = self.phase();
+        if matches!(*phase, Phase::Waiting(_)) {
+            let source = subscription.source.clone();
+            *phase = Phase::Running(Arc::new(Pump::start(subscription)), source);
         }
     }
 
-    fn pumping(&self) -> Option<Arc<Pump>> {
-        match &*self.state() {
-            State::Pumping(pump, _) => Some(pump.clone()),
-            State::Waiting(_) | State::Stopped => None,
+    fn pump(&self) -> Option<Arc<Pump>> {
+        match &*self.phase() {
+            Phase::Running(pump, _) => Some(pump.clone()),
+            Phase::Waiting(_) | Phase::Stopped => None,
         }
     }
 
     /// Whether the pump is running but its source doesn't exist.
     pub(crate) fn is_source_missing(&self) -> bool {
-        self.pumping().is_some_and(|pump| pump.is_source_missing())
+        self.pump().is_some_and(|pump| pump.is_source_missing())
     }
 
     /// Stops receiving messages.
     pub(crate) fn drain(&self) {
-        if let Some(pump) = self.pumping() {
+        if let Some(pump) = self.pump() {
             pump.drain();
         }
     }
 
     /// Aborts the calls in progress.
     pub(crate) fn abort(&self) {
-        if let Some(pump) = self.pumping() {
+        if let Some(pump) = self.pump() {
             pump.abort();
         }
     }
@@ -81,10 +82,10 @@ impl Slot {
     /// Stops the subscription within the timeout.
     pub(crate) async fn stop(&self, shutdown_timeout: Duration) -> Stopped {
         self.stopping.cancel();
-        match self.pumping() {
+        match self.pump() {
             Some(pump) => pump.stop(shutdown_timeout).await,
             None => {
-                *self.state() = State::Stopped;
+                *self.phase() = Phase::Stopped;
                 Stopped { clean: true }
             }
         }
@@ -92,9 +93,9 @@ impl Slot {
 
     /// The source, if the pump was started.
     pub(crate) fn source(&self) -> Option<Arc<dyn Source>> {
-        match &*self.state() {
-            State::Pumping(_, source) => Some(source.clone()),
-            State::Waiting(_) | State::Stopped => None,
+        match &*self.phase() {
+            Phase::Running(_, source) => Some(source.clone()),
+            Phase::Waiting(_) | Phase::Stopped => None,
         }
     }
 
@@ -103,11 +104,11 @@ impl Slot {
     }
 
     pub(crate) fn status(&self) -> SubscriptionStatus {
-        let (condition, problem) = match &*self.state() {
-            State::Pumping(pump, _) => return pump.status(),
-            State::Waiting(None) => (Condition::Starting, None),
-            State::Waiting(problem) => (Condition::Waiting, problem.clone()),
-            State::Stopped => (Condition::Stopped, None),
+        let (condition, problem) = match &*self.phase() {
+            Phase::Running(pump, _) => return pump.status(),
+            Phase::Waiting(None) => (Condition::Starting, None),
+            Phase::Waiting(problem) => (Condition::Waiting, problem.clone()),
+            Phase::Stopped => (Condition::Stopped, None),
         };
         SubscriptionStatus {
             name: self.name.clone(),

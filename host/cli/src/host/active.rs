@@ -1,0 +1,71 @@
+//! What the subscriptions of a running host share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use pumphouse_config::Config;
+use pumphouse_contract::ports::State;
+use pumphouse_contract::{Clock, SubscriptionFacts};
+use pumphouse_pump::{RateLimiter, SharedLimit};
+use pumphouse_sandbox::Sandbox;
+use pumphouse_telemetry::Metrics;
+
+use crate::host::handlers::Loaded;
+use crate::host::transports::Transports;
+
+/// Parts of the host that survive a reload.
+#[derive(Clone)]
+pub(crate) struct Services {
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) sandbox: Sandbox,
+    pub(crate) state: Arc<dyn State>,
+    pub(crate) metrics: Metrics,
+    pub(crate) shutdown_timeout: Duration,
+    /// Locked while a message is handled that may have crashed the host before (C-17).
+    pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Subscriptions that have warned that their deliveries aren't counted (F-3).
+    pub(crate) warned_uncounted: Arc<Mutex<BTreeSet<String>>>,
+}
+
+/// The active configuration with everything that was opened for it. A reload replaces it.
+pub(crate) struct ActiveConfig {
+    pub(crate) config: Config,
+    pub(crate) transports: Transports,
+    pub(crate) handlers: Loaded,
+    /// The limits on concurrent calls, by the name of the tenant or handler.
+    pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
+    /// The limits on messages per second, by tenant.
+    pub(crate) rate_limiters: BTreeMap<String, Arc<RateLimiter>>,
+    pub(crate) facts: Vec<SubscriptionFacts>,
+}
+
+impl ActiveConfig {
+    /// Reuses the old concurrency limits and unchanged rate limiters, so that they also apply during a reload.
+    pub(crate) fn new(
+        config: Config,
+        transports: Transports,
+        handlers: Loaded,
+        old: Option<&Self>,
+    ) -> Arc<Self> {
+        let of_tenants = config.tenants.keys().map(|name| (name, config.concurrency_of(name)));
+        let of_handlers =
+            config.handlers.iter().map(|(name, handler)| (name, handler.limits.concurrency));
+        let limits = of_tenants.chain(of_handlers).filter_map(|(name, max)| {
+            let max = max? as usize;
+            let reused = old.and_then(|old| old.limits.get(name)).cloned();
+            let limit = reused.unwrap_or_else(|| Arc::new(SharedLimit::new(max)));
+            limit.set_max(max);
+            Some((name.clone(), limit))
+        });
+        let rate_limiters = config.tenants.keys().filter_map(|tenant| {
+            let rate = config.rate_of(tenant)?;
+            let reused = old.and_then(|old| old.rate_limiters.get(tenant));
+            let reused = reused.filter(|limiter| limiter.per_second() == rate).cloned();
+            Some((tenant.clone(), reused.unwrap_or_else(|| Arc::new(RateLimiter::new(rate)))))
+        });
+        let (limits, rate_limiters) = (limits.collect(), rate_limiters.collect());
+        let facts = config.facts();
+        Arc::new(Self { config, transports, handlers, limits, rate_limiters, facts })
+    }
+}

@@ -1,0 +1,158 @@
+//! Opens the sources and destinations of subscriptions, and checks what their brokers report.
+
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use futures_util::future::join_all;
+use pumphouse_config::{Config, Subscription, UNCOUNTED};
+use pumphouse_contract::{Rule, SubscriptionFacts, review};
+
+use crate::host::transports::{OpenSource, SharedSinks, Transports, WireError, Wired};
+
+/// Maximum duration of one attempt to open a subscription.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A subscription, and the result of opening it.
+pub(crate) type Attempt = (Subscription, Result<Wired, WireError>);
+
+/// Tries once to open a subscription's source and destinations.
+pub(crate) async fn try_open(
+    config: &Config,
+    subscription: &Subscription,
+    transports: &Transports,
+    shared: &SharedSinks,
+) -> Result<Wired, WireError> {
+    let wired = transports.wire(config, subscription, shared);
+    tokio::time::timeout(OPEN_TIMEOUT, wired).await.unwrap_or_else(|_| {
+        Err(WireError { away: true, text: "its broker did not answer in time".to_owned() })
+    })
+}
+
+/// Tries once to open each of these subscriptions. If a broker is unavailable, a later retry can succeed. Any other
+/// problem is an error, and the message lists all of them.
+pub(crate) async fn open_all(
+    names: &[String],
+    config: &Config,
+    transports: &Transports,
+) -> Result<Vec<Attempt>> {
+    let subscriptions =
+        config.subscriptions.iter().filter(|subscription| names.contains(&subscription.name));
+    let shared = &SharedSinks::default();
+    let attempts = subscriptions.map(|subscription| async move {
+        (subscription.clone(), try_open(config, subscription, transports, shared).await)
+    });
+    let attempts = join_all(attempts).await;
+    let problem = |(subscription, wired): &Attempt| match wired {
+        Err(error) if !error.away => {
+            Some(format!("subscription {}: {}", subscription.name, error.text))
+        }
+        Ok(_) | Err(_) => None,
+    };
+    let problems: Vec<String> = attempts.iter().filter_map(problem).collect();
+    if !problems.is_empty() {
+        bail!("{}", problems.join("\n"));
+    }
+    Ok(attempts)
+}
+
+/// Logs the findings that depend on what the brokers reported, except F-3, which is logged when a subscription opens.
+pub(crate) fn log_broker_findings(config: &Config, attempts: &[Attempt]) {
+    let offline = config.facts();
+    let known = review(&offline);
+    let facts: Vec<_> = offline
+        .iter()
+        .map(|facts| {
+            let wired = attempts.iter().find(|(subscription, _)| subscription.name == facts.name);
+            match wired {
+                Some((_, Ok(wired))) => with_broker_facts(facts, wired),
+                Some((_, Err(_))) | None => facts.clone(),
+            }
+        })
+        .collect();
+    for finding in review(&facts) {
+        if finding.rule != Rule::F3 && !known.contains(&finding) {
+            tracing::warn!(
+                subscription = finding.subscription,
+                rule = %finding.rule,
+                finding = finding.text,
+                "finding"
+            );
+        }
+    }
+}
+
+/// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether deliveries are
+/// counted, not the configuration: the broker's dead-letter policy may differ from the configured one.
+pub(crate) fn with_broker_facts(facts: &SubscriptionFacts, wired: &Wired) -> SubscriptionFacts {
+    let OpenSource { source, native_limit, advisory_limit, retention } = &wired.opened;
+    let counts = source.capabilities().count_advances;
+    SubscriptionFacts {
+        native_limit: native_limit.or(facts.native_limit).filter(|_| counts),
+        count_stands_still: (!counts).then(|| UNCOUNTED.to_owned()),
+        advisory_limit: advisory_limit.or(facts.advisory_limit),
+        retention: retention.or(facts.retention),
+        ..facts.clone()
+    }
+}
+
+#[cfg(test)]
+#[cfg(feature = "pubsub")]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::host::transports::build;
+    use pumphouse_contract::Clock;
+    use pumphouse_pump::SystemClock;
+
+    const NATIVE: &str =
+        "native = { max_delivery_attempts = 5, dead_letter.topic = \"orders-native\" }";
+
+    /// With `assume`, nothing connects to the endpoint, so it needn't exist.
+    fn config(native: &str) -> Config {
+        let text = format!(
+            "[pubsub]\nproject = \"demo\"\nendpoint = \"http://127.0.0.1:9\"\nprovision = \"assume\"\n[tenants.acme.handlers.orders]\ncomponent = \"orders.wasm\"\n[subscriptions.orders]\nsource.pubsub.subscription = \"orders-work\"\nhandler = \"acme/orders\"\nmax_deliveries = 3\ndead_letter.pubsub.topic = \"orders-dead\"\n{native}\n"
+        );
+        let loaded = pumphouse_config::parse(&text, std::path::Path::new("p.toml"), &build());
+        loaded.expect("a valid configuration").config
+    }
+
+    async fn wired(config: &Config) -> Wired {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let transports = Transports::open(config, &clock).await.expect("a client");
+        let subscription = config.subscriptions.first().expect("one");
+        try_open(config, subscription, &transports, &SharedSinks::default())
+            .await
+            .expect("no request is made")
+    }
+
+    /// F-3: the source's report takes precedence over the configuration, with and without a policy.
+    #[tokio::test]
+    async fn f_3_the_source_says_whether_deliveries_are_counted() {
+        let (with, without) = (config(NATIVE), config(""));
+        for (in_file, at_broker, rules) in [
+            (&with, &with, vec![]),
+            (&without, &without, vec![Rule::F3]),
+            (&without, &with, vec![]),
+            (&with, &without, vec![Rule::F3]),
+        ] {
+            let facts = in_file.facts();
+            let known = with_broker_facts(facts.first().expect("one"), &wired(at_broker).await);
+            let reported: Vec<Rule> =
+                review(std::slice::from_ref(&known)).iter().map(|finding| finding.rule).collect();
+            assert_eq!(reported, rules);
+            assert_eq!(
+                known.native_limit.is_some(),
+                in_file.subscriptions[0].native.is_some() && rules.is_empty()
+            );
+        }
+    }
+
+    /// A pull uses the subscription's lease, so the source needs it when it is created.
+    #[test]
+    fn the_lease_is_that_of_the_handler_and_its_destinations() {
+        let config = config(NATIVE);
+        let lease = config.lease_of(&config.subscriptions[0]);
+        assert_eq!(lease.map(|lease| lease.length()), Some(Duration::from_secs(40)));
+    }
+}

@@ -1,0 +1,249 @@
+//! Starts the host, and stops it after a signal.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use futures_util::future::join_all;
+use pumphouse_admin::AdminPorts;
+use pumphouse_config::{Code, Config, Loaded, Store};
+use pumphouse_contract::ports::{Handlers, State, Subscriptions, Tenants};
+use pumphouse_contract::{Clock, Rule};
+use pumphouse_pump::SystemClock;
+use pumphouse_sandbox::{Sandbox, SandboxSettings};
+use pumphouse_state::{MemoryState, SqliteState};
+use pumphouse_telemetry::Metrics;
+use tokio::net::TcpListener;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio_util::sync::CancellationToken;
+
+use crate::exit::Exit;
+use crate::host::active::{ActiveConfig, Services};
+use crate::host::handlers;
+use crate::host::lock::StateLock;
+use crate::host::open::{log_broker_findings, open_all};
+use crate::host::registry::Registry;
+use crate::host::reload::{SCAN_INTERVAL, Watch, reload};
+use crate::host::transports::Transports;
+use crate::host::usage;
+
+/// Runs the host until a signal stops it.
+pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
+    // Listen for signals first, so that one during a slow start doesn't kill the process.
+    let mut signals = Signals::new()?;
+    // F-3 is logged when a subscription opens, because its broker may know more than the file.
+    let logged_later = Code::Rule(Rule::F3);
+    for warning in loaded.warnings.iter().filter(|warning| warning.code != logged_later) {
+        tracing::warn!(finding = %warning, "configuration warning");
+    }
+    let config = loaded.config;
+    if config.subscriptions.is_empty() {
+        tracing::warn!("no subscriptions configured");
+    }
+    let lock = StateLock::acquire(&config.host.state)?;
+    let listener = bind_admin(&config).await?;
+    let stop = CancellationToken::new();
+    let (services, registry) = tokio::select! {
+        started = start(config) => started?,
+        () = signals.stop() => return Ok(Exit::Done),
+    };
+    let admin = listener.map(|listener| serve_admin(listener, &services, &registry, stop.clone()));
+    let usage = tokio::spawn(usage::log(services.sandbox.clone(), stop.clone()));
+    tracing::info!(
+        version = env!("CARGO_PKG_VERSION"),
+        subscriptions = registry.list().len(),
+        handlers = registry.active().handlers.len(),
+        "pumphouse started"
+    );
+    watch_until_stopped(watch, &lock, &services, &registry, &mut signals).await;
+    let clean = drain(&registry, services.shutdown_timeout, &mut signals).await;
+    stop.cancel();
+    for task in admin.into_iter().chain([usage]) {
+        let _ = tokio::time::timeout(Duration::from_secs(2), task).await;
+    }
+    registry.active().transports.close().await;
+    tracing::info!(clean, "pumphouse stopped");
+    Ok(if clean && lock.is_held() { Exit::Done } else { Exit::Failed })
+}
+
+async fn start(config: Config) -> Result<(Services, Arc<Registry>)> {
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+    let transports = Transports::open(&config, &clock).await?;
+    let state = open_state(&config)?;
+    let sandbox = create_sandbox(&config)?;
+    handlers::set_tenants(&sandbox, &config, config.tenants.keys());
+    let names: Vec<String> = config.handlers.keys().cloned().collect();
+    let loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
+    let subscriptions: Vec<String> =
+        config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
+    let attempts = open_all(&subscriptions, &config, &transports).await?;
+    log_broker_findings(&config, &attempts);
+    let services = Services {
+        clock,
+        sandbox,
+        state,
+        metrics: Metrics::new(),
+        shutdown_timeout: config.host.shutdown_timeout,
+        suspect_lock: Arc::default(),
+        warned_uncounted: Arc::default(),
+    };
+    let registry = Registry::new(ActiveConfig::new(config, transports, loaded, None));
+    registry.start(attempts, &services);
+    Ok((services, Arc::new(registry)))
+}
+
+/// Creates the sandbox. Warns if the system's limits are too low for the configured handlers.
+fn create_sandbox(config: &Config) -> Result<Sandbox> {
+    pumphouse_sandbox::raise_open_files();
+    let sandbox = Sandbox::new(handlers::settings(config)).context("the sandbox can't start")?;
+    let loaded = config.handlers.len().min(SandboxSettings::default().resident);
+    for shortage in pumphouse_sandbox::shortages(loaded) {
+        tracing::warn!(finding = %shortage, "system limit too low");
+    }
+    Ok(sandbox)
+}
+
+/// Opens the state store. It is also needed without deduplication, because a reload may enable it.
+fn open_state(config: &Config) -> Result<Arc<dyn State>> {
+    // If all messages are in memory, the marks needn't survive a restart either.
+    let clouds = config.sqs.is_some() || config.pubsub.is_some() || config.rocketmq.is_some();
+    if config.embedded.store == Store::Memory && !clouds {
+        return Ok(Arc::new(MemoryState::new()));
+    }
+    Ok(Arc::new(SqliteState::open(&config.host.state)?))
+}
+
+/// Binds the port before any message is received, so that a port in use costs no deliveries.
+async fn bind_admin(config: &Config) -> Result<Option<TcpListener>> {
+    let Some(listen) = config.host.admin_listen else { return Ok(None) };
+    let listener = TcpListener::bind(listen).await.with_context(|| {
+        format!("can't listen on {listen}; stop what uses the port, or change host.admin.listen")
+    })?;
+    Ok(Some(listener))
+}
+
+fn serve_admin(
+    listener: TcpListener,
+    services: &Services,
+    registry: &Arc<Registry>,
+    stop: CancellationToken,
+) -> tokio::task::JoinHandle<()> {
+    let ports = AdminPorts {
+        subscriptions: registry.clone(),
+        handlers: Arc::new(services.sandbox.clone()),
+        tenants: Arc::new(services.sandbox.clone()),
+        terms: registry.clone(),
+        metrics: metrics_encoder(services, registry),
+        queues: Some(registry.clone()),
+        version: env!("CARGO_PKG_VERSION"),
+    };
+    tokio::spawn(async move {
+        if let Err(error) = pumphouse_admin::serve(listener, ports, stop.cancelled_owned()).await {
+            tracing::error!(%error, "admin listener ended");
+        }
+    })
+}
+
+fn metrics_encoder(
+    services: &Services,
+    registry: &Arc<Registry>,
+) -> Arc<dyn Fn() -> String + Send + Sync> {
+    let (metrics, registry, sandbox) =
+        (services.metrics.clone(), registry.clone(), services.sandbox.clone());
+    Arc::new(move || {
+        let rejected = registry.rejected_configuration().is_some();
+        metrics.accounts(&Tenants::list(&sandbox));
+        metrics.refresh(&registry.list(), &Handlers::list(&sandbox), rejected);
+        for subscription in registry.all() {
+            if let Some(source) = subscription.source() {
+                metrics.held(subscription.name(), source.held());
+                metrics.delivered_again(subscription.name(), source.duplicates());
+            }
+        }
+        metrics.encode()
+    })
+}
+
+/// Applies configuration changes until a signal stops the host.
+async fn watch_until_stopped(
+    mut watch: Watch,
+    lock: &StateLock,
+    services: &Services,
+    registry: &Registry,
+    signals: &mut Signals,
+) {
+    let mut scan = tokio::time::interval(SCAN_INTERVAL);
+    scan.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = signals.terminate.recv() => return,
+            _ = signals.interrupt.recv() => return,
+            _ = signals.hang_up.recv() => {}
+            _ = scan.tick() => {
+                if !lock.is_held() {
+                    tracing::error!("state directory removed or replaced: stopping");
+                    return;
+                }
+                if !watch.has_changed() {
+                    continue;
+                }
+            }
+        }
+        let mut reloading = std::pin::pin!(reload(watch.path(), services, registry));
+        tokio::select! {
+            () = &mut reloading => {}
+            () = signals.stop() => {
+                // The reload must finish, but must neither start subscriptions nor delay the shutdown.
+                registry.closing.cancel();
+                tokio::join!(reloading, drain(registry, services.shutdown_timeout, signals));
+                return;
+            }
+        }
+    }
+}
+
+/// Stops every subscription within the timeout. A second signal aborts the running calls immediately.
+async fn drain(registry: &Registry, shutdown_timeout: Duration, signals: &mut Signals) -> bool {
+    let subscriptions = registry.all();
+    subscriptions.iter().for_each(|subscription| subscription.drain());
+    tracing::info!(
+        timeout_s = shutdown_timeout.as_secs(),
+        "shutting down; a second signal aborts running calls"
+    );
+    let stopping =
+        join_all(subscriptions.iter().map(|subscription| subscription.stop(shutdown_timeout)));
+    tokio::pin!(stopping);
+    loop {
+        tokio::select! {
+            stopped = &mut stopping => return stopped.iter().all(|stopped| stopped.clean),
+            () = signals.stop() => subscriptions.iter().for_each(|subscription| subscription.abort()),
+        }
+    }
+}
+
+/// SIGTERM and SIGINT stop the host, and SIGHUP reloads the configuration. The handlers are also needed to run as
+/// process 1, for which signals have no default effect.
+struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+    hang_up: Signal,
+}
+
+impl Signals {
+    fn new() -> Result<Self> {
+        let listen = |kind| signal(kind).context("can't listen for signals");
+        Ok(Self {
+            terminate: listen(SignalKind::terminate())?,
+            interrupt: listen(SignalKind::interrupt())?,
+            hang_up: listen(SignalKind::hangup())?,
+        })
+    }
+
+    async fn stop(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}

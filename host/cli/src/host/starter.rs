@@ -1,0 +1,203 @@
+//! Starts the pump of one subscription as soon as its broker and its handler are available.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use pumphouse_config::{DeduplicationKey, Provision};
+use pumphouse_contract::findings::budget_unenforceable;
+use pumphouse_contract::ports::Handler;
+use pumphouse_contract::{Backoff, Jitter};
+use pumphouse_pump::{CrashGuard, Deduplicate, KeySource, Settings, Subscription};
+
+use crate::host::active::{ActiveConfig, Services};
+use crate::host::depths;
+use crate::host::open::{Attempt, try_open, with_broker_facts};
+use crate::host::subscription::SubscriptionState;
+use crate::host::transports::{SharedSinks, WireError, Wired};
+
+/// Delay between attempts to open a subscription while its broker is unavailable.
+const OPEN_BACKOFF: Backoff =
+    Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Full };
+/// Delay between checks for a missing source, and between attempts to create it again.
+const RECREATE_BACKOFF: Backoff = Backoff { base: Duration::from_secs(2), ..OPEN_BACKOFF };
+/// How often to check whether a handler has been loaded.
+const HANDLER_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum time that a receive waits for messages.
+const RECEIVE_WAIT: Duration = Duration::from_secs(20);
+/// How much longer than its wait a receive may take. Shorter than every transport's own timeout, so that a request
+/// without an answer counts as a receive timeout.
+const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
+
+/// Starts a subscription in the background. Retries until it succeeds or the subscription is stopped.
+pub(crate) fn start(
+    (subscription, result): Attempt,
+    services: &Services,
+    active: &Arc<ActiveConfig>,
+) -> Arc<SubscriptionState> {
+    let state = Arc::new(SubscriptionState::new(&subscription.name, &subscription.handler));
+    let (services, active) = (services.clone(), active.clone());
+    let starter = Starter { subscription, state: state.clone(), services, active };
+    tokio::spawn(starter.run(result));
+    state
+}
+
+struct Starter {
+    subscription: pumphouse_config::Subscription,
+    state: Arc<SubscriptionState>,
+    services: Services,
+    active: Arc<ActiveConfig>,
+}
+
+// Methods that wait return `None` if the subscription is stopped meanwhile.
+impl Starter {
+    async fn run(self, first_attempt: Result<Wired, WireError>) -> Option<()> {
+        let wired = self.wait_for_broker(first_attempt).await?;
+        self.wait_for_handler().await?;
+        self.warn_if_uncounted(&wired);
+        let (metrics, stop) = (self.services.metrics.clone(), self.state.stopping.clone());
+        tokio::spawn(depths::watch(self.name().to_owned(), wired.sinks.clone(), metrics, stop));
+        self.state.start_pump(self.assemble(wired)?);
+        if self.active.config.provision_of(&self.subscription.source) == Provision::Create {
+            self.recreate_source_when_missing().await;
+        }
+        Some(())
+    }
+
+    async fn wait_for_broker(&self, mut result: Result<Wired, WireError>) -> Option<Wired> {
+        let mut failures = 0;
+        loop {
+            let problem = match result {
+                Ok(wired) => return Some(wired),
+                Err(error) => error.text,
+            };
+            if self.state.set_problem(problem.clone()) {
+                tracing::warn!(subscription = self.name(), problem, "subscription not started");
+            }
+            self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
+            result = self.open().await;
+            failures = failures.saturating_add(1);
+        }
+    }
+
+    /// Receiving before the handler is loaded would cost the messages deliveries.
+    async fn wait_for_handler(&self) -> Option<()> {
+        let name = &self.subscription.handler;
+        let handler = self.active.handlers.get(name)?;
+        while handler.current().is_none() {
+            let problem = handler.status().problem;
+            let problem = problem.as_deref().unwrap_or("its component is still being loaded");
+            self.state.set_problem(format!("handler {name} can't be called: {problem}"));
+            self.sleep(HANDLER_INTERVAL).await?;
+        }
+        Some(())
+    }
+
+    /// Creates the source again if it disappears while the host runs. For example, a restarted emulator is empty.
+    async fn recreate_source_when_missing(&self) {
+        let subscription = self.name();
+        let mut attempts = 0;
+        while self.sleep(RECREATE_BACKOFF.reconnect_delay(attempts, rand::random())).await.is_some()
+        {
+            if !self.state.is_source_missing() {
+                attempts = 0;
+                continue;
+            }
+            attempts = attempts.saturating_add(1);
+            match self.open().await {
+                // The running pump keeps its source, which works again now.
+                Ok(_) => tracing::warn!(
+                    subscription,
+                    "missing source created again: its messages are lost"
+                ),
+                Err(error) => tracing::debug!(
+                    subscription,
+                    problem = error.text,
+                    "missing source not created"
+                ),
+            }
+        }
+    }
+
+    /// Logs finding F-3 with what the broker reported, once per subscription and process.
+    fn warn_if_uncounted(&self, wired: &Wired) {
+        let all = &self.active.facts;
+        let Some(facts) = all.iter().find(|facts| facts.name == self.name()) else { return };
+        let Some(finding) = budget_unenforceable(&with_broker_facts(facts, wired), all) else {
+            return;
+        };
+        let mut warned =
+            self.services.warned_uncounted.lock().unwrap_or_else(PoisonError::into_inner);
+        if warned.insert(self.name().to_owned()) {
+            tracing::warn!(subscription = self.name(), rule = "F-3", finding, "finding");
+        }
+    }
+
+    /// Collects everything that the pump needs.
+    fn assemble(&self, wired: Wired) -> Option<Subscription> {
+        let Self { subscription, services, active, .. } = self;
+        let pumphouse_config::Subscription { name, tenant, handler, .. } = subscription;
+        let system = wired.opened.source.capabilities().system;
+        let source = subscription.source.spelled();
+        let labels = pumphouse_telemetry::Subscription { name, tenant, handler, system, source };
+        // Separates the subscription's entries in the state store from those of others.
+        let scope: Arc<str> = format!("{tenant}/{name}/{handler}").into();
+        let limits = [handler, tenant].into_iter().filter_map(|name| active.limits.get(name));
+        Some(Subscription {
+            name: name.as_str().into(),
+            source_name: source.into(),
+            settings: self.settings()?,
+            source: wired.opened.source,
+            handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
+            sinks: wired.sinks,
+            deduplicate: self.deduplicate(&scope),
+            crash_guard: Some(CrashGuard {
+                state: services.state.clone(),
+                scope,
+                suspect_lock: services.suspect_lock.clone(),
+            }),
+            limits: limits.cloned().collect(),
+            rate_limiter: active.rate_limiters.get(tenant).cloned(),
+            observer: services.metrics.subscription(labels),
+            clock: services.clock.clone(),
+        })
+    }
+
+    fn settings(&self) -> Option<Settings> {
+        let subscription = &self.subscription;
+        Some(Settings {
+            concurrency: subscription.concurrency as usize,
+            policy: subscription.policy.clone(),
+            reads_dead_letters: subscription.reads_dead_letters,
+            lease: self.active.config.lease_of(subscription)?,
+            // A drain waits for the open receive request, and then needs time for the messages it returns.
+            receive_wait: RECEIVE_WAIT.min(self.services.shutdown_timeout / 2),
+            receive_margin: RECEIVE_MARGIN,
+        })
+    }
+
+    fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {
+        let settings = self.subscription.deduplicate.as_ref()?;
+        Some(Deduplicate {
+            state: self.services.state.clone(),
+            scope: scope.clone(),
+            key: match &settings.key {
+                DeduplicationKey::Id => KeySource::Id,
+                DeduplicationKey::Header(name) => KeySource::Header(name.clone()),
+            },
+            ttl: settings.ttl,
+        })
+    }
+
+    async fn open(&self) -> Result<Wired, WireError> {
+        let ActiveConfig { config, transports, .. } = &*self.active;
+        try_open(config, &self.subscription, transports, &SharedSinks::default()).await
+    }
+
+    async fn sleep(&self, delay: Duration) -> Option<()> {
+        self.state.stopping.run_until_cancelled(tokio::time::sleep(delay)).await
+    }
+
+    fn name(&self) -> &str {
+        &self.subscription.name
+    }
+}
