@@ -1,5 +1,5 @@
-# Servers to try Pumphouse against, for those who have a container engine. None needs a licence
-# token, and each listens on loopback alone. The project's own tests don't use these: they start
+# Servers to try Pumphouse against, if you have a container engine. None needs a license
+# token, and each listens only on loopback. The project's own tests don't use these: they start
 # the same servers as plain processes, see tests/brokers/README.md.
 #
 #   docker compose up -d sqs
@@ -12,7 +12,7 @@ services:
     ports:
       - "127.0.0.1:9324:9324"
 
-  # Amazon SQS and SNS on one endpoint, by fauxqs, for what comes from a topic.
+  # Amazon SQS and SNS on one endpoint, by fauxqs.
   sns:
     image: kibertoad/fauxqs:2.4.1
     ports:
@@ -28,7 +28,7 @@ services:
     ports:
       - "127.0.0.1:8085:8085"
 
-  # Apache RocketMQ: a name server, and a broker that tells clients of 127.0.0.1, where its port is.
+  # Apache RocketMQ: a name server, and a broker that advertises 127.0.0.1 as its address.
   #
   #   docker compose up -d rocketmq-broker
   rocketmq-namesrv:
