@@ -219,7 +219,10 @@ pub fn rejected_copy(
     let mut headers = message.headers.clone();
     headers.retain(|name| !names::RESERVED.contains(&name) && !names::COUNTERS.contains(&name));
     let text = |text: &str| shorten(&clean(text), MAX_TEXT);
-    let deduplication_id = format!("{}/{}/{}", origin.source, message.id, reason.wire_name());
+    // Two subscriptions can reject the same message, for example two consumer groups of a RocketMQ topic.
+    let subscription = origin.rejected_by.split('/').next().unwrap_or_default();
+    let deduplication_id =
+        format!("{subscription}/{}/{}/{}", origin.source, message.id, reason.wire_name());
     Outgoing {
         headers,
         content_type: message.content_type.clone(),
@@ -299,7 +302,7 @@ mod tests {
         assert_eq!(copy.headers.get("raw"), Some(&raw));
         assert_eq!(copy.body, Bytes::from_static(b"\x00\xff body"));
         assert_eq!(copy.ordering_key.as_deref(), Some("k"));
-        assert_eq!(copy.deduplication_id.as_deref(), Some("orders/m-1/None"));
+        assert_eq!(copy.deduplication_id.as_deref(), Some("orders/orders/m-1/None"));
         let pairs = copy.rejection.expect("metadata").pairs();
         let expected = [
             ("rejectionReason", "None"),

@@ -176,7 +176,7 @@ pub fn decide(
         }
         // Neither the message nor its handler caused this, so no budget applies.
         Err(fault) if fault.kind.is_host_fault() => Decision::Release {
-            delay: delay_after_failed_copy(delivery, policy, jitter),
+            delay: short_backoff(delivery, policy, jitter),
             is_shortened: false,
         },
         Err(fault) => match policy.on_fault {
@@ -223,9 +223,9 @@ fn backoff(delivery: &DeliveryInfo<'_>, policy: &Policy, jitter: JitterSample) -
     }
 }
 
-/// The delay of a message whose rejected copy couldn't be published (C-13).
+/// The delay of a message that returns through no fault of its handler, for example after a failed publish (C-13).
 #[must_use]
-pub fn delay_after_failed_copy(
+pub fn short_backoff(
     delivery: &DeliveryInfo<'_>,
     policy: &Policy,
     jitter: JitterSample,
@@ -380,12 +380,11 @@ mod tests {
     /// The usual backoff, but ten seconds at most. No delay if no backoff is configured.
     #[test]
     fn c_13_a_message_waits_ten_seconds_at_most_after_a_failed_copy() {
-        let seconds =
-            |count| delay_after_failed_copy(&delivery(count), &policy(3), JITTER).as_secs();
+        let seconds = |count| short_backoff(&delivery(count), &policy(3), JITTER).as_secs();
         assert_eq!((seconds(0), seconds(3), seconds(30)), (1, 8, 10));
         let none =
             Policy { backoff: Backoff { base: Duration::ZERO, ..Backoff::default() }, ..policy(3) };
-        assert_eq!(delay_after_failed_copy(&delivery(9), &none, JITTER), Duration::ZERO);
+        assert_eq!(short_backoff(&delivery(9), &none, JITTER), Duration::ZERO);
     }
 
     #[test]

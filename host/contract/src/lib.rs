@@ -25,8 +25,7 @@ pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, rejected_copy};
 pub use count::{BrokerCount, Count};
 pub use decide::{
-    Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide,
-    delay_after_failed_copy,
+    Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide, short_backoff,
 };
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionFacts, review};
 pub use lease::{Lease, LeaseBudget};

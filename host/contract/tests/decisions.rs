@@ -6,8 +6,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use pumphouse_contract::{
     Admission, Backoff, Budget, Count, Decision, DeliveryInfo, Fault, FaultKind, Jitter,
-    JitterSample, OnFault, Outcome, Policy, Reason, Rejection, admit, decide,
-    delay_after_failed_copy,
+    JitterSample, OnFault, Outcome, Policy, Reason, Rejection, admit, decide, short_backoff,
 };
 
 fn reason() -> impl Strategy<Value = Reason> {
@@ -110,7 +109,7 @@ proptest! {
         if let Decision::Release { delay, .. } = decide(&result, &delivery, &policy, jitter) {
             prop_assert!(delay <= delivery.max_delay);
         }
-        let failed = delay_after_failed_copy(&delivery, &policy, jitter);
+        let failed = short_backoff(&delivery, &policy, jitter);
         prop_assert!(failed <= delivery.max_delay && failed <= Duration::from_secs(10));
     }
 

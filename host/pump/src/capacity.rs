@@ -24,8 +24,8 @@ const LEND_AFTER: Duration = Duration::from_millis(50);
 const SHORT_POLL: Duration = Duration::from_secs(1);
 /// How long a subscription that can't lend its slots leaves them to others after an empty receive.
 const EMPTY_PAUSE: Duration = Duration::from_millis(200);
-/// The handler only counts calls that have started. This gives the calls of the previous receive time to start.
-const START_TIME: Duration = Duration::from_millis(5);
+/// Lets the calls of the previous receive start, so that the handler's `wait_for_room` counts them.
+const DISPATCH_DELAY: Duration = Duration::from_millis(5);
 
 /// The right to process one message. Dropping it lets the next message start.
 #[derive(Debug)]
@@ -101,8 +101,8 @@ impl Capacity {
         }
     }
 
-    /// The maximum number of messages in progress.
-    pub(crate) fn max(&self) -> usize {
+    /// The number of slots. Only valid before the first receive.
+    pub(crate) fn initial_slots(&self) -> usize {
         let shared = self.shared.iter().map(|limit| limit.max());
         shared.fold(self.own.available_permits(), usize::min)
     }
@@ -121,7 +121,7 @@ impl Capacity {
             Some(rate_limiter) => rate_limiter.wait().await,
             None => usize::MAX,
         };
-        let shared = if self.is_first_receive() && self.extends_lease {
+        let shared = if self.is_connecting() && self.extends_lease {
             self.try_acquire_shared()
         } else {
             Some(self.acquire_shared().await)
@@ -133,7 +133,7 @@ impl Capacity {
 
     /// Whether the next receive is the first one, or the first after a failure. It doesn't wait for the calls of other
     /// subscriptions, because the host isn't ready until it succeeds.
-    fn is_first_receive(&self) -> bool {
+    fn is_connecting(&self) -> bool {
         !self.health.is_connected()
     }
 
@@ -144,15 +144,16 @@ impl Capacity {
             return (usize::MAX, None);
         }
         let lock = self.receive_lock.clone().lock_owned().await;
-        sleep(START_TIME).await;
+        sleep(DISPATCH_DELAY).await;
         let room = self.handler_room().await;
         (room.map_or(usize::MAX, NonZeroUsize::get), Some(lock))
     }
 
+    /// How many more calls the handler can start. `None` means any number.
     async fn handler_room(&self) -> Option<NonZeroUsize> {
         match self.handler.wait_for_room().now_or_never() {
             Some(room) => room,
-            None if self.is_first_receive() => Some(NonZeroUsize::MIN),
+            None if self.is_connecting() => Some(NonZeroUsize::MIN),
             None => self.handler.wait_for_room().await,
         }
     }
@@ -162,7 +163,7 @@ impl Capacity {
         self.add_free(slots, max);
         let until = Instant::now() + self.linger;
         while !self.linger.is_zero() && slots.len() < max {
-            // Lets calls end that can end now. Otherwise, this would wake up once for each of them.
+            // Yield, so that finished calls are collected together.
             yield_now().await;
             self.add_free(slots, max);
             if slots.len() >= max || self.progress.undecided() == 0 {

@@ -11,7 +11,7 @@ use crate::pump::Inner;
 use crate::waiting::MustRelease;
 
 /// Records the calls of suspect messages. A message is suspect if it was delivered more often than `max_deliveries`,
-/// because that only happens if deliveries end without an outcome.
+/// which may mean that it crashed the host.
 #[derive(Clone)]
 pub struct CrashGuard {
     /// Where calls are recorded. Must survive a restart.
@@ -32,7 +32,7 @@ impl Inner {
     }
 
     /// Calls the handler with a suspect message, or rejects the message if it has killed the host too often.
-    pub(crate) async fn decide_suspect(
+    pub(crate) async fn handle_suspect(
         &self,
         guard: &CrashGuard,
         job: &mut Job<'_>,
@@ -40,15 +40,22 @@ impl Inner {
         let key = MarkKey { scope: guard.scope.clone(), key: job.delivery.message.id.clone() };
         let state = &guard.state;
         let unfinished = self.read_state(job, || state.unfinished_calls(&key)).await?;
-        if let Some(decision) = self.reject_without_call(job, unfinished) {
+        if let Some(decision) = self.check_admission(job, unfinished) {
             return Ok(decision);
         }
         let _lock = match unfinished {
             0 => None,
             _ => Some(self.wait_for_others(job, guard.suspect_lock.lock()).await?),
         };
-        let call = self.wait_for_instance(job).await?;
-        self.write_state(job, || state.call_began(&key)).await?;
+        let call = loop {
+            let call = self.wait_for_instance(job).await?;
+            if self.try_state_store(&|| state.call_began(&key)).await.is_some() {
+                break call;
+            }
+            // Retries a check instead of the write: a write that timed out may still count as an unfinished call.
+            drop(call);
+            self.retry_before_call(job, || state.check()).await?;
+        };
         let decision = self.call(call, job).await;
         // If this fails, the record counts as one unfinished call. That alone doesn't reject the message.
         let _ = self.write_state(job, || state.call_ended(&key)).await;

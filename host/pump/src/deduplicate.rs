@@ -34,7 +34,10 @@ impl Deduplicator {
     pub(crate) fn key(&self, message: &Message) -> MarkKey {
         let key = match &self.settings.key {
             KeySource::Id => message.id.as_str(),
-            KeySource::Header(name) => message.headers.text(name).unwrap_or(&message.id),
+            // An empty header would make unrelated messages duplicates of each other.
+            KeySource::Header(name) => {
+                message.headers.text(name).filter(|key| !key.is_empty()).unwrap_or(&message.id)
+            }
         };
         MarkKey { scope: self.settings.scope.clone(), key: key.to_owned() }
     }

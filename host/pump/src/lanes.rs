@@ -11,24 +11,35 @@ use crate::capacity::Slot;
 pub(crate) type Received = (Delivery, Slot);
 
 /// One queue for each ordering key that is being processed.
-#[derive(Debug, Default)]
-pub(crate) struct Lanes(Mutex<HashMap<String, VecDeque<Received>>>);
+#[derive(Debug)]
+pub(crate) struct Lanes {
+    lanes: Mutex<HashMap<String, VecDeque<Received>>>,
+    extends_lease: bool,
+}
 
 impl Lanes {
+    pub(crate) fn new(extends_lease: bool) -> Self {
+        Self { lanes: Mutex::default(), extends_lease }
+    }
+
     fn lanes(&self) -> MutexGuard<'_, HashMap<String, VecDeque<Received>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Queues a delivery if its key is being processed. Otherwise creates the key's lane and returns the delivery. The
     /// caller must then process it, and all that [`Lanes::next`] returns.
-    pub(crate) fn enter(&self, key: &str, received: Received) -> Option<Received> {
+    pub(crate) fn enter(&self, key: &str, (delivery, mut slot): Received) -> Option<Received> {
         let mut lanes = self.lanes();
         if let Some(waiting) = lanes.get_mut(key) {
-            waiting.push_back(received);
+            // The message ahead may need this slot, and would extend its lease forever while it waits.
+            if self.extends_lease {
+                slot.lend();
+            }
+            waiting.push_back((delivery, slot));
             return None;
         }
         lanes.insert(key.to_owned(), VecDeque::new());
-        Some(received)
+        Some((delivery, slot))
     }
 
     /// Returns the next delivery of a key. Removes the key's lane if there is none.

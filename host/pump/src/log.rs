@@ -1,6 +1,6 @@
 //! The log lines about a message. They never contain its body.
 
-use std::sync::atomic::Ordering as Memory;
+use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Action, Event, SettleFailure, Version};
@@ -28,7 +28,7 @@ impl Inner {
     /// Logs only the first shortened delay. The metric counts all.
     pub(crate) fn log_shortened_delay(&self, delay: Duration, delivery: &Delivery) {
         self.subscription.observer.record(Event::DelayShortened);
-        if !self.logged_shortened_delay.swap(true, Memory::Relaxed) {
+        if !self.logged_shortened_delay.swap(true, AtomicOrdering::Relaxed) {
             let _span = self.span(delivery).entered();
             tracing::warn!(
                 subscription = self.name(),
@@ -40,7 +40,7 @@ impl Inner {
 
     /// Logs the first time that the pump reads a rejected copy.
     pub(crate) fn log_copy_mode(&self) {
-        if !self.logged_copy_mode.swap(true, Memory::Relaxed) {
+        if !self.logged_copy_mode.swap(true, AtomicOrdering::Relaxed) {
             tracing::info!(
                 subscription = self.name(),
                 "reading rejected copies; they keep the delivery counts of their originals"

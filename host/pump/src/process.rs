@@ -1,7 +1,7 @@
 //! Handles a single message: checks it, calls the handler, decides and settles.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering as Memory;
+use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
 use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, without_counters};
@@ -10,7 +10,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::{
     Admission, BrokerCount, CallReport, Count, Decision, Delivery, DeliveryInfo, Fault,
-    JitterSample, admit, decide, delay_after_failed_copy,
+    JitterSample, admit, decide, short_backoff,
 };
 use tokio::sync::oneshot::error::RecvError;
 
@@ -66,9 +66,9 @@ impl Inner {
         let mut key_lock = None; // other copies of the message wait until this one is settled
         let decision = match &self.deduplicator {
             Some(deduplicator) if job.delivery.undecodable.is_none() => {
-                Box::pin(self.decide_once(deduplicator, &mut key_lock, &mut job)).await
+                Box::pin(self.handle_unless_duplicate(deduplicator, &mut key_lock, &mut job)).await
             }
-            Some(_) | None => self.decide(&mut job).await,
+            Some(_) | None => self.handle(&mut job).await,
         };
         let decision = decision.unwrap_or_else(|MustRelease| self.release_decision(job.delivery));
         let action = match decision {
@@ -104,12 +104,13 @@ impl Inner {
     }
 
     /// Checks the message, waits for an instance and calls the handler.
-    async fn decide(&self, job: &mut Job<'_>) -> Result<Decision, MustRelease> {
-        if let Some(decision) = self.reject_without_call(job, 0) {
+    async fn handle(&self, job: &mut Job<'_>) -> Result<Decision, MustRelease> {
+        let unfinished_calls = 0; // only looked up for suspect messages
+        if let Some(decision) = self.check_admission(job, unfinished_calls) {
             return Ok(decision);
         }
         if let Some(guard) = self.crash_guard_for(job) {
-            return Box::pin(self.decide_suspect(guard, job)).await;
+            return Box::pin(self.handle_suspect(guard, job)).await;
         }
         let call = self.wait_for_instance(job).await?;
         Ok(self.call(call, job).await)
@@ -117,7 +118,7 @@ impl Inner {
 
     /// Handles a message unless it's a duplicate, and marks it as handled (S-5). The caller must keep the lock until the
     /// message is settled.
-    async fn decide_once<'a>(
+    async fn handle_unless_duplicate<'a>(
         &self,
         deduplicator: &'a Deduplicator,
         key_lock: &mut Option<KeyLock<'a>>,
@@ -130,9 +131,8 @@ impl Inner {
             self.subscription.observer.record(Event::Duplicate);
             return Ok(Decision::Ack);
         }
-        let decision = self.decide(job).await?;
+        let decision = self.handle(job).await?;
         if decision == Decision::Ack {
-            job.slot.lend(); // the call has ended, so others can use the slot
             let marked = self.write_state(job, || lock.mark_handled()).await;
             marked.inspect_err(|MustRelease| self.log_unmarked(job.delivery))?;
         }
@@ -140,11 +140,7 @@ impl Inner {
     }
 
     /// The decision for a message that the handler doesn't get. `None` if it gets the message.
-    pub(crate) fn reject_without_call(
-        &self,
-        job: &Job<'_>,
-        unfinished_calls: u32,
-    ) -> Option<Decision> {
+    pub(crate) fn check_admission(&self, job: &Job<'_>, unfinished_calls: u32) -> Option<Decision> {
         match admit(&DeliveryInfo { unfinished_calls, ..self.info(job.delivery, job.count) }) {
             Admission::Call => None,
             Admission::Reject(reason, cause) => {
@@ -176,7 +172,7 @@ impl Inner {
         };
         let took = self.now().since(started);
         let CallReport { result, usage } = report;
-        // Only now, because the call's duration changes the message's age and its maximum delay.
+        // Computed after the call, because the call's duration changes the message's age and its maximum delay.
         let info = self.info(job.delivery, count);
         let decision = decide(&result, &info, &settings.policy, random_jitter());
         let fault = result.err();
@@ -201,7 +197,7 @@ impl Inner {
             Ok(Err(error)) => (error.failure, error.text),
             Err(_) => (SettleFailure::Retry, "the pump ended before it was settled".to_owned()),
         };
-        self.left_unsettled.fetch_or(self.drain.is_cancelled(), Memory::SeqCst);
+        self.left_unsettled.fetch_or(self.drain.is_cancelled(), AtomicOrdering::SeqCst);
         self.log_unsettled(delivery, action, failure, &text);
         Disposition::Requeued
     }
@@ -257,7 +253,7 @@ impl Inner {
     /// most.
     pub(crate) fn short_backoff(&self, delivery: &Delivery, count: Count) -> Duration {
         let policy = &self.subscription.settings.policy;
-        delay_after_failed_copy(&self.info(delivery, count), policy, random_jitter())
+        short_backoff(&self.info(delivery, count), policy, random_jitter())
     }
 }
 

@@ -3,7 +3,7 @@
 //! Start at [`Inner::run`]. `process.rs` handles a single message.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering as Memory};
+use std::sync::atomic::{AtomicBool, Ordering as AtomicOrdering};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
@@ -25,7 +25,7 @@ use crate::settle::{SettleQueue, Settler};
 /// Maximum number of concurrent receives: enough to keep the handlers busy while other receives wait for messages.
 const MAX_POLLS: usize = 8;
 /// A tenant's rate limit allows one concurrent receive for each 10 messages per second.
-const MESSAGES_PER_POLL: usize = 10;
+const RATE_PER_POLL: usize = 10;
 /// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 
@@ -109,17 +109,17 @@ impl Pump {
         self.inner.abort.cancel();
     }
 
-    /// Stops receiving, waits for calls in progress and closes the source. Shortly before the end of `grace`, aborts the
+    /// Stops receiving, waits for calls in progress and closes the source. Shortly before the end of `shutdown_timeout`, aborts the
     /// calls that are still running. Call [`Pump::abort`] to abort them earlier.
-    pub async fn stop(&self, grace: Duration) -> Stopped {
+    pub async fn stop(&self, shutdown_timeout: Duration) -> Stopped {
         self.drain();
         self.inner.tasks.close();
-        let abort_time = MAX_ABORT_TIME.min(grace / 4);
+        let abort_time = MAX_ABORT_TIME.min(shutdown_timeout / 4);
         let idle = self.inner.tasks.wait();
         tokio::pin!(idle);
         let drained = tokio::select! {
             () = &mut idle => true,
-            () = sleep(grace.saturating_sub(abort_time)) => false,
+            () = sleep(shutdown_timeout.saturating_sub(abort_time)) => false,
             () = self.inner.abort.cancelled() => false,
         };
         self.abort();
@@ -127,7 +127,7 @@ impl Pump {
         self.settler.abort();
         let _ = timeout(Duration::from_secs(1), self.inner.subscription.source.close()).await;
         self.inner.health.set_condition(Condition::Stopped);
-        Stopped { clean: ended && !self.inner.left_unsettled.load(Memory::SeqCst) }
+        Stopped { clean: ended && !self.inner.left_unsettled.load(AtomicOrdering::SeqCst) }
     }
 }
 
@@ -136,7 +136,7 @@ impl Inner {
         let health = Arc::new(Health::default());
         Self {
             capacity: Capacity::new(&subscription, progress.clone(), health.clone()),
-            lanes: Lanes::default(),
+            lanes: Lanes::new(subscription.source.capabilities().extends_lease),
             deduplicator: Deduplicator::new(&subscription),
             settle_queue,
             progress,
@@ -151,11 +151,12 @@ impl Inner {
         }
     }
 
-    /// Number of concurrent receives. A low rate limit needs fewer, because each receive may exceed it.
+    /// Number of concurrent receives. A low rate limit needs fewer, because concurrent receives can all spend the
+    /// same allowance.
     fn polls(&self) -> usize {
         let rate = self.subscription.rate_limiter.as_ref().map(|rate| rate.per_second() as usize);
-        let max = rate.map_or(MAX_POLLS, |rate| rate.div_ceil(MESSAGES_PER_POLL).min(MAX_POLLS));
-        self.capacity.max().div_ceil(self.capacity.max_batch()).clamp(1, max)
+        let max = rate.map_or(MAX_POLLS, |rate| rate.div_ceil(RATE_PER_POLL).min(MAX_POLLS));
+        self.capacity.initial_slots().div_ceil(self.capacity.max_batch()).clamp(1, max)
     }
 
     /// Receives until shutdown. Requests only as many messages as the handler can start now (C-18).
@@ -246,7 +247,7 @@ impl Inner {
                 }
                 None => {
                     let this = self.clone();
-                    // Moved into the block, because a future stores each of its arguments twice.
+                    // `process` borrows the delivery to keep its future small.
                     self.tasks.spawn(async move {
                         this.process(&mut received.0, received.1, undecided).await
                     });
@@ -261,7 +262,7 @@ impl Inner {
         let (mut previous, slot) = first;
         let mut disposition = self.process(&mut previous, slot, undecided).await;
         while let Some((mut next, slot)) = self.lanes.next(&key) {
-            // Not behind, but the same message: brokers may deliver it again before they confirm its release.
+            // A broker may redeliver the released message before it confirms the release. That overtakes nothing.
             let is_behind = next.message.id != previous.message.id;
             disposition = if disposition == Disposition::Requeued && is_behind {
                 self.release_without_call(&next, slot, Duration::ZERO).await

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// After a pause, a tenant may receive the messages of this time without waiting.
+/// An idle tenant saves up its allowance for at most this long.
 const MAX_CREDIT: Duration = Duration::from_secs(1);
 
 /// Limits the messages per second of all subscriptions of a tenant together.

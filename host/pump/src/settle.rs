@@ -120,7 +120,7 @@ impl Settler {
                     Ok(Some(next)) => batch.push(next),
                     Ok(None) | Err(_) => break,
                 }
-                // Lets calls end that can end now. Otherwise, this task would wake up once for each of them.
+                // Yield, so that finished calls are collected together.
                 yield_now().await;
             }
         }

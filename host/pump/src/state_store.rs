@@ -23,16 +23,26 @@ impl Inner {
         if let Some(value) = self.try_state_store(&read).await {
             return Ok(value);
         }
-        job.slot.lend();
-        Box::pin(self.wait_before_call(job.delivery, self.retry_state_store(read))).await
+        self.retry_before_call(job, read).await
     }
 
-    /// Writes to the state store directly before the handler's call or after it.
+    /// Retries an operation until the state store works again. Others can use the message's slot meanwhile.
+    pub(crate) async fn retry_before_call<'a, T>(
+        &self,
+        job: &mut Job<'_>,
+        operation: impl Fn() -> BoxFuture<'a, Result<T, StateError>>,
+    ) -> Result<T, MustRelease> {
+        job.slot.lend();
+        Box::pin(self.wait_before_call(job.delivery, self.retry_state_store(operation))).await
+    }
+
+    /// Writes to the state store after the handler's call.
     pub(crate) async fn write_state<'a>(
         &self,
         job: &mut Job<'_>,
         write: impl Fn() -> BoxFuture<'a, Result<(), StateError>>,
     ) -> Result<(), MustRelease> {
+        job.slot.lend(); // the call has ended, so others can use the slot
         match self.try_state_store(&write).await {
             Some(()) => Ok(()),
             None => {
@@ -51,7 +61,8 @@ impl Inner {
         }
     }
 
-    async fn try_state_store<'a, T>(
+    /// Tries an operation once. If it fails, the subscription stops receiving.
+    pub(crate) async fn try_state_store<'a, T>(
         &self,
         operation: &impl Fn() -> BoxFuture<'a, Result<T, StateError>>,
     ) -> Option<T> {

@@ -111,14 +111,14 @@ impl Inner {
         let lease = &self.subscription.settings.lease;
         let capabilities = source.capabilities();
         // On SQS, the maximum counts from the receive; on Pub/Sub, from each extension.
-        let last = if capabilities.delay_counts_from_receive {
+        let latest_end = if capabilities.delay_counts_from_receive {
             delivery.lease.received.plus(capabilities.max_lease)
         } else {
             Mono(Duration::MAX)
         };
         while capabilities.extends_lease && !delivery.lease.left(self.now()).is_zero() {
             let until = self.now().plus(lease.length());
-            if until > last {
+            if until > latest_end {
                 break;
             }
             let request = source.extend(delivery.receipt.clone(), lease.length());

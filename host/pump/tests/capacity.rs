@@ -180,6 +180,37 @@ async fn two_copies_of_a_message_do_not_block_their_tenant() {
     }
 }
 
+/// The first message lends its slot while the state store fails. The one behind it must not keep the other slot.
+#[tokio::test(start_paused = true)]
+async fn a_message_behind_another_does_not_block_its_tenant() {
+    let (handler, max) = counting_concurrency(Duration::from_secs(1));
+    let [ordered, other] = sharing(CAPABILITIES, CONCURRENT, &handler, 2, [0, 10]);
+    let ordered = ordered.with_deduplication();
+    *ordered.state.fail.lock().unwrap() = true;
+    ordered.source.publish("first", Some("key"));
+    ordered.source.publish("second", Some("key"));
+    let _pumps = [&ordered, &other].map(Setup::start);
+    eventually("the other subscription is done", || other.source.left() == 0).await;
+    assert_eq!((ordered.source.ready().len(), max.load(Ordering::SeqCst)), (0, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_17_a_call_that_cannot_be_recorded_does_not_block_its_tenant() {
+    let [suspect, other] = sharing(CAPABILITIES, CONCURRENT, &always(Outcome::Ack), 1, [1, 0]);
+    let suspect = suspect.with_crash_guard();
+    suspect.source.add_lost_deliveries("m00", 5);
+    *suspect.state.fail.lock().unwrap() = true;
+    *suspect.state.is_readable.lock().unwrap() = true;
+    let _pumps = [&suspect, &other].map(Setup::start);
+    sleep(Duration::from_secs(10)).await;
+    other.source.publish("m", None);
+    eventually("the other subscription is done", || other.source.left() == 0).await;
+    assert_eq!(suspect.state.unfinished.lock().unwrap()["m00"], 1, "the write isn't repeated");
+    *suspect.state.fail.lock().unwrap() = false;
+    eventually("the suspect is handled", || suspect.source.left() == 0).await;
+    assert!(suspect.dead_letter.copies.lock().unwrap().is_empty());
+}
+
 /// Messages above the rate stay at the broker.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_tenants_subscriptions_share_its_rate() {

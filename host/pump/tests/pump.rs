@@ -371,6 +371,19 @@ async fn s_5_a_duplicate_is_acknowledged_without_a_call() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s_5_messages_with_an_empty_key_are_not_duplicates() {
+    let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();
+    setup.subscription.deduplicate.as_mut().unwrap().key =
+        pumphouse_pump::KeySource::Header("empty".into());
+    setup.source.publish("a", None);
+    setup.source.publish("b", None);
+    let pump = setup.start();
+    eventually("done", || setup.source.left() == 0).await;
+    stop(&pump).await;
+    assert_eq!(setup.handler.calls().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s_5_of_two_copies_at_the_same_time_one_is_handled() {
     let (handler, max) = counting_concurrency(Duration::from_secs(5));
     let setup = setup(CAPABILITIES, CONCURRENT, handler).with_deduplication();

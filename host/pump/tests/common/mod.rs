@@ -169,6 +169,7 @@ impl FakeSource {
             message: Arc::new(Message {
                 id,
                 ordering_key: key,
+                headers: [("empty".to_owned(), String::new())].into_iter().collect(),
                 published_at: Some(self.clock.wall()),
                 body: Bytes::from_static(b"body"),
                 ..Message::default()

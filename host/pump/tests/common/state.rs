@@ -11,6 +11,8 @@ pub struct FakeState {
     pub handled: Mutex<Vec<String>>,
     pub unfinished: Mutex<BTreeMap<String, u32>>,
     pub fail: Mutex<bool>,
+    /// Whether `unfinished_calls` works although the rest fails.
+    pub is_readable: Mutex<bool>,
 }
 
 impl FakeState {
@@ -44,7 +46,8 @@ impl State for FakeState {
 
     fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
         let unfinished = self.unfinished.lock().unwrap().get(&key.key).copied().unwrap_or(0);
-        Box::pin(async move { self.works().map(|()| unfinished) })
+        let works = if *self.is_readable.lock().unwrap() { Ok(()) } else { self.works() };
+        Box::pin(async move { works.map(|()| unfinished) })
     }
 
     fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
