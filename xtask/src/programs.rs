@@ -20,7 +20,7 @@ const SEQUENTIAL: [&str; 2] = ["pumphouse-conformance", "pumphouse-e2e"];
 /// Number of other packages that run concurrently. Their tests spend about half of the time waiting.
 const CONCURRENCY: usize = 2;
 /// The slowest packages. They start first, so that none runs alone at the end.
-const SLOWEST: [&str; 3] = ["pumphouse-rocketmq", "pumphouse-sandbox", "pumphouse-test-brokers"];
+const SLOWEST: [&str; 2] = ["pumphouse-rocketmq", "pumphouse-sandbox"];
 /// A package whose tests mostly wait for brokers, and its number of test threads. More threads than processors help it.
 const WAITING: (&str, &str) = ("pumphouse-rocketmq", "6");
 

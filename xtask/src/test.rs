@@ -28,7 +28,7 @@ const INSTALL: [&str; 2] = ["install", "all"];
 /// Builds the program that installs the servers, and one small test. Without a test, cargo would choose other features
 /// for the dependencies and compile them again later.
 const SERVERS: [&str; 6] =
-    ["build", "--workspace", "--bin", "pumphouse-test-brokers", "--test", "grpc"];
+    ["build", "--workspace", "--bin", "pumphouse-test-brokers", "--test", "servers"];
 /// Packages that can be built without the cloud transports.
 const TRANSPORTS_OPTIONAL: [&str; 4] =
     ["pumphouse-conformance", "pumphouse-e2e", "pumphouse-fuzzing", "pumphouse-hostile"];

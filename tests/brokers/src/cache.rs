@@ -15,22 +15,22 @@ const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 /// A file system in memory. Doesn't exist on every system.
 const SHARED_MEMORY: &str = "/dev/shm";
 /// The maximum use of a disk, in percent. RocketMQ checks the disk every ten seconds and rejects messages at 90 %.
-const FULLEST: u64 = 80;
+const MAX_DISK_USE: u64 = 80;
 /// Enough for what the servers of a few tests write, in bytes.
-const LEAST_ROOM: u64 = 2 << 30;
+const MIN_FREE_BYTES: u64 = 2 << 30;
 
 /// The folder for everything that is downloaded.
 pub(crate) fn root() -> PathBuf {
-    if let Some(named) = env::var_os(CACHE_VARIABLE) {
-        return workspace().join(named);
+    if let Some(configured) = env::var_os(CACHE_VARIABLE) {
+        return workspace().join(configured);
     }
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     workspace().join(target).join("test-servers")
 }
 
 fn workspace() -> PathBuf {
-    let own = Path::new(env!("CARGO_MANIFEST_DIR"));
-    own.ancestors().nth(2).unwrap_or(own).to_path_buf()
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+    package.ancestors().nth(2).unwrap_or(package).to_path_buf()
 }
 
 /// Creates a folder for one running server. It is removed with its handle.
@@ -43,15 +43,15 @@ pub(crate) fn run_directory(server: &'static str) -> Result<tempfile::TempDir, E
 ///
 /// # Errors
 /// Both the disk and the memory have too little space.
-pub(crate) fn roomy_directory(server: &'static str) -> Result<tempfile::TempDir, Error> {
+pub(crate) fn run_directory_with_space(server: &'static str) -> Result<tempfile::TempDir, Error> {
     let disk = root().join("run");
     let memory = Path::new(SHARED_MEMORY).join("pumphouse-test-servers");
-    if let Some(runs) = [&disk, &memory].into_iter().find(|runs| has_room(runs)) {
+    if let Some(runs) = [&disk, &memory].into_iter().find(|runs| has_space(runs)) {
         return directory_in(runs, server);
     }
     let detail = format!(
-        "it refuses messages on a disk that is nearly full, and those of {} and {} have less than \
-         {LEAST_ROOM} bytes or are more than {FULLEST} % full; make room, or name another folder \
+        "it needs disk space, but {} and {} have less than \
+         {MIN_FREE_BYTES} bytes free or are more than {MAX_DISK_USE} % full; free some space, or name another folder \
          in {CACHE_VARIABLE}",
         disk.display(),
         memory.display()
@@ -60,17 +60,17 @@ pub(crate) fn roomy_directory(server: &'static str) -> Result<tempfile::TempDir,
 }
 
 /// Also false if the folder can't be created or checked.
-fn has_room(folder: &Path) -> bool {
+fn has_space(folder: &Path) -> bool {
     let disk = std::fs::create_dir_all(folder).and_then(|()| Ok(rustix::fs::statvfs(folder)?));
     let Ok(disk) = disk else { return false };
     let (used, free) = (disk.f_blocks.saturating_sub(disk.f_bfree), disk.f_bavail);
-    let is_full = used.saturating_mul(100) > FULLEST.saturating_mul(used.saturating_add(free));
-    !is_full && free.saturating_mul(disk.f_frsize) >= LEAST_ROOM
+    let is_full = used.saturating_mul(100) > MAX_DISK_USE.saturating_mul(used.saturating_add(free));
+    !is_full && free.saturating_mul(disk.f_frsize) >= MIN_FREE_BYTES
 }
 
 fn directory_in(runs: &Path, server: &'static str) -> Result<tempfile::TempDir, Error> {
     std::fs::create_dir_all(runs).map_err(Error::path("creating", runs))?;
-    sweep(runs);
+    remove_stale(runs);
     tempfile::Builder::new()
         .prefix(&format!("{server}-"))
         .tempdir_in(runs)
@@ -78,7 +78,7 @@ fn directory_in(runs: &Path, server: &'static str) -> Result<tempfile::TempDir, 
 }
 
 /// Ignores errors, because the next start tries again.
-fn sweep(runs: &Path) {
+fn remove_stale(runs: &Path) {
     let Ok(entries) = std::fs::read_dir(runs) else { return };
     for entry in entries.flatten().filter(|entry| is_stale(&entry.path())) {
         let _ = std::fs::remove_dir_all(entry.path());

@@ -18,19 +18,19 @@ impl Certificate {
     /// # Errors
     /// The key can't be generated, or a file can't be written.
     pub fn make(folder: &Path, name: &str) -> Result<Self, Error> {
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
-        let made = made.map_err(|error| Error::Io {
-            doing: format!("making the certificate {name} failed"),
+        let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
+        let generated = generated.map_err(|error| Error::Io {
+            context: format!("generating the certificate {name} failed"),
             source: io::Error::other(error),
         })?;
-        let write = |end: &str, text: String| {
-            let path = folder.join(format!("{name}.{end}"));
+        let write = |extension: &str, text: String| {
+            let path = folder.join(format!("{name}.{extension}"));
             std::fs::write(&path, text).map_err(Error::path("writing", &path))?;
             Ok(path.display().to_string())
         };
         Ok(Self {
-            certificate: write("pem", made.cert.pem())?,
-            key: write("key", made.signing_key.serialize_pem())?,
+            certificate: write("pem", generated.cert.pem())?,
+            key: write("key", generated.signing_key.serialize_pem())?,
         })
     }
 }

@@ -17,13 +17,13 @@ pub enum Error {
     },
     /// The Pub/Sub emulator isn't installed.
     #[error(
-        "no Pub/Sub emulator in {place}; install the Debian package \
+        "no Pub/Sub emulator in {location}; install the Debian package \
          google-cloud-cli-pubsub-emulator, or run `gcloud components install pubsub-emulator`, \
-         or let PUMPHOUSE_PUBSUB_EMULATOR name its script cloud-pubsub-emulator"
+         or set PUMPHOUSE_PUBSUB_EMULATOR to its script cloud-pubsub-emulator"
     )]
     MissingEmulator {
         /// The place that was searched.
-        place: String,
+        location: String,
     },
     /// The server can't be installed.
     #[error("installing {server} failed: {detail}")]
@@ -50,10 +50,10 @@ pub enum Error {
         detail: String,
     },
     /// An operation of the operating system failed.
-    #[error("{doing}")]
+    #[error("{context}")]
     Io {
         /// The operation and its path or address.
-        doing: String,
+        context: String,
         /// The cause.
         source: io::Error,
     },
@@ -61,8 +61,8 @@ pub enum Error {
 
 impl Error {
     /// Returns a converter for `map_err` that adds the operation and its path.
-    pub(crate) fn path(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
-        let doing = format!("{doing} {} failed", path.display());
-        move |source| Self::Io { doing, source }
+    pub(crate) fn path(context: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        let context = format!("{context} {} failed", path.display());
+        move |source| Self::Io { context, source }
     }
 }

@@ -1,7 +1,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::process::Launch;
+use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
 use crate::{Error, install};
 
@@ -28,7 +28,7 @@ impl Fauxqs {
         let node = node(&installed)?;
         let script = installed.join("start.mjs");
         let mut server = Server::prepare(NAME, Probe::ListQueues, |folder, port| {
-            Ok(Launch {
+            Ok(ServerCommand {
                 server: NAME,
                 program: node,
                 arguments: vec![script.into(), port.to_string().into()],
@@ -40,37 +40,18 @@ impl Fauxqs {
         Ok(Self { server })
     }
 
-    /// `http://127.0.0.1:PORT`, for SQS and SNS. Stays the same after a restart.
+    /// `http://127.0.0.1:PORT`, for SQS and SNS.
     #[must_use]
     pub fn endpoint(&self) -> String {
         self.server.endpoint()
-    }
-
-    /// The process id, while the server runs.
-    #[must_use]
-    pub fn id(&self) -> Option<u32> {
-        self.server.id()
-    }
-
-    /// Kills the server with SIGKILL and waits until it has ended. All queues and messages are lost.
-    pub fn kill(&mut self) {
-        self.server.kill();
-    }
-
-    /// Starts the server again on the same port, without any data. Kills it first if it still runs.
-    ///
-    /// # Errors
-    /// The server doesn't start.
-    pub async fn restart(&mut self) -> Result<(), Error> {
-        self.server.start().await
     }
 }
 
 /// The Node.js that was installed with fauxqs. If there is none for this machine, the one on the search path.
 fn node(installed: &Path) -> Result<PathBuf, Error> {
-    let own = installed.join("node_modules/.bin/node");
-    if own.exists() {
-        return Ok(own);
+    let bundled = installed.join("node_modules/.bin/node");
+    if bundled.exists() {
+        return Ok(bundled);
     }
     let node = install::find("node", NAME, NODE_PACKAGE)?;
     if is_recent(&node) {

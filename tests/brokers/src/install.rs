@@ -22,6 +22,10 @@ const LOCK_POLL: Duration = Duration::from_millis(200);
 
 const OUTPUT_TAIL: usize = 2_000;
 
+/// Little memory and only the fast compiler, because a test's Java program runs for seconds.
+pub(crate) const JVM_OPTIONS: [&str; 4] =
+    ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+
 struct Recipe {
     server: &'static str,
     files: &'static [(&'static str, &'static str)],
@@ -95,7 +99,7 @@ const ROCKETMQ: Recipe = Recipe {
 /// # Errors
 /// npm is missing or fails, or the folder can't be written.
 pub async fn fauxqs() -> Result<PathBuf, Error> {
-    ensure(&FAUXQS).await
+    install_once(&FAUXQS).await
 }
 
 /// Installs ElasticMQ if necessary, and returns its folder.
@@ -104,7 +108,7 @@ pub async fn fauxqs() -> Result<PathBuf, Error> {
 /// Maven or Java is missing, Maven fails, or the folder can't be written.
 pub async fn elasticmq() -> Result<PathBuf, Error> {
     java(ELASTICMQ.server)?;
-    ensure(&ELASTICMQ).await
+    install_once(&ELASTICMQ).await
 }
 
 /// Installs RocketMQ and its Java client if necessary, and returns their folder.
@@ -114,7 +118,7 @@ pub async fn elasticmq() -> Result<PathBuf, Error> {
 pub async fn rocketmq() -> Result<PathBuf, Error> {
     // Check this before Maven: the compiler's package also contains Java.
     find(JAVAC.program, ROCKETMQ.server, JAVAC.package)?;
-    ensure(&ROCKETMQ).await
+    install_once(&ROCKETMQ).await
 }
 
 /// The Java class path of an installed server.
@@ -141,7 +145,7 @@ pub(crate) fn find(
         .ok_or(Error::MissingProgram { program, server, package })
 }
 
-async fn ensure(recipe: &Recipe) -> Result<PathBuf, Error> {
+async fn install_once(recipe: &Recipe) -> Result<PathBuf, Error> {
     let root = cache::root();
     let folder = root.join(recipe.server);
     if is_installed(recipe, &folder) {
@@ -158,12 +162,13 @@ async fn ensure(recipe: &Recipe) -> Result<PathBuf, Error> {
 }
 
 /// The content of `.installed`, which is written last. It changes with the files of the recipe.
-fn stamp(recipe: &Recipe) -> String {
+fn fingerprint(recipe: &Recipe) -> String {
     recipe.files.iter().map(|(_, content)| *content).collect()
 }
 
 fn is_installed(recipe: &Recipe, folder: &Path) -> bool {
-    std::fs::read_to_string(folder.join(".installed")).is_ok_and(|found| found == stamp(recipe))
+    std::fs::read_to_string(folder.join(".installed"))
+        .is_ok_and(|found| found == fingerprint(recipe))
 }
 
 async fn lock(path: &Path) -> Result<File, Error> {
@@ -193,7 +198,7 @@ async fn fetch(recipe: &Recipe, programs: &[PathBuf], folder: &Path) -> Result<(
         run(recipe.server, step, program, folder).await?;
     }
     let mark = folder.join(".installed");
-    std::fs::write(&mark, stamp(recipe)).map_err(Error::path("writing", &mark))
+    std::fs::write(&mark, fingerprint(recipe)).map_err(Error::path("writing", &mark))
 }
 
 async fn run(
@@ -207,7 +212,7 @@ async fn run(
     let failed = |detail| Error::Install { server, detail };
     let output = timeout(FETCH_TIMEOUT, command.output())
         .await
-        .map_err(|_| failed(format!("no end after {} s", FETCH_TIMEOUT.as_secs())))?
+        .map_err(|_| failed(format!("timed out after {} s", FETCH_TIMEOUT.as_secs())))?
         .map_err(Error::path("running", program))?;
     if output.status.success() {
         return Ok(());

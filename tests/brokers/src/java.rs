@@ -13,8 +13,6 @@ use tokio::time::timeout;
 use crate::{Error, install};
 pub use message::{JavaMessage, Received, Sent};
 
-const JVM: [&str; 4] = ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
-
 /// The limit of a run, in addition to the time that it waits for messages. Java starts slowly on a busy machine.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -97,19 +95,19 @@ impl JavaClient {
         let running = run(child, input.to_string());
         let output = timeout(limit, running)
             .await
-            .map_err(|_| self.failed(format!("no end after {} s", limit.as_secs())))?
+            .map_err(|_| self.failed(format!("timed out after {} s", limit.as_secs())))?
             .map_err(|error| self.failed(error.to_string()))?;
         if !output.status.success() {
             let end = output.stderr.len().saturating_sub(ERROR_TAIL);
-            let words = output.stderr.get(end..).unwrap_or_default();
-            return Err(self.failed(String::from_utf8_lossy(words).into_owned()));
+            let stderr = output.stderr.get(end..).unwrap_or_default();
+            return Err(self.failed(String::from_utf8_lossy(stderr).into_owned()));
         }
         let lines = output.stdout.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
         lines.map(|line| self.read(serde_json::from_slice(line).ok())).collect()
     }
 
     fn read<T>(&self, read: Option<T>) -> Result<T, Error> {
-        read.ok_or_else(|| self.failed("a line of its output has another form".to_owned()))
+        read.ok_or_else(|| self.failed("unexpected line in its output".to_owned()))
     }
 
     fn failed(&self, detail: String) -> Error {
@@ -121,7 +119,7 @@ async fn spawn() -> Result<Child, Error> {
     let folder = install::rocketmq().await?;
     let java = install::java("rocketmq")?;
     Command::new(&java)
-        .args(JVM)
+        .args(install::JVM_OPTIONS)
         .arg("-cp")
         .arg(install::class_path(&folder))
         .arg("Client")

@@ -5,11 +5,11 @@
 //! crates.
 //!
 //! - [`Fauxqs`]: SQS and SNS, in memory.
-//! - [`ElasticMq`]: SQS, in memory or on disk.
+//! - [`ElasticMq`]: SQS, in memory.
 //! - [`PubsubEmulator`]: Google Pub/Sub, in memory.
 //! - [`RocketMq`]: Apache RocketMQ, on disk.
 //! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
-//! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections, delays and changes answers.
+//! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections and changes answers.
 //! - [`grpc::GrpcProxy`]: the same for gRPC.
 //! - [`remoting::RemotingProxy`]: the same for RocketMQ.
 //! - [`raw`]: plain HTTP calls, to send and receive as other programs do.
@@ -35,8 +35,9 @@ mod sdk;
 mod server;
 
 pub use certificate::Certificate;
-pub use elasticmq::{ElasticMq, Storage};
+pub use elasticmq::ElasticMq;
 pub use error::Error;
+pub use faults::{Applied, Network};
 pub use fauxqs::Fauxqs;
 pub use java::{JavaClient, JavaMessage, Received, Sent};
 pub use names::unique;

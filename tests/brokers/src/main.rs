@@ -2,18 +2,14 @@
 
 use std::error::Error;
 use std::io::{Write, stderr, stdout};
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use pumphouse_test_brokers::{
-    ElasticMq, Fauxqs, PubsubEmulator, RocketMq, Setup, Storage, install,
-};
+use pumphouse_test_brokers::{ElasticMq, Fauxqs, PubsubEmulator, RocketMq, Setup, install};
 use tokio::signal::unix::{SignalKind, signal};
 
 const USAGE: &str = "usage: pumphouse-test-brokers install [fauxqs|elasticmq|rocketmq|all]
-       pumphouse-test-brokers start fauxqs|pubsub|rocketmq
-       pumphouse-test-brokers start elasticmq [DIRECTORY FOR MESSAGES]";
+       pumphouse-test-brokers start fauxqs|elasticmq|pubsub|rocketmq";
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -22,17 +18,12 @@ async fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match arguments.as_slice() {
-        ["install", "fauxqs"] => install_fauxqs().await,
-        ["install", "elasticmq"] => install_elasticmq().await,
-        ["install", "rocketmq"] => install_rocketmq().await,
         ["install"] | ["install", "all"] => install_all().await,
+        ["install", server] => install_one(server).await,
         ["start", "fauxqs"] => start_fauxqs().await,
         ["start", "pubsub"] => start_pubsub().await,
         ["start", "rocketmq"] => start_rocketmq().await,
-        ["start", "elasticmq"] => start_elasticmq(Storage::Memory).await,
-        ["start", "elasticmq", folder] => {
-            start_elasticmq(Storage::Durable(PathBuf::from(folder))).await
-        }
+        ["start", "elasticmq"] => start_elasticmq().await,
         _ => Err(USAGE.into()),
     };
     let Err(error) = outcome else { return ExitCode::SUCCESS };
@@ -44,32 +35,21 @@ async fn main() -> ExitCode {
 }
 
 async fn install_all() -> Outcome {
-    install_fauxqs().await?;
-    install_elasticmq().await?;
-    install_rocketmq().await
+    install_one("fauxqs").await?;
+    install_one("elasticmq").await?;
+    install_one("rocketmq").await
 }
 
-async fn install_fauxqs() -> Outcome {
-    let begin = announce("fauxqs")?;
-    let folder = install::fauxqs().await?;
-    Ok(writeln!(stderr(), "fauxqs is in {} ({:.0?})", folder.display(), begin.elapsed())?)
-}
-
-async fn install_elasticmq() -> Outcome {
-    let begin = announce("elasticmq")?;
-    let folder = install::elasticmq().await?;
-    Ok(writeln!(stderr(), "elasticmq is in {} ({:.0?})", folder.display(), begin.elapsed())?)
-}
-
-async fn install_rocketmq() -> Outcome {
-    let begin = announce("rocketmq")?;
-    let folder = install::rocketmq().await?;
-    Ok(writeln!(stderr(), "rocketmq is in {} ({:.0?})", folder.display(), begin.elapsed())?)
-}
-
-fn announce(server: &str) -> Result<Instant, Box<dyn Error>> {
+async fn install_one(server: &str) -> Outcome {
     writeln!(stderr(), "installing {server}, which may take a minute")?;
-    Ok(Instant::now())
+    let start = Instant::now();
+    let folder = match server {
+        "fauxqs" => install::fauxqs().await?,
+        "elasticmq" => install::elasticmq().await?,
+        "rocketmq" => install::rocketmq().await?,
+        _ => return Err(USAGE.into()),
+    };
+    Ok(writeln!(stderr(), "{server} is in {} ({:.0?})", folder.display(), start.elapsed())?)
 }
 
 async fn start_fauxqs() -> Outcome {
@@ -77,8 +57,8 @@ async fn start_fauxqs() -> Outcome {
     serve(&server.endpoint()).await
 }
 
-async fn start_elasticmq(storage: Storage) -> Outcome {
-    let server = ElasticMq::start(storage).await?;
+async fn start_elasticmq() -> Outcome {
+    let server = ElasticMq::start().await?;
     serve(&server.endpoint()).await
 }
 

@@ -41,7 +41,7 @@ impl Port {
             .map(|step| FIRST + (start + step) % COUNT)
             .find_map(|number| Self::claim(number, below, &folder))
             .ok_or_else(|| Error::Io {
-                doing: format!("finding a free port in {FIRST}..{}", FIRST + COUNT),
+                context: format!("finding a free port in {FIRST}..{}", FIRST + COUNT),
                 source: std::io::ErrorKind::AddrInUse.into(),
             })
     }

@@ -5,25 +5,21 @@ use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
-use tokio::time::{Instant, sleep};
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::Error;
 
 /// Replaces the shell by the server and starts a watchdog. The watchdog kills the server when its standard input ends,
 /// which happens however our process ends. A parent-death signal would come too early: when the thread that started the
 /// server ends.
-const GUARDED: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
-
-const END_POLL: Duration = Duration::from_millis(50);
+const WITH_WATCHDOG: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
 
 const LOG_TAIL: usize = 2_000;
 
 /// The command of a server, kept for restarts.
 #[derive(Debug)]
-pub(crate) struct Launch {
+pub(crate) struct ServerCommand {
     pub(crate) server: &'static str,
     pub(crate) program: PathBuf,
     pub(crate) arguments: Vec<OsString>,
@@ -38,12 +34,12 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn spawn(launch: &Launch) -> Result<Self, Error> {
+    pub(crate) fn spawn(launch: &ServerCommand) -> Result<Self, Error> {
         let log = File::options().create(true).append(true).open(&launch.log);
         let log = log.map_err(Error::path("opening", &launch.log))?;
         let errors = log.try_clone().map_err(Error::path("opening", &launch.log))?;
         let child = Command::new("sh")
-            .args([OsStr::new("-c"), OsStr::new(GUARDED), OsStr::new("sh")])
+            .args([OsStr::new("-c"), OsStr::new(WITH_WATCHDOG), OsStr::new("sh")])
             .arg(&launch.program)
             .args(&launch.arguments)
             .current_dir(&launch.folder)
@@ -56,23 +52,8 @@ impl Process {
         Ok(Self { child })
     }
 
-    /// The process id of the server, not of a shell.
-    pub(crate) fn id(&self) -> u32 {
-        self.child.id()
-    }
-
     pub(crate) fn has_ended(&mut self) -> bool {
         !matches!(self.child.try_wait(), Ok(None))
-    }
-
-    /// Sends SIGTERM, and returns when the server has ended or the time is over.
-    pub(crate) async fn terminate(&mut self, limit: Duration) {
-        let deadline = Instant::now() + limit;
-        // Fails only if the server has already ended.
-        let _ = kill_process(Pid::from_child(&self.child), Signal::TERM);
-        while !self.has_ended() && Instant::now() < deadline {
-            sleep(END_POLL).await;
-        }
     }
 
     /// Sends SIGKILL, and returns when the process has ended and released its ports and locks.

@@ -1,14 +1,11 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use crate::process::Launch;
+use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
 use crate::{Error, install, sdk};
 
 const NAME: &str = "pubsub";
-
-// Little memory and only the fast compiler, because a test's server runs for seconds.
-const JVM: [&str; 4] = ["-Xms32m", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
 /// A running emulator of Google Pub/Sub, in memory. Killed when dropped.
 ///
@@ -28,7 +25,7 @@ impl PubsubEmulator {
     /// The emulator or Java is missing, or the emulator doesn't start. The error says what to install, or shows the end
     /// of the output.
     pub async fn start() -> Result<Self, Error> {
-        Self::with(&JVM).await
+        Self::start_with(&install::JVM_OPTIONS).await
     }
 
     /// Like [`PubsubEmulator::start`], but with Java's default memory and compiler, as in Google's script. Use this if
@@ -37,10 +34,10 @@ impl PubsubEmulator {
     /// # Errors
     /// The same as for [`PubsubEmulator::start`].
     pub async fn start_as_shipped() -> Result<Self, Error> {
-        Self::with(&[]).await
+        Self::start_with(&[]).await
     }
 
-    async fn with(jvm: &'static [&'static str]) -> Result<Self, Error> {
+    async fn start_with(jvm: &'static [&'static str]) -> Result<Self, Error> {
         let script = sdk::pubsub_script()?;
         let java = install::java(NAME)?;
         let mut server = Server::prepare(NAME, Probe::Root, |folder, port| {
@@ -54,18 +51,6 @@ impl PubsubEmulator {
     #[must_use]
     pub fn endpoint(&self) -> String {
         self.server.endpoint()
-    }
-
-    /// `127.0.0.1:PORT`, the format of `PUBSUB_EMULATOR_HOST`.
-    #[must_use]
-    pub fn host(&self) -> String {
-        self.server.host()
-    }
-
-    /// The process id, while the emulator runs.
-    #[must_use]
-    pub fn id(&self) -> Option<u32> {
-        self.server.id()
     }
 
     /// Kills the emulator with SIGKILL and waits until it has ended. Topics, subscriptions and messages are lost.
@@ -83,14 +68,26 @@ impl PubsubEmulator {
 }
 
 /// Starts Java directly if the emulator's jar is found. Otherwise runs the script, which replaces itself by Java.
-fn launch(script: PathBuf, java: PathBuf, jvm: &[&str], folder: PathBuf, port: u16) -> Launch {
+fn launch(
+    script: PathBuf,
+    java: PathBuf,
+    jvm: &[&str],
+    folder: PathBuf,
+    port: u16,
+) -> ServerCommand {
     let log = folder.join("output.log");
     let address = ["--host=127.0.0.1".into(), format!("--port={port}").into()];
     let Some(jar) = sdk::pubsub_jar(&script) else {
-        return Launch { server: NAME, program: script, arguments: address.into(), folder, log };
+        return ServerCommand {
+            server: NAME,
+            program: script,
+            arguments: address.into(),
+            folder,
+            log,
+        };
     };
     let mut arguments: Vec<OsString> = jvm.iter().map(Into::into).collect();
     arguments.extend(["-jar".into(), jar.into()]);
     arguments.extend(address);
-    Launch { server: NAME, program: java, arguments, folder, log }
+    ServerCommand { server: NAME, program: java, arguments, folder, log }
 }

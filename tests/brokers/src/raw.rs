@@ -11,7 +11,7 @@ use hyper::Request;
 use hyper::header::CONTENT_TYPE;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::Error;
@@ -20,7 +20,7 @@ use crate::Error;
 const CALL_TIMEOUT: Duration = Duration::from_secs(40);
 
 // Ten messages of the largest size, with escapes.
-const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
+const MAX_RESPONSE_SIZE: usize = 16 * 1024 * 1024;
 
 /// An answer of SQS or Pub/Sub.
 #[derive(Debug, Clone)]
@@ -40,15 +40,6 @@ pub struct XmlAnswer {
     pub body: String,
 }
 
-impl XmlAnswer {
-    /// The text of the first element with this name.
-    #[must_use]
-    pub fn element(&self, name: &str) -> Option<&str> {
-        let (_, rest) = self.body.split_once(&format!("<{name}>"))?;
-        rest.split_once(&format!("</{name}>")).map(|(text, _)| text)
-    }
-}
-
 /// Calls an SQS operation, such as `SendMessage`, with the JSON protocol. Takes at most 40 s. An error status isn't an
 /// `Err`.
 ///
@@ -61,6 +52,23 @@ pub async fn sqs(endpoint: &str, operation: &str, input: &Value) -> Result<Answe
         .body(Full::from(input.to_string()))
         .map_err(failed(endpoint))?;
     answer(endpoint, request).await
+}
+
+/// Counts the messages of an SQS queue, including those that are in flight or delayed.
+///
+/// # Errors
+/// There is no answer, or the queue doesn't exist.
+pub async fn sqs_depth(endpoint: &str, queue: &str) -> Result<u64, Error> {
+    let url = format!("{endpoint}/000000000000/{queue}");
+    let input = json!({ "QueueUrl": url, "AttributeNames": ["All"] });
+    let body = sqs(endpoint, "GetQueueAttributes", &input).await?.body;
+    let count = |suffix| {
+        let attribute =
+            body.pointer(&format!("/Attributes/ApproximateNumberOfMessages{suffix}"))?;
+        attribute.as_str()?.parse::<u64>().ok()
+    };
+    let depth: Option<u64> = ["", "NotVisible", "Delayed"].into_iter().map(count).sum();
+    depth.ok_or_else(|| failed(endpoint)(format!("no depth of {queue} in {body}")))
 }
 
 /// Calls the REST API of Pub/Sub. Takes at most 40 s. An error status isn't an `Err`.
@@ -107,7 +115,7 @@ pub async fn sns(
 ) -> Result<XmlAnswer, Error> {
     let mut form = format!("Action={action}&Version=2010-03-31");
     for (name, value) in parameters {
-        form = form + "&" + &encoded(name) + "=" + &encoded(value);
+        form = form + "&" + &percent_encode(name) + "=" + &percent_encode(value);
     }
     let request = Request::post(format!("{endpoint}/"))
         .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
@@ -129,7 +137,7 @@ async fn call(endpoint: &str, request: Request<Full<Bytes>>) -> Result<(u16, Byt
     let exchange = async {
         let response = client.request(request).await.map_err(failed(endpoint))?;
         let status = response.status().as_u16();
-        let body = Limited::new(response.into_body(), ANSWER_LIMIT).collect().await;
+        let body = Limited::new(response.into_body(), MAX_RESPONSE_SIZE).collect().await;
         let body = body.map_err(|error| failed(endpoint)(error))?;
         Ok((status, body.to_bytes()))
     };
@@ -140,7 +148,7 @@ fn failed<E: ToString>(endpoint: &str) -> impl Fn(E) -> Error {
     move |error| Error::Call { endpoint: endpoint.to_owned(), detail: error.to_string() }
 }
 
-fn encoded(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     text.bytes().fold(String::with_capacity(text.len()), |mut out, byte| {
         if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
             out.push(char::from(byte));

@@ -11,7 +11,7 @@ const SCRIPT_VARIABLE: &str = "PUMPHOUSE_PUBSUB_EMULATOR";
 const SCRIPT: &str = "platform/pubsub-emulator/bin/cloud-pubsub-emulator";
 
 /// The usual folders of the SDK. A relative path starts at the home folder.
-const PLACES: [&str; 6] = [
+const SDK_FOLDERS: [&str; 6] = [
     "/usr/lib/google-cloud-sdk",
     "google-cloud-sdk",
     "/opt/google-cloud-sdk",
@@ -24,13 +24,13 @@ const JAR_PREFIX: &str = "cloud-pubsub-emulator-";
 const JAR_SUFFIX: &str = "-all.jar";
 
 pub(crate) fn pubsub_script() -> Result<PathBuf, Error> {
-    if let Some(named) = env::var_os(SCRIPT_VARIABLE) {
-        return existing(PathBuf::from(named));
+    if let Some(configured) = env::var_os(SCRIPT_VARIABLE) {
+        return existing(PathBuf::from(configured));
     }
     sdks()
         .map(|sdk| sdk.join(SCRIPT))
         .find(|script| script.is_file())
-        .ok_or_else(|| Error::MissingEmulator { place: "any usual place".to_owned() })
+        .ok_or_else(|| Error::MissingEmulator { location: "the usual folders".to_owned() })
 }
 
 /// The emulator's jar, which is next to the script's folder. The script only starts it, without our memory limits.
@@ -47,20 +47,20 @@ fn is_jar(path: &Path) -> bool {
 }
 
 /// Fails if the configured script doesn't exist. Another emulator might have another version.
-fn existing(named: PathBuf) -> Result<PathBuf, Error> {
-    if named.is_file() {
-        return Ok(named);
+fn existing(configured: PathBuf) -> Result<PathBuf, Error> {
+    if configured.is_file() {
+        return Ok(configured);
     }
-    Err(Error::MissingEmulator { place: format!("{SCRIPT_VARIABLE}={}", named.display()) })
+    Err(Error::MissingEmulator { location: format!("{SCRIPT_VARIABLE}={}", configured.display()) })
 }
 
 fn sdks() -> impl Iterator<Item = PathBuf> {
     let home = env::home_dir().unwrap_or_default();
-    PLACES.iter().map(move |place| home.join(place)).chain(beside_gcloud())
+    SDK_FOLDERS.iter().map(move |location| home.join(location)).chain(sdk_of_gcloud())
 }
 
 /// `gcloud` on the search path is often a link into the SDK.
-fn beside_gcloud() -> Option<PathBuf> {
+fn sdk_of_gcloud() -> Option<PathBuf> {
     let path = env::var_os("PATH")?;
     let gcloud = env::split_paths(&path).map(|folder| folder.join("gcloud"));
     let real = gcloud.filter_map(|candidate| candidate.canonicalize().ok()).next()?;

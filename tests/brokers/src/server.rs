@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::port::Port;
-use crate::process::{Launch, Process, log_tail};
+use crate::process::{Process, ServerCommand, log_tail};
 use crate::{Error, cache, raw};
 
 // Far longer than a Java server needs on a busy machine.
@@ -24,7 +24,7 @@ pub(crate) enum Probe {
 
 #[derive(Debug)]
 pub(crate) struct Server {
-    launch: Launch,
+    launch: ServerCommand,
     probe: Probe,
     port: Port,
     // Declared before the folder, so that the process ends before its files are removed.
@@ -37,7 +37,7 @@ impl Server {
     pub(crate) fn prepare(
         name: &'static str,
         probe: Probe,
-        launch: impl FnOnce(PathBuf, u16) -> Result<Launch, Error>,
+        launch: impl FnOnce(PathBuf, u16) -> Result<ServerCommand, Error>,
     ) -> Result<Self, Error> {
         let port = Port::reserve()?;
         let folder = cache::run_directory(name)?;
@@ -51,10 +51,6 @@ impl Server {
 
     pub(crate) fn host(&self) -> String {
         format!("127.0.0.1:{}", self.port.number)
-    }
-
-    pub(crate) fn id(&self) -> Option<u32> {
-        self.process.as_ref().map(Process::id)
     }
 
     pub(crate) fn kill(&mut self) {
@@ -72,9 +68,9 @@ impl Server {
 
     async fn wait(&self, process: &mut Process) -> Result<(), Error> {
         let deadline = Instant::now() + START_TIMEOUT;
-        while !self.answers().await {
+        while !self.is_ready().await {
             if process.has_ended() {
-                return Err(self.failed("it ended"));
+                return Err(self.failed("the process exited"));
             }
             if Instant::now() > deadline {
                 return Err(self.failed(&format!("no answer in {} s", START_TIMEOUT.as_secs())));
@@ -84,11 +80,11 @@ impl Server {
         Ok(())
     }
 
-    async fn answers(&self) -> bool {
-        matches!(timeout(PROBE_TIMEOUT, self.ask()).await, Ok(Ok(200)))
+    async fn is_ready(&self) -> bool {
+        matches!(timeout(PROBE_TIMEOUT, self.probe()).await, Ok(Ok(200)))
     }
 
-    async fn ask(&self) -> Result<u16, Error> {
+    async fn probe(&self) -> Result<u16, Error> {
         let endpoint = self.endpoint();
         match self.probe {
             Probe::ListQueues => {
@@ -99,8 +95,8 @@ impl Server {
         }
     }
 
-    fn failed(&self, what: &str) -> Error {
-        let detail = format!("{what}; its output ends with: {}", log_tail(&self.launch.log));
+    fn failed(&self, problem: &str) -> Error {
+        let detail = format!("{problem}; its output ends with: {}", log_tail(&self.launch.log));
         Error::Start { server: self.launch.server, detail }
     }
 }

@@ -1,39 +1,39 @@
 //! Counts the allocations of a piece of code on its own thread (C-6).
-#![expect(unsafe_code, reason = "an allocator can't be written without; it only counts")]
+#![expect(unsafe_code, reason = "an allocator needs unsafe code")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-struct Counting;
+struct CountingAllocator;
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 thread_local! {
     static COUNT: Cell<u64> = const { Cell::new(0) };
 }
 
-fn note() {
+fn increment() {
     // The counter no longer exists while a thread exits. Nobody reads it then.
     let _ = COUNT.try_with(|count| count.set(count.get() + 1));
 }
 
 // SAFETY: every call passes its arguments unchanged to the system's allocator.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        note();
+        increment();
         // SAFETY: the caller fulfils the contract of `GlobalAlloc`, which is also the contract of `System`.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        note();
+        increment();
         // SAFETY: as above.
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        note();
+        increment();
         // SAFETY: as above.
         unsafe { System.realloc(pointer, layout, size) }
     }
@@ -45,8 +45,8 @@ unsafe impl GlobalAlloc for Counting {
 }
 
 /// Runs `work` and counts its allocations on this thread.
-pub(crate) fn of<T>(work: impl FnOnce() -> T) -> (T, u64) {
+pub(crate) fn count<T>(work: impl FnOnce() -> T) -> (T, u64) {
     let before = COUNT.get();
-    let done = work();
-    (done, COUNT.get() - before)
+    let result = work();
+    (result, COUNT.get() - before)
 }

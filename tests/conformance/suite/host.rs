@@ -1,4 +1,4 @@
-//! The host that a trial runs: the real pump with the row's real source and sinks, and a guest in the sandbox.
+//! The host that a trial runs: the real pump with the backend's real source and sinks, and a guest in the sandbox.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -13,25 +13,25 @@ use pumphouse_pump::{
 };
 use tracing::Level;
 
-use crate::bench::{Channel, until};
-use crate::cell::{Cell, Variant};
+use crate::backends::{Fault, Role};
+use crate::fixture::{Queues, wait_until};
 use crate::logs::{self, Line};
-use crate::recorder::{Calls, Notes, Recorded};
-use crate::rows::{Fault, Place};
-use crate::tap::{Leak, Tap};
+use crate::matrix::{Cell, Dispatch};
+use crate::recorder::{Calls, Events, RecordingHandler};
+use crate::wrappers::{FaultySink, RecordingSource};
 
-/// Number of concurrent deliveries in the concurrent variant.
+/// Number of concurrent deliveries with concurrent dispatch.
 const CONCURRENCY: usize = 4;
 
 /// Maximum time that a host may take to stop.
-const GRACE: Duration = Duration::from_secs(20);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
 /// The lease of most cases, longer than any step takes on a busy machine.
-const LONG: LeaseBudget = LeaseBudget {
+const LONG_LEASE: LeaseBudget = LeaseBudget {
     deadline: ms(10_000),
     margin: ms(20_000),
     settle_timeout: ms(5_000),
@@ -39,33 +39,33 @@ const LONG: LeaseBudget = LeaseBudget {
 };
 
 /// A lease of two seconds, for cases that wait until it expires.
-const SHORT: LeaseBudget =
+const SHORT_LEASE: LeaseBudget =
     LeaseBudget { deadline: ms(300), margin: ms(1_700), settle_timeout: ms(800), settle_tries: 2 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Guest {
     /// Does what the message's body says.
-    Steered,
+    Scripted,
     /// Rejects a body that isn't text.
     TextOnly,
 }
 
 /// The host settings that a case can change.
 #[derive(Clone)]
-pub(crate) struct Setup {
+pub(crate) struct HostOptions {
     /// `max_deliveries`; -1 means no limit.
     pub(crate) budget: i64,
     pub(crate) backoff: Backoff,
     pub(crate) window: Option<Duration>,
     pub(crate) on_fault: OnFault,
-    pub(crate) dead_letter: Option<Place>,
-    pub(crate) invalid_message: Option<Place>,
+    pub(crate) dead_letter: Option<Role>,
+    pub(crate) invalid_message: Option<Role>,
     /// The queue to receive from. A destination is read as a source of rejected copies, which keep their delivery
     /// counts (C-7).
-    pub(crate) reads: Place,
+    pub(crate) reads: Role,
     pub(crate) short_lease: bool,
     /// Whether the first response with messages is lost.
-    pub(crate) loses_an_answer: bool,
+    pub(crate) loses_first_response: bool,
     pub(crate) deduplicate: Option<(Arc<dyn State>, KeySource)>,
     /// The store that records calls in progress, to detect messages that kill the host (C-17).
     pub(crate) state: Option<Arc<dyn State>>,
@@ -76,7 +76,7 @@ pub(crate) struct Setup {
     pub(crate) calls: Arc<Calls>,
 }
 
-impl Default for Setup {
+impl Default for HostOptions {
     /// No delivery limit, no backoff, both destinations.
     fn default() -> Self {
         Self {
@@ -84,21 +84,21 @@ impl Default for Setup {
             backoff: Backoff { base: Duration::ZERO, max: ms(60_000), jitter: Jitter::None },
             window: None,
             on_fault: OnFault::Defer,
-            dead_letter: Some(Place::DeadLetter),
-            invalid_message: Some(Place::Invalid),
-            reads: Place::Source,
+            dead_letter: Some(Role::DeadLetter),
+            invalid_message: Some(Role::Invalid),
+            reads: Role::Source,
             short_lease: false,
-            loses_an_answer: false,
+            loses_first_response: false,
             deduplicate: None,
             state: None,
             limits: Vec::new(),
-            guest: Guest::Steered,
+            guest: Guest::Scripted,
             calls: Arc::default(),
         }
     }
 }
 
-impl Setup {
+impl HostOptions {
     pub(crate) fn budget(budget: i64) -> Self {
         Self { budget, ..Self::default() }
     }
@@ -110,9 +110,9 @@ impl Setup {
 
     fn settings(&self, cell: Cell) -> Settings {
         Settings {
-            concurrency: match cell.variant {
-                Variant::Sequential => 1,
-                Variant::Concurrent => CONCURRENCY,
+            concurrency: match cell.dispatch {
+                Dispatch::Sequential => 1,
+                Dispatch::Concurrent => CONCURRENCY,
             },
             policy: Policy {
                 budget: Budget::from_configured(self.budget),
@@ -120,8 +120,8 @@ impl Setup {
                 window: self.window,
                 on_fault: self.on_fault,
             },
-            reads_dead_letters: self.reads != Place::Source,
-            lease: if self.short_lease { SHORT } else { LONG },
+            reads_dead_letters: self.reads != Role::Source,
+            lease: if self.short_lease { SHORT_LEASE } else { LONG_LEASE },
             receive_wait: ms(1_000),
             receive_margin: ms(10_000),
         }
@@ -132,82 +132,88 @@ pub(crate) struct Host {
     /// The name of the subscription.
     pub(crate) name: String,
     pub(crate) calls: Arc<Calls>,
-    pub(crate) notes: Arc<Notes>,
-    pub(crate) tap: Arc<Tap>,
-    channel: Channel,
-    dead_letter: Option<Arc<Leak>>,
-    invalid_message: Option<Arc<Leak>>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) source: Arc<RecordingSource>,
+    queues: Queues,
+    dead_letter: Option<Arc<FaultySink>>,
+    invalid_message: Option<Arc<FaultySink>>,
     pump: Pump,
 }
 
 impl Host {
-    pub(crate) async fn start(channel: &Channel, setup: Setup) -> Result<Arc<Self>> {
-        let source = match setup.reads {
-            Place::Source => channel.source().await?,
-            place => channel.reader(place).await?,
+    pub(crate) async fn start(queues: &Queues, options: HostOptions) -> Result<Arc<Self>> {
+        let source = match options.reads {
+            Role::Source => queues.source().await?,
+            role => queues.dead_letter_source(role).await?,
         };
-        let tap = Tap::new(source);
-        if setup.loses_an_answer {
+        let source = RecordingSource::new(source);
+        if options.loses_first_response {
             // The rule must exist before the stream opens: the proxy picks a stream's rules at that moment.
-            spoil(channel, Fault::Answer, Place::Source, 1, Some(&tap.script.lose));
+            inject(
+                queues,
+                Fault::LostResponse,
+                Role::Source,
+                1,
+                Some(&source.faults.drop_responses),
+            );
         }
-        let dead_letter = leak(channel, setup.dead_letter).await?;
-        let invalid_message = leak(channel, setup.invalid_message).await?;
-        let world = channel.bench.world();
-        let notes = Arc::new(Notes::default());
-        let name = subscription(channel, setup.reads);
-        let handler = match setup.guest {
-            Guest::Steered => world.steered.clone(),
-            Guest::TextOnly => world.text_only.clone(),
+        let dead_letter = open_sink(queues, options.dead_letter).await?;
+        let invalid_message = open_sink(queues, options.invalid_message).await?;
+        let shared = queues.fixture.shared();
+        let events = Arc::new(Events::default());
+        let name = subscription_name(queues, options.reads);
+        let handler = match options.guest {
+            Guest::Scripted => shared.scripted.clone(),
+            Guest::TextOnly => shared.text_only.clone(),
         };
-        let settings = setup.settings(channel.bench.cell());
+        let settings = options.settings(queues.fixture.cell());
         let pump = Pump::start(Subscription {
             name: name.as_str().into(),
-            source_name: channel.queue(setup.reads).into(),
-            source: tap.clone(),
-            handler: Arc::new(Recorded { inner: handler, calls: setup.calls.clone() }),
+            source_name: queues.queue(options.reads).into(),
+            source: source.clone(),
+            handler: Arc::new(RecordingHandler { inner: handler, calls: options.calls.clone() }),
             sinks: Sinks {
                 dead_letter: dead_letter.clone().map(|sink| sink as Arc<dyn Sink>),
                 invalid_message: invalid_message.clone().map(|sink| sink as Arc<dyn Sink>),
             },
-            deduplicate: setup.deduplicate.map(|(state, key)| Deduplicate {
+            deduplicate: options.deduplicate.map(|(state, key)| Deduplicate {
                 state,
-                scope: channel.mark("").scope,
+                scope: queues.mark_key("").scope,
                 key,
                 ttl: Duration::from_secs(3_600),
             }),
-            crash_guard: setup.state.map(|state| CrashGuard {
+            crash_guard: options.state.map(|state| CrashGuard {
                 state,
-                scope: channel.mark("").scope,
+                scope: queues.mark_key("").scope,
                 suspect_lock: Arc::default(),
             }),
-            limits: setup.limits,
+            limits: options.limits,
             rate_limiter: None,
-            observer: notes.clone(),
-            clock: world.clock.clone(),
+            observer: events.clone(),
+            clock: shared.clock.clone(),
             settings,
         });
-        let calls = setup.calls;
-        let channel = channel.clone();
-        let host = Self { name, calls, notes, tap, channel, dead_letter, invalid_message, pump };
+        let calls = options.calls;
+        let queues = queues.clone();
+        let host = Self { name, calls, events, source, queues, dead_letter, invalid_message, pump };
         let host = Arc::new(host);
-        host.channel.bench.keep(&host);
+        host.queues.fixture.register_host(&host);
         Ok(host)
     }
 
     pub(crate) fn capabilities(&self) -> Capabilities {
-        *self.tap.capabilities()
+        *self.source.capabilities()
     }
 
-    /// Stops the pump, and fails if it can't settle everything within the grace period.
+    /// Stops the pump, and fails if it can't settle everything within the shutdown timeout.
     pub(crate) async fn stop(&self) -> Result<()> {
-        ensure!(self.pump.stop(GRACE).await.clean, "{} did not stop cleanly", self.name);
+        ensure!(self.pump.stop(SHUTDOWN_TIMEOUT).await.clean, "{} did not stop cleanly", self.name);
         Ok(())
     }
 
     /// Stops without waiting for messages in progress.
-    pub(crate) async fn abandon(&self) {
-        self.tap.script.hold.store(false, Ordering::SeqCst);
+    pub(crate) async fn abort(&self) {
+        self.source.faults.hold.store(false, Ordering::SeqCst);
         self.pump.abort();
         self.pump.stop(Duration::from_secs(4)).await;
     }
@@ -217,7 +223,7 @@ impl Host {
     }
 
     pub(crate) fn logs(&self) -> Vec<Line> {
-        logs::of(&self.name)
+        logs::lines_of(&self.name)
     }
 
     /// The log lines with this level and message.
@@ -228,91 +234,96 @@ impl Host {
     }
 
     /// Waits until the handler was called `times` times for a message.
-    pub(crate) async fn called(&self, tag: &str, times: usize) -> Result<()> {
+    pub(crate) async fn wait_for_calls(&self, tag: &str, times: usize) -> Result<()> {
         let what = format!("{times} calls for {tag}");
-        until(&what, || self.calls.counts(tag).len() >= times).await
+        wait_until(&what, || self.calls.counts(tag).len() >= times).await
     }
 
-    pub(crate) async fn acked(&self, tag: &str) -> Result<()> {
-        let acked = |call: &crate::recorder::Call| {
-            call.ended.as_ref().is_some_and(|(_, how)| how == "Ok(Ack)")
+    pub(crate) async fn wait_for_ack(&self, tag: &str) -> Result<()> {
+        let is_acked = |call: &crate::recorder::Call| {
+            call.ended.as_ref().is_some_and(|(_, result)| result == "Ok(Ack)")
         };
-        until(&format!("{tag} is acknowledged"), || self.calls.of(tag).iter().any(acked)).await
+        wait_until(&format!("{tag} is acknowledged"), || self.calls.of(tag).iter().any(is_acked))
+            .await
     }
 
-    /// Waits until the pump reported `times` events whose text starts with `begins`.
-    pub(crate) async fn noted(&self, begins: &str, times: usize) -> Result<()> {
-        let what = format!("{times} events {begins}");
-        until(&what, || self.notes.count(begins) >= times).await
+    /// Waits until the pump reported `times` events whose text starts with `prefix`.
+    pub(crate) async fn wait_for_events(&self, prefix: &str, times: usize) -> Result<()> {
+        let what = format!("{times} events {prefix}");
+        wait_until(&what, || self.events.count(prefix) >= times).await
     }
 
     /// Makes the next publishes to a destination fail before they reach it.
-    pub(crate) fn publishes_fail(&self, place: Place, times: usize) {
-        let port = self.leak(place).map(|leak| &leak.refuse);
-        spoil(&self.channel, Fault::Publish, place, times, port);
+    pub(crate) fn fail_publishes(&self, role: Role, times: usize) {
+        let counter = self.sink(role).map(|sink| &sink.refuse);
+        inject(&self.queues, Fault::Publish, role, times, counter);
     }
 
     /// Makes the next publishes to a destination succeed without a confirmation.
-    pub(crate) fn publishes_unconfirmed(&self, place: Place, times: usize) {
-        let port = self.leak(place).map(|leak| &leak.unconfirmed);
-        spoil(&self.channel, Fault::Confirmation, place, times, port);
+    pub(crate) fn lose_confirmations(&self, role: Role, times: usize) {
+        let counter = self.sink(role).map(|sink| &sink.unconfirmed);
+        inject(&self.queues, Fault::Confirmation, role, times, counter);
     }
 
-    pub(crate) fn acks_fail(&self, times: usize) {
-        let port = Some(&self.tap.script.fail_acks);
-        spoil(&self.channel, Fault::Ack, Place::Source, times, port);
+    pub(crate) fn fail_acks(&self, times: usize) {
+        let counter = Some(&self.source.faults.fail_acks);
+        inject(&self.queues, Fault::Ack, Role::Source, times, counter);
     }
 
-    pub(crate) fn releases_fail(&self, times: usize) {
-        let port = Some(&self.tap.script.fail_releases);
-        spoil(&self.channel, Fault::Release, Place::Source, times, port);
+    pub(crate) fn fail_releases(&self, times: usize) {
+        let counter = Some(&self.source.faults.fail_releases);
+        inject(&self.queues, Fault::Release, Role::Source, times, counter);
     }
 
-    fn leak(&self, place: Place) -> Option<&Arc<Leak>> {
-        match place {
-            Place::DeadLetter | Place::Missing => self.dead_letter.as_ref(),
-            Place::Invalid => self.invalid_message.as_ref(),
-            Place::Source | Place::Native => None,
+    fn sink(&self, role: Role) -> Option<&Arc<FaultySink>> {
+        match role {
+            Role::DeadLetter | Role::Missing => self.dead_letter.as_ref(),
+            Role::Invalid => self.invalid_message.as_ref(),
+            Role::Source | Role::Native => None,
         }
     }
 
     /// Describes what happened, for the error message of a failed trial.
-    pub(crate) fn story(&self) -> String {
-        let mut story = format!("host {}: calls", self.name);
+    pub(crate) fn history(&self) -> String {
+        let mut history = format!("host {}: calls", self.name);
         for call in self.calls.all() {
-            let ended = call.ended.map_or_else(|| "goes on".to_owned(), |(_, how)| how);
+            let ended = call.ended.map_or_else(|| "running".to_owned(), |(_, result)| result);
             // Writing to a string can't fail.
-            let _ = write!(story, " [{} count {} {ended:.60}]", call.tag, call.count);
+            let _ = write!(history, " [{} count {} {ended:.60}]", call.tag, call.count);
         }
-        story.push_str("\n  settled");
-        for one in self.tap.settled().iter().rev().take(20).rev() {
-            let _ = write!(story, " [{} {:?} {:?}]", one.tag, one.action, one.failed);
+        history.push_str("\n  settled");
+        for settlement in self.source.settled().iter().rev().take(20).rev() {
+            let _ = write!(
+                history,
+                " [{} {:?} {:?}]",
+                settlement.tag, settlement.action, settlement.failed
+            );
         }
         for line in self.logs().iter().rev().take(12).rev() {
-            let _ = write!(story, "\n  {line:.300}");
+            let _ = write!(history, "\n  {line:.300}");
         }
-        story
+        history
     }
 }
 
-/// Makes the next calls of a kind fail: in the proxy, or at the port if the row has no proxy.
-fn spoil(channel: &Channel, fault: Fault, place: Place, times: usize, port: Option<&AtomicUsize>) {
-    let spoiled = channel.bench.rig().spoil(fault, &channel.queue(place), times);
-    if let Some(port) = port.filter(|_| !spoiled) {
-        port.store(times, Ordering::SeqCst);
+/// Makes the next calls of a kind fail: in the proxy, or at the port if the backend has no proxy.
+fn inject(queues: &Queues, fault: Fault, role: Role, times: usize, counter: Option<&AtomicUsize>) {
+    let is_in_proxy = queues.fixture.backend().inject(fault, &queues.queue(role), times);
+    if let Some(counter) = counter.filter(|_| !is_in_proxy) {
+        counter.store(times, Ordering::SeqCst);
     }
 }
 
-async fn leak(channel: &Channel, place: Option<Place>) -> Result<Option<Arc<Leak>>> {
-    match place {
+async fn open_sink(queues: &Queues, role: Option<Role>) -> Result<Option<Arc<FaultySink>>> {
+    match role {
         None => Ok(None),
-        Some(place) => Ok(Some(Leak::new(channel.sink(place).await?))),
+        Some(role) => Ok(Some(FaultySink::new(queues.sink(role).await?))),
     }
 }
 
 /// Returns a unique name, so that a host's log lines can be told apart.
-fn subscription(channel: &Channel, reads: Place) -> String {
+fn subscription_name(queues: &Queues, reads: Role) -> String {
     static NEXT: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
     let number = NEXT.fetch_add(1, Ordering::SeqCst);
-    format!("{}-h{number}", channel.queue(reads))
+    format!("{}-h{number}", queues.queue(reads))
 }

@@ -33,20 +33,20 @@ impl fmt::Display for Line {
     }
 }
 
-static BOOK: Mutex<BTreeMap<String, Vec<Line>>> = Mutex::new(BTreeMap::new());
+static LINES: Mutex<BTreeMap<String, Vec<Line>>> = Mutex::new(BTreeMap::new());
 
-fn book() -> std::sync::MutexGuard<'static, BTreeMap<String, Vec<Line>>> {
-    BOOK.lock().unwrap_or_else(PoisonError::into_inner)
+fn lines() -> std::sync::MutexGuard<'static, BTreeMap<String, Vec<Line>>> {
+    LINES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Starts capturing.
-pub(crate) fn listen() -> anyhow::Result<()> {
+pub(crate) fn capture() -> anyhow::Result<()> {
     Ok(tracing::subscriber::set_global_default(registry().with(Capture))?)
 }
 
 /// Returns all lines about a subscription so far.
-pub(crate) fn of(subscription: &str) -> Vec<Line> {
-    book().get(subscription).cloned().unwrap_or_default()
+pub(crate) fn lines_of(subscription: &str) -> Vec<Line> {
+    lines().get(subscription).cloned().unwrap_or_default()
 }
 
 struct Capture;
@@ -62,7 +62,7 @@ impl<S: Subscriber> Layer<S> for Capture {
         let Some(subscription) = fields.0.remove("subscription") else { return };
         let message = fields.0.remove("message").unwrap_or_default();
         let line = Line { level: *event.metadata().level(), message, fields: fields.0 };
-        book().entry(subscription).or_default().push(line);
+        lines().entry(subscription).or_default().push(line);
     }
 }
 

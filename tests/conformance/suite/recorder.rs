@@ -13,7 +13,7 @@ pub(crate) struct Call {
     /// The delivery count that the handler received.
     pub(crate) count: u32,
     pub(crate) message: Arc<Message>,
-    pub(crate) began: Instant,
+    pub(crate) started: Instant,
     /// When the call ended, and its result.
     pub(crate) ended: Option<(Instant, String)>,
 }
@@ -50,14 +50,14 @@ impl Calls {
             tag: tag(&invocation.message.body),
             count: invocation.count.0,
             message: invocation.message.clone(),
-            began: Instant::now(),
+            started: Instant::now(),
             ended: None,
         });
         calls.len() - 1
     }
 
-    fn end(&self, at: usize, ended: &CallReport) {
-        if let Some(call) = self.calls().get_mut(at) {
+    fn end(&self, index: usize, ended: &CallReport) {
+        if let Some(call) = self.calls().get_mut(index) {
             call.ended = Some((Instant::now(), format!("{:?}", ended.result)));
         }
     }
@@ -70,14 +70,14 @@ pub(crate) fn tag(body: &[u8]) -> String {
 }
 
 /// A handler that records its calls and passes them to `inner`.
-pub(crate) struct Recorded {
+pub(crate) struct RecordingHandler {
     pub(crate) inner: Arc<dyn Handler>,
     pub(crate) calls: Arc<Calls>,
 }
 
-impl Handler for Recorded {
+impl Handler for RecordingHandler {
     fn version(&self) -> Arc<dyn Version> {
-        Arc::new(RecordedVersion { inner: self.inner.version(), calls: self.calls.clone() })
+        Arc::new(RecordingVersion { inner: self.inner.version(), calls: self.calls.clone() })
     }
 
     fn max_calls(&self) -> Option<usize> {
@@ -85,12 +85,12 @@ impl Handler for Recorded {
     }
 }
 
-struct RecordedVersion {
+struct RecordingVersion {
     inner: Arc<dyn Version>,
     calls: Arc<Calls>,
 }
 
-impl Version for RecordedVersion {
+impl Version for RecordingVersion {
     fn name(&self) -> &str {
         self.inner.name()
     }
@@ -104,9 +104,9 @@ impl Version for RecordedVersion {
         Box::pin(async move {
             let inner = self.inner.ready().await?;
             let call = move |invocation: Invocation| async move {
-                let at = calls.begin(&invocation);
+                let index = calls.begin(&invocation);
                 let ended = inner.run(invocation).await;
-                calls.end(at, &ended);
+                calls.end(index, &ended);
                 ended
             };
             Ok(Box::new(call) as Box<dyn ports::Call>)
@@ -116,18 +116,18 @@ impl Version for RecordedVersion {
 
 /// The pump's events as text.
 #[derive(Debug, Default)]
-pub(crate) struct Notes(Mutex<Vec<String>>);
+pub(crate) struct Events(Mutex<Vec<String>>);
 
-impl Notes {
-    pub(crate) fn count(&self, begins: &str) -> usize {
-        let notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        notes.iter().filter(|note| note.starts_with(begins)).count()
+impl Events {
+    pub(crate) fn count(&self, prefix: &str) -> usize {
+        let events = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        events.iter().filter(|event| event.starts_with(prefix)).count()
     }
 }
 
-impl Observer for Notes {
+impl Observer for Events {
     fn record(&self, event: Event<'_>) {
-        let mut notes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        notes.push(format!("{event:?}"));
+        let mut events = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        events.push(format!("{event:?}"));
     }
 }

@@ -7,18 +7,18 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 /// Timeout for one request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An HTTP response.
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct Response {
     /// The HTTP status.
     pub status: u16,
     /// The body.
     pub text: String,
 }
 
-impl Answer {
+impl Response {
     /// The body as JSON, or `Null` if it isn't JSON.
     #[must_use]
     pub fn json(&self) -> Value {
@@ -28,7 +28,7 @@ impl Answer {
 
 fn agent() -> ureq::Agent {
     let config = ureq::Agent::config_builder()
-        .timeout_global(Some(PATIENCE))
+        .timeout_global(Some(REQUEST_TIMEOUT))
         .http_status_as_error(false)
         .proxy(None)
         .build();
@@ -37,26 +37,23 @@ fn agent() -> ureq::Agent {
 
 /// Sends a GET request. Returns `None` if nothing answers.
 #[must_use]
-pub fn get(url: &str) -> Option<Answer> {
-    let mut answer = agent().get(url).call().ok()?;
-    let text = answer.body_mut().read_to_string().ok()?;
-    Some(Answer { status: answer.status().as_u16(), text })
+pub fn get(url: &str) -> Option<Response> {
+    let mut response = agent().get(url).call().ok()?;
+    let text = response.body_mut().read_to_string().ok()?;
+    Some(Response { status: response.status().as_u16(), text })
 }
 
 /// Publishes to an embedded queue over HTTP and returns the message's id. Doesn't need the configuration file, which
 /// the command `publish` reads.
-///
-/// # Panics
-/// Panics if the host refuses the message.
 #[must_use]
 pub fn publish_to(base: &str, queue: &str, body: &Value) -> String {
     let text = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
     let message = json!({ "body_base64": STANDARD.encode(text) });
     let url = format!("{base}/v1/queues/{queue}/messages");
-    let mut answer = agent().post(&url).send_json(message).expect("an answer");
-    let text = answer.body_mut().read_to_string().expect("an answer");
-    let answer: Value = serde_json::from_str(&text).expect("JSON");
-    answer["id"].as_str().unwrap_or_else(|| panic!("{text}")).to_owned()
+    let mut response = agent().post(&url).send_json(message).expect("an answer");
+    let text = response.body_mut().read_to_string().expect("an answer");
+    let response: Value = serde_json::from_str(&text).expect("JSON");
+    response["id"].as_str().unwrap_or_else(|| panic!("{text}")).to_owned()
 }
 
 /// The text of `/metrics`.
@@ -69,9 +66,11 @@ impl Metrics {
     pub fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
         let values = self.0.lines().filter_map(|line| {
             let (series, value) = line.split_once("} ").unwrap_or((line, ""));
-            let (found, given) = series.split_once('{')?;
-            let has = |(name, value): &(&str, &str)| given.contains(&format!("{name}=\"{value}\""));
-            (found == name && labels.iter().all(has))
+            let (series_name, series_labels) = series.split_once('{')?;
+            let has = |(name, value): &(&str, &str)| {
+                series_labels.contains(&format!("{name}=\"{value}\""))
+            };
+            (series_name == name && labels.iter().all(has))
                 .then(|| value.split(' ').next()?.parse::<f64>().ok())?
         });
         values.fold(0.0, |sum, value| sum + value)
@@ -85,7 +84,7 @@ impl Metrics {
 
     /// The value of a series without labels.
     #[must_use]
-    pub fn plain(&self, name: &str) -> Option<f64> {
+    pub fn value(&self, name: &str) -> Option<f64> {
         self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
     }
 }

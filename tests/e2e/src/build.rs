@@ -8,10 +8,10 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 /// Environment variable with the path of a prebuilt binary. It needs the same transports as this crate.
-const BUILT: &str = "PUMPHOUSE_BINARY";
+const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
 
 /// Name of this test process's link to the binary, without the process id at its end.
-const OWN: &str = "pumphouse-for-tests-";
+const LINK_PREFIX: &str = "pumphouse-for-tests-";
 
 static BINARY: OnceLock<PathBuf> = OnceLock::new();
 
@@ -28,18 +28,18 @@ pub fn root() -> PathBuf {
 #[must_use]
 pub fn binary() -> &'static Path {
     BINARY.get_or_init(|| {
-        let built = std::env::var_os(BUILT).map_or_else(build, PathBuf::from);
-        let own = shared_folder(&built).join(format!("{OWN}{}", std::process::id()));
-        let _ = std::fs::remove_file(&own);
-        std::fs::hard_link(&built, &own).expect("a second name for the binary");
-        own
+        let built = std::env::var_os(BINARY_VARIABLE).map_or_else(build, PathBuf::from);
+        let link = shared_folder(&built).join(format!("{LINK_PREFIX}{}", std::process::id()));
+        let _ = std::fs::remove_file(&link);
+        std::fs::hard_link(&built, &link).expect("a link to the binary");
+        link
     })
 }
 
 /// Removes this test process's link to the binary.
-pub(crate) fn forget_own() {
-    if let Some(own) = BINARY.get() {
-        let _ = std::fs::remove_file(own);
+pub(crate) fn remove_binary_link() {
+    if let Some(link) = BINARY.get() {
+        let _ = std::fs::remove_file(link);
     }
 }
 
@@ -47,16 +47,16 @@ pub(crate) fn forget_own() {
 pub(crate) fn shared_folder(binary: &Path) -> PathBuf {
     let folder = binary.parent().and_then(Path::parent).expect("a target folder").join("e2e");
     std::fs::create_dir_all(&folder).expect("a folder in the target folder");
-    forget_ended(&folder);
+    remove_stale_links(&folder);
     folder
 }
 
 /// Removes the links of test processes that have ended.
-fn forget_ended(folder: &Path) {
+fn remove_stale_links(folder: &Path) {
     let entries = std::fs::read_dir(folder).expect("a folder").filter_map(Result::ok);
     for entry in entries {
         let name = entry.file_name().to_string_lossy().into_owned();
-        let id = name.strip_prefix(OWN);
+        let id = name.strip_prefix(LINK_PREFIX);
         if id.is_some_and(|id| !Path::new("/proc").join(id).exists()) {
             let _ = std::fs::remove_file(entry.path());
         }
@@ -66,17 +66,8 @@ fn forget_ended(folder: &Path) {
 fn build() -> PathBuf {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["build", "-p", "pumphouse", "--message-format=json-render-diagnostics"]);
-    if cfg!(not(all(feature = "sqs", feature = "pubsub", feature = "rocketmq"))) {
+    if cfg!(not(feature = "cloud")) {
         cargo.arg("--no-default-features");
-        for (with, feature) in [
-            (cfg!(feature = "sqs"), "sqs"),
-            (cfg!(feature = "pubsub"), "pubsub"),
-            (cfg!(feature = "rocketmq"), "rocketmq"),
-        ] {
-            if with {
-                cargo.args(["--features", feature]);
-            }
-        }
     }
     // Cargo sets these variables for this package. Build scripts that read them would run again, and Cargo would
     // recompile everything that depends on them.
@@ -128,27 +119,8 @@ pub fn guests() -> PathBuf {
 #[must_use]
 pub fn guest(name: &str) -> PathBuf {
     let path = guests().join(name).with_extension("wasm");
-    assert!(path.exists(), "{} is not among the guests", path.display());
+    assert!(path.exists(), "{} doesn't exist", path.display());
     path
-}
-
-/// The text of a component in `guests/hostile/wat`. Files in `handlers/` are inserted into `handler.wat`.
-#[must_use]
-pub fn component_text(name: &str) -> String {
-    let folder = root().join("guests/hostile/wat");
-    let read =
-        |name: &str| std::fs::read_to_string(folder.join(name)).expect("a component in text");
-    let text = read(name);
-    if name.starts_with("handlers/") {
-        return read("handler.wat").replace(";; FIELDS", &text);
-    }
-    text
-}
-
-/// Converts a component from text to binary.
-#[must_use]
-pub fn assembled(text: &str) -> Vec<u8> {
-    wat::parse_str(text).expect("a component")
 }
 
 /// The SHA-256 of a component, which identifies the handler's version.

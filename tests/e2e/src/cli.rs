@@ -7,15 +7,16 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
+use serde_json::Value;
 
 use crate::wait::poll;
 
 /// Default timeout.
-const PATIENCE: Duration = Duration::from_secs(60);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The result of a command.
 #[derive(Debug, Clone)]
-pub struct Ran {
+pub struct Output {
     /// The exit code, or 128 plus the number of the signal that ended the command.
     pub code: i32,
     /// The standard output.
@@ -24,33 +25,31 @@ pub struct Ran {
     pub stderr: String,
 }
 
-impl Ran {
+impl Output {
     /// Returns itself if the command succeeded.
-    ///
-    /// # Panics
-    /// Panics if the exit code isn't 0.
     #[must_use]
     pub fn ok(self) -> Self {
         assert_eq!(self.code, 0, "{self:#?}");
         self
     }
+
+    /// The ids in the output of `publish --json`.
+    #[must_use]
+    pub fn published_ids(&self) -> Vec<String> {
+        let lines = self.stdout.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        lines.filter_map(|line| line["id"].as_str().map(str::to_owned)).collect()
+    }
 }
 
 /// Runs a command to its end, for at most a minute.
-///
-/// # Panics
-/// Panics if the command can't be started or doesn't end in time.
 #[must_use]
-pub fn run(command: &mut Command, input: &str) -> Ran {
-    run_within(PATIENCE, command, input)
+pub fn run(command: &mut Command, input: &str) -> Output {
+    run_within(DEFAULT_TIMEOUT, command, input)
 }
 
 /// Runs a command to its end, for at most `limit`.
-///
-/// # Panics
-/// Panics if the command can't be started or doesn't end in time.
 #[must_use]
-pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Ran {
+pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Output {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -58,25 +57,25 @@ pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Ran {
         .process_group(0)
         .spawn()
         .unwrap_or_else(|error| panic!("{command:?} can't be started: {error}"));
-    let stdout = reading(child.stdout.take().expect("a pipe"));
-    let stderr = reading(child.stderr.take().expect("a pipe"));
+    let stdout = spawn_reader(child.stdout.take().expect("a pipe"));
+    let stderr = spawn_reader(child.stderr.take().expect("a pipe"));
     let mut stdin = child.stdin.take().expect("a pipe");
     let input = input.to_owned();
     // Ignores errors, because a command may end without reading its input.
-    let writing = std::thread::spawn(move || drop(stdin.write_all(input.as_bytes())));
-    let code = ended(&mut child, limit);
-    writing.join().expect("the input is written");
-    let ran = Ran {
+    let writer = std::thread::spawn(move || drop(stdin.write_all(input.as_bytes())));
+    let code = wait_for_exit(&mut child, limit);
+    writer.join().expect("the input is written");
+    let output = Output {
         code: code.unwrap_or(-1),
         stdout: stdout.join().expect("the output is read"),
         stderr: stderr.join().expect("the output is read"),
     };
-    assert!(code.is_some(), "{command:?} did not end within {} s: {ran:#?}", limit.as_secs());
-    ran
+    assert!(code.is_some(), "{command:?} did not end within {} s: {output:#?}", limit.as_secs());
+    output
 }
 
 /// The exit code, or 128 plus the signal's number, as in a shell. Kills the command and returns `None` after `limit`.
-fn ended(child: &mut Child, limit: Duration) -> Option<i32> {
+fn wait_for_exit(child: &mut Child, limit: Duration) -> Option<i32> {
     use std::os::unix::process::ExitStatusExt;
     let every = Duration::from_millis(10);
     let status = poll(limit, every, || child.try_wait().expect("a child"));
@@ -87,7 +86,7 @@ fn ended(child: &mut Child, limit: Duration) -> Option<i32> {
     status.map(|status| status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(-1))
 }
 
-fn reading(mut pipe: impl Read + Send + 'static) -> JoinHandle<String> {
+fn spawn_reader(mut pipe: impl Read + Send + 'static) -> JoinHandle<String> {
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
         let _ = pipe.read_to_end(&mut bytes);

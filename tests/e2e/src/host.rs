@@ -10,15 +10,15 @@ use rustix::process::{Pid, kill_process, kill_process_group};
 use serde_json::Value;
 
 use crate::admin::{Metrics, get};
-use crate::log::Log;
-use crate::wait::{LONG, poll};
+use crate::log::{Line, Log};
+use crate::wait::{TIMEOUT, poll};
 
 pub use rustix::process::Signal;
 
 /// Starts a watchdog and then replaces the shell with the host. The watchdog kills the host when the pipe from the test
 /// process closes, however the test process ends.
-const GUARDED: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const WITH_WATCHDOG: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How many bytes of the log a failure shows.
 const TAIL: usize = 6_000;
 
@@ -37,19 +37,19 @@ impl Host {
     /// Starts `command`, which runs a host that logs to `log` and has its admin API at `base`.
     pub(crate) fn start(command: &Command, log: Log, base: String) -> Self {
         let file = File::create(log.path()).expect("a log");
-        let mut guarded = Command::new("sh");
-        guarded.args([OsStr::new("-c"), OsStr::new(GUARDED), OsStr::new("sh")]);
-        guarded.arg(command.get_program()).args(command.get_args());
+        let mut shell = Command::new("sh");
+        shell.args([OsStr::new("-c"), OsStr::new(WITH_WATCHDOG), OsStr::new("sh")]);
+        shell.arg(command.get_program()).args(command.get_args());
         for (name, value) in command.get_envs() {
             match value {
-                Some(value) => guarded.env(name, value),
-                None => guarded.env_remove(name),
+                Some(value) => shell.env(name, value),
+                None => shell.env_remove(name),
             };
         }
         if let Some(folder) = command.get_current_dir() {
-            guarded.current_dir(folder);
+            shell.current_dir(folder);
         }
-        let child = guarded
+        let child = shell
             .stdin(Stdio::piped())
             .stdout(file.try_clone().expect("a log"))
             .stderr(file)
@@ -62,23 +62,20 @@ impl Host {
     /// The process id of the host.
     #[must_use]
     pub fn id(&self) -> u32 {
-        let own = Pid::from_child(&self.child);
-        u32::try_from(self.target.unwrap_or(own).as_raw_nonzero().get()).expect("a process id")
+        let pid = Pid::from_child(&self.child);
+        u32::try_from(self.target.unwrap_or(pid).as_raw_nonzero().get()).expect("a process id")
     }
 
     /// Sends later signals to the child that is process 1 in a PID namespace.
-    ///
-    /// # Panics
-    /// Panics if there is no such child in time.
-    pub fn aim_at_child(&mut self) {
+    pub fn target_process_1(&mut self) {
         let id = self.child.id();
         let path = format!("/proc/{id}/task/{id}/children");
-        let own = std::process::id();
-        let child = self.until_some(LONG, "a child", || {
+        let pid = std::process::id();
+        let child = self.wait_for(TIMEOUT, "a child", || {
             let text = std::fs::read_to_string(&path).ok()?;
             // The watchdog is a child too, because it started before the shell became this process.
             let ids = text.split_whitespace().filter_map(|id| id.parse::<i32>().ok());
-            ids.filter(|id| *id != own as i32).find(|id| is_first(*id))
+            ids.filter(|id| *id != pid as i32).find(|id| is_process_1(*id))
         });
         self.target = Pid::from_raw(child);
     }
@@ -91,55 +88,46 @@ impl Host {
 
     /// Kills the host and waits until it has ended.
     pub fn kill(mut self) -> Log {
-        self.end();
+        self.kill_group();
         self.log.clone()
     }
 
-    fn end(&mut self) {
+    fn kill_group(&mut self) {
         // Both fail only if the process has already ended.
         let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
         let _ = self.child.wait();
     }
 
     /// Waits until the host ends. Returns the exit code, or 128 plus the signal's number, as in a shell.
-    ///
-    /// # Panics
-    /// Panics if the host doesn't end in time.
     pub fn wait_exit(&mut self, limit: Duration) -> i32 {
-        let status = poll(limit, LOOK_EVERY, || self.child.try_wait().expect("a child"));
+        let status = poll(limit, POLL_INTERVAL, || self.child.try_wait().expect("a child"));
         let Some(status) = status else { self.fail(limit, "the end of the host") };
         status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(-1)
     }
 
     /// Sends SIGTERM and returns the exit code.
-    ///
-    /// # Panics
-    /// Panics if the host doesn't end within a minute.
     pub fn stop(mut self) -> i32 {
         self.signal(Signal::TERM);
         self.wait_exit(Duration::from_secs(60))
     }
 
     /// Whether the host is still running.
-    pub fn runs(&mut self) -> bool {
+    fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
 
     /// The status code of `/readyz`, or 0 if nothing answers.
     #[must_use]
     pub fn readiness(&self) -> u16 {
-        get(&format!("{}/readyz", self.base)).map_or(0, |answer| answer.status)
+        get(&format!("{}/readyz", self.base)).map_or(0, |response| response.status)
     }
 
     /// Waits until the host is ready.
-    ///
-    /// # Panics
-    /// Panics if the host ends or isn't ready in time.
     pub fn wait_ready(&mut self) {
         // The host may have to compile components first. It does so at low priority, which is slow on a busy machine.
         let limit = Duration::from_secs(180);
-        let ready = poll(limit, LOOK_EVERY, || {
-            if !self.runs() {
+        let ready = poll(limit, POLL_INTERVAL, || {
+            if !self.is_running() {
                 return Some(false);
             }
             (self.readiness() == 200).then_some(true)
@@ -150,7 +138,7 @@ impl Host {
     /// The response of `/status`, or `Null` if nothing answers.
     #[must_use]
     pub fn status(&self) -> Value {
-        get(&format!("{}/status", self.base)).map(|answer| answer.json()).unwrap_or_default()
+        get(&format!("{}/status", self.base)).map(|response| response.json()).unwrap_or_default()
     }
 
     /// One entry of a list in the status, for example of `subscriptions` or `handlers`.
@@ -158,7 +146,7 @@ impl Host {
     pub fn status_of(&self, list: &str, name: &str) -> Value {
         let status = self.status();
         let mut list = status[list].as_array().into_iter().flatten();
-        list.find(|one| one["name"] == name).cloned().unwrap_or_default()
+        list.find(|entry| entry["name"] == name).cloned().unwrap_or_default()
     }
 
     /// The response of `/metrics`, empty if nothing answers.
@@ -167,37 +155,61 @@ impl Host {
         Metrics(get(&format!("{}/metrics", self.base)).map(|a| a.text).unwrap_or_default())
     }
 
-    /// Waits until `so` returns true.
-    ///
-    /// # Panics
-    /// Panics after `limit` and shows the end of the log.
-    pub fn until(&self, limit: Duration, what: &str, mut so: impl FnMut() -> bool) {
-        self.until_some(limit, what, || so().then_some(()));
+    /// Waits until `condition` returns true.
+    pub fn wait_until(&self, limit: Duration, what: &str, mut condition: impl FnMut() -> bool) {
+        self.wait_for(limit, what, || condition().then_some(()));
     }
 
-    /// Waits until no subscription has a message in flight.
-    ///
-    /// # Panics
-    /// Panics like [`until`](Self::until).
-    pub fn until_settled(&self, limit: Duration) {
-        self.until(limit, "all settled", || {
-            let status = self.status();
-            let all = status["subscriptions"].as_array();
-            all.is_some_and(|all| all.iter().all(|one| one["in_flight"] == 0))
+    /// Waits until this host has called the conformance guest with each of these messages.
+    pub fn wait_for_calls(&self, ids: &[String]) {
+        self.wait_until(TIMEOUT, "the calls", || {
+            let calls = self.log.calls();
+            ids.iter().all(|id| calls.iter().any(|call| call.id == *id))
         });
     }
 
-    /// Waits until `look` returns a value.
-    ///
-    /// # Panics
-    /// Panics after `limit` and shows the end of the log.
-    pub fn until_some<T>(&self, limit: Duration, what: &str, look: impl FnMut() -> Option<T>) -> T {
-        poll(limit, LOOK_EVERY, look).unwrap_or_else(|| self.fail(limit, what))
+    /// Waits until the conformance guest has logged "done" for each of these messages on this host.
+    pub fn wait_until_done(&self, limit: Duration, ids: &[String]) {
+        self.wait_until(limit, &format!("{ids:?} are done"), || {
+            let done = self.log.done_ids();
+            ids.iter().all(|id| done.contains(id))
+        });
+    }
+
+    /// Waits for a log line with this message, and returns the first one.
+    pub fn wait_for_line(&self, message: &str) -> Line {
+        self.wait_for(TIMEOUT, message, || self.log.with_message(message).into_iter().next())
+    }
+
+    /// Waits until the series with this name and these labels add up to `expected`.
+    pub fn wait_for_metric(&self, name: &str, labels: &[(&str, &str)], expected: usize) {
+        let what = format!("{name} {labels:?} is {expected}");
+        self.wait_until(TIMEOUT, &what, || self.metrics().sum(name, labels) == expected as f64);
+    }
+
+    /// Sends a signal, and waits until the host has stopped receiving.
+    pub fn begin_shutdown(&self, signal: Signal) {
+        self.signal(signal);
+        self.wait_for_line("shutting down; a second signal aborts running calls");
+    }
+
+    /// Waits until no subscription has a message in flight.
+    pub fn wait_until_settled(&self, limit: Duration) {
+        self.wait_until(limit, "all settled", || {
+            let status = self.status();
+            let all = status["subscriptions"].as_array();
+            all.is_some_and(|all| all.iter().all(|entry| entry["in_flight"] == 0))
+        });
+    }
+
+    /// Waits until `check` returns a value.
+    pub fn wait_for<T>(&self, limit: Duration, what: &str, check: impl FnMut() -> Option<T>) -> T {
+        poll(limit, POLL_INTERVAL, check).unwrap_or_else(|| self.fail(limit, what))
     }
 
     fn fail(&self, limit: Duration, what: &str) -> ! {
         panic!(
-            "not within {} s: {what}\nstatus: {}\nthe log ends:\n{}",
+            "timed out after {} s waiting for: {what}\nstatus: {}\nthe log ends:\n{}",
             limit.as_secs_f64(),
             self.status(),
             self.tail()
@@ -214,12 +226,12 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
-        self.end();
+        self.kill_group();
     }
 }
 
 /// Whether a process is process 1 in a nested PID namespace.
-fn is_first(id: i32) -> bool {
+fn is_process_1(id: i32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
     let inner = status.lines().find_map(|line| line.strip_prefix("NSpid:"));
     inner.is_some_and(|ids| {
@@ -228,11 +240,8 @@ fn is_first(id: i32) -> bool {
 }
 
 /// The resident memory of a process, in bytes.
-///
-/// # Panics
-/// Panics if there is no such process.
 #[must_use]
-pub fn resident(process: u32) -> u64 {
+pub fn resident_bytes(process: u32) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("a process");
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kibibytes = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());

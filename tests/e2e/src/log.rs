@@ -30,7 +30,7 @@ pub struct Call {
 }
 
 impl Log {
-    pub(crate) fn at(path: PathBuf) -> Self {
+    pub(crate) fn new(path: PathBuf) -> Self {
         Self(path)
     }
 
@@ -48,13 +48,13 @@ impl Log {
     #[must_use]
     pub fn lines(&self) -> Vec<Line> {
         let text = self.text();
-        let ended = text.rfind('\n').map_or("", |end| &text[..end]);
-        ended.split('\n').filter(|line| !line.is_empty()).map(Line::of).collect()
+        let complete = text.rfind('\n').map_or("", |end| &text[..end]);
+        complete.split('\n').filter(|line| !line.is_empty()).map(Line::parse).collect()
     }
 
     /// The lines with this message.
     #[must_use]
-    pub fn saying(&self, message: &str) -> Vec<Line> {
+    pub fn with_message(&self, message: &str) -> Vec<Line> {
         self.lines().into_iter().filter(|line| line.field("message") == message).collect()
     }
 
@@ -64,24 +64,24 @@ impl Log {
         self.lines().iter().filter_map(Line::call).collect()
     }
 
+    /// The ids of the messages for which the conformance guest logged "done", in the order of the log.
+    #[must_use]
+    pub fn done_ids(&self) -> Vec<String> {
+        self.ids_with_text("done")
+    }
+
     /// The ids of the messages for which a guest logged exactly this text, in the order of the log.
     #[must_use]
-    pub fn guest_said(&self, text: &str) -> Vec<String> {
+    pub fn ids_with_text(&self, text: &str) -> Vec<String> {
         let lines = self.lines().into_iter();
-        let said = lines.filter(|line| line.is_guests() && line.field("text") == text);
-        said.map(|line| line.field("message_id").to_owned()).collect()
+        let matching = lines.filter(|line| line.is_from_guest() && line.field("text") == text);
+        matching.map(|line| line.field("message_id").to_owned()).collect()
     }
 }
 
 impl Line {
-    fn of(text: &str) -> Self {
+    fn parse(text: &str) -> Self {
         Self { text: text.to_owned(), value: serde_json::from_str(text).unwrap_or_default() }
-    }
-
-    /// Whether the line is a JSON object.
-    #[must_use]
-    pub fn is_json(&self) -> bool {
-        self.value.is_object()
     }
 
     /// A text field, or an empty string if the field is missing.
@@ -97,9 +97,6 @@ impl Line {
     }
 
     /// The time of the line.
-    ///
-    /// # Panics
-    /// Panics if the line has no timestamp.
     #[must_use]
     pub fn at(&self) -> Timestamp {
         self.field("timestamp").parse().expect("a timestamp")
@@ -107,12 +104,12 @@ impl Line {
 
     /// Whether a guest logged the line.
     #[must_use]
-    pub fn is_guests(&self) -> bool {
+    pub fn is_from_guest(&self) -> bool {
         self.field("target") == "pumphouse::guest"
     }
 
     fn call(&self) -> Option<Call> {
-        if !self.is_guests() || self.field("context") != "call" {
+        if !self.is_from_guest() || self.field("context") != "call" {
             return None;
         }
         let mut words = self.field("text").split(' ');

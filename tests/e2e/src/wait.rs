@@ -2,37 +2,26 @@
 
 use std::time::{Duration, Instant};
 
-/// Enough for something that takes a second on an idle machine.
-pub const LONG: Duration = Duration::from_secs(30);
+/// The limit for waits that take a few seconds on an idle machine.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Waits until `so` returns true.
-///
-/// # Panics
-/// Panics after `limit`.
-pub fn until(limit: Duration, what: &str, mut so: impl FnMut() -> bool) {
-    until_some(limit, what, || so().then_some(()));
+/// Waits until `condition` returns true.
+pub fn wait_until(limit: Duration, what: &str, mut condition: impl FnMut() -> bool) {
+    let result = poll(limit, POLL_INTERVAL, || condition().then_some(()));
+    assert!(result.is_some(), "timed out after {limit:?} waiting for: {what}");
 }
 
-/// Waits until `look` returns a value.
-///
-/// # Panics
-/// Panics after `limit`.
-pub fn until_some<T>(limit: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    poll(limit, LOOK_EVERY, &mut look)
-        .unwrap_or_else(|| panic!("not within {} s: {what}", limit.as_secs_f64()))
-}
-
-/// Calls `look` until it returns a value. Returns `None` after `limit`.
+/// Calls `check` until it returns a value. Returns `None` after `limit`.
 pub(crate) fn poll<T>(
     limit: Duration,
     every: Duration,
-    mut look: impl FnMut() -> Option<T>,
+    mut check: impl FnMut() -> Option<T>,
 ) -> Option<T> {
     let end = Instant::now() + limit;
     loop {
-        let found = look();
+        let found = check();
         if found.is_some() || Instant::now() > end {
             return found;
         }

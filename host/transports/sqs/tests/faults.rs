@@ -119,7 +119,7 @@ async fn a_receive_that_is_never_answered_returns(endpoint: &str) {
         match nth {
             0 => drop(rig.proxy.on("ReceiveMessage").times(1).hang()),
             1 => drop(rig.proxy.on("ReceiveMessage").times(1).headers_only()),
-            _ => rig.proxy.half_open(),
+            _ => rig.proxy.network().freeze(),
         }
         let begin = Instant::now();
         let error = rig.source.receive(request(10, wait, LEASE)).await.expect_err("no answer");

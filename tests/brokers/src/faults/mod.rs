@@ -1,16 +1,14 @@
 //! The common parts of all proxies: connections, recorded requests and rules.
 
-mod door;
-mod gate;
-mod journal;
+mod connection;
+mod network;
+mod request_log;
 mod rules;
 
-pub(crate) use door::{Door, Serve};
-pub(crate) use gate::{Gate, Valve};
-pub use journal::Seen;
-pub(crate) use journal::{InFlight, Journal, kept};
+pub(crate) use connection::Connection;
+pub use network::Network;
+pub(crate) use network::Protocol;
+pub use request_log::RecordedRequest;
+pub(crate) use request_log::{InFlight, RequestLog};
 pub use rules::Applied;
-pub(crate) use rules::{Rules, Selection};
-
-/// Matches every operation, in rules and in counts.
-pub const ANY: &str = "*";
+pub(crate) use rules::{Matcher, Rules};

@@ -2,21 +2,19 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::ANY;
-
 type Condition<S> = dyn Fn(&S) -> bool + Send + Sync;
 
 /// The requests that a rule applies to. Its condition gets an `S`, by default the body.
-pub(crate) struct Selection<S: ?Sized = [u8]> {
+pub(crate) struct Matcher<S: ?Sized = [u8]> {
     operation: String,
     skip: u64,
-    left: u64,
+    remaining: u64,
     condition: Option<Box<Condition<S>>>,
 }
 
-impl<S: ?Sized> Selection<S> {
-    pub(crate) fn of(operation: &str) -> Self {
-        Self { operation: operation.to_owned(), skip: 0, left: u64::MAX, condition: None }
+impl<S: ?Sized> Matcher<S> {
+    pub(crate) fn new(operation: &str) -> Self {
+        Self { operation: operation.to_owned(), skip: 0, remaining: u64::MAX, condition: None }
     }
 
     pub(crate) fn skip(mut self, count: u64) -> Self {
@@ -25,7 +23,7 @@ impl<S: ?Sized> Selection<S> {
     }
 
     pub(crate) fn times(mut self, count: u64) -> Self {
-        self.left = count;
+        self.remaining = count;
         self
     }
 
@@ -35,24 +33,24 @@ impl<S: ?Sized> Selection<S> {
     }
 
     /// Whether the rule applies to this request. Counts the request as skipped or handled.
-    fn take(&mut self, operation: &str, shown: &S) -> bool {
-        if self.left == 0 || (self.operation != ANY && self.operation != operation) {
+    fn take(&mut self, operation: &str, request: &S) -> bool {
+        if self.remaining == 0 || self.operation != operation {
             return false;
         }
-        if self.condition.as_ref().is_some_and(|condition| !condition(shown)) {
+        if self.condition.as_ref().is_some_and(|condition| !condition(request)) {
             return false;
         }
         if self.skip > 0 {
             self.skip -= 1;
             return false;
         }
-        self.left -= 1;
+        self.remaining -= 1;
         true
     }
 }
 
 struct Rule<A, S: ?Sized> {
-    selection: Selection<S>,
+    matcher: Matcher<S>,
     action: A,
     applied: Applied,
 }
@@ -61,22 +59,22 @@ struct Rule<A, S: ?Sized> {
 pub(crate) struct Rules<A, S: ?Sized = [u8]>(Mutex<Vec<Rule<A, S>>>);
 
 impl<A: Clone, S: ?Sized> Rules<A, S> {
-    pub(crate) fn add(&self, selection: Selection<S>, action: A) -> Applied {
+    pub(crate) fn add(&self, matcher: Matcher<S>, action: A) -> Applied {
         let applied = Applied::default();
-        self.rules().push(Rule { selection, action, applied: applied.clone() });
+        self.rules().push(Rule { matcher, action, applied: applied.clone() });
         applied
     }
 
     /// The action of the first rule that applies.
-    pub(crate) fn pick(&self, operation: &str, shown: &S) -> Option<A> {
+    pub(crate) fn find_action(&self, operation: &str, request: &S) -> Option<A> {
         let mut rules = self.rules();
         let rule =
-            rules.iter_mut().find_map(|rule| rule.selection.take(operation, shown).then_some(rule));
+            rules.iter_mut().find_map(|rule| rule.matcher.take(operation, request).then_some(rule));
         let picked = rule.map(|rule| {
             rule.applied.0.fetch_add(1, Ordering::SeqCst);
             rule.action.clone()
         });
-        rules.retain(|rule| rule.selection.left > 0);
+        rules.retain(|rule| rule.matcher.remaining > 0);
         picked
     }
 

@@ -1,116 +1,98 @@
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::edit::Edit;
-use crate::faults::{Applied, Rules, Selection};
+use crate::faults::{Applied, Matcher, Rules};
 
 #[derive(Clone)]
 pub(super) enum Action {
     Forward,
-    Answer { status: u16, error_header: Option<String>, body: Bytes },
+    Error { status: u16, error_header: String, body: Bytes },
     DropBefore,
     DropAfter,
-    Delay(Duration),
     Hang,
     HeadersOnly,
     Rewrite(Arc<Edit>),
     FailEntries { first: usize, code: String, sender_fault: bool },
 }
 
-/// A rule without an action yet. Without a limit, it applies to all requests of its operation until
-/// [`heal`](super::Proxy::heal).
-#[must_use = "a rule begins to hold when it says what is done"]
-pub struct On<'a> {
+/// A rule without an action yet. Without a limit, it applies to all requests of its operation.
+#[must_use = "a rule has no effect without an action"]
+pub struct RuleBuilder<'a> {
     rules: &'a Rules<Action>,
-    selection: Selection,
+    matcher: Matcher,
 }
 
-impl<'a> On<'a> {
+impl<'a> RuleBuilder<'a> {
     pub(super) fn new(rules: &'a Rules<Action>, operation: &str) -> Self {
-        Self { rules, selection: Selection::of(operation) }
-    }
-
-    /// Ignores the first requests.
-    pub fn skip(mut self, count: u64) -> Self {
-        self.selection = self.selection.skip(count);
-        self
+        Self { rules, matcher: Matcher::new(operation) }
     }
 
     /// Applies only to this many requests.
     pub fn times(mut self, count: u64) -> Self {
-        self.selection = self.selection.times(count);
+        self.matcher = self.matcher.times(count);
         self
     }
 
     /// Applies only to one request. The next one is number 1.
-    pub fn nth(self, number: u64) -> Self {
-        self.skip(number.saturating_sub(1)).times(1)
+    pub fn nth(mut self, number: u64) -> Self {
+        self.matcher = self.matcher.skip(number.saturating_sub(1));
+        self.times(1)
     }
 
     /// Applies only to requests whose JSON body meets this condition. Other requests don't count for
-    /// [`skip`](Self::skip) and [`times`](Self::times). The value is `Null` if the body isn't JSON.
+    /// [`nth`](Self::nth) and [`times`](Self::times). The value is `Null` if the body isn't JSON.
     pub fn when(mut self, condition: impl Fn(&Value) -> bool + Send + Sync + 'static) -> Self {
-        let of_json =
+        let matches_json =
             move |body: &[u8]| condition(&serde_json::from_slice(body).unwrap_or_default());
-        self.selection = self.selection.when(of_json);
+        self.matcher = self.matcher.when(matches_json);
         self
-    }
-
-    /// Answers without the server. A body that starts with `<` is sent as XML, any other as JSON.
-    pub fn answer(self, status: u16, body: impl Into<Bytes>) -> Applied {
-        self.act(Action::Answer { status, error_header: None, body: body.into() })
     }
 
     /// Answers with an SQS error, such as 400 and `OverLimit`. A status from 500 on means that the server caused it.
     pub fn error(self, status: u16, code: &str, message: &str) -> Applied {
         let body = json!({ "__type": format!("com.amazonaws.sqs#{code}"), "message": message });
         let fault = if status < 500 { "Sender" } else { "Receiver" };
-        let error_header = Some(format!("{code};{fault}"));
-        self.act(Action::Answer { status, error_header, body: body.to_string().into() })
+        let error_header = format!("{code};{fault}");
+        self.register(Action::Error { status, error_header, body: body.to_string().into() })
     }
 
     /// Closes the connection. The server doesn't get the request.
     pub fn drop_before(self) -> Applied {
-        self.act(Action::DropBefore)
+        self.register(Action::DropBefore)
     }
 
     /// Forwards the request, and closes the connection when the answer arrives. The server has done the work, but the
     /// client gets no confirmation.
     pub fn drop_after(self) -> Applied {
-        self.act(Action::DropAfter)
-    }
-
-    /// Waits before forwarding.
-    pub fn delay(self, duration: Duration) -> Applied {
-        self.act(Action::Delay(duration))
+        self.register(Action::DropAfter)
     }
 
     /// Never answers, and doesn't forward the request. The connection stays open until the client or the proxy closes
     /// it.
     pub fn hang(self) -> Applied {
-        self.act(Action::Hang)
+        self.register(Action::Hang)
     }
 
     /// Sends only the headers of an answer, and doesn't forward the request.
     pub fn headers_only(self) -> Applied {
-        self.act(Action::HeadersOnly)
+        self.register(Action::HeadersOnly)
     }
 
     /// Forwards the request, and changes the answer. `edit` gets the JSON of the request and of the answer. The module
     /// [`edit`](super::edit) has common changes. An answer that isn't JSON stays unchanged.
     pub fn rewrite(self, edit: impl Fn(&Value, &mut Value) + Send + Sync + 'static) -> Applied {
-        self.act(Action::Rewrite(Arc::new(edit)))
+        self.register(Action::Rewrite(Arc::new(edit)))
     }
 
     /// Removes the first entries from a batch, and reports them as failed. The server gets only the others.
     pub fn fail_entries(self, first: usize, code: &str, sender_fault: bool) -> Applied {
-        self.act(Action::FailEntries { first, code: code.to_owned(), sender_fault })
+        self.register(Action::FailEntries { first, code: code.to_owned(), sender_fault })
     }
 
-    fn act(self, action: Action) -> Applied {
-        self.rules.add(self.selection, action)
+    fn register(self, action: Action) -> Applied {
+        self.rules.add(self.matcher, action)
     }
 }

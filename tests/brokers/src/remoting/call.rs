@@ -43,6 +43,25 @@ pub async fn call(
         .map_err(|error| failed(error.to_string()))
 }
 
+/// Like [`call`], but also fails for an error code.
+///
+/// # Errors
+/// The server doesn't answer, or rejects the request.
+pub async fn call_ok(
+    server: &str,
+    code: i32,
+    fields: &[(&str, &str)],
+    body: &[u8],
+) -> Result<Answer, Error> {
+    let answer = call(server, code, fields, body).await?;
+    if answer.code == super::code::SUCCESS {
+        return Ok(answer);
+    }
+    let remark = answer.remark.unwrap_or_default();
+    let detail = format!("request {code} was rejected with code {}: {remark}", answer.code);
+    Err(Error::Call { endpoint: server.to_owned(), detail })
+}
+
 async fn exchange(server: &str, request: &Frame) -> std::io::Result<Answer> {
     let mut stream = TcpStream::connect(server).await?;
     stream.set_nodelay(true)?;

@@ -1,8 +1,5 @@
 //! The codes of RocketMQ's requests and answers that tests need.
 
-/// Matches every request, in rules and in counts.
-pub const ANY: i32 = -1;
-
 /// Sends one message.
 pub const SEND_MESSAGE: i32 = 10;
 /// Sends one message. Its fields have names of one letter.
@@ -11,24 +8,12 @@ pub const SEND_MESSAGE_V2: i32 = 310;
 pub const SEND_BATCH_MESSAGE: i32 = 320;
 /// Reads messages of a queue. The client manages the offset.
 pub const PULL_MESSAGE: i32 = 11;
-/// Reads the offset of a group.
-pub const QUERY_CONSUMER_OFFSET: i32 = 14;
-/// Writes the offset of a group.
-pub const UPDATE_CONSUMER_OFFSET: i32 = 15;
 /// Receives messages with a lease.
 pub const POP_MESSAGE: i32 = 200_050;
 /// Acknowledges one message.
 pub const ACK_MESSAGE: i32 = 200_051;
-/// Acknowledges several messages.
-pub const BATCH_ACK_MESSAGE: i32 = 200_151;
 /// Changes the end of a lease.
 pub const CHANGE_MESSAGE_INVISIBLETIME: i32 = 200_053;
-/// Waits for messages without receiving them.
-pub const NOTIFICATION: i32 = 200_054;
-/// Returns a message for a later delivery.
-pub const CONSUMER_SEND_MSG_BACK: i32 = 36;
-/// Cancels a delayed message.
-pub const RECALL_MESSAGE: i32 = 370;
 /// Creates or changes a topic.
 pub const UPDATE_AND_CREATE_TOPIC: i32 = 17;
 /// Creates or changes a consumer group.
@@ -49,8 +34,8 @@ pub const GET_BROKER_RUNTIME_INFO: i32 = 28;
 pub const GET_ROUTEINFO_BY_TOPIC: i32 = 105;
 /// Asks the name server for all brokers.
 pub const GET_BROKER_CLUSTER_INFO: i32 = 106;
-/// Asks which queues a client should read.
-pub const QUERY_ASSIGNMENT: i32 = 400;
+/// Reads the offsets of a consumer group in all queues of some topics.
+pub const GET_CONSUME_STATS: i32 = 208;
 
 /// Answer: success.
 pub const SUCCESS: i32 = 0;

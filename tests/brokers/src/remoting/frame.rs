@@ -8,15 +8,12 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 // More than the 16 MiB that servers and clients accept, so that tests can exceed their limit.
-const FRAME_LIMIT: usize = 20 * 1024 * 1024;
+const MAX_FRAME_SIZE: usize = 20 * 1024 * 1024;
 
 // The lower three bytes of the field are the header's length. The highest byte is the encoding.
 const LENGTH_MASK: u32 = 0x00ff_ffff;
 const JSON: u8 = 0;
 const BINARY: u8 = 1;
-
-/// The position of the request's number in a binary header.
-const BINARY_OPAQUE: std::ops::Range<usize> = 5..9;
 
 const ANSWER_FLAG: i32 = 1;
 const ONE_WAY_FLAG: i32 = 2;
@@ -80,25 +77,6 @@ impl Frame {
         Self { encoding: JSON, header: text.to_string().into(), body }
     }
 
-    /// A copy of the frame with another request number.
-    pub(crate) fn renumbered(&self, opaque: i32) -> Result<Self> {
-        let header = match self.encoding {
-            JSON => {
-                let mut text: Value = serde_json::from_slice(&self.header)?;
-                let text = text.as_object_mut().ok_or_else(|| malformed("no JSON object"))?;
-                text.insert("opaque".to_owned(), Value::from(opaque));
-                serde_json::to_vec(text)?
-            }
-            _ => {
-                let mut bytes = self.header.to_vec();
-                let number = bytes.get_mut(BINARY_OPAQUE).ok_or_else(|| malformed("too short"))?;
-                number.copy_from_slice(&opaque.to_be_bytes());
-                bytes
-            }
-        };
-        Ok(Self { encoding: self.encoding, header: header.into(), body: self.body.clone() })
-    }
-
     /// Reads the next frame. `None` at the end of the stream. Not cancel-safe.
     pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<Self>> {
         let length = match stream.read_u32().await {
@@ -106,7 +84,7 @@ impl Frame {
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(None),
             Err(error) => return Err(error),
         };
-        if !(4..=FRAME_LIMIT).contains(&length) {
+        if !(4..=MAX_FRAME_SIZE).contains(&length) {
             return Err(malformed("a length outside the limits"));
         }
         // Don't reserve memory for the announced length. The buffer grows with the data.
@@ -205,6 +183,6 @@ fn text(bytes: &mut Bytes, length: u32) -> Result<String> {
     String::from_utf8(part.into()).map_err(|_| malformed("a text that is not UTF-8"))
 }
 
-fn malformed(what: &'static str) -> Error {
-    Error::new(ErrorKind::InvalidData, what)
+fn malformed(problem: &'static str) -> Error {
+    Error::new(ErrorKind::InvalidData, problem)
 }

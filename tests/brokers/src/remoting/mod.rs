@@ -24,22 +24,21 @@
 //! ```
 //!
 //! Rules are checked in the order in which they were added, and the first that applies is used. Requests on the same
-//! connection are independent: if one is delayed or lost, the others continue. Requests from a broker to a client, and
+//! connection are independent: if one is lost, the others continue. Requests from a broker to a client, and
 //! their answers, are forwarded without counts and rules.
 //!
 //! The proxy runs in the caller's runtime. Dropping it closes all connections.
 
 mod call;
 pub mod code;
+mod forwarder;
 mod frame;
+mod messages;
 mod proxy;
-mod request;
 mod rule;
-mod wire;
 
-pub use crate::faults::Applied;
-pub use call::{Answer, call};
+pub use call::{Answer, call, call_ok};
 pub use frame::Fields;
+pub use messages::{Message, Offsets, offsets, send};
 pub use proxy::RemotingProxy;
-pub use request::{Request, Server};
-pub use rule::On;
+pub use rule::{Request, RuleBuilder};

@@ -2,7 +2,7 @@ use serde_json::json;
 
 use super::RocketMq;
 use crate::Error;
-use crate::remoting::{Answer, call, code};
+use crate::remoting::{call_ok, code};
 
 const READ_WRITE: &str = "6";
 
@@ -58,7 +58,7 @@ impl RocketMq {
             ("order", "false"),
             ("attributes", &attributes),
         ];
-        self.tell(code::UPDATE_AND_CREATE_TOPIC, &fields, &[]).await
+        self.call_all_brokers(code::UPDATE_AND_CREATE_TOPIC, &fields, &[]).await
     }
 
     /// Creates a consumer group on every broker, or changes an existing one. With a login, this uses the Java client
@@ -66,34 +66,30 @@ impl RocketMq {
     ///
     /// # Errors
     /// A broker doesn't answer, or rejects the request.
-    pub async fn create_group(&self, name: &str, in_order: bool) -> Result<(), Error> {
+    pub async fn create_group(&self, name: &str, is_ordered: bool) -> Result<(), Error> {
         if self.login.is_some() {
             let brokers = self.brokers();
             let input =
-                json!({ "do": "group", "group": name, "inOrder": in_order, "brokers": brokers });
+                json!({ "do": "group", "group": name, "inOrder": is_ordered, "brokers": brokers });
             return self.java_client().manage(input).await;
         }
         let group = json!({
-            "groupName": name, "consumeEnable": true, "consumeMessageOrderly": in_order,
+            "groupName": name, "consumeEnable": true, "consumeMessageOrderly": is_ordered,
         });
         let group = group.to_string();
-        self.tell(code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group.as_bytes()).await
+        self.call_all_brokers(code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group.as_bytes())
+            .await
     }
 
-    async fn tell(&self, code: i32, fields: &[(&str, &str)], body: &[u8]) -> Result<(), Error> {
+    async fn call_all_brokers(
+        &self,
+        code: i32,
+        fields: &[(&str, &str)],
+        body: &[u8],
+    ) -> Result<(), Error> {
         for broker in self.brokers() {
-            let answer = call(&broker, code, fields, body).await?;
-            refused(&broker, &answer)?;
+            call_ok(&broker, code, fields, body).await?;
         }
         Ok(())
     }
-}
-
-fn refused(broker: &str, answer: &Answer) -> Result<(), Error> {
-    if answer.code == code::SUCCESS {
-        return Ok(());
-    }
-    let remark = answer.remark.as_deref().unwrap_or("without a reason");
-    let detail = format!("refused with code {}, {remark}", answer.code);
-    Err(Error::Call { endpoint: broker.to_owned(), detail })
 }

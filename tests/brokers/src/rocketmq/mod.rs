@@ -3,7 +3,6 @@ mod node;
 mod setup;
 
 use std::path::Path;
-use std::time::Duration;
 
 use tempfile::TempDir;
 
@@ -14,9 +13,6 @@ use node::Node;
 pub use setup::Setup;
 
 const NAME: &str = "rocketmq";
-
-// A broker needs 12 to 18 s, because it ends its threads one after the other.
-const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running RocketMQ: a name server and one or two brokers. Killed when dropped.
 ///
@@ -38,7 +34,7 @@ impl RocketMq {
     /// the server's output.
     pub async fn start(setup: Setup) -> Result<Self, Error> {
         let jars = install::rocketmq().await?;
-        let folder = cache::roomy_directory(NAME)?;
+        let folder = cache::run_directory_with_space(NAME)?;
         let mut servers = Self::prepare(&setup, &jars, folder)?;
         servers.namesrv.spawn()?;
         for broker in &mut servers.brokers {
@@ -83,28 +79,11 @@ impl RocketMq {
         }
     }
 
-    /// The process ids of the running servers: first the name server, then the brokers.
-    #[must_use]
-    pub fn ids(&self) -> Vec<u32> {
-        let nodes = std::iter::once(&self.namesrv).chain(&self.brokers);
-        nodes.filter_map(Node::id).collect()
-    }
-
     /// Kills a broker with SIGKILL and waits until it has ended. Confirmed messages are kept.
     pub fn kill_broker(&mut self, number: usize) {
         if let Some(broker) = self.brokers.get_mut(number) {
             broker.kill();
         }
-    }
-
-    /// Stops a broker with SIGTERM and waits until it has ended, which takes 12 to 18 seconds. Kills it after 60
-    /// seconds.
-    ///
-    /// # Errors
-    /// The broker doesn't exist.
-    pub async fn stop_broker(&mut self, number: usize) -> Result<(), Error> {
-        self.broker(number)?.stop(STOP_TIMEOUT).await;
-        Ok(())
     }
 
     /// Starts a broker again with the same port and messages. Kills it first if it still runs. Returns when it answers

@@ -7,7 +7,7 @@ use super::NAME;
 use super::node::Node;
 use crate::java::Login;
 use crate::port::Port;
-use crate::process::Launch;
+use crate::process::ServerCommand;
 use crate::{Certificate, Error, install};
 
 const NAMESRV: &str = include_str!("../../rocketmq/namesrv.conf");
@@ -37,9 +37,9 @@ const SECOND_PORT_BELOW: u16 = 2;
 /// created automatically.
 #[derive(Debug, Clone, Default)]
 pub struct Setup {
-    has_two: bool,
-    makes_topics: bool,
-    makes_groups: bool,
+    has_two_brokers: bool,
+    creates_topics: bool,
+    creates_groups: bool,
     pub(super) login: Option<Login>,
     settings: Vec<(String, String)>,
     properties: Vec<(String, String)>,
@@ -49,21 +49,21 @@ impl Setup {
     /// Starts two brokers, so that a topic can have queues on both.
     #[must_use]
     pub fn two_brokers(mut self) -> Self {
-        self.has_two = true;
+        self.has_two_brokers = true;
         self
     }
 
     /// Creates a topic when the first message is sent to it (`autoCreateTopicEnable`).
     #[must_use]
     pub fn auto_create_topics(mut self) -> Self {
-        self.makes_topics = true;
+        self.creates_topics = true;
         self
     }
 
     /// Creates a consumer group when it first receives (`autoCreateSubscriptionGroup`).
     #[must_use]
     pub fn auto_create_groups(mut self) -> Self {
-        self.makes_groups = true;
+        self.creates_groups = true;
         self
     }
 
@@ -105,7 +105,7 @@ impl Setup {
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = String> {
-        (0..=usize::from(self.has_two)).map(|number| format!("broker-{number}"))
+        (0..=usize::from(self.has_two_brokers)).map(|number| format!("broker-{number}"))
     }
 
     pub(super) fn namesrv(&self, java: &Path, jars: &Path, folder: &Path) -> Result<Node, Error> {
@@ -147,8 +147,8 @@ impl Setup {
             .replace("@PORT@", &port.to_string())
             .replace("@NAMESRV@", namesrv)
             .replace("@DIR@", &folder.display().to_string())
-            .replace("@AUTO_TOPICS@", &self.makes_topics.to_string())
-            .replace("@AUTO_GROUPS@", &self.makes_groups.to_string());
+            .replace("@AUTO_TOPICS@", &self.creates_topics.to_string())
+            .replace("@AUTO_GROUPS@", &self.creates_groups.to_string());
         if let Some((access_key, secret_key)) = &self.login {
             let user = json!({ "username": access_key, "password": secret_key }).to_string();
             let inner = json!({ "accessKey": access_key, "secretKey": secret_key }).to_string();
@@ -175,7 +175,7 @@ impl Setup {
 }
 
 fn node(name: &str, port: Port, java: &Path, arguments: Vec<OsString>, folder: &Path) -> Node {
-    let launch = Launch {
+    let launch = ServerCommand {
         server: NAME,
         program: java.to_path_buf(),
         arguments,

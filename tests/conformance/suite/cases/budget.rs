@@ -5,85 +5,89 @@ use futures_util::future::try_join_all;
 use pumphouse_contract::Reason;
 use pumphouse_contract::copy::names;
 
-use super::{Case, Present, Shown, case, defer, defers, handled_within, is_exact, metadata};
-use crate::bench::{Bench, same};
-use crate::host::Setup;
-use crate::rows::Place;
+use super::{Case, Holds, Verdict, case, defer, defer_then_ack, ensure_calls, is_exact, metadata};
+use crate::backends::Role;
+use crate::fixture::{Fixture, ensure_eq};
+use crate::host::HostOptions;
 
 pub(super) const CASES: &[Case] = &[
     case!(
         "C-4",
         "",
-        spends,
-        "a handler that always defers is called R times (exact), 1 to R (approximate), never again"
+        limits_calls,
+        "a handler that always defers is called `max_deliveries` times, or fewer if the counter is approximate"
     ),
-    case!("C-5", "unlimited", unlimited, "−1 never consults the budget"),
+    case!("C-5", "unlimited", unlimited, "`max_deliveries = -1` means no limit"),
     case!(
         "C-5",
         "immediately",
-        at_once,
-        "1, 0 and −5 reject on the first deferral, without a requeue call"
+        rejects_immediately,
+        "with a limit of 1, 0 or −5, the first deferral rejects the message without releasing it"
     ),
 ];
 
-async fn spends(bench: Bench) -> Result<Shown> {
-    try_join_all([1, 2, 3].map(|budget| spend(&bench, budget))).await?;
-    Ok(Present)
+async fn limits_calls(fixture: Fixture) -> Result<Verdict> {
+    try_join_all([1, 2, 3].map(|budget| check_limit(&fixture, budget))).await?;
+    Ok(Holds)
 }
 
-async fn spend(bench: &Bench, budget: u32) -> Result<()> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::budget(budget.into())).await?;
-    channel.send("m", defer()).await?;
-    channel.holds(Place::DeadLetter, 1).await?;
-    channel.holds(Place::Source, 0).await?;
+async fn check_limit(fixture: &Fixture, budget: u32) -> Result<()> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::budget(budget.into())).await?;
+    queues.send("m", defer()).await?;
+    queues.wait_for_depth(Role::DeadLetter, 1).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    handled_within(&host, "m", usize::try_from(budget)?)?;
-    let copy = channel.copy(Place::DeadLetter).await?;
+    ensure_calls(&host, "m", usize::try_from(budget)?)?;
+    let copy = queues.take_copy(Role::DeadLetter).await?;
     let reason = metadata(&copy, names::REJECTION_REASON);
-    same("the reason", reason, Reason::DeliveryError.wire_name())?;
-    let why = metadata(&copy, names::REJECTION_MESSAGE);
-    let fired = if is_exact(&host) {
+    ensure_eq("the reason", reason, Reason::DeliveryError.wire_name())?;
+    let description = metadata(&copy, names::REJECTION_MESSAGE);
+    let expected = if is_exact(&host) {
         format!("delivery {budget} of {budget} was deferred")
     } else {
         format!("of {budget} was deferred")
     };
-    ensure!(why.contains(&fired), "the copy must say {fired:?}, and says {why:?}");
+    ensure!(
+        description.contains(&expected),
+        "the copy must say {expected:?}, and says {description:?}"
+    );
     Ok(())
 }
 
-async fn unlimited(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::budget(-1)).await?;
-    channel.send("m", defers(8)).await?;
-    host.acked("m").await?;
-    channel.holds(Place::Source, 0).await?;
+async fn unlimited(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::budget(-1)).await?;
+    queues.send("m", defer_then_ack(8)).await?;
+    host.wait_for_ack("m").await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
     if is_exact(&host) {
-        same("calls", host.calls.len(), 9)?;
+        ensure_eq("calls", host.calls.len(), 9)?;
     }
-    same("routed", host.notes.count("CopyPublished"), 0)?;
-    same("copies", channel.depth(Place::DeadLetter).await?, 0)?;
-    Ok(Present)
+    ensure_eq("published copies", host.events.count("CopyPublished"), 0)?;
+    ensure_eq("copies", queues.depth(Role::DeadLetter).await?, 0)?;
+    Ok(Holds)
 }
 
-async fn at_once(bench: Bench) -> Result<Shown> {
-    try_join_all([1, 0, -5].map(|budget| reject_at_once(&bench, budget))).await?;
-    if let Some((calls, operations)) = bench.rig().calls().zip(bench.rig().operations()) {
+async fn rejects_immediately(fixture: Fixture) -> Result<Verdict> {
+    try_join_all([1, 0, -5].map(|budget| check_immediate_rejection(&fixture, budget))).await?;
+    if let Some((calls, operations)) = fixture.backend().calls().zip(fixture.backend().operations())
+    {
         let released = calls.contains_key(operations.release);
-        ensure!(!released, "no requeue call may be made, saw {calls:?}");
+        ensure!(!released, "expected no release, saw {calls:?}");
     }
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn reject_at_once(bench: &Bench, budget: i64) -> Result<()> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::budget(budget)).await?;
-    channel.send("m", defer()).await?;
-    channel.holds(Place::DeadLetter, 1).await?;
-    channel.holds(Place::Source, 0).await?;
+async fn check_immediate_rejection(fixture: &Fixture, budget: i64) -> Result<()> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::budget(budget)).await?;
+    queues.send("m", defer()).await?;
+    queues.wait_for_depth(Role::DeadLetter, 1).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    same(&format!("calls under a budget of {budget}"), host.calls.len(), 1)?;
-    same("releases", host.tap.releases("m"), vec![])?;
+    ensure_eq(&format!("calls with a limit of {budget}"), host.calls.len(), 1)?;
+    ensure_eq("releases", host.source.releases("m"), vec![])?;
     Ok(())
 }

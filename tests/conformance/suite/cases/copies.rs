@@ -5,84 +5,87 @@ use pumphouse_contract::copy::names;
 use pumphouse_contract::{Headers, Outgoing};
 use serde_json::json;
 
-use super::{Absent, Case, Present, Shown, case, defer, metadata, rising, steps};
-use crate::bench::{Bench, Channel, same};
-use crate::host::Setup;
-use crate::rows::Place;
+use super::{Case, Holds, NotApplicable, Verdict, case, defer, ensure_increasing, metadata, steps};
+use crate::backends::Role;
+use crate::fixture::{Fixture, Queues, ensure_eq};
+use crate::host::HostOptions;
 
 pub(super) const CASES: &[Case] = &[
     case!(
         "C-7",
-        "kept",
-        kept,
-        "a copy keeps its stamped count however often its destination is read"
+        "stored count",
+        keeps_count,
+        "a rejected copy keeps the count in its metadata, however often it is received"
     ),
     case!(
         "C-7",
-        "put back",
-        put_back,
-        "a copy is called once and rejected at its first deferral, the text saying why"
+        "limit",
+        limit_continues,
+        "the count in a rejected copy counts towards the delivery limit of its reader"
     ),
     case!(
         "C-7",
-        "elsewhere",
-        elsewhere,
-        "elsewhere a copy's names are ordinary headers, and no count is taken from them"
+        "ordinary source",
+        ordinary_source,
+        "on an ordinary source, rejection metadata is treated as headers and doesn't change the count"
     ),
-    case!("C-7", "foreign", foreign, "a foreign client finds the metadata, plain or packed"),
+    case!("C-7", "other client", other_client, "another client can read the metadata"),
 ];
 
 /// Creates a rejected copy with a delivery count of 1 at the dead-letter destination.
-async fn copied(channel: &Channel) -> Result<()> {
-    let host = channel.host(Setup::budget(1)).await?;
-    channel.send("m", defer()).await?;
-    channel.holds(Place::DeadLetter, 1).await?;
-    channel.holds(Place::Source, 0).await?;
+async fn create_copy(queues: &Queues) -> Result<()> {
+    let host = queues.start_host(HostOptions::budget(1)).await?;
+    queues.send("m", defer()).await?;
+    queues.wait_for_depth(Role::DeadLetter, 1).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await
 }
 
-fn reading(budget: i64) -> Setup {
-    Setup {
-        reads: Place::DeadLetter,
-        dead_letter: Some(Place::Invalid),
+fn dead_letter_reader(budget: i64) -> HostOptions {
+    HostOptions {
+        reads: Role::DeadLetter,
+        dead_letter: Some(Role::Invalid),
         invalid_message: None,
-        ..Setup::budget(budget)
+        ..HostOptions::budget(budget)
     }
 }
 
-async fn kept(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    copied(&channel).await?;
-    let reader = channel.host(reading(9)).await?;
-    reader.called("m", 3).await?;
+async fn keeps_count(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    create_copy(&queues).await?;
+    let reader = queues.start_host(dead_letter_reader(9)).await?;
+    reader.wait_for_calls("m", 3).await?;
     reader.stop().await?;
     let counts = reader.calls.counts("m");
-    ensure!(counts.iter().all(|count| *count == 1), "the stamped count is 1, saw {counts:?}");
-    let own: Vec<u32> =
-        reader.tap.deliveries().iter().map(|delivery| delivery.broker_count.count().0).collect();
-    rising(&own)?;
-    Ok(Present)
+    ensure!(
+        counts.iter().all(|count| *count == 1),
+        "expected the copy's count of 1, saw {counts:?}"
+    );
+    let broker_counts: Vec<u32> =
+        reader.source.deliveries().iter().map(|delivery| delivery.broker_count.count().0).collect();
+    ensure_increasing(&broker_counts)?;
+    Ok(Holds)
 }
 
-async fn put_back(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    copied(&channel).await?;
-    let reader = channel.host(reading(2)).await?;
-    channel.holds(Place::Invalid, 1).await?;
-    channel.holds(Place::DeadLetter, 0).await?;
+async fn limit_continues(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    create_copy(&queues).await?;
+    let reader = queues.start_host(dead_letter_reader(2)).await?;
+    queues.wait_for_depth(Role::Invalid, 1).await?;
+    queues.wait_for_depth(Role::DeadLetter, 0).await?;
     reader.stop().await?;
-    same("the counts", reader.calls.counts("m"), vec![1])?;
-    let copy = channel.copy(Place::Invalid).await?;
-    let why = metadata(&copy, names::REJECTION_MESSAGE);
-    ensure!(why.contains("stamped in this rejected copy"), "the text is {why:?}");
-    same("the new stamp", metadata(&copy, names::DELIVERY_COUNT), "2")?;
-    Ok(Present)
+    ensure_eq("the counts", reader.calls.counts("m"), vec![1])?;
+    let copy = queues.take_copy(Role::Invalid).await?;
+    let description = metadata(&copy, names::REJECTION_MESSAGE);
+    ensure!(description.contains("stamped in this rejected copy"), "the text is {description:?}");
+    ensure_eq("the count in the second copy", metadata(&copy, names::DELIVERY_COUNT), "2")?;
+    Ok(Holds)
 }
 
 /// Tests the metadata as plain headers, and packed in one attribute as on SQS.
-async fn elsewhere(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
+async fn ordinary_source(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
     let packed = json!({ "rejectionReason": "DeliveryError", "deliveryCount": "7" }).to_string();
     let headers: Headers = [
         (names::REJECTION_REASON, "DeliveryError"),
@@ -97,7 +100,7 @@ async fn elsewhere(bench: Bench) -> Result<Shown> {
     if let Some(body) = body.as_object_mut() {
         body.insert("tag".into(), "m".into());
     }
-    channel
+    queues
         .send_message(Outgoing {
             headers,
             ordering_key: Some("m".into()),
@@ -105,44 +108,49 @@ async fn elsewhere(bench: Bench) -> Result<Shown> {
             ..Outgoing::default()
         })
         .await?;
-    channel.holds(Place::Invalid, 1).await?;
+    queues.wait_for_depth(Role::Invalid, 1).await?;
     host.stop().await?;
     let counts = host.calls.counts("m");
-    same("the first count", counts.first(), Some(&0))?;
-    rising(&counts)?;
+    ensure_eq("the first count", counts.first(), Some(&0))?;
+    ensure_increasing(&counts)?;
     for call in host.calls.all() {
-        let shown = call.message.headers.text(names::DELIVERY_COUNT);
-        same("the header, as any other", shown, Some("7"))?;
+        let header = call.message.headers.text(names::DELIVERY_COUNT);
+        ensure_eq("the header", header, Some("7"))?;
     }
-    let copy = channel.copy(Place::Invalid).await?;
-    same("the copy's reason", metadata(&copy, names::REJECTION_REASON), "Unacceptable")?;
+    let copy = queues.take_copy(Role::Invalid).await?;
+    ensure_eq("the copy's reason", metadata(&copy, names::REJECTION_REASON), "Unacceptable")?;
     let injected = copy.message.headers.get("googclient_deliveryattempt");
-    same("a counter that some broker's client had put there", injected, None)?;
+    ensure_eq("another broker's counter attribute", injected, None)?;
     let deliveries = counts.last().map(|count| (count + 1).to_string());
-    same("the copy's stamp", Some(metadata(&copy, names::DELIVERY_COUNT)), deliveries.as_deref())?;
-    Ok(Present)
+    ensure_eq(
+        "the copy's count",
+        Some(metadata(&copy, names::DELIVERY_COUNT)),
+        deliveries.as_deref(),
+    )?;
+    Ok(Holds)
 }
 
-async fn foreign(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    copied(&channel).await?;
-    let Some(seen) = bench.rig().foreign(&channel.queue(Place::DeadLetter)).await? else {
+async fn other_client(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    create_copy(&queues).await?;
+    let Some(actual) = fixture.backend().read_raw(&queues.queue(Role::DeadLetter)).await? else {
         // No other client can open this queue. Read as an ordinary source, it shows the metadata as headers.
-        let reader = channel.host(Setup { budget: -1, ..reading(-1) }).await?;
-        reader.called("m", 2).await?;
+        let reader =
+            queues.start_host(HostOptions { budget: -1, ..dead_letter_reader(-1) }).await?;
+        reader.wait_for_calls("m", 2).await?;
         reader.stop().await?;
         let call = reader.calls.of("m").remove(0);
         let reason = call.message.headers.text(names::REJECTION_REASON);
-        same("the reason", reason, Some("DeliveryError"))?;
-        return Ok(Absent);
+        ensure_eq("the reason", reason, Some("DeliveryError"))?;
+        return Ok(NotApplicable);
     };
-    same("the reason", seen.metadata(names::REJECTION_REASON), "DeliveryError")?;
-    same("the stamp", seen.metadata(names::DELIVERY_COUNT), "1")?;
-    same("the source", seen.metadata(names::ORIGINAL_TOPIC), &channel.queue(Place::Source))?;
+    ensure_eq("the reason", actual.metadata(names::REJECTION_REASON), "DeliveryError")?;
+    ensure_eq("the count", actual.metadata(names::DELIVERY_COUNT), "1")?;
+    ensure_eq("the source", actual.metadata(names::ORIGINAL_TOPIC), &queues.queue(Role::Source))?;
     let mut sent = defer();
     if let Some(sent) = sent.as_object_mut() {
         sent.insert("tag".into(), "m".into());
     }
-    same("the body", seen.body.as_str(), sent.to_string().as_str())?;
-    Ok(Present)
+    ensure_eq("the body", actual.body.as_str(), sent.to_string().as_str())?;
+    Ok(Holds)
 }

@@ -9,231 +9,239 @@ use pumphouse_contract::ports::Counter;
 use pumphouse_contract::{BrokerCount, Budget};
 use tracing::Level;
 
-use super::rejecting::ROUTED;
+use super::rejecting::REJECTED;
 use super::{
-    Absent, Case, Present, Shown, ack, case, defer, defer_ms, defers, is_exact, metadata, rising,
-    steps,
+    Case, Holds, NotApplicable, Verdict, ack, case, defer, defer_ms, defer_then_ack,
+    ensure_increasing, is_exact, metadata, steps,
 };
-use crate::bench::{Bench, Channel, same};
+use crate::backends::{QueueOptions, Role};
 use crate::cases::findings;
-use crate::host::{Host, Setup};
-use crate::rows::{Place, Wants};
+use crate::fixture::{Fixture, Queues, ensure_eq};
+use crate::host::{Host, HostOptions};
 
 pub(super) const CASES: &[Case] = &[
-    case!("C-1", "release", release, "a released message presents a higher count"),
-    case!("C-1", "lapse", lapse, "so does one whose lease lapsed, without any settlement call"),
+    case!("C-1", "release", release, "a released message comes back with a higher count"),
+    case!(
+        "C-1",
+        "expired lease",
+        expired_lease,
+        "a message whose lease expired comes back with a higher count"
+    ),
     case!("C-1", "restart", restart, "the count survives a restart of the host"),
-    case!("C-1", "competing", competing, "the count goes up over competing hosts"),
-    case!("C-2", "", first, "a first delivery presents 0"),
+    case!("C-1", "competing", competing, "the count increases across competing hosts"),
+    case!("C-2", "", first, "the first delivery has the count 0"),
     case!(
         "C-2",
-        "lost answer",
-        lost_answer,
-        "a receive whose answer is lost is counted: the residual risk"
+        "lost response",
+        lost_response,
+        "a delivery counts even if the broker's response is lost"
     ),
     case!(
         "C-3",
         "",
         nth,
-        "the n-th delivery presents n − 1 (exact), or at least that (approximate)"
+        "delivery n has the count n − 1, or at least n − 1 if the counter is approximate"
     ),
     case!(
         "C-8",
         "",
         advances,
-        "where no count advances, F-3 names it and the window holds; elsewhere it does advance"
+        "if the broker doesn't count deliveries, F-3 reports it and the retry window still applies"
     ),
 ];
 
-async fn handled_to_its_end(channel: &Channel, host: &Host, tag: &str) -> Result<()> {
-    host.acked(tag).await?;
-    channel.holds(Place::Source, 0).await?;
+async fn wait_for_ack_and_stop(queues: &Queues, host: &Host, tag: &str) -> Result<()> {
+    host.wait_for_ack(tag).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await
 }
 
-async fn release(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
-    channel.send("m", defers(3)).await?;
-    handled_to_its_end(&channel, &host, "m").await?;
+async fn release(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
+    queues.send("m", defer_then_ack(3)).await?;
+    wait_for_ack_and_stop(&queues, &host, "m").await?;
     let counts = host.calls.counts("m");
-    rising(&counts)?;
-    ensure!(counts.len() > 1, "it was released and not delivered again: {counts:?}");
-    Ok(Present)
+    ensure_increasing(&counts)?;
+    ensure!(counts.len() > 1, "the released message didn't come back: {counts:?}");
+    Ok(Holds)
 }
 
 /// The source never sees the settlements, so the message comes back only because its lease expires.
-async fn lapse(bench: Bench) -> Result<Shown> {
-    let channel = bench.brief_channel().await?;
-    let host = channel.host(Setup { short_lease: true, ..Setup::default() }).await?;
-    host.tap.script.swallow.store(usize::MAX, Ordering::SeqCst);
-    if bench.configuration().withholds_lapsed() {
-        channel.send_without_key("m", ack()).await?;
+async fn expired_lease(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_short_lease_queues().await?;
+    let host =
+        queues.start_host(HostOptions { short_lease: true, ..HostOptions::default() }).await?;
+    host.source.faults.drop_settlements.store(usize::MAX, Ordering::SeqCst);
+    if fixture.configuration().withholds_expired() {
+        queues.send_without_key("m", ack()).await?;
     } else {
-        channel.send("m", ack()).await?;
+        queues.send("m", ack()).await?;
     }
     // Test a single expiry if leases are long.
-    let brief = bench.configuration().shortest_lease() <= Duration::from_secs(10);
-    host.called("m", if brief { 3 } else { 2 }).await?;
-    if let Some((calls, operations)) = bench.rig().calls().zip(bench.rig().operations()) {
+    let is_short = fixture.configuration().min_lease() <= Duration::from_secs(10);
+    host.wait_for_calls("m", if is_short { 3 } else { 2 }).await?;
+    if let Some((calls, operations)) = fixture.backend().calls().zip(fixture.backend().operations())
+    {
         let settles = |name: &&str| calls.contains_key(*name);
         let settling: Vec<_> =
             [operations.ack, operations.release].into_iter().filter(settles).collect();
         ensure!(settling.is_empty(), "a host that settles nothing called {settling:?}");
     }
-    host.tap.script.swallow.store(0, Ordering::SeqCst);
-    channel.holds(Place::Source, 0).await?;
+    host.source.faults.drop_settlements.store(0, Ordering::SeqCst);
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    rising(&host.calls.counts("m"))?;
-    Ok(Present)
+    ensure_increasing(&host.calls.counts("m"))?;
+    Ok(Holds)
 }
 
-async fn restart(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let setup = Setup::default();
-    let first = channel.host(setup.clone()).await?;
-    channel.send("m", steps([defer_ms(1_000), ack()])).await?;
-    first.called("m", 1).await?;
+async fn restart(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let options = HostOptions::default();
+    let first = queues.start_host(options.clone()).await?;
+    queues.send("m", steps([defer_ms(1_000), ack()])).await?;
+    first.wait_for_calls("m", 1).await?;
     first.stop().await?;
-    bench.rig().restart().await?;
-    let second = channel.host(setup).await?;
-    handled_to_its_end(&channel, &second, "m").await?;
+    fixture.backend().restart().await?;
+    let second = queues.start_host(options).await?;
+    wait_for_ack_and_stop(&queues, &second, "m").await?;
     let counts = second.calls.counts("m");
-    rising(&counts)?;
+    ensure_increasing(&counts)?;
     ensure!(counts.len() > 1, "only {counts:?} over two hosts");
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn competing(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let setup = Setup::default();
-    let one = channel.host(setup.clone()).await?;
-    let other = channel.host(setup).await?;
+async fn competing(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let options = HostOptions::default();
+    let one = queues.start_host(options.clone()).await?;
+    let other = queues.start_host(options).await?;
     let tags: Vec<String> = (0..6).map(|number| format!("m{number}")).collect();
     for tag in &tags {
-        channel.send(tag, defers(2)).await?;
+        queues.send(tag, defer_then_ack(2)).await?;
     }
     for tag in &tags {
-        one.acked(tag).await?;
+        one.wait_for_ack(tag).await?;
     }
-    channel.holds(Place::Source, 0).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     one.stop().await?;
     other.stop().await?;
     for tag in &tags {
         let counts = one.calls.counts(tag);
-        rising(&counts)?;
+        ensure_increasing(&counts)?;
         if is_exact(&one) {
-            same(&format!("counts of {tag}"), counts, vec![0, 1, 2])?;
+            ensure_eq(&format!("counts of {tag}"), counts, vec![0, 1, 2])?;
         }
     }
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn first(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
+async fn first(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
     let tags: Vec<String> = (0..5).map(|number| format!("m{number}")).collect();
     for tag in &tags {
-        channel.send(tag, ack()).await?;
+        queues.send(tag, ack()).await?;
     }
     for tag in &tags {
-        host.acked(tag).await?;
+        host.wait_for_ack(tag).await?;
     }
     host.stop().await?;
     for tag in &tags {
         // A higher count would mean that the answer to an earlier receive was lost.
-        same(&format!("counts of {tag}"), host.calls.counts(tag), vec![0])?;
+        ensure_eq(&format!("counts of {tag}"), host.calls.counts(tag), vec![0])?;
     }
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn lost_answer(bench: Bench) -> Result<Shown> {
-    let channel = bench.brief_channel().await?;
-    let setup = Setup { short_lease: true, loses_an_answer: true, ..Setup::default() };
-    let host = channel.host(setup).await?;
-    channel.send("m", ack()).await?;
-    handled_to_its_end(&channel, &host, "m").await?;
+async fn lost_response(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_short_lease_queues().await?;
+    let options =
+        HostOptions { short_lease: true, loses_first_response: true, ..HostOptions::default() };
+    let host = queues.start_host(options).await?;
+    queues.send("m", ack()).await?;
+    wait_for_ack_and_stop(&queues, &host, "m").await?;
     let counts = host.calls.counts("m");
     let first = counts.first().copied().unwrap_or_default();
     ensure!(first >= 1, "the broker did not count the delivery that was lost: {counts:?}");
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn nth(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
-    channel.send("m", defers(4)).await?;
-    handled_to_its_end(&channel, &host, "m").await?;
+async fn nth(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
+    queues.send("m", defer_then_ack(4)).await?;
+    wait_for_ack_and_stop(&queues, &host, "m").await?;
     let counts = host.calls.counts("m");
     if is_exact(&host) {
-        same("counts", counts, vec![0, 1, 2, 3, 4])?;
+        ensure_eq("counts", counts, vec![0, 1, 2, 3, 4])?;
     } else {
-        let least = counts.iter().zip(0..).all(|(count, n)| *count >= n);
-        ensure!(least, "the n-th call must present at least n − 1, saw {counts:?}");
+        let is_high_enough = counts.iter().zip(0..).all(|(count, n)| *count >= n);
+        ensure!(is_high_enough, "call n must have a count of at least n − 1, saw {counts:?}");
     }
-    for delivery in host.tap.deliveries() {
-        let honest = match host.capabilities().counter {
+    for delivery in host.source.deliveries() {
+        let matches_capability = match host.capabilities().counter {
             Counter::Exact => matches!(delivery.broker_count, BrokerCount::Exact(_)),
             Counter::Approximate => matches!(delivery.broker_count, BrokerCount::Approximate(_)),
         };
-        ensure!(honest, "the type of the count is not the class that is claimed: {delivery:?}");
+        ensure!(matches_capability, "the count's type differs from the capabilities: {delivery:?}");
     }
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn advances(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
-    ensure!(host.capabilities().count_advances, "a source of this row counts");
-    channel.send("m", defers(2)).await?;
-    handled_to_its_end(&channel, &host, "m").await?;
-    rising(&host.calls.counts("m"))?;
-    let mut facts = findings::facts(&channel).await?;
+async fn advances(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
+    ensure!(host.capabilities().count_advances, "the source must count deliveries");
+    queues.send("m", defer_then_ack(2)).await?;
+    wait_for_ack_and_stop(&queues, &host, "m").await?;
+    ensure_increasing(&host.calls.counts("m"))?;
+    let mut facts = findings::facts(&queues).await?;
     facts.budget = Budget::Deliveries(3);
-    let said = pumphouse_contract::findings::budget_unenforceable(&facts, &[]);
-    same("what F-3 says", said, None)?;
-    if bench.configuration().is_pubsub() {
-        return stands_still(&bench).await;
+    let finding = pumphouse_contract::findings::budget_unenforceable(&facts, &[]);
+    ensure_eq("the F-3 finding", finding, None)?;
+    if fixture.configuration().is_pubsub() {
+        return without_counter(&fixture).await;
     }
-    Ok(Absent)
+    Ok(NotApplicable)
 }
 
 /// Without a dead-letter policy, Pub/Sub reports 0 for every delivery. A delivery limit above 1 has no effect then, but
 /// the retry window still does.
-async fn stands_still(bench: &Bench) -> Result<Shown> {
-    let wants = Wants { uncounted: true, ..Wants::default() };
-    let channel = bench.channel_with(wants).await?;
+async fn without_counter(fixture: &Fixture) -> Result<Verdict> {
+    let options = QueueOptions { without_counter: true, ..QueueOptions::default() };
+    let queues = fixture.create_queues_with(options).await?;
     let window = Some(Duration::from_secs(3));
-    let host = channel.host(Setup { window, ..Setup::budget(2) }).await?;
-    ensure!(!host.capabilities().count_advances, "a count that stands still must be said");
-    channel.send("m", defer_ms(500)).await?;
-    channel.holds(Place::DeadLetter, 1).await?;
-    channel.holds(Place::Source, 0).await?;
+    let host = queues.start_host(HostOptions { window, ..HostOptions::budget(2) }).await?;
+    ensure!(!host.capabilities().count_advances, "the source claims to count deliveries");
+    queues.send("m", defer_ms(500)).await?;
+    queues.wait_for_depth(Role::DeadLetter, 1).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
     let counts = host.calls.counts("m");
-    ensure!(counts.len() > 2, "a budget of 2 can't be kept here, saw {counts:?}");
-    ensure!(counts.iter().all(|count| *count == 0), "nothing counts here, saw {counts:?}");
-    let copy = channel.copy(Place::DeadLetter).await?;
-    let why = metadata(&copy, names::REJECTION_MESSAGE);
-    ensure!(why.contains("retry.window is over"), "the text is {why:?}");
+    ensure!(counts.len() > 2, "expected more calls than the limit of 2, saw {counts:?}");
+    ensure!(counts.iter().all(|count| *count == 0), "expected only counts of 0, saw {counts:?}");
+    let copy = queues.take_copy(Role::DeadLetter).await?;
+    let description = metadata(&copy, names::REJECTION_MESSAGE);
+    ensure!(description.contains("retry.window is over"), "the text is {description:?}");
     let mut lines = host.logs();
-    lines.retain(|line| line.message != ROUTED && line.level <= Level::INFO);
+    lines.retain(|line| line.message != REJECTED && line.level <= Level::INFO);
     ensure!(lines.len() <= 1, "expected one line at most, for the start, saw {lines:?}");
-    at_once_all_the_same(&channel).await?;
-    let mut facts = findings::facts(&channel).await?;
+    check_limit_of_one(&queues).await?;
+    let mut facts = findings::facts(&queues).await?;
     facts.count_stands_still = Some("it has no dead-letter policy".to_owned());
-    let said = pumphouse_contract::findings::budget_unenforceable(&facts, &[]);
-    let said = said.unwrap_or_default();
-    ensure!(said.contains("it has no dead-letter policy"), "F-3 says {said:?}");
-    Ok(Present)
+    let finding = pumphouse_contract::findings::budget_unenforceable(&facts, &[]);
+    let finding = finding.unwrap_or_default();
+    ensure!(finding.contains("it has no dead-letter policy"), "F-3 says {finding:?}");
+    Ok(Holds)
 }
 
 /// A delivery limit of 1 works even without a delivery count (C-5).
-async fn at_once_all_the_same(channel: &Channel) -> Result<()> {
-    let host = channel.host(Setup::budget(1)).await?;
-    channel.send("once", defer()).await?;
-    channel.holds(Place::DeadLetter, 1).await?;
-    channel.holds(Place::Source, 0).await?;
+async fn check_limit_of_one(queues: &Queues) -> Result<()> {
+    let host = queues.start_host(HostOptions::budget(1)).await?;
+    queues.send("once", defer()).await?;
+    queues.wait_for_depth(Role::DeadLetter, 1).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    same("calls under a budget of 1", host.calls.counts("once"), vec![0])
+    ensure_eq("calls with a limit of 1", host.calls.counts("once"), vec![0])
 }

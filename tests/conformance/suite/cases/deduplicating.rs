@@ -12,62 +12,62 @@ use serde_json::json;
 use tempfile::TempDir;
 use tracing::Level;
 
-use super::{Case, Present, Shown, ack, case};
-use crate::bench::{Bench, Channel, same, until};
-use crate::host::{Host, Setup};
-use crate::rows::Place;
+use super::{Case, Holds, Verdict, ack, case};
+use crate::backends::Role;
+use crate::fixture::{Fixture, Queues, ensure_eq, wait_until};
+use crate::host::{Host, HostOptions};
 
 pub(super) const CASES: &[Case] = &[
     case!(
         "S-5",
         "duplicate",
         duplicate,
-        "a duplicate by its key is acknowledged without a call, also at any count"
+        "a duplicate is acknowledged without a call, at any count"
     ),
     case!(
         "S-5",
         "before the ack",
         before_the_ack,
-        "a crash between mark and acknowledgement makes the redelivery a no-op"
+        "if the acknowledgement is lost after the message was marked as handled, it isn't handled again"
     ),
     case!(
         "S-5",
         "before the mark",
         before_the_mark,
-        "a crash before the mark handles again; while the store fails, nothing is acknowledged"
+        "a message that wasn't marked is handled again; nothing is acknowledged while the store fails"
     ),
-    case!("S-5", "no key", no_key, "a message without the header is known by its id"),
+    case!("S-5", "no key", no_key, "a message without the key's header is identified by its id"),
 ];
 
 const STATE_FAILED: &str = "state store failed; receiving stops until it works";
 
 struct Store {
-    state: Arc<Unsteady>,
+    state: Arc<FaultyState>,
     _directory: TempDir,
 }
 
 impl Store {
-    fn open(bench: &Bench) -> Result<Self> {
-        let directory = bench.world().directory()?;
+    fn open(fixture: &Fixture) -> Result<Self> {
+        let directory = fixture.shared().directory()?;
         let inner = SqliteState::open(directory.path())?;
-        let state = Arc::new(Unsteady { inner, failing: AtomicUsize::new(0) });
+        let state = Arc::new(FaultyState { inner, failures_left: AtomicUsize::new(0) });
         Ok(Self { state, _directory: directory })
     }
 
-    fn setup(&self, budget: i64) -> Setup {
+    fn options(&self, budget: i64) -> HostOptions {
         let key = KeySource::Header("idempotency-key".to_owned());
         let deduplicate = Some((self.state.clone() as Arc<dyn State>, key));
-        Setup { deduplicate, ..Setup::budget(budget) }
+        HostOptions { deduplicate, ..HostOptions::budget(budget) }
     }
 }
 
-/// The real store, with commits that fail `failing` times.
-struct Unsteady {
+/// The real store, with commits that fail `failures_left` times.
+struct FaultyState {
     inner: SqliteState,
-    failing: AtomicUsize,
+    failures_left: AtomicUsize,
 }
 
-impl State for Unsteady {
+impl State for FaultyState {
     fn seen<'a>(
         &'a self,
         key: &'a MarkKey,
@@ -77,8 +77,8 @@ impl State for Unsteady {
     }
 
     fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
-        let one_less = |left: usize| left.checked_sub(1);
-        if self.failing.fetch_update(Ordering::SeqCst, Ordering::SeqCst, one_less).is_ok() {
+        let decrement = |left: usize| left.checked_sub(1);
+        if self.failures_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement).is_ok() {
             let error = StateError { path: "state".to_owned(), text: "scripted".to_owned() };
             return Box::pin(std::future::ready(Err(error)));
         }
@@ -102,83 +102,84 @@ impl State for Unsteady {
     }
 }
 
-async fn send(channel: &Channel, tag: &str, key: Option<&str>) -> Result<()> {
+async fn send(queues: &Queues, tag: &str, key: Option<&str>) -> Result<()> {
     let headers: Headers = key.map(|key| ("idempotency-key", key)).into_iter().collect();
     let body = json!({ "do": "ack", "tag": tag }).to_string().into();
     let ordering_key = Some(tag.to_owned());
-    channel.send_message(Outgoing { headers, ordering_key, body, ..Outgoing::default() }).await
+    queues.send_message(Outgoing { headers, ordering_key, body, ..Outgoing::default() }).await
 }
 
-async fn gone(channel: &Channel, host: &Host) -> Result<()> {
-    channel.holds(Place::Source, 0).await?;
+async fn stop_when_empty(queues: &Queues, host: &Host) -> Result<()> {
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await
 }
 
-async fn duplicate(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let store = Store::open(&bench)?;
-    let host = channel.host(store.setup(1)).await?;
-    send(&channel, "first", Some("k")).await?;
-    host.acked("first").await?;
-    send(&channel, "second", Some("k")).await?;
-    host.noted("Duplicate", 1).await?;
-    gone(&channel, &host).await?;
-    same("calls for the second", host.calls.counts("second"), vec![])?;
-    send(&channel, "third", Some("k")).await?;
-    channel.deliver_in_vain(Place::Source, 4).await?;
-    let host = channel.host(store.setup(1)).await?;
-    host.noted("Duplicate", 1).await?;
-    gone(&channel, &host).await?;
-    same("copies", channel.depth(Place::DeadLetter).await?, 0)?;
+async fn duplicate(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let store = Store::open(&fixture)?;
+    let host = queues.start_host(store.options(1)).await?;
+    send(&queues, "first", Some("k")).await?;
+    host.wait_for_ack("first").await?;
+    send(&queues, "second", Some("k")).await?;
+    host.wait_for_events("Duplicate", 1).await?;
+    stop_when_empty(&queues, &host).await?;
+    ensure_eq("calls for the second", host.calls.counts("second"), vec![])?;
+    send(&queues, "third", Some("k")).await?;
+    queues.receive_and_release(Role::Source, 4).await?;
+    let host = queues.start_host(store.options(1)).await?;
+    host.wait_for_events("Duplicate", 1).await?;
+    stop_when_empty(&queues, &host).await?;
+    ensure_eq("copies", queues.depth(Role::DeadLetter).await?, 0)?;
     store.state.inner.close().await;
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn before_the_ack(bench: Bench) -> Result<Shown> {
-    let channel = bench.brief_channel().await?;
-    let store = Store::open(&bench)?;
-    let host = channel.host(Setup { short_lease: true, ..store.setup(-1) }).await?;
-    host.tap.script.swallow.store(1, Ordering::SeqCst);
-    send(&channel, "m", Some("k")).await?;
-    host.noted("Duplicate", 1).await?;
-    gone(&channel, &host).await?;
-    same("calls", host.calls.counts("m"), vec![0])?;
-    ensure!(host.tap.deliveries().len() > 1, "it was not delivered again");
+async fn before_the_ack(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_short_lease_queues().await?;
+    let store = Store::open(&fixture)?;
+    let host = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
+    host.source.faults.drop_settlements.store(1, Ordering::SeqCst);
+    send(&queues, "m", Some("k")).await?;
+    host.wait_for_events("Duplicate", 1).await?;
+    stop_when_empty(&queues, &host).await?;
+    ensure_eq("calls", host.calls.counts("m"), vec![0])?;
+    ensure!(host.source.deliveries().len() > 1, "it was not delivered again");
     store.state.inner.close().await;
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn before_the_mark(bench: Bench) -> Result<Shown> {
-    let channel = bench.brief_channel().await?;
-    let store = Store::open(&bench)?;
-    store.state.failing.store(usize::MAX, Ordering::SeqCst);
-    let first = channel.host(Setup { short_lease: true, ..store.setup(-1) }).await?;
-    send(&channel, "m", Some("k")).await?;
-    first.acked("m").await?;
-    until("the failure is logged", || !first.lines(Level::ERROR, STATE_FAILED).is_empty()).await?;
-    same("messages at the source", channel.depth(Place::Source).await?, 1)?;
-    first.abandon().await;
-    store.state.failing.store(2, Ordering::SeqCst);
-    let second = channel.host(store.setup(-1)).await?;
-    second.acked("m").await?;
-    gone(&channel, &second).await?;
-    same("calls while the store recovers", second.calls.len(), 1)?;
+async fn before_the_mark(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_short_lease_queues().await?;
+    let store = Store::open(&fixture)?;
+    store.state.failures_left.store(usize::MAX, Ordering::SeqCst);
+    let first = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
+    send(&queues, "m", Some("k")).await?;
+    first.wait_for_ack("m").await?;
+    wait_until("the failure is logged", || !first.lines(Level::ERROR, STATE_FAILED).is_empty())
+        .await?;
+    ensure_eq("messages at the source", queues.depth(Role::Source).await?, 1)?;
+    first.abort().await;
+    store.state.failures_left.store(2, Ordering::SeqCst);
+    let second = queues.start_host(store.options(-1)).await?;
+    second.wait_for_ack("m").await?;
+    stop_when_empty(&queues, &second).await?;
+    ensure_eq("calls while the store recovers", second.calls.len(), 1)?;
     store.state.inner.close().await;
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn no_key(bench: Bench) -> Result<Shown> {
-    let channel = bench.brief_channel().await?;
-    let store = Store::open(&bench)?;
-    let host = channel.host(Setup { short_lease: true, ..store.setup(-1) }).await?;
-    host.tap.script.swallow.store(1, Ordering::SeqCst);
-    send(&channel, "one", None).await?;
-    host.noted("Duplicate", 1).await?;
-    channel.send("other", ack()).await?;
-    host.acked("other").await?;
-    gone(&channel, &host).await?;
-    same("calls for the one", host.calls.counts("one"), vec![0])?;
-    same("calls for the other", host.calls.counts("other"), vec![0])?;
+async fn no_key(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_short_lease_queues().await?;
+    let store = Store::open(&fixture)?;
+    let host = queues.start_host(HostOptions { short_lease: true, ..store.options(-1) }).await?;
+    host.source.faults.drop_settlements.store(1, Ordering::SeqCst);
+    send(&queues, "one", None).await?;
+    host.wait_for_events("Duplicate", 1).await?;
+    queues.send("other", ack()).await?;
+    host.wait_for_ack("other").await?;
+    stop_when_empty(&queues, &host).await?;
+    ensure_eq("calls for the first message", host.calls.counts("one"), vec![0])?;
+    ensure_eq("calls for the second message", host.calls.counts("other"), vec![0])?;
     store.state.inner.close().await;
-    Ok(Present)
+    Ok(Holds)
 }

@@ -1,15 +1,15 @@
-//! The cases, by rule. Each runs for every configuration, in both variants, against each of its servers. If a
+//! The cases, by rule. Each runs for every configuration, in both dispatch modes, against each of its servers. If a
 //! configuration lacks the feature that a case tests, the case checks the behaviour without it.
 
 mod budget;
-mod carrying;
 mod copies;
+mod copy_contents;
+mod cost;
 mod counting;
+mod crashes;
 mod deduplicating;
 mod failing;
 mod findings;
-mod frugality;
-mod guard;
 mod ordering;
 mod rejecting;
 mod retrying;
@@ -22,19 +22,19 @@ use pumphouse_contract::ports::{BoxFuture, Counter};
 use pumphouse_contract::{Delivery, Headers, Message};
 use serde_json::{Value, json};
 
-use crate::bench::{Bench, same};
+use crate::fixture::{Fixture, ensure_eq};
 use crate::host::Host;
 
 /// The result of a successful trial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Shown {
+pub(crate) enum Verdict {
     /// The configuration follows the rule.
-    Present,
+    Holds,
     /// The configuration lacks the feature, and behaves as documented without it.
-    Absent,
+    NotApplicable,
 }
 
-pub(crate) use Shown::{Absent, Present};
+pub(crate) use Verdict::{Holds, NotApplicable};
 
 /// A test of one statement of a rule.
 #[derive(Clone, Copy)]
@@ -43,13 +43,13 @@ pub(crate) struct Case {
     /// Distinguishes the cases of a rule.
     pub(crate) name: &'static str,
     /// The statement, for the table.
-    pub(crate) says: &'static str,
-    pub(crate) run: fn(Bench) -> BoxFuture<'static, Result<Shown>>,
+    pub(crate) statement: &'static str,
+    pub(crate) run: fn(Fixture) -> BoxFuture<'static, Result<Verdict>>,
 }
 
 impl Case {
     /// The letter and the number of the rule, for sorting.
-    fn place(&self) -> (&'static str, u32) {
+    fn sort_key(&self) -> (&'static str, u32) {
         let (letter, number) = self.rule.split_once('-').unwrap_or((self.rule, ""));
         (letter, number.parse().unwrap_or_default())
     }
@@ -64,12 +64,12 @@ impl Case {
 }
 
 macro_rules! case {
-    ($rule:literal, $name:literal, $run:expr, $says:literal) => {
+    ($rule:literal, $name:literal, $run:expr, $statement:literal) => {
         $crate::cases::Case {
             rule: $rule,
             name: $name,
-            says: $says,
-            run: |bench| Box::pin($run(bench)),
+            statement: $statement,
+            run: |fixture| Box::pin($run(fixture)),
         }
     };
 }
@@ -79,14 +79,14 @@ pub(crate) use case;
 pub(crate) fn all() -> Vec<Case> {
     let mut all = [
         budget::CASES,
-        carrying::CASES,
+        copy_contents::CASES,
         copies::CASES,
         counting::CASES,
         deduplicating::CASES,
         failing::CASES,
         findings::CASES,
-        frugality::CASES,
-        guard::CASES,
+        cost::CASES,
+        crashes::CASES,
         ordering::CASES,
         rejecting::CASES,
         retrying::CASES,
@@ -94,7 +94,7 @@ pub(crate) fn all() -> Vec<Case> {
         settling::CASES,
     ]
     .concat();
-    all.sort_by_key(Case::place);
+    all.sort_by_key(Case::sort_key);
     all
 }
 
@@ -111,7 +111,7 @@ fn defer_ms(ms: u64) -> Value {
 }
 
 fn reject(reason: &str) -> Value {
-    json!({ "do": "reject", "reason": reason, "text": "told to" })
+    json!({ "do": "reject", "reason": reason, "text": "on purpose" })
 }
 
 /// Does one step per delivery count, and repeats the last one.
@@ -120,7 +120,7 @@ fn steps(steps: impl IntoIterator<Item = Value>) -> Value {
 }
 
 /// Defers while the count is below `times`, then acknowledges.
-fn defers(times: usize) -> Value {
+fn defer_then_ack(times: usize) -> Value {
     steps(std::iter::repeat_n(defer(), times).chain([ack()]))
 }
 
@@ -129,20 +129,20 @@ fn is_exact(host: &Host) -> bool {
 }
 
 /// Checks that each delivery count of a message is higher than the one before (C-1).
-fn rising(counts: &[u32]) -> Result<()> {
-    let up = counts.is_sorted_by(|one, next| one < next);
-    anyhow::ensure!(up, "counts must go up from delivery to delivery, saw {counts:?}");
+fn ensure_increasing(counts: &[u32]) -> Result<()> {
+    let is_increasing = counts.is_sorted_by(|first, next| first < next);
+    anyhow::ensure!(is_increasing, "counts must go up from delivery to delivery, saw {counts:?}");
     Ok(())
 }
 
 /// Checks the number of calls for a message: exactly `times` if the counter is exact, otherwise 1 to `times` (C-4).
-fn handled_within(host: &Host, tag: &str, times: usize) -> Result<()> {
+fn ensure_calls(host: &Host, tag: &str, times: usize) -> Result<()> {
     let calls = host.calls.counts(tag);
     if is_exact(host) {
-        return same(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times);
+        return ensure_eq(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times);
     }
-    let within = (1..=times).contains(&calls.len());
-    anyhow::ensure!(within, "{tag}: expected 1 to {times} calls, saw counts {calls:?}");
+    let is_in_range = (1..=times).contains(&calls.len());
+    anyhow::ensure!(is_in_range, "{tag}: expected 1 to {times} calls, saw counts {calls:?}");
     Ok(())
 }
 
@@ -151,13 +151,13 @@ fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {
 }
 
 /// The headers of a message without a copy's metadata, sorted by name.
-fn own_headers(message: &Message) -> Headers {
+fn user_headers(message: &Message) -> Headers {
     let mut pairs: Vec<_> = message
         .headers
         .iter()
         .filter(|(name, _)| !RESERVED.contains(name))
         .map(|(name, value)| (name.to_owned(), value.clone()))
         .collect();
-    pairs.sort_by(|one, other| one.0.cmp(&other.0));
+    pairs.sort_by(|first, other| first.0.cmp(&other.0));
     pairs.into_iter().collect()
 }

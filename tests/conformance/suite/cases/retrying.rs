@@ -8,33 +8,40 @@ use pumphouse_contract::{Backoff, Jitter};
 use tokio::time::sleep;
 use tracing::Level;
 
-use super::{Case, Present, Shown, ack, case, defer, defer_ms, defers, metadata, reject, steps};
-use crate::bench::{Bench, both, same, until};
-use crate::host::{Host, Setup};
-use crate::rows::Place;
+use super::{
+    Case, Holds, Verdict, ack, case, defer, defer_ms, defer_then_ack, metadata, reject, steps,
+};
+use crate::backends::Role;
+use crate::fixture::{Fixture, both, ensure_eq, wait_until};
+use crate::host::{Host, HostOptions};
 
 pub(super) const CASES: &[Case] = &[
     case!(
         "S-2",
         "backoff",
         backoff,
-        "a deferral waits for the backoff: doubling from the count, kept by the broker"
+        "the backoff doubles with each delivery, and the broker waits for it"
     ),
-    case!("S-2", "jitter", jitter, "full jitter spreads it below the schedule"),
-    case!("S-2", "own delay", own_delay, "a guest's own delay is kept"),
+    case!("S-2", "jitter", jitter, "full jitter chooses a random delay up to the backoff"),
+    case!("S-2", "handler delay", handler_delay, "a delay from the handler replaces the backoff"),
     case!(
         "S-2",
         "too long",
         too_long,
-        "a delay beyond the broker's is shortened, counted, and said once"
+        "a delay above the broker's maximum is shortened, counted, and logged once"
     ),
-    case!("S-3", "window", window, "past the window a deferral becomes a delivery-error"),
-    case!("S-3", "first wins", first_wins, "of budget and window the first that is reached wins"),
+    case!("S-3", "window", window, "after the retry window, a deferral becomes a delivery error"),
     case!(
         "S-3",
-        "handed over",
-        handed_over,
-        "a message older than the window is handed over all the same"
+        "first wins",
+        first_wins,
+        "the delivery limit or the retry window ends the retries, whichever comes first"
+    ),
+    case!(
+        "S-3",
+        "old message",
+        old_message,
+        "a message that is older than the window still reaches its handler"
     ),
     case!(
         "S-4",
@@ -47,165 +54,178 @@ pub(super) const CASES: &[Case] = &[
 /// Returns the pauses between a message's calls.
 fn gaps(host: &Host, tag: &str) -> Vec<Duration> {
     let calls = host.calls.of(tag);
-    let ended = |at: usize| -> Option<Instant> { Some(calls.get(at)?.ended.as_ref()?.0) };
-    let gap = |(at, next): (usize, &crate::recorder::Call)| Some(next.began - ended(at)?);
+    let ended = |index: usize| -> Option<Instant> { Some(calls.get(index)?.ended.as_ref()?.0) };
+    let gap = |(index, next): (usize, &crate::recorder::Call)| Some(next.started - ended(index)?);
     calls.iter().skip(1).enumerate().filter_map(gap).collect()
 }
 
-fn not_shorter(gaps: &[Duration], delays: &[Duration]) -> Result<()> {
+fn check_delays(gaps: &[Duration], delays: &[Duration]) -> Result<()> {
     // The broker's clock can differ slightly.
-    let early = Duration::from_millis(250);
-    let kept = gaps.iter().zip(delays).all(|(gap, delay)| *gap + early >= *delay);
-    ensure!(kept && gaps.len() == delays.len(), "expected delays {delays:?}, saw {gaps:?}");
+    let tolerance = Duration::from_millis(250);
+    let are_long_enough = gaps.iter().zip(delays).all(|(gap, delay)| *gap + tolerance >= *delay);
+    ensure!(
+        are_long_enough && gaps.len() == delays.len(),
+        "expected delays {delays:?}, saw {gaps:?}"
+    );
     Ok(())
 }
 
-async fn backoff(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
+async fn backoff(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
     let second = Duration::from_secs(1);
-    let host = channel.host(Setup::default().with_backoff(second)).await?;
-    channel.send("m", defers(2)).await?;
-    host.acked("m").await?;
-    channel.holds(Place::Source, 0).await?;
+    let host = queues.start_host(HostOptions::default().with_backoff(second)).await?;
+    queues.send("m", defer_then_ack(2)).await?;
+    host.wait_for_ack("m").await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
     let delays = [second, second * 2];
-    same("the releases", host.tap.releases("m"), delays.to_vec())?;
-    not_shorter(&gaps(&host, "m"), &delays)?;
-    Ok(Present)
+    ensure_eq("the releases", host.source.releases("m"), delays.to_vec())?;
+    check_delays(&gaps(&host, "m"), &delays)?;
+    Ok(Holds)
 }
 
-async fn jitter(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
+async fn jitter(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
     let base = Duration::from_secs(1);
     let backoff = Backoff { base, max: base, jitter: Jitter::Full };
-    let host = channel.host(Setup { backoff, ..Setup::default() }).await?;
+    let host = queues.start_host(HostOptions { backoff, ..HostOptions::default() }).await?;
     let tags: Vec<String> = (0..6).map(|number| format!("m{number}")).collect();
     for tag in &tags {
-        channel.send(tag, defers(1)).await?;
+        queues.send(tag, defer_then_ack(1)).await?;
     }
     for tag in &tags {
-        host.acked(tag).await?;
+        host.wait_for_ack(tag).await?;
     }
     host.stop().await?;
-    let mut releases: Vec<_> = tags.iter().flat_map(|tag| host.tap.releases(tag)).collect();
-    ensure!(releases.iter().all(|release| *release <= base), "beyond the schedule: {releases:?}");
+    let mut releases: Vec<_> = tags.iter().flat_map(|tag| host.source.releases(tag)).collect();
+    ensure!(
+        releases.iter().all(|release| *release <= base),
+        "longer than the backoff: {releases:?}"
+    );
     releases.sort();
     releases.dedup();
     ensure!(releases.len() > 1, "six releases are the same to the nanosecond: {releases:?}");
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn own_delay(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
-    channel.send("m", steps([defer_ms(1_500), ack()])).await?;
-    host.acked("m").await?;
+async fn handler_delay(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
+    queues.send("m", steps([defer_ms(1_500), ack()])).await?;
+    host.wait_for_ack("m").await?;
     host.stop().await?;
     let delay = Duration::from_millis(1_500);
-    same("the releases", host.tap.releases("m"), vec![delay])?;
-    not_shorter(&gaps(&host, "m"), &[delay])?;
-    Ok(Present)
+    ensure_eq("the releases", host.source.releases("m"), vec![delay])?;
+    check_delays(&gaps(&host, "m"), &[delay])?;
+    Ok(Holds)
 }
 
-async fn too_long(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
+async fn too_long(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
     let years = 10 * 365 * 24 * 3_600 * 1_000;
-    channel.send("m0", defer_ms(years)).await?;
-    channel.send("m1", defer_ms(years)).await?;
-    host.noted("Settled", 2).await?;
+    queues.send("m0", defer_ms(years)).await?;
+    queues.send("m1", defer_ms(years)).await?;
+    host.wait_for_events("Settled", 2).await?;
     host.stop().await?;
-    same("events", host.notes.count("DelayShortened"), 2)?;
-    let said = "delay shortened to the broker's maximum";
-    same("lines", host.lines(Level::WARN, said).len(), 1)?;
-    let longest = host.capabilities().max_delay;
+    ensure_eq("events", host.events.count("DelayShortened"), 2)?;
+    let warning = "delay shortened to the broker's maximum";
+    ensure_eq("lines", host.lines(Level::WARN, warning).len(), 1)?;
+    let max_delay = host.capabilities().max_delay;
     for tag in ["m0", "m1"] {
-        let releases = host.tap.releases(tag);
+        let releases = host.source.releases(tag);
         let release = releases.first().context("not released")?;
-        let close = *release <= longest && *release + Duration::from_secs(120) > longest;
-        ensure!(close && releases.len() == 1, "expected about {longest:?}, saw {releases:?}");
+        let is_near_max = *release <= max_delay && *release + Duration::from_secs(120) > max_delay;
+        ensure!(
+            is_near_max && releases.len() == 1,
+            "expected about {max_delay:?}, saw {releases:?}"
+        );
     }
-    channel.holds(Place::Source, 2).await?;
-    Ok(Present)
+    queues.wait_for_depth(Role::Source, 2).await?;
+    Ok(Holds)
 }
 
-async fn window(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
+async fn window(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
     let window = Some(Duration::from_secs(2));
-    let host = channel.host(Setup { window, ..Setup::default() }).await?;
+    let host = queues.start_host(HostOptions { window, ..HostOptions::default() }).await?;
     let sent = Instant::now();
-    channel.send("m", defer_ms(700)).await?;
-    host.called("m", 1).await?;
-    channel.holds(Place::DeadLetter, 1).await?;
-    channel.holds(Place::Source, 0).await?;
+    queues.send("m", defer_ms(700)).await?;
+    host.wait_for_calls("m", 1).await?;
+    queues.wait_for_depth(Role::DeadLetter, 1).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    let copy = channel.copy(Place::DeadLetter).await?;
-    same("the reason", metadata(&copy, names::REJECTION_REASON), "DeliveryError")?;
-    let why = metadata(&copy, names::REJECTION_MESSAGE);
-    ensure!(why.contains("retry.window is over"), "the text is {why:?}");
+    let copy = queues.take_copy(Role::DeadLetter).await?;
+    ensure_eq("the reason", metadata(&copy, names::REJECTION_REASON), "DeliveryError")?;
+    let description = metadata(&copy, names::REJECTION_MESSAGE);
+    ensure!(description.contains("retry.window is over"), "the text is {description:?}");
     let calls = host.calls.of("m");
     let (first, last) = calls.first().zip(calls.last()).context("not handled")?;
     // If the broker doesn't report the first delivery, the window begins with the publish.
-    let carried = host.tap.deliveries().iter().all(|one| one.first_received_at.is_some());
-    let from = if carried { first.began } else { sent };
-    let lived = last.began - from + Duration::from_millis(500);
-    ensure!(lived >= Duration::from_secs(2), "rejected {lived:?} after its window began");
-    Ok(Present)
+    let has_first_receive =
+        host.source.deliveries().iter().all(|delivery| delivery.first_received_at.is_some());
+    let from = if has_first_receive { first.started } else { sent };
+    let age = last.started - from + Duration::from_millis(500);
+    ensure!(age >= Duration::from_secs(2), "rejected {age:?} after its window began");
+    Ok(Holds)
 }
 
-async fn first_wins(bench: Bench) -> Result<Shown> {
+async fn first_wins(fixture: Fixture) -> Result<Verdict> {
     let rejected_by = async |budget: i64, window: u64| -> Result<String> {
-        let channel = bench.channel().await?;
+        let queues = fixture.create_queues().await?;
         let window = Some(Duration::from_secs(window));
-        let host = channel.host(Setup { window, ..Setup::budget(budget) }).await?;
-        channel.send("m", defer_ms(500)).await?;
-        channel.holds(Place::DeadLetter, 1).await?;
+        let host = queues.start_host(HostOptions { window, ..HostOptions::budget(budget) }).await?;
+        queues.send("m", defer_ms(500)).await?;
+        queues.wait_for_depth(Role::DeadLetter, 1).await?;
         host.stop().await?;
-        let copy = channel.copy(Place::DeadLetter).await?;
+        let copy = queues.take_copy(Role::DeadLetter).await?;
         Ok(metadata(&copy, names::REJECTION_MESSAGE).to_owned())
     };
     let (budget, window) = both(rejected_by(2, 3_600), rejected_by(100, 1)).await?;
     ensure!(budget.contains("max_deliveries reached"), "the text is {budget:?}");
     ensure!(window.contains("retry.window is over"), "the text is {window:?}");
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn handed_over(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    channel.send("m", ack()).await?;
+async fn old_message(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    queues.send("m", ack()).await?;
     sleep(Duration::from_millis(1_500)).await;
     let window = Some(Duration::from_secs(1));
-    let host = channel.host(Setup { window, ..Setup::default() }).await?;
-    host.acked("m").await?;
-    channel.holds(Place::Source, 0).await?;
+    let host = queues.start_host(HostOptions { window, ..HostOptions::default() }).await?;
+    host.wait_for_ack("m").await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    same("copies", channel.depth(Place::DeadLetter).await?, 0)?;
-    Ok(Present)
+    ensure_eq("copies", queues.depth(Role::DeadLetter).await?, 0)?;
+    Ok(Holds)
 }
 
-async fn three_failures(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::budget(9)).await?;
-    channel.send("never", reject("unacceptable")).await?;
-    channel.send("failed", reject("delivery-error")).await?;
-    channel.send("later", steps([defer(), ack()])).await?;
-    if !bench.configuration().decodes_everything() {
-        channel.send_undecodable("broken").await?;
-        host.noted("RejectedWithoutCall", 1).await?;
+async fn three_failures(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::budget(9)).await?;
+    queues.send("never", reject("unacceptable")).await?;
+    queues.send("failed", reject("delivery-error")).await?;
+    queues.send("later", steps([defer(), ack()])).await?;
+    if !fixture.configuration().decodes_everything() {
+        queues.send_undecodable("broken").await?;
+        host.wait_for_events("RejectedWithoutCall", 1).await?;
     }
-    host.acked("later").await?;
+    host.wait_for_ack("later").await?;
     for tag in ["never", "failed"] {
-        host.called(tag, 1).await?;
+        host.wait_for_calls(tag, 1).await?;
     }
-    channel.holds(Place::Source, 0).await?;
-    until("all are settled", || host.notes.count("Settled") >= host.tap.deliveries().len()).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
+    wait_until("all are settled", || {
+        host.events.count("Settled") >= host.source.deliveries().len()
+    })
+    .await?;
     host.stop().await?;
     for tag in ["never", "failed"] {
-        same(&format!("calls for {tag}"), host.calls.counts(tag).len(), 1)?;
-        same("its releases", host.tap.releases(tag), vec![])?;
+        ensure_eq(&format!("calls for {tag}"), host.calls.counts(tag).len(), 1)?;
+        ensure_eq("its releases", host.source.releases(tag), vec![])?;
     }
-    let unacceptable = if bench.configuration().decodes_everything() { 1 } else { 2 };
-    channel.copies(Place::Invalid, unacceptable).await?;
-    channel.copies(Place::DeadLetter, 1).await?;
-    Ok(Present)
+    let unacceptable = if fixture.configuration().decodes_everything() { 1 } else { 2 };
+    queues.take_copies(Role::Invalid, unacceptable).await?;
+    queues.take_copies(Role::DeadLetter, 1).await?;
+    Ok(Holds)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering as Memory;
+use std::sync::atomic::Ordering as AtomicOrdering;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::Receipt;
@@ -10,21 +10,23 @@ use pumphouse_contract::ports::Ordering;
 use pumphouse_pump::SharedLimit;
 use serde_json::json;
 
-use super::{Absent, Case, Present, Shown, ack, case, defers, is_exact, reject, steps};
-use crate::bench::{Bench, both, same, until};
-use crate::cell::Variant;
-use crate::host::Setup;
+use super::{
+    Case, Holds, NotApplicable, Verdict, ack, case, defer_then_ack, is_exact, reject, steps,
+};
+use crate::backends::Role;
+use crate::fixture::{Fixture, both, ensure_eq, wait_until};
+use crate::host::HostOptions;
+use crate::matrix::Dispatch;
 use crate::recorder::{Call, Calls};
-use crate::rows::Place;
 
 pub(super) const CASES: &[Case] = &[
     case!(
         "C-18",
         "drain",
         drain,
-        "a delivery that a drain gives back is counted by the broker, and noted"
+        "the broker counts a delivery that is released during a shutdown, and the host reports it"
     ),
-    case!("C-18", "pause", pause, "a busy host does not receive what it could not handle"),
+    case!("C-18", "pause", pause, "a busy host receives only as many messages as it can handle"),
     case!(
         "C-18",
         "shared limit",
@@ -33,94 +35,98 @@ pub(super) const CASES: &[Case] = &[
     ),
     case!(
         "C-18",
-        "one a call",
-        one_a_call,
-        "an ordered source whose batch may hold followers is asked for one message a call"
+        "single receive",
+        single_receive,
+        "if a batch could contain several messages of a key, the host receives one message at a time"
     ),
-    case!("C-19", "", ends_once, "every delivery ends in one acknowledgement or one release"),
+    case!("C-19", "", settles_once, "every delivery ends in one acknowledgement or one release"),
 ];
 
-async fn drain(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let first = channel.host(Setup::default()).await?;
-    first.tap.script.hold.store(true, Memory::SeqCst);
-    channel.send("m", ack()).await?;
-    until("it was received", || first.tap.script.held.load(Memory::SeqCst) > 0).await?;
+async fn drain(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let first = queues.start_host(HostOptions::default()).await?;
+    first.source.faults.hold.store(true, AtomicOrdering::SeqCst);
+    queues.send("m", ack()).await?;
+    wait_until("the receive", || first.source.faults.held.load(AtomicOrdering::SeqCst) > 0).await?;
     first.drain();
-    first.tap.script.hold.store(false, Memory::SeqCst);
+    first.source.faults.hold.store(false, AtomicOrdering::SeqCst);
     first.stop().await?;
     // A poll that was still waiting may have received the message again.
-    let given_back = first.notes.count("ReleasedWithoutCall");
-    same("given back", given_back, first.tap.deliveries().len())?;
-    ensure!(given_back > 0, "it was not given back");
-    same("calls of the host that drained", first.calls.len(), 0)?;
-    let second = channel.host(Setup::default()).await?;
-    second.acked("m").await?;
-    channel.holds(Place::Source, 0).await?;
+    let released = first.events.count("ReleasedWithoutCall");
+    ensure_eq("releases without a call", released, first.source.deliveries().len())?;
+    ensure!(released > 0, "the message was not released");
+    ensure_eq("calls of the host that drained", first.calls.len(), 0)?;
+    let second = queues.start_host(HostOptions::default()).await?;
+    second.wait_for_ack("m").await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     second.stop().await?;
     let counts = second.calls.counts("m");
     ensure!(counts.iter().all(|count| *count >= 1), "the release was not counted: {counts:?}");
     if is_exact(&second) {
-        same("the count", counts, vec![u32::try_from(given_back)?])?;
+        ensure_eq("the count", counts, vec![u32::try_from(released)?])?;
     }
-    Ok(Present)
+    Ok(Holds)
 }
 
-async fn pause(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::default()).await?;
-    let limit = match bench.cell().variant {
-        Variant::Sequential => 1,
-        Variant::Concurrent => 4,
+async fn pause(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
+    let limit = match fixture.cell().dispatch {
+        Dispatch::Sequential => 1,
+        Dispatch::Concurrent => 4,
     };
     let number = limit * 2 + 1;
     for message in 0..number {
         let slow = json!({ "do": "sleep", "ms": 250 });
-        channel.send(&format!("m{message}"), slow).await?;
+        queues.send(&format!("m{message}"), slow).await?;
     }
     for message in 0..number {
-        host.acked(&format!("m{message}")).await?;
+        host.wait_for_ack(&format!("m{message}")).await?;
     }
-    channel.holds(Place::Source, 0).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    same("given back", host.notes.count("ReleasedWithoutCall"), 0)?;
-    same("deliveries", host.tap.deliveries().len(), number)?;
-    let most = at_once(&host.calls.all());
-    ensure!(most <= limit, "{most} concurrent calls, and the limit is {limit}");
-    Ok(Present)
+    ensure_eq("releases without a call", host.events.count("ReleasedWithoutCall"), 0)?;
+    ensure_eq("deliveries", host.source.deliveries().len(), number)?;
+    let max = max_concurrency(&host.calls.all());
+    ensure!(max <= limit, "{max} concurrent calls, and the limit is {limit}");
+    Ok(Holds)
 }
 
 /// Two subscriptions share a limit of one call, although each could run more.
-async fn shared_limit(bench: Bench) -> Result<Shown> {
+async fn shared_limit(fixture: Fixture) -> Result<Verdict> {
     const MESSAGES: usize = 6;
     let limit = Arc::new(SharedLimit::new(1));
     let calls = Arc::<Calls>::default();
-    let setup = || Setup { limits: vec![limit.clone()], calls: calls.clone(), ..Setup::budget(2) };
+    let options = || HostOptions {
+        limits: vec![limit.clone()],
+        calls: calls.clone(),
+        ..HostOptions::budget(2)
+    };
     let subscription = async |name: &str| {
-        let channel = bench.channel().await?;
+        let queues = fixture.create_queues().await?;
         for number in 0..MESSAGES {
             let slow = json!({ "do": "sleep", "ms": 250 });
-            channel.send(&format!("{name}{number}"), slow).await?;
+            queues.send(&format!("{name}{number}"), slow).await?;
         }
-        let host = channel.host(setup()).await?;
-        channel.holds(Place::Source, 0).await?;
+        let host = queues.start_host(options()).await?;
+        queues.wait_for_depth(Role::Source, 0).await?;
         host.stop().await?;
-        same("given back", host.notes.count("ReleasedWithoutCall"), 0)?;
-        same("copies", host.notes.count("CopyPublished"), 0)
+        ensure_eq("releases without a call", host.events.count("ReleasedWithoutCall"), 0)?;
+        ensure_eq("copies", host.events.count("CopyPublished"), 0)
     };
     both(subscription("a"), subscription("b")).await?;
     let calls = calls.all();
-    same("calls", calls.len(), 2 * MESSAGES)?;
+    ensure_eq("calls", calls.len(), 2 * MESSAGES)?;
     ensure!(calls.iter().all(|call| call.count == 0), "deliveries were wasted");
-    same("concurrent calls", at_once(&calls), 1)?;
-    Ok(Present)
+    ensure_eq("concurrent calls", max_concurrency(&calls), 1)?;
+    Ok(Holds)
 }
 
 /// Returns the maximum number of concurrent calls.
-fn at_once(calls: &[Call]) -> usize {
+fn max_concurrency(calls: &[Call]) -> usize {
     let runs_at = |call: &Call, other: &Call| {
-        let ended = call.ended.as_ref().is_none_or(|(ended, _)| *ended > other.began);
-        call.began <= other.began && ended
+        let ended = call.ended.as_ref().is_none_or(|(ended, _)| *ended > other.started);
+        call.started <= other.started && ended
     };
     calls
         .iter()
@@ -129,38 +135,38 @@ fn at_once(calls: &[Call]) -> usize {
         .unwrap_or_default()
 }
 
-async fn one_a_call(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
+async fn single_receive(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
     for number in 0..4 {
-        channel.send_keyed("k", &format!("m{number}"), ack()).await?;
+        queues.send_keyed("k", &format!("m{number}"), ack()).await?;
     }
-    let host = channel.host(Setup::default()).await?;
+    let host = queues.start_host(HostOptions::default()).await?;
     for number in 0..4 {
-        host.acked(&format!("m{number}")).await?;
+        host.wait_for_ack(&format!("m{number}")).await?;
     }
     host.stop().await?;
     let capabilities = host.capabilities();
-    let most = host.tap.asks().iter().map(|request| request.max).max().unwrap_or_default();
+    let max = host.source.requests().iter().map(|request| request.max).max().unwrap_or_default();
     if capabilities.batch_may_share_key {
-        same("the most messages that were asked for", most, 1)?;
-        return Ok(Present);
+        ensure_eq("the largest requested batch", max, 1)?;
+        return Ok(Holds);
     }
-    if bench.cell().variant == Variant::Concurrent {
-        ensure!(most > 1, "a batch was never asked for: {most}");
+    if fixture.cell().dispatch == Dispatch::Concurrent {
+        ensure!(max > 1, "the host never requested a batch: {max}");
     }
     if capabilities.ordering == Ordering::Key {
-        same("messages of each receive", host.tap.batches(), vec![1; 4])?;
+        ensure_eq("messages of each receive", host.source.batches(), vec![1; 4])?;
     }
-    Ok(Absent)
+    Ok(NotApplicable)
 }
 
-async fn ends_once(bench: Bench) -> Result<Shown> {
-    let channel = bench.channel().await?;
-    let host = channel.host(Setup::budget(3)).await?;
-    let trap = json!({ "do": "trap", "text": "told to" });
+async fn settles_once(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::budget(3)).await?;
+    let trap = json!({ "do": "trap", "text": "on purpose" });
     let commands = [
         ("ack", ack()),
-        ("twice", defers(1)),
+        ("twice", defer_then_ack(1)),
         ("spent", json!({ "do": "defer" })),
         ("trap", steps([trap, ack()])),
         ("unacceptable", reject("unacceptable")),
@@ -168,21 +174,23 @@ async fn ends_once(bench: Bench) -> Result<Shown> {
         ("none", reject("none")),
     ];
     for (tag, command) in &commands {
-        channel.send(tag, command.clone()).await?;
+        queues.send(tag, command.clone()).await?;
     }
     for (tag, _) in &commands {
-        host.called(tag, 1).await?;
+        host.wait_for_calls(tag, 1).await?;
     }
-    channel.holds(Place::Source, 0).await?;
+    queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    let mut ends: HashMap<Receipt, usize> =
-        host.tap.deliveries().into_iter().map(|delivery| (delivery.receipt, 0)).collect();
-    for settled in host.tap.settled().into_iter().filter(|one| one.failed.is_none()) {
-        *ends.entry(settled.receipt).or_default() += 1;
+    let mut settlements: HashMap<Receipt, usize> =
+        host.source.deliveries().into_iter().map(|delivery| (delivery.receipt, 0)).collect();
+    for settled in
+        host.source.settled().into_iter().filter(|settlement| settlement.failed.is_none())
+    {
+        *settlements.entry(settled.receipt).or_default() += 1;
     }
-    let odd: Vec<_> = ends.values().filter(|number| **number != 1).collect();
-    ensure!(odd.is_empty(), "deliveries with another number of settlements than one: {odd:?}");
-    let deliveries = host.tap.deliveries().len();
-    same("settlements that the pump noted", host.notes.count("Settled"), deliveries)?;
-    Ok(Present)
+    let wrong: Vec<_> = settlements.values().filter(|number| **number != 1).collect();
+    ensure!(wrong.is_empty(), "deliveries that weren't settled exactly once: {wrong:?}");
+    let deliveries = host.source.deliveries().len();
+    ensure_eq("settlements that the pump reported", host.events.count("Settled"), deliveries)?;
+    Ok(Holds)
 }

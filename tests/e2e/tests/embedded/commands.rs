@@ -1,24 +1,25 @@
 //! Checks the commands and their exit codes, which `docs/operating.md` lists.
 
-use pumphouse_e2e::{LONG, Scene, guest, run};
+use pumphouse_e2e::script::done;
+use pumphouse_e2e::{TIMEOUT, TestEnv, guest, run};
 use serde_json::{Value, json};
 
-use crate::common::{done, header, work};
+use crate::common::{header, work};
 
 pumphouse_e2e::tests! {
-    a_wrong_command_line_ends_with_64,
-    a_wrong_configuration_ends_with_78_and_a_failure_with_1,
-    help_version_and_completions_end_with_0,
-    invoke_tells_an_outcome_from_a_fault,
+    an_invalid_command_line_exits_with_64,
+    an_invalid_configuration_exits_with_78_and_a_failure_with_1,
+    help_version_and_completions_succeed,
+    invoke_succeeds_for_an_outcome_and_fails_for_a_fault,
     publish_and_peek_reach_the_running_host,
 }
 
-fn scene() -> Scene {
-    Scene::new(&work("dead_letter = { embedded.queue = \"dead\" }\nmax_deliveries = 1"))
+fn setup() -> TestEnv {
+    TestEnv::new(&work("dead_letter = { embedded.queue = \"dead\" }\nmax_deliveries = 1"))
 }
 
-fn a_wrong_command_line_ends_with_64() {
-    let scene = scene();
+fn an_invalid_command_line_exits_with_64() {
+    let env = setup();
     for arguments in [
         &["rum"][..],
         &["run"],
@@ -28,89 +29,92 @@ fn a_wrong_command_line_ends_with_64() {
         &["invoke", "a.wasm", "m.json", "--deadline", "soon"],
         &[],
     ] {
-        let ran = run(&mut scene.pumphouse(arguments), "");
-        assert_eq!(ran.code, 64, "{arguments:?}: {ran:#?}");
-        assert!(!ran.stderr.is_empty() && ran.stdout.is_empty(), "{arguments:?}: {ran:#?}");
+        let output = run(&mut env.pumphouse(arguments), "");
+        assert_eq!(output.code, 64, "{arguments:?}: {output:#?}");
+        assert!(
+            !output.stderr.is_empty() && output.stdout.is_empty(),
+            "{arguments:?}: {output:#?}"
+        );
     }
 }
 
-fn a_wrong_configuration_ends_with_78_and_a_failure_with_1() {
-    let scene = scene();
-    for (name, rest) in
+fn an_invalid_configuration_exits_with_78_and_a_failure_with_1() {
+    let env = setup();
+    for (name, extra) in
         [("publish", &["work", "--body", "x"][..]), ("peek", &["work"]), ("status", &[])]
     {
-        let ran = scene.command(name, rest);
-        assert_eq!(ran.code, 1, "{name}: {ran:#?}");
-        assert!(ran.stderr.contains("no host answers at"), "{name}: {ran:#?}");
+        let output = env.command(name, extra);
+        assert_eq!(output.code, 1, "{name}: {output:#?}");
+        assert!(output.stderr.contains("no host answers at"), "{name}: {output:#?}");
     }
-    scene.configure("[subscriptions.work]\nsource = 1\n");
-    for (name, rest) in [
+    env.configure("[subscriptions.work]\nsource = 1\n");
+    for (name, extra) in [
         ("run", &[][..]),
         ("check", &[]),
         ("publish", &["work", "--body", "x"]),
         ("peek", &["work"]),
         ("status", &[]),
     ] {
-        assert_eq!(scene.command(name, rest).code, 78, "{name}");
+        assert_eq!(env.command(name, extra).code, 78, "{name}");
     }
-    let ran = run(&mut scene.pumphouse(&["run", "nowhere.toml"]), "");
-    assert_eq!(ran.code, 78, "{ran:#?}");
-    assert!(ran.stderr.contains("nowhere.toml"), "{ran:#?}");
+    let output = run(&mut env.pumphouse(&["run", "nowhere.toml"]), "");
+    assert_eq!(output.code, 78, "{output:#?}");
+    assert!(output.stderr.contains("nowhere.toml"), "{output:#?}");
 }
 
-fn help_version_and_completions_end_with_0() {
-    let scene = scene();
-    let help = run(&mut scene.pumphouse(&["--help"]), "").ok().stdout;
+fn help_version_and_completions_succeed() {
+    let env = setup();
+    let help = run(&mut env.pumphouse(&["--help"]), "").ok().stdout;
     for command in ["run", "check", "invoke", "publish", "new", "version", "completions"] {
         assert!(help.contains(command), "{command} in {help}");
     }
-    let version = run(&mut scene.pumphouse(&["version", "--json"]), "").ok().stdout;
+    let version = run(&mut env.pumphouse(&["version", "--json"]), "").ok().stdout;
     let version: Value = serde_json::from_str(&version).unwrap();
     assert_eq!(version["wit"], "pumphouse:handler@1.0.0");
     let transports = version["transports"].as_array().unwrap();
-    assert_eq!(transports.contains(&json!("sqs")), cfg!(feature = "sqs"), "{version}");
+    assert_eq!(transports.contains(&json!("sqs")), cfg!(feature = "cloud"), "{version}");
     for shell in ["bash", "zsh", "fish"] {
-        let text = run(&mut scene.pumphouse(&["completions", shell]), "").ok().stdout;
+        let text = run(&mut env.pumphouse(&["completions", shell]), "").ok().stdout;
         assert!(text.contains("pumphouse"), "{shell}");
     }
 }
 
-fn invoke_tells_an_outcome_from_a_fault() {
-    let scene = scene();
+fn invoke_succeeds_for_an_outcome_and_fails_for_a_fault() {
+    let env = setup();
     let component = guest("conformance");
     let component = component.to_str().unwrap();
-    let invoke = |message: &Value, rest: &[&str]| {
-        let arguments = [&["invoke", component, "-", "--json", "--logging"], rest].concat();
-        run(&mut scene.pumphouse(&arguments), &message.to_string())
+    let invoke = |message: &Value, extra: &[&str]| {
+        let arguments = [&["invoke", component, "-", "--json", "--logging"], extra].concat();
+        run(&mut env.pumphouse(&arguments), &message.to_string())
     };
     let rejecting = json!({ "do": "reject", "reason": "unacceptable", "text": "no" }).to_string();
-    let ran = invoke(&json!({ "body": rejecting, "delivery_count": 4 }), &[]).ok();
-    assert!(ran.stdout.contains("unacceptable"), "{ran:#?}");
-    assert!(ran.stderr.contains("count=4"), "{ran:#?}");
-    let ran = invoke(&json!({ "body": "{\"do\":\"trap\",\"text\":\"why\"}" }), &[]);
-    assert_eq!(ran.code, 1, "{ran:#?}");
-    assert!(ran.stdout.contains("trap") && ran.stdout.contains("trap: why"), "{ran:#?}");
-    let ran = invoke(&json!({ "body": "{\"do\":\"loop\"}" }), &["--deadline", "300"]);
-    assert_eq!(ran.code, 1, "{ran:#?}");
-    assert!(ran.stdout.contains("deadline"), "{ran:#?}");
-    let ran = invoke(&json!({ "boddy": "" }), &[]);
-    assert_eq!(ran.code, 1, "{ran:#?}");
-    assert!(ran.stderr.contains("boddy"), "{ran:#?}");
+    let output = invoke(&json!({ "body": rejecting, "delivery_count": 4 }), &[]).ok();
+    assert!(output.stdout.contains("unacceptable"), "{output:#?}");
+    assert!(output.stderr.contains("count=4"), "{output:#?}");
+    let output = invoke(&json!({ "body": "{\"do\":\"trap\",\"text\":\"why\"}" }), &[]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stdout.contains("trap") && output.stdout.contains("trap: why"), "{output:#?}");
+    let output = invoke(&json!({ "body": "{\"do\":\"loop\"}" }), &["--deadline", "300"]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stdout.contains("deadline"), "{output:#?}");
+    let output = invoke(&json!({ "boddy": "" }), &[]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stderr.contains("boddy"), "{output:#?}");
 }
 
 fn publish_and_peek_reach_the_running_host() {
-    let scene = scene();
-    let host = scene.start();
-    let ran = scene.command("publish", &["work", "--body", "hello", "--count", "3"]).ok();
-    assert_eq!(ran.stdout.trim(), "published 3 to embedded work");
-    host.until(LONG, "three calls", || host.log.calls().len() == 3);
-    std::fs::write(scene.path("body.bin"), [0xff, 0x00, 0xfe]).unwrap();
-    let _ = scene.command("publish", &["work", "--file", "body.bin"]).ok();
-    let defer = json!({ "do": "reject", "text": "no" }).to_string();
-    let rest = [
+    let env = setup();
+    let host = env.start();
+    let output = env.command("publish", &["work", "--body", "hello", "--count", "3"]).ok();
+    assert_eq!(output.stdout.trim(), "published 3 to embedded work");
+    host.wait_until(TIMEOUT, "three calls", || host.log.calls().len() == 3);
+    std::fs::write(env.path("body.bin"), [0xff, 0x00, 0xfe]).unwrap();
+    let _ = env.command("publish", &["work", "--file", "body.bin"]).ok();
+    let reject = json!({ "do": "reject", "text": "no" }).to_string();
+    let extra = [
         "work",
         "--body",
-        &defer,
+        &reject,
         "--header",
         "kind=late",
         "--content-type",
@@ -118,8 +122,8 @@ fn publish_and_peek_reach_the_running_host() {
         "--key",
         "k",
     ];
-    let _ = scene.command("publish", &rest).ok();
-    let copy = host.until_some(LONG, "the copy", || scene.peek("dead").pop());
+    let _ = env.command("publish", &extra).ok();
+    let copy = host.wait_for(TIMEOUT, "the copy", || env.peek("dead").pop());
     assert_eq!(header(&copy, "kind"), "late");
     assert_eq!(header(&copy, "rejectionMessage"), "no");
     assert_eq!(header(&copy, "originalTopic"), "work");
@@ -128,21 +132,24 @@ fn publish_and_peek_reach_the_running_host() {
         (&copy["content_type"], &copy["ordering_key"]),
         (&json!("application/json"), &json!("k"))
     );
-    assert_eq!(copy["body"], defer.as_str());
-    let shown = scene.command("peek", &["dead"]).ok().stdout;
-    assert!(shown.contains("rejectionReason: None") && shown.ends_with("1 shown\n"), "{shown}");
+    assert_eq!(copy["body"], reject.as_str());
+    let printed = env.command("peek", &["dead"]).ok().stdout;
+    assert!(
+        printed.contains("rejectionReason: None") && printed.ends_with("1 shown\n"),
+        "{printed}"
+    );
     // C-7: these headers are reserved for rejected copies.
-    let ran =
-        scene.command("publish", &["work", "--body", "x", "--header", "rejectionReason=None"]);
-    assert_eq!(ran.code, 1, "{ran:#?}");
-    assert!(ran.stderr.contains("rejectionReason"), "{ran:#?}");
-    let ran = scene.command("publish", &["wrok", "--body", "x"]);
-    assert_eq!(ran.code, 1, "{ran:#?}");
-    assert!(ran.stderr.contains("work"), "the names there are: {ran:#?}");
-    assert_eq!(scene.command("peek", &["nowhere"]).code, 1);
-    let id = scene.publish("work", &done());
-    host.until(LONG, "the message", || scene.guest_said("done").contains(&id));
-    let status = scene.command("status", &[]).ok().stdout;
+    let output =
+        env.command("publish", &["work", "--body", "x", "--header", "rejectionReason=None"]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stderr.contains("rejectionReason"), "{output:#?}");
+    let output = env.command("publish", &["wrok", "--body", "x"]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stderr.contains("work"), "the error lists the subscriptions: {output:#?}");
+    assert_eq!(env.command("peek", &["nowhere"]).code, 1);
+    let id = env.publish("work", &done());
+    host.wait_until_done(TIMEOUT, &[id]);
+    let status = env.command("status", &[]).ok().stdout;
     assert!(status.lines().any(|line| line.starts_with("work ") && line.contains("running")));
     assert!(status.lines().any(|line| line.starts_with("acme/work ")), "{status}");
     assert_eq!(host.stop(), 0);

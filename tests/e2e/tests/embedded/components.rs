@@ -2,9 +2,8 @@
 
 use std::fs;
 
-use pumphouse_e2e::{Host, LONG, Scene, get, guest, publish_to};
-
-use crate::common::done;
+use pumphouse_e2e::script::done;
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv, get, guest, publish_to};
 
 pumphouse_e2e::tests! {
     a_bad_component_at_the_start_delays_only_its_own_messages,
@@ -45,75 +44,79 @@ fn tenants(names: &[&str]) -> String {
 }
 
 /// Writes half of a component, as an interrupted copy does.
-fn write_half(scene: &Scene, name: &str) {
+fn write_half(env: &TestEnv, name: &str) {
     let whole = fs::read(guest("conformance")).unwrap();
-    fs::write(scene.path(name), &whole[..whole.len() / 2]).unwrap();
+    fs::write(env.path(name), &whole[..whole.len() / 2]).unwrap();
 }
 
-fn repair(scene: &Scene, name: &str) {
-    scene.deploy(&format!("{name}.wasm"), &guest("conformance"));
+fn repair(env: &TestEnv, name: &str) {
+    env.deploy(&format!("{name}.wasm"), &guest("conformance"));
 }
 
-fn publish(scene: &Scene, queue: &str) -> String {
-    publish_to(&scene.admin(), queue, &done())
+fn publish(env: &TestEnv, queue: &str) -> String {
+    publish_to(&env.admin(), queue, &done())
 }
 
-fn until_done(scene: &Scene, host: &Host, id: &String) {
-    host.until(LONG, "the message", || scene.guest_said("done").contains(id));
+fn wait_until_done(env: &TestEnv, host: &Host, id: &String) {
+    host.wait_until(TIMEOUT, "the message", || env.done_ids().contains(id));
 }
 
-fn until_condition(host: &Host, name: &str, condition: &str) {
-    host.until(LONG, name, || host.status_of("subscriptions", name)["condition"] == condition);
+fn wait_for_condition(host: &Host, name: &str, condition: &str) {
+    host.wait_until(TIMEOUT, name, || {
+        host.status_of("subscriptions", name)["condition"] == condition
+    });
 }
 
 /// The number of warnings about a tenant's only handler.
 fn warnings(host: &Host, name: &str) -> usize {
     let (lines, handler) = (host.log.lines(), format!("{name}/{name}"));
-    let about = |field: &str| field == handler;
+    let is_handler = |field: &str| field == handler;
     lines
         .iter()
-        .filter(|line| line.field("level") == "WARN" && about(line.field("handler")))
+        .filter(|line| line.field("level") == "WARN" && is_handler(line.field("handler")))
         .count()
 }
 
 /// Checks that the subscription waits and that readiness, status, metrics and log say why.
-fn is_reported(scene: &Scene, host: &Host, name: &str) {
-    until_condition(host, name, "waiting");
-    let readiness = get(&format!("{}/readyz", scene.admin())).unwrap();
+fn assert_reported(env: &TestEnv, host: &Host, name: &str) {
+    wait_for_condition(host, name, "waiting");
+    let readiness = get(&format!("{}/readyz", env.admin())).unwrap();
     assert_eq!(readiness.status, 503);
     let not_ready = readiness.json()["not_ready"].as_array().unwrap().clone();
-    let problem = not_ready.iter().find(|one| one["name"] == name).unwrap()["problem"].to_string();
+    let problem =
+        not_ready.iter().find(|entry| entry["name"] == name).unwrap()["problem"].to_string();
     let file = format!("{name}.wasm");
     assert!(problem.contains(&file) && problem.contains(&format!("{name}/{name}")), "{problem}");
-    let status = scene.command("status", &[]).ok().stdout;
+    let status = env.command("status", &[]).ok().stdout;
     let line = status.lines().find(|line| line.starts_with(&format!("{name}/{name}")));
     assert!(line.is_some_and(|line| line.contains(&file)), "{status}");
     let handler = format!("{name}/{name}");
     let rejected = [("handler", handler.as_str())];
     assert_eq!(host.metrics().sum("pumphouse_handler_update_rejected", &rejected), 1.0);
+    host.wait_until(TIMEOUT, "the warning", || warnings(host, name) > 0);
     assert_eq!(warnings(host, name), 1, "{}", host.log.text());
 }
 
 fn a_bad_component_at_the_start_delays_only_its_own_messages() {
     let bad = ["half", "missing", "folder", "empty"];
-    let scene = Scene::new(&(tenants(&["whole"]) + &tenants(&bad) + SECOND));
-    repair(&scene, "whole");
-    write_half(&scene, "half.wasm");
-    fs::create_dir(scene.path("folder.wasm")).unwrap();
-    fs::write(scene.path("empty.wasm"), "").unwrap();
-    let mut host = scene.spawn();
-    until_condition(&host, "whole", "running");
+    let env = TestEnv::new(&(tenants(&["whole"]) + &tenants(&bad) + SECOND));
+    repair(&env, "whole");
+    write_half(&env, "half.wasm");
+    fs::create_dir(env.path("folder.wasm")).unwrap();
+    fs::write(env.path("empty.wasm"), "").unwrap();
+    let mut host = env.spawn();
+    wait_for_condition(&host, "whole", "running");
     let queues = ["half", "missing", "folder", "empty", "second"];
-    let waiting = queues.map(|queue| publish(&scene, queue));
-    until_done(&scene, &host, &publish(&scene, "whole"));
-    bad.iter().for_each(|name| is_reported(&scene, &host, name));
-    queues.iter().for_each(|queue| assert_eq!(scene.peek(queue)[0]["deliveries"], 0));
+    let waiting = queues.map(|queue| publish(&env, queue));
+    wait_until_done(&env, &host, &publish(&env, "whole"));
+    bad.iter().for_each(|name| assert_reported(&env, &host, name));
+    queues.iter().for_each(|queue| assert_eq!(env.peek(queue)[0]["deliveries"], 0));
 
-    fs::remove_dir(scene.path("folder.wasm")).unwrap();
-    bad.iter().for_each(|name| repair(&scene, name));
+    fs::remove_dir(env.path("folder.wasm")).unwrap();
+    bad.iter().for_each(|name| repair(&env, name));
     host.wait_ready();
-    waiting.iter().for_each(|id| until_done(&scene, &host, id));
-    assert!(scene.calls().iter().all(|call| call.count == 0), "{:#?}", scene.calls());
+    waiting.iter().for_each(|id| wait_until_done(&env, &host, id));
+    assert!(env.calls().iter().all(|call| call.count == 0), "{:#?}", env.calls());
     assert_eq!(host.metrics().sum("pumphouse_handler_update_rejected", &[]), 0.0);
     assert_eq!(host.stop(), 0);
 }
@@ -121,27 +124,27 @@ fn a_bad_component_at_the_start_delays_only_its_own_messages() {
 /// The rest of the new configuration applies. A running handler keeps its version but gets its new limits. A rejected
 /// component is loaded after its limit is raised.
 fn a_bad_component_at_a_reload_delays_only_its_own_messages() {
-    let scene = Scene::new(&tenants(&["before"]));
-    repair(&scene, "before");
-    let mut host = scene.start();
-    write_half(&scene, "before.wasm");
-    write_half(&scene, "half.wasm");
-    repair(&scene, "large");
+    let env = TestEnv::new(&tenants(&["before"]));
+    repair(&env, "before");
+    let mut host = env.start();
+    write_half(&env, "before.wasm");
+    write_half(&env, "half.wasm");
+    repair(&env, "large");
     let changed = tenant("before", "deadline = \"5s\"") + &tenants(&["half"]);
-    scene.configure(&(changed.clone() + &tenant("large", "memory = \"64KiB\"")));
+    env.configure(&(changed.clone() + &tenant("large", "memory = \"64KiB\"")));
     for name in ["half", "large"] {
-        is_reported(&scene, &host, name);
+        assert_reported(&env, &host, name);
     }
-    let waiting = ["half", "large"].map(|name| publish(&scene, name));
-    until_done(&scene, &host, &publish(&scene, "before"));
-    assert_eq!(host.log.saying("configuration reloaded").len(), 1);
+    let waiting = ["half", "large"].map(|name| publish(&env, name));
+    wait_until_done(&env, &host, &publish(&env, "before"));
+    assert_eq!(host.log.with_message("configuration reloaded").len(), 1);
 
-    repair(&scene, "half");
-    until_done(&scene, &host, &waiting[0]);
-    scene.configure(&(changed + &tenant("large", "memory = \"16MiB\"")));
-    until_done(&scene, &host, &waiting[1]);
-    repair(&scene, "before");
+    repair(&env, "half");
+    wait_until_done(&env, &host, &waiting[0]);
+    env.configure(&(changed + &tenant("large", "memory = \"16MiB\"")));
+    wait_until_done(&env, &host, &waiting[1]);
+    repair(&env, "before");
     host.wait_ready();
-    assert!(scene.calls().iter().all(|call| call.count == 0), "{:#?}", scene.calls());
+    assert!(env.calls().iter().all(|call| call.count == 0), "{:#?}", env.calls());
     assert_eq!(host.stop(), 0);
 }

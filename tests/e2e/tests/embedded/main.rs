@@ -16,9 +16,8 @@ mod deploy;
 mod disk;
 mod kill;
 mod logs;
-mod newcomer;
+mod new_project;
 mod reload;
-mod rules;
 mod sandbox;
 mod shutdown;
 mod soak;
@@ -35,9 +34,8 @@ fn main() -> std::process::ExitCode {
             disk::TESTS,
             kill::TESTS,
             logs::TESTS,
-            newcomer::TESTS,
+            new_project::TESTS,
             reload::TESTS,
-            rules::TESTS,
             sandbox::TESTS,
             shutdown::TESTS,
             soak::TESTS,

@@ -2,123 +2,94 @@
 
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::{Host, LONG, Scene, Signal};
+use pumphouse_e2e::script::{done, done_after, handler, hang_once, sequence};
+use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, publish_to};
 use serde_json::json;
 
-use crate::common::{done, slowly_done};
-
 pumphouse_e2e::tests! {
-    a_drain_finishes_cuts_and_ends_within_the_grace,
-    process_one_drains_as_well,
-    a_second_signal_is_quicker,
-    an_idle_host_leaves_at_once,
+    a_shutdown_finishes_short_calls_and_aborts_long_ones,
+    the_host_shuts_down_as_process_1,
+    a_second_signal_aborts_running_calls,
+    an_idle_host_exits_immediately,
 }
 
-const HANDLER: &str = r#"
-[tenants.acme]
-limits = { memory = "16MiB", deadline = "60s" }
-
-[tenants.acme.handlers.work]
-component = "{guests}/conformance.wasm"
-grants.logging = true
-
-[subscriptions.work]
-source = { embedded.queue = "work" }
-handler = "acme/work"
-concurrency = 16
-"#;
-
-/// Starts two calls: one takes 3 s, the other never ends.
-fn busy(scene: &Scene, host: &Host) -> [String; 2] {
-    let slow = scene.publish("work", &slowly_done(3_000));
-    let endless = scene.publish("work", &json!({ "do": "loop" }));
-    host.until(LONG, "two calls", || host.log.calls().len() == 2);
-    [slow, endless]
+/// The lease is longer than any wait here, so a message comes back only if the host releases it.
+fn setup(shutdown_timeout: &str) -> TestEnv {
+    let subscription = "[subscriptions.work]\nsource.embedded.queue = \"work\"\nhandler = \"acme/work\"\nconcurrency = 16\n";
+    TestEnv::with_host(
+        &format!("shutdown_timeout = \"{shutdown_timeout}\""),
+        &(handler("5m") + subscription),
+    )
 }
 
-/// Checks that the host ends within `grace`, and that the next host receives the unfinished messages.
-fn ends_in_time(scene: &Scene, mut host: Host, grace: Duration) {
-    let [slow, endless] = busy(scene, &host);
-    let asked = Instant::now();
-    host.signal(Signal::TERM);
-    host.until(LONG, "the drain", || {
-        !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
-    });
+/// Checks that the host exits within its timeout of 12 s, and that the next host receives the unfinished messages.
+fn check_shutdown(env: &TestEnv, mut host: Host) {
+    let publish = |body| publish_to(&env.admin(), "work", &body);
+    let endless = publish(sequence(&[json!({ "do": "loop" }), done()]));
+    let slow = publish(done_after(3_000));
+    host.wait_for_calls(&[endless.clone(), slow.clone()]);
+
+    let start = Instant::now();
+    host.begin_shutdown(Signal::TERM);
     // The admin API still accepts messages, but the host no longer receives them.
-    let late = scene.publish_all("work", &[], &vec![done(); 5]);
+    let late = publish(done());
     assert_eq!(host.readiness(), 503);
-    assert_eq!(host.wait_exit(grace + Duration::from_secs(5)), 0);
-    let took = asked.elapsed();
-    assert!(took < grace + Duration::from_secs(1), "{took:?}");
-    assert!(took >= Duration::from_secs(2), "the slow handler was not waited for: {took:?}");
-    assert_eq!(scene.guest_said("done"), [slow], "the slow one finished, and nothing else began");
+    assert_eq!(host.wait_exit(TIMEOUT), 0);
+    assert!(start.elapsed() < Duration::from_secs(13), "{:?}", start.elapsed());
+    assert_eq!(env.done_ids(), [slow]);
 
-    // The host released the messages immediately, so the next one doesn't wait for their leases to end.
-    let next = scene.start();
-    let began = Instant::now();
-    next.until(LONG, "what was given back", || {
-        let ids: Vec<String> = next.log.calls().into_iter().map(|call| call.id).collect();
-        ids.contains(&endless) && late.iter().all(|id| ids.contains(id))
-    });
-    assert!(began.elapsed() < Duration::from_secs(15), "a lease of 78 s was waited for");
-    let calls = next.log.calls();
-    assert!(calls.iter().all(|call| call.count == u32::from(call.id == endless)), "{calls:?}");
-    next.kill();
+    env.start().wait_until_done(TIMEOUT, &[endless.clone(), late.clone()]);
+    assert_eq!(env.delivery_counts(&endless), [0, 1]);
+    assert_eq!(env.delivery_counts(&late), [0]);
+    assert_eq!(env.calls().len(), 4);
 }
 
-fn a_drain_finishes_cuts_and_ends_within_the_grace() {
-    let scene = Scene::with_host("shutdown_timeout = \"8s\"", HANDLER);
-    let host = scene.start();
-    ends_in_time(&scene, host, Duration::from_secs(8));
+fn a_shutdown_finishes_short_calls_and_aborts_long_ones() {
+    let env = setup("12s");
+    check_shutdown(&env, env.start());
 }
 
 /// The kernel ignores signals to process 1 unless the process handles them.
-fn process_one_drains_as_well() {
-    let scene = Scene::with_host("shutdown_timeout = \"8s\"", HANDLER);
-    let mut words = vec!["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
+fn the_host_shuts_down_as_process_1() {
+    let env = setup("12s");
+    let mut unshare = vec!["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
     if !pumphouse_e2e::is_root() {
-        words.push("--map-root-user");
+        unshare.push("--map-root-user");
     }
-    let mut host = scene.spawn_through(&words);
-    host.aim_at_child();
+    let mut host = env.spawn_through(&unshare);
+    host.target_process_1();
     host.wait_ready();
-    ends_in_time(&scene, host, Duration::from_secs(8));
+    check_shutdown(&env, host);
 }
 
-/// The second signal, SIGTERM or SIGINT, aborts the running calls.
-fn a_second_signal_is_quicker() {
+fn a_second_signal_aborts_running_calls() {
     for second in [Signal::TERM, Signal::INT] {
-        let scene = Scene::with_host("shutdown_timeout = \"40s\"", HANDLER);
-        let mut host = scene.start();
-        let [slow, endless] = busy(&scene, &host);
-        let asked = Instant::now();
-        host.signal(Signal::INT);
-        host.until(LONG, "the drain", || {
-            !host.log.saying("shutting down; a second signal aborts running calls").is_empty()
-        });
+        let env = setup("40s");
+        let mut host = env.start();
+        let ids = env.publish_all("work", &[], &[hang_once(), hang_once()]);
+        host.wait_for_calls(&ids);
+        host.begin_shutdown(Signal::INT);
+        let start = Instant::now();
         host.signal(second);
-        assert_eq!(host.wait_exit(LONG), 0);
+        assert_eq!(host.wait_exit(TIMEOUT), 0);
         // Aborting takes at most 5 s, much less than the shutdown timeout.
-        assert!(asked.elapsed() < Duration::from_secs(10), "{:?}", asked.elapsed());
-        // The host released both messages instead of acknowledging them.
-        let next = scene.start();
-        next.until(LONG, "both again", || {
-            let again = next.log.calls();
-            [&slow, &endless].iter().all(|id| again.iter().any(|call| call.id == **id))
-        });
-        next.kill();
+        assert!(start.elapsed() < Duration::from_secs(10), "{:?}", start.elapsed());
+        // The host released the messages instead of acknowledging them.
+        env.start().wait_until_done(TIMEOUT, &ids);
     }
 }
 
 /// A signal during the start also leads to exit code 0.
-fn an_idle_host_leaves_at_once() {
-    let scene = Scene::with_host("shutdown_timeout = \"40s\"", HANDLER);
-    let host = scene.start();
-    let asked = Instant::now();
+fn an_idle_host_exits_immediately() {
+    let env = setup("40s");
+    let host = env.start();
+    let start = Instant::now();
     assert_eq!(host.stop(), 0);
-    assert!(asked.elapsed() < Duration::from_secs(10), "{:?}", asked.elapsed());
-    let mut host = scene.spawn();
-    host.until(LONG, "the process", || !host.log.text().is_empty() || host.readiness() != 0);
+    assert!(start.elapsed() < Duration::from_secs(10), "{:?}", start.elapsed());
+    let mut host = env.spawn();
+    host.wait_until(TIMEOUT, "the process", || {
+        !host.log.text().is_empty() || host.readiness() != 0
+    });
     host.signal(Signal::TERM);
-    assert_eq!(host.wait_exit(LONG), 0);
+    assert_eq!(host.wait_exit(TIMEOUT), 0);
 }

@@ -14,7 +14,7 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use pumphouse_e2e::{Host, LONG, Scene, Signal, get};
+use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, get};
 use serde_json::Value;
 
 use evidence::Evidence;
@@ -27,14 +27,14 @@ pumphouse_e2e::tests! {
 }
 
 /// How many minutes the soak takes. `cargo xtask soak` sets it.
-const LENGTH: &str = "PUMPHOUSE_SOAK_MINUTES";
-/// A round takes some fifteen seconds, and one that has begun is finished.
+const MINUTES_VARIABLE: &str = "PUMPHOUSE_SOAK_MINUTES";
+/// A round takes about fifteen seconds, and one that has begun is finished.
 const SHORT_RUN_MINUTES: f64 = 0.2;
 /// Much longer than a round's messages need, even on a busy machine.
 const MAX_DRAIN: Duration = Duration::from_secs(180);
 
 fn every_message_reaches_its_handler() {
-    let minutes = variable(LENGTH).unwrap_or(SHORT_RUN_MINUTES);
+    let minutes = variable(MINUTES_VARIABLE).unwrap_or(SHORT_RUN_MINUTES);
     let end = Instant::now() + Duration::from_secs_f64(minutes * 60.0);
     let first = variable("PUMPHOUSE_SOAK_SEED").unwrap_or_else(rand::random::<u32>);
     for seed in first.. {
@@ -48,27 +48,27 @@ fn every_message_reaches_its_handler() {
 
 fn variable<T: FromStr>(name: &str) -> Option<T> {
     let text = std::env::var(name).ok()?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{name} is no such number: {text}")))
+    Some(text.parse().unwrap_or_else(|_| panic!("{name} is not a valid number: {text}")))
 }
 
 /// One seed's configuration and messages.
 struct Round {
     plan: Plan,
-    scene: Scene,
+    env: TestEnv,
     published: BTreeMap<String, Message>,
     /// The start and the end of each kill, stop and reload. Each may cost a message one delivery.
     interruptions: Vec<(Timestamp, Timestamp)>,
-    /// The killed hosts, as indexes into `Scene::logs`.
+    /// The killed hosts, as indexes into `TestEnv::logs`.
     killed: Vec<usize>,
 }
 
 impl Round {
     fn new(seed: u32) -> Self {
         let mut plan = Plan::new(seed);
-        let scene = Scene::with_host(&plan.host(), &plan.configuration());
+        let env = TestEnv::with_host(&plan.host(), &plan.configuration());
         Self {
             plan,
-            scene,
+            env,
             published: BTreeMap::new(),
             interruptions: Vec::new(),
             killed: Vec::new(),
@@ -76,29 +76,30 @@ impl Round {
     }
 
     fn run(mut self) -> String {
-        let began = Instant::now();
-        let mut host = self.scene.start();
+        let start = Instant::now();
+        let mut host = self.env.start();
         for event in self.plan.events() {
             self.publish();
             std::thread::sleep(self.plan.pause());
-            let began = Timestamp::now();
+            let start = Timestamp::now();
             host = self.interrupt(host, event);
-            self.interruptions.push((began, Timestamp::now()));
+            self.interruptions.push((start, Timestamp::now()));
         }
-        host.until(MAX_DRAIN, "every queue is empty", || {
-            self.plan.queues().all(|queue| waiting(&self.scene, queue).is_empty())
+        host.wait_until(MAX_DRAIN, "every queue is empty", || {
+            self.plan.queues().all(|queue| peek(&self.env, queue).is_empty())
         });
         let evidence = self.evidence();
-        assert_eq!(host.stop(), 0, "the host didn't stop in order");
+        assert_eq!(host.stop(), 0, "the host didn't stop cleanly");
         evidence.check(&self.published, &self.interruptions);
-        format!("{evidence}, {} interruptions, {:.0?}", self.interruptions.len(), began.elapsed())
+        format!("{evidence}, {} interruptions, {:.0?}", self.interruptions.len(), start.elapsed())
     }
 
     fn publish(&mut self) {
         for batch in self.plan.batches() {
-            let bodies: Vec<Value> = batch.messages.iter().map(|one| one.body.clone()).collect();
+            let bodies: Vec<Value> =
+                batch.messages.iter().map(|message| message.body.clone()).collect();
             let key: Vec<&str> = batch.key.iter().flat_map(|key| ["--key", *key]).collect();
-            let ids = self.scene.publish_all(&batch.queue, &key, &bodies);
+            let ids = self.env.publish_all(&batch.queue, &key, &bodies);
             self.published.extend(ids.into_iter().zip(batch.messages));
         }
     }
@@ -107,40 +108,40 @@ impl Round {
         let configuration = self.plan.configuration();
         match event {
             Event::Reload => {
-                let reloads = || host.log.saying("configuration reloaded").len();
+                let reloads = || host.log.with_message("configuration reloaded").len();
                 // The host also watches the file.
                 let before = reloads();
-                self.scene.configure(&configuration);
+                self.env.configure(&configuration);
                 host.signal(Signal::HUP);
-                host.until(LONG, "the reload", || reloads() > before);
+                host.wait_until(TIMEOUT, "the reload", || reloads() > before);
                 return host;
             }
             Event::Kill => {
-                self.killed.push(self.scene.logs().len() - 1);
+                self.killed.push(self.env.logs().len() - 1);
                 host.kill();
             }
-            Event::Stop => assert_eq!(host.stop(), 0, "the host didn't stop in order"),
+            Event::Stop => assert_eq!(host.stop(), 0, "the host didn't stop cleanly"),
         }
-        self.scene.configure(&configuration);
-        self.scene.start()
+        self.env.configure(&configuration);
+        self.env.start()
     }
 
     fn evidence(&self) -> Evidence {
         let mut evidence = Evidence::default();
-        for (number, log) in self.scene.logs().iter().enumerate() {
+        for (number, log) in self.env.logs().iter().enumerate() {
             evidence.add_log(log, self.killed.contains(&number));
         }
         for queue in self.plan.queues() {
-            evidence.add_dead_letters(&waiting(&self.scene, &plan::dead_letters_of(queue)));
+            evidence.add_dead_letters(&peek(&self.env, &plan::dead_letters_of(queue)));
         }
         evidence
     }
 }
 
 /// The first hundred messages of a queue. A round publishes fewer to each.
-fn waiting(scene: &Scene, queue: &str) -> Vec<Value> {
-    let url = format!("{}/v1/queues/{queue}/messages", scene.admin());
-    let answer = get(&url).unwrap_or_else(|| panic!("no answer from {url}"));
-    let answer = answer.json();
-    answer["messages"].as_array().unwrap_or_else(|| panic!("{url}: {answer}")).clone()
+fn peek(env: &TestEnv, queue: &str) -> Vec<Value> {
+    let url = format!("{}/v1/queues/{queue}/messages", env.admin());
+    let response = get(&url).unwrap_or_else(|| panic!("no answer from {url}"));
+    let response = response.json();
+    response["messages"].as_array().unwrap_or_else(|| panic!("{url}: {response}")).clone()
 }

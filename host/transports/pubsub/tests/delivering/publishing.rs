@@ -236,11 +236,10 @@ async fn a_publish_to_nobody_fails_and_works_again() {
     let (pubsub, name) = (connect(&proxy.endpoint()).await, unique("away"));
     let (source, sink) = (open(&pubsub, spec(&name)).await, sink(&pubsub, &name).await);
     sink.publish(outgoing("before")).await.expect("published");
-    proxy.refuse(true).await;
-    proxy.cut().await;
+    proxy.network().take_down().await;
     let error = sink.publish(outgoing("meanwhile")).await.expect_err("nobody is there");
     assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
-    proxy.heal().await;
+    proxy.network().restore().await;
     let until = Instant::now() + Duration::from_secs(30);
     while let Err(error) = sink.publish(outgoing("after")).await {
         assert!(Instant::now() < until, "{error}");

@@ -212,7 +212,7 @@ async fn a_pull_that_is_never_answered_is_told() {
     let error = source.receive(ask(1, wait)).await.expect_err("nothing is answered");
     assert!(matches!(error, ReceiveError::Unavailable(..)), "{error}");
     // The hanging calls may have broken the connection.
-    proxy.heal().await;
+    proxy.clear_rules();
     let began = Instant::now();
     while let Err(error) = source.receive(ask(1, wait)).await {
         assert!(began.elapsed() < Duration::from_secs(30), "{error}");

@@ -123,7 +123,7 @@ async fn a_pop_of_a_closed_connection_is_given_up_in_a_hurry() {
         let close = async {
             assert!(proxy.wait_for(code::POP_MESSAGE, 1, SOON).await, "a pop");
             tokio::time::sleep(SECOND / 5).await;
-            proxy.cut().await;
+            proxy.network().disconnect().await;
             room.source.interrupt();
         };
         let (got, ()) = tokio::join!(room.source.receive(ask(1, 2 * SECOND, LONG)), close);

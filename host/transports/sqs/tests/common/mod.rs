@@ -9,7 +9,7 @@ use pumphouse_contract::{Count, Delivery, Outgoing};
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, SqsSettings, StaticCredentials};
 pub(crate) use pumphouse_test_brokers::unique;
-use pumphouse_test_brokers::{ElasticMq, Fauxqs, Storage, raw};
+use pumphouse_test_brokers::{ElasticMq, Fauxqs, raw};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
@@ -42,7 +42,7 @@ pub(crate) async fn fauxqs() -> String {
 /// Starts one ElasticMQ per test binary.
 pub(crate) async fn elasticmq() -> String {
     static SERVER: OnceCell<ElasticMq> = OnceCell::const_new();
-    let start = || async { ElasticMq::start(Storage::Memory).await.expect("ElasticMQ starts") };
+    let start = || async { ElasticMq::start().await.expect("ElasticMQ starts") };
     SERVER.get_or_init(start).await.endpoint()
 }
 

@@ -17,13 +17,13 @@ const MAX_SHOWN: usize = 3;
 
 #[derive(Default)]
 pub(crate) struct Evidence {
-    messages: BTreeMap<String, Traces>,
+    messages: BTreeMap<String, History>,
     lines: Vec<Line>,
 }
 
 /// What happened to one message.
 #[derive(Debug, Default)]
-struct Traces {
+struct History {
     calls: Vec<Call>,
     acked: bool,
     /// The number of hosts that were killed after they had called the handler with this message.
@@ -39,21 +39,21 @@ impl Evidence {
             let mut ids: Vec<_> = calls.iter().map(|call| &call.id).collect();
             ids.sort();
             ids.dedup();
-            ids.into_iter().for_each(|id| self.of(id).killed_hosts += 1);
+            ids.into_iter().for_each(|id| self.history_of(id).killed_hosts += 1);
         }
-        calls.iter().for_each(|call| self.of(&call.id).calls.push(call.clone()));
-        log.guest_said("done").iter().for_each(|id| self.of(id).acked = true);
+        calls.iter().for_each(|call| self.history_of(&call.id).calls.push(call.clone()));
+        log.done_ids().iter().for_each(|id| self.history_of(id).acked = true);
         self.lines.extend(log.lines());
     }
 
     pub(crate) fn add_dead_letters(&mut self, copies: &[Value]) {
         for copy in copies {
-            let why = header(copy, "rejectionMessage").to_owned();
-            self.of(header(copy, "originalMessageId")).rejection = Some(why);
+            let description = header(copy, "rejectionMessage").to_owned();
+            self.history_of(header(copy, "originalMessageId")).rejection = Some(description);
         }
     }
 
-    fn of(&mut self, id: &str) -> &mut Traces {
+    fn history_of(&mut self, id: &str) -> &mut History {
         self.messages.entry(id.to_owned()).or_default()
     }
 
@@ -63,11 +63,11 @@ impl Evidence {
         published: &BTreeMap<String, Message>,
         interruptions: &[(Timestamp, Timestamp)],
     ) {
-        let none = Traces::default();
+        let none = History::default();
         let failures = published.iter().filter_map(|(id, message)| {
-            let traces = self.messages.get(id).unwrap_or(&none);
-            let problem = traces.problem(message, interruptions)?;
-            Some((id, format!("{id} {problem}: {traces:?}, body {}", message.body)))
+            let history = self.messages.get(id).unwrap_or(&none);
+            let problem = history.problem(message, interruptions)?;
+            Some((id, format!("{id} {problem}: {history:?}, body {}", message.body)))
         });
         let failures: Vec<_> = failures.collect();
         let shown = failures.iter().take(MAX_SHOWN).map(|(id, text)| {
@@ -79,7 +79,7 @@ impl Evidence {
     }
 }
 
-impl Traces {
+impl History {
     fn problem(
         &self,
         message: &Message,
@@ -111,9 +111,9 @@ impl Traces {
     ) -> bool {
         let (mut expected, mut since) = (0, created_at);
         self.calls.iter().any(|call| {
-            let meanwhile =
-                |(began, ended): &&(Timestamp, Timestamp)| *ended >= since && *began <= call.at;
-            let explained = interruptions.iter().filter(meanwhile).count();
+            let overlaps =
+                |(start, ended): &&(Timestamp, Timestamp)| *ended >= since && *start <= call.at;
+            let explained = interruptions.iter().filter(overlaps).count();
             let wasted = call.count.saturating_sub(expected) as usize;
             (expected, since) = (call.count + 1, call.at);
             wasted > explained
@@ -124,8 +124,8 @@ impl Traces {
 impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let all = || self.messages.values();
-        let calls: usize = all().map(|one| one.calls.len()).sum();
-        let dead = all().filter(|one| one.rejection.is_some()).count();
+        let calls: usize = all().map(|history| history.calls.len()).sum();
+        let dead = all().filter(|history| history.rejection.is_some()).count();
         write!(f, "{} messages, {calls} calls, {dead} dead-lettered", all().count())
     }
 }

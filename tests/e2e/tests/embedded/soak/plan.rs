@@ -5,11 +5,10 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use pumphouse_e2e::script::{done, done_after, sequence};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-
-use crate::common::{done, sequence, slowly_done};
 
 /// The product of these limits is below 100, because a test sees only the first 100 messages of a queue.
 const MAX_BATCH: usize = 12;
@@ -102,16 +101,16 @@ impl Plan {
     pub(crate) fn configuration(&mut self) -> String {
         let mut text = String::new();
         let subscriptions = std::mem::take(&mut self.subscriptions);
-        let mut described = (usize::MAX, usize::MAX);
-        for one in &subscriptions {
-            if described.0 != one.tenant {
-                text += &self.tenant(one.tenant);
+        let mut previous = (usize::MAX, usize::MAX);
+        for subscription in &subscriptions {
+            if previous.0 != subscription.tenant {
+                text += &self.tenant(subscription.tenant);
             }
-            if described != (one.tenant, one.handler) {
-                text += &self.handler(one);
+            if previous != (subscription.tenant, subscription.handler) {
+                text += &self.handler(subscription);
             }
-            described = (one.tenant, one.handler);
-            text += &self.subscription(one);
+            previous = (subscription.tenant, subscription.handler);
+            text += &self.subscription(subscription);
         }
         self.subscriptions = subscriptions;
         text
@@ -131,18 +130,18 @@ impl Plan {
         )
     }
 
-    fn handler(&mut self, one: &Subscription) -> String {
+    fn handler(&mut self, subscription: &Subscription) -> String {
         let limits = self.some_limits(&[("concurrency", 1..=4)]);
         let reuse = self.one_of(&[true, false]);
         format!(
             "[tenants.t{}.handlers.h{}]\ncomponent = \"{{guests}}/conformance.wasm\"\ngrants.logging = true\n\
              reuse_instances = {reuse}\nlimits = {{ memory = \"16MiB\"{limits} }}\n\n",
-            one.tenant, one.handler
+            subscription.tenant, subscription.handler
         )
     }
 
-    fn subscription(&mut self, one: &Subscription) -> String {
-        let Subscription { name, tenant, handler, max_deliveries, on_fault } = one;
+    fn subscription(&mut self, subscription: &Subscription) -> String {
+        let Subscription { name, tenant, handler, max_deliveries, on_fault } = subscription;
         let concurrency = (2 * self.number(0..=8)).max(1);
         let deduplicate = self.one_of(&["", "deduplicate = {}\n"]);
         let backoff = self.one_of(&["0s", "50ms", "300ms"]);
@@ -180,31 +179,31 @@ impl Plan {
     }
 
     pub(crate) fn queues(&self) -> impl Iterator<Item = &str> {
-        self.subscriptions.iter().map(|one| one.name.as_str())
+        self.subscriptions.iter().map(|subscription| subscription.name.as_str())
     }
 
     /// Messages for every queue. Those of one queue share an ordering key or have none.
     pub(crate) fn batches(&mut self) -> Vec<Batch> {
         let subscriptions = std::mem::take(&mut self.subscriptions);
-        let batches = subscriptions.iter().map(|one| Batch {
-            queue: one.name.clone(),
+        let batches = subscriptions.iter().map(|subscription| Batch {
+            queue: subscription.name.clone(),
             key: self.one_of(&[None, None, Some("a"), Some("b")]),
-            messages: (0..self.number(1..=MAX_BATCH)).map(|_| self.message(one)).collect(),
+            messages: (0..self.number(1..=MAX_BATCH)).map(|_| self.message(subscription)).collect(),
         });
         let batches = batches.collect();
         self.subscriptions = subscriptions;
         batches
     }
 
-    fn message(&mut self, to: &Subscription) -> Message {
-        let has_budget = to.max_deliveries > 0;
+    fn message(&mut self, subscription: &Subscription) -> Message {
+        let has_budget = subscription.max_deliveries > 0;
         let retried = |may_end: bool| if may_end { Ending::Either } else { Ending::Acked };
         let (body, ending) = match self.number(0..=99) {
             0..60 => (self.ack(), Ending::Acked),
             60..75 => (self.ack_after(&["defer"]), retried(has_budget)),
             75..85 => {
                 let fault = self.one_of(&["trap", "trap", "trap", "memory", "memory", "loop"]);
-                (self.ack_after(&[fault]), retried(has_budget || to.on_fault == "reject"))
+                (self.ack_after(&[fault]), retried(has_budget || subscription.on_fault == "reject"))
             }
             85..95 => {
                 let reason = self.one_of(&["unacceptable", "delivery-error", "none"]);
@@ -218,7 +217,7 @@ impl Plan {
 
     fn ack(&mut self) -> Value {
         let ms = self.one_of(&[0, 0, 10, 30, 100, 300, 1_000]);
-        if ms == 0 { done() } else { slowly_done(ms) }
+        if ms == 0 { done() } else { done_after(ms) }
     }
 
     /// Repeats one of these steps up to three times before it acknowledges.

@@ -1,0 +1,181 @@
+//! Forwards calls and applies the rules.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use hyper::client::conn::http2::SendRequest;
+use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderMap};
+use hyper::http::request::Parts;
+use hyper::service::service_fn;
+use hyper::{Request, Response, Uri};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::body::{DRAIN_TIMEOUT, RequestBody, RequestStart, ResponseBody, drain_stream};
+use super::rule::{Action, Edit};
+use crate::faults::{Connection, Protocol, RequestLog, Rules};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A method is a stream if its name starts with this. HTTP doesn't show the difference, and a unary request must be
+/// read completely before the rules are checked.
+const STREAMING: &str = "Streaming";
+
+type ProxyResponse = Response<ResponseBody>;
+type Server = SendRequest<RequestBody>;
+
+/// Resets the call without an answer.
+#[derive(Debug, thiserror::Error)]
+#[error("call reset on purpose, or because there is no answer from the server")]
+pub(super) struct Closed;
+
+/// The state of a proxy, shared by its connections.
+#[derive(Debug)]
+pub(super) struct Forwarder {
+    /// `HOST:PORT`.
+    upstream: String,
+    pub(super) rules: Rules<Action>,
+    pub(super) request_log: Arc<RequestLog>,
+}
+
+impl Protocol for Forwarder {
+    /// Each client connection has its own connection to the server, and both end together.
+    async fn serve(self: Arc<Self>, connection: Connection) {
+        let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
+        let Ok(Ok(stream)) = connecting else { return };
+        // Otherwise a small frame would wait until the previous one is acknowledged.
+        let _ = stream.set_nodelay(true);
+        let client = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
+        let Ok((server, to_server)) = client.handshake(TokioIo::new(stream)).await else { return };
+        let service = service_fn(|call| self.clone().handle(server.clone(), call));
+        let to_client = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
+            .serve_connection(TokioIo::new(connection), service);
+        // An error means that one side closed its connection. Both end here.
+        tokio::select! {
+            _ = to_client => {}
+            _ = to_server => {}
+        }
+    }
+}
+
+impl Forwarder {
+    pub(super) fn new(upstream: &str) -> Self {
+        let upstream = upstream.trim_start_matches("http://").trim_end_matches('/');
+        Self { upstream: upstream.to_owned(), rules: Rules::default(), request_log: Arc::default() }
+    }
+
+    /// Dropped at any point if the client cancels the call or its connection ends.
+    async fn handle(
+        self: Arc<Self>,
+        server: Server,
+        call: Request<Incoming>,
+    ) -> Result<ProxyResponse, Closed> {
+        let (parts, body) = call.into_parts();
+        let path = parts.uri.path();
+        let method = path.rsplit('/').next().unwrap_or(path).to_owned();
+        let is_stream = method.starts_with(STREAMING);
+        let start = RequestStart::read(body, is_stream).await?;
+        let in_flight = self.request_log.begin(&method, &start.message);
+        let action = self.rules.find_action(&method, &start.message);
+        let response = self.apply_action(action, server, &parts, start).await?;
+        Ok(response.map(|body| body.in_flight(in_flight)))
+    }
+
+    async fn apply_action(
+        &self,
+        action: Option<Action>,
+        server: Server,
+        parts: &Parts,
+        start: RequestStart,
+    ) -> Result<ProxyResponse, Closed> {
+        let is_stream = start.is_stream;
+        let edit = match action {
+            None | Some(Action::DropAfter) => None,
+            Some(Action::Status { code, message }) => return status(code, &message),
+            Some(Action::DropBefore) => return Err(Closed),
+            Some(Action::Hang) => return std::future::pending().await,
+            Some(Action::Rewrite(ref edit)) => Some(edit.clone()),
+        };
+        let response = self.forward(server, parts, start, edit).await?;
+        if !matches!(action, Some(Action::DropAfter)) {
+            return Ok(response);
+        }
+        if !is_stream {
+            response.into_body().collect().await.map_err(|_| Closed)?;
+        }
+        Err(Closed)
+    }
+
+    async fn forward(
+        &self,
+        server: Server,
+        parts: &Parts,
+        start: RequestStart,
+        edit: Option<Arc<Edit>>,
+    ) -> Result<ProxyResponse, Closed> {
+        let uri: Uri =
+            format!("http://{}{}", self.upstream, parts.uri.path()).parse().map_err(|_| Closed)?;
+        let (message, is_stream) = (start.message.clone(), start.is_stream);
+        let (guard, response_ended) = oneshot::channel();
+        let mut request = Request::new(RequestBody::new(start, response_ended));
+        *request.method_mut() = parts.method.clone();
+        *request.uri_mut() = uri;
+        *request.headers_mut() = forwarded_headers(&parts.headers);
+        let mut response = send(server, request, is_stream).await?;
+        if edit.is_some() {
+            response.headers_mut().remove(CONTENT_LENGTH);
+        }
+        Ok(response.map(|body| ResponseBody::new(body, guard, is_stream).with_edit(edit, message)))
+    }
+}
+
+/// Returns the headers of the response. If a stream is cancelled before they arrive, half-closes it and reads the rest.
+async fn send(
+    mut server: Server,
+    request: Request<RequestBody>,
+    is_stream: bool,
+) -> Result<Response<Incoming>, Closed> {
+    let sending = server.send_request(request);
+    if !is_stream {
+        return sending.await.map_err(|_| Closed);
+    }
+    let (mut sender, head) = oneshot::channel();
+    tokio::spawn(async move {
+        let mut sending = pin!(sending);
+        let response = tokio::select! {
+            response = &mut sending => response,
+            () = sender.closed() => match timeout(DRAIN_TIMEOUT, sending).await {
+                Ok(response) => response,
+                Err(_) => return,
+            },
+        };
+        if let Err(Ok(response)) = sender.send(response) {
+            drain_stream(response.into_body()).await;
+        }
+    });
+    head.await.map_err(|_| Closed)?.map_err(|_| Closed)
+}
+
+/// Removes the host, which differs for the server. Also removes the accepted encodings, because rules can't read
+/// compressed answers.
+fn forwarded_headers(headers: &HeaderMap) -> HeaderMap {
+    let mut headers = headers.clone();
+    headers.remove(HOST);
+    headers.remove("grpc-accept-encoding");
+    headers
+}
+
+/// A response that has only a status. The message must be ASCII.
+fn status(code: u32, message: &str) -> Result<ProxyResponse, Closed> {
+    Response::builder()
+        .header(CONTENT_TYPE, "application/grpc")
+        .header("grpc-status", code)
+        .header("grpc-message", message)
+        .body(ResponseBody::default())
+        .map_err(|_| Closed)
+}

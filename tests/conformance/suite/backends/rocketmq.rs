@@ -1,0 +1,342 @@
+//! Apache RocketMQ 5, with normal topics and FIFO topics.
+//!
+//! Each queue is a topic and a consumer group with the same name. Hosts reach the name server and the
+//! broker through the trial's own proxy, which counts their calls and simulates failures. The case itself reads queues
+//! without the proxy, and sends messages as another program would.
+//!
+//! A FIFO topic keeps its order per queue, so two message groups wait for each other if they share a queue. Cases that
+//! need independent groups use names that fall on different queues. With eight queues, `a`, `b` and `c` are on 1, 2 and
+//! 3, and eight names that end in consecutive digits are on eight different queues.
+
+mod backlog;
+mod wire;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex as Lock, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use pumphouse_contract::ports::{BoxFuture, Sink, Source};
+use pumphouse_contract::{BrokerCount, Clock, HeaderValue, Outgoing};
+use pumphouse_rocketmq::{Kind, Provision, RocketmqSettings, SinkSpec, SourceSpec};
+use pumphouse_test_brokers::remoting::{self, Answer, RemotingProxy, Request, code};
+use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
+use tokio::sync::Mutex;
+
+use super::{Fault, Operations, QueueNames, QueueOptions, QueueSettings, RawMessage, Role};
+use crate::allocations;
+use crate::matrix::Configuration;
+use crate::shared::Shared;
+use backlog::{Backlog, Log};
+
+/// Number of queues per topic.
+const QUEUES: u32 = 8;
+
+/// Number of queues in which the broker stores expired checkpoints.
+const REVIVE_QUEUES: u32 = 2;
+
+/// The default lease of a source. Each receive sets its own.
+const LEASE: Duration = Duration::from_secs(60);
+
+/// Calls that hosts make regardless of messages, including those to the name server.
+const PERIODIC_CALLS: [i32; 4] = [
+    code::HEART_BEAT,
+    code::UNREGISTER_CLIENT,
+    code::GET_ROUTEINFO_BY_TOPIC,
+    code::GET_BROKER_CLUSTER_INFO,
+];
+
+/// The server, and the objects that all trials share with it.
+pub(crate) struct Service {
+    server: RocketMq,
+    broker: String,
+    /// The client of the cases.
+    direct_client: pumphouse_rocketmq::Rocketmq,
+    log: Arc<Log>,
+}
+
+impl Service {
+    /// The broker checks for expired leases more often than by default. It still adds two seconds to each lease.
+    pub(crate) async fn start(clock: Arc<dyn Clock>) -> Result<Arc<Self>> {
+        let setup = Setup::default()
+            .setting("reviveQueueNum", &REVIVE_QUEUES.to_string())
+            .setting("reviveInterval", "100")
+            .setting("reviveMaxSlow", "1");
+        let server = RocketMq::start(setup).await?;
+        let broker = server.brokers().into_iter().next().context("no broker")?;
+        server.create_group(wire::READER_GROUP, false).await?;
+        let direct_client = connect(server.namesrv(), clock).await?;
+        let log = Arc::new(Log::new(&broker, REVIVE_QUEUES));
+        Ok(Arc::new(Self { server, broker, direct_client, log }))
+    }
+}
+
+async fn connect(
+    name_server: String,
+    clock: Arc<dyn Clock>,
+) -> Result<pumphouse_rocketmq::Rocketmq> {
+    let settings = RocketmqSettings::new(vec![name_server], clock);
+    Ok(pumphouse_rocketmq::Rocketmq::connect(settings).await?)
+}
+
+/// Boxed, because the compiler can't handle the client's deeply nested future inside other futures.
+fn close_client(client: &pumphouse_rocketmq::Rocketmq) -> BoxFuture<'_, ()> {
+    Box::pin(client.close())
+}
+
+pub(crate) struct Rocketmq {
+    shared: Arc<Shared>,
+    service: Arc<Service>,
+    configuration: Configuration,
+    proxy: RemotingProxy,
+    /// The client of the hosts. A restart replaces it.
+    host_client: Mutex<pumphouse_rocketmq::Rocketmq>,
+    /// By queue. Each one remembers how far it has read.
+    backlogs: Mutex<BTreeMap<String, Backlog>>,
+    /// The number of responses with messages to lose, by topic.
+    lost: Arc<Lock<BTreeMap<String, u64>>>,
+}
+
+impl Rocketmq {
+    pub(crate) const OPERATIONS: Operations = Operations {
+        receive: "POP_MESSAGE",
+        delivery: "1 POP_MESSAGE",
+        release: "CHANGE_MESSAGE_INVISIBLETIME",
+        ack: "ACK_MESSAGE",
+        publish: "SEND_MESSAGE_V2",
+    };
+
+    pub(crate) async fn new(shared: &Arc<Shared>, configuration: Configuration) -> Result<Self> {
+        let service = shared.rocketmq().await?;
+        let proxy = RemotingProxy::start(&service.server).await?;
+        let lost = Arc::<Lock<BTreeMap<String, u64>>>::default();
+        // The proxy picks the rule when a poll begins, so the rule must exist before the first poll.
+        let shared_lost = lost.clone();
+        proxy
+            .on(code::POP_MESSAGE)
+            .rewrite(move |request, answer| drop_messages(&shared_lost, request, answer));
+        let host_client = Mutex::new(connect(proxy.namesrv(), shared.clock.clone()).await?);
+        Ok(Self {
+            shared: shared.clone(),
+            service,
+            configuration,
+            proxy,
+            host_client,
+            backlogs: Mutex::default(),
+            lost,
+        })
+    }
+
+    fn is_fifo(&self) -> bool {
+        self.configuration == Configuration::RocketmqFifo
+    }
+
+    fn kind(&self) -> Kind {
+        if self.is_fifo() { Kind::Fifo } else { Kind::Normal }
+    }
+
+    fn spec(&self, queue: &str) -> SourceSpec {
+        SourceSpec {
+            kind: self.kind(),
+            queues: QUEUES,
+            lease: LEASE,
+            ..SourceSpec::new(queue, queue, Provision::Assume)
+        }
+    }
+
+    pub(crate) async fn create(&self, names: &QueueNames, options: QueueOptions) -> Result<()> {
+        let source = names.of(Role::Source);
+        match options.native {
+            Some(limit) => {
+                self.create_topic(&source).await?;
+                wire::create_group(&self.service.broker, &source, self.is_fifo(), limit).await?;
+            }
+            None => self.create_queue(&source).await?,
+        }
+        for role in [Role::DeadLetter, Role::Invalid] {
+            self.create_queue(&names.of(role)).await?;
+        }
+        Ok(())
+    }
+
+    async fn create_topic(&self, topic: &str) -> Result<()> {
+        let kind = if self.is_fifo() { TopicKind::Fifo } else { TopicKind::Normal };
+        Ok(self.service.server.create_topic(topic, QUEUES, kind).await?)
+    }
+
+    pub(crate) async fn create_queue(&self, queue: &str) -> Result<()> {
+        self.service.server.create_group(queue, self.is_fifo()).await?;
+        self.create_topic(queue).await
+    }
+
+    pub(crate) async fn exists(&self, queue: &str) -> Result<bool> {
+        wire::exists(&self.service.broker, queue).await
+    }
+
+    pub(crate) async fn source(&self, names: &QueueNames) -> Result<Arc<dyn Source>> {
+        let spec = self.spec(&names.of(Role::Source));
+        Ok(self.host_client.lock().await.source(spec).await?)
+    }
+
+    pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
+        let spec = SourceSpec { rejected: true, ..self.spec(queue) };
+        Ok(self.host_client.lock().await.source(spec).await?)
+    }
+
+    pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
+        let spec = SourceSpec { rejected: true, ..self.spec(queue) };
+        Ok(self.service.direct_client.source(spec).await?)
+    }
+
+    pub(crate) async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
+        let spec = SinkSpec {
+            kind: self.kind(),
+            queues: QUEUES,
+            ..SinkSpec::new(queue, Provision::Assume)
+        };
+        Ok(self.host_client.lock().await.sink(spec).await?)
+    }
+
+    pub(crate) async fn depth(&self, queue: &str) -> Result<u64> {
+        let mut backlogs = self.backlogs.lock().await;
+        let new = || Backlog::new(&self.service.log, queue, QUEUES, self.is_fifo());
+        backlogs.entry(queue.to_owned()).or_insert_with(new).count().await
+    }
+
+    pub(crate) async fn facts(&self, names: &QueueNames) -> Result<QueueSettings> {
+        let found = self.service.direct_client.facts(&self.spec(&names.of(Role::Source))).await?;
+        ensure!(found.kind == Some(self.kind()), "the topic's kind is {:?}", found.kind);
+        Ok(QueueSettings { advisory_limit: found.retry_limit, ..QueueSettings::default() })
+    }
+
+    /// Connects again, as a new process would.
+    pub(crate) async fn restart(&self) -> Result<()> {
+        let mut host_client = self.host_client.lock().await;
+        close_client(&host_client).await;
+        *host_client = connect(self.proxy.namesrv(), self.shared.clock.clone()).await?;
+        Ok(())
+    }
+
+    pub(crate) async fn send(&self, names: &QueueNames, message: Outgoing) -> Result<()> {
+        self.send_as(names, message, false).await
+    }
+
+    /// Sends a message that claims to be compressed, but isn't.
+    pub(crate) async fn send_compressed(
+        &self,
+        names: &QueueNames,
+        message: Outgoing,
+    ) -> Result<()> {
+        self.send_as(names, message, true).await
+    }
+
+    async fn send_as(
+        &self,
+        names: &QueueNames,
+        message: Outgoing,
+        is_compressed: bool,
+    ) -> Result<()> {
+        ensure!(message.rejection.is_none(), "only the host sends rejected copies");
+        let mut properties = Vec::new();
+        for (name, value) in message.headers.iter() {
+            let (HeaderValue::Text(value) | HeaderValue::Number(value)) = value else {
+                anyhow::bail!("the property {name} can't be bytes");
+            };
+            properties.push((name, value.as_str()));
+        }
+        let group = message.ordering_key.as_deref().filter(|_| self.is_fifo());
+        let message = remoting::Message { body: &message.body, group, properties, is_compressed };
+        remoting::send(&self.service.broker, &names.of(Role::Source), QUEUES, message).await?;
+        Ok(())
+    }
+
+    /// Whether the broker itself moved a message of the source to a dead-letter topic. It creates that topic on demand.
+    pub(crate) async fn has_moved(&self, names: &QueueNames) -> Result<bool> {
+        self.exists(&format!("%DLQ%{}", names.of(Role::Source))).await
+    }
+
+    /// Reads the only message of a topic.
+    pub(crate) async fn read_raw(&self, queue: &str) -> Result<RawMessage> {
+        for number in 0..QUEUES {
+            let messages = wire::pull(&self.service.broker, queue, number, 0).await?;
+            if let Some(message) = messages.first() {
+                let body = String::from_utf8(message.body.to_vec())?;
+                return Ok(RawMessage { body, metadata: wire::metadata(message)? });
+            }
+        }
+        anyhow::bail!("the topic is empty")
+    }
+
+    /// The server ends with the run, so the queues can stay. The client must be closed because it has threads.
+    pub(crate) async fn close(&self) {
+        close_client(&*self.host_client.lock().await).await;
+    }
+
+    /// Returns the number of calls that hosts made about messages so far, by operation.
+    pub(crate) fn calls(&self) -> BTreeMap<String, u64> {
+        let counts = self.proxy.counts().into_iter();
+        counts
+            .filter(|(code, _)| !PERIODIC_CALLS.contains(code))
+            .map(|(code, n)| (name(code), n))
+            .collect()
+    }
+
+    /// Makes the next calls about a queue fail.
+    pub(crate) fn inject(&self, fault: Fault, queue: &str, times: u64) {
+        let on = |code| {
+            let queue = queue.to_owned();
+            self.proxy.on(code).times(times).when(move |request| is_about(request, &queue))
+        };
+        match fault {
+            Fault::Publish => {
+                drop(on(code::SEND_MESSAGE_V2).answer(code::SYSTEM_ERROR, "scripted"))
+            }
+            Fault::Confirmation => drop(on(code::SEND_MESSAGE_V2).drop_after()),
+            Fault::Ack => drop(on(code::ACK_MESSAGE).drop_before()),
+            Fault::Release => {
+                let release = on(code::CHANGE_MESSAGE_INVISIBLETIME);
+                drop(release.answer(code::SYSTEM_ERROR, "scripted"));
+            }
+            Fault::LostResponse => {
+                let mut lost = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
+                lost.insert(queue.to_owned(), times);
+            }
+        }
+    }
+}
+
+/// Returns RocketMQ's own name for a request code.
+fn name(code: i32) -> String {
+    match code {
+        code::POP_MESSAGE => "POP_MESSAGE".to_owned(),
+        code::ACK_MESSAGE => "ACK_MESSAGE".to_owned(),
+        code::CHANGE_MESSAGE_INVISIBLETIME => "CHANGE_MESSAGE_INVISIBLETIME".to_owned(),
+        code::SEND_MESSAGE => "SEND_MESSAGE".to_owned(),
+        code::SEND_MESSAGE_V2 => "SEND_MESSAGE_V2".to_owned(),
+        other => format!("request {other}"),
+    }
+}
+
+/// Whether a request names this topic or its retry topic. Version 2 of the send request has field names of one letter.
+fn is_about(request: &Request, queue: &str) -> bool {
+    let topic = request.field("topic").or_else(|| request.field("b")).unwrap_or_default();
+    topic == queue || topic.strip_prefix("%RETRY%").is_some_and(|rest| rest.starts_with(queue))
+}
+
+/// Removes the messages from an answer.
+fn drop_messages(lost: &Lock<BTreeMap<String, u64>>, request: &Request, answer: &mut Answer) {
+    let mut lost = lost.lock().unwrap_or_else(PoisonError::into_inner);
+    let left = request.field("topic").and_then(|topic| lost.get_mut(topic));
+    let Some(left) = left.filter(|left| **left > 0 && !answer.body.is_empty()) else { return };
+    *left -= 1;
+    answer.code = code::POLLING_TIMEOUT;
+    answer.body.clear();
+    answer.fields.clear();
+}
+
+/// Counts the allocations when the transport reads the delivery count of a RocketMQ message.
+pub(super) fn allocations_of_counting(reconsumed: i32) -> Result<u64> {
+    let (counted, allocated) = allocations::count(|| pumphouse_rocketmq::counted(reconsumed));
+    ensure!(counted != BrokerCount::Unreported, "the number {reconsumed} was not read");
+    Ok(allocated)
+}

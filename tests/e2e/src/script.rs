@@ -1,0 +1,48 @@
+//! The conformance guest, and message bodies that tell it what to do.
+
+use serde_json::{Value, json};
+
+/// The configuration of the handler `acme/work`, which runs the guest. A lease is ten seconds longer than the deadline.
+#[must_use]
+pub fn handler(deadline: &str) -> String {
+    format!(
+        r#"
+[tenants.acme]
+limits = {{ memory = "16MiB", deadline = "{deadline}" }}
+
+[tenants.acme.handlers.work]
+component = "{{guests}}/conformance.wasm"
+grants.logging = true
+"#
+    )
+}
+
+/// Logs "done" and acknowledges the message.
+#[must_use]
+pub fn done() -> Value {
+    json!({ "do": "log", "text": "done", "then": "ack" })
+}
+
+/// Like [`done`], after a pause.
+#[must_use]
+pub fn done_after(ms: u64) -> Value {
+    json!({ "do": "sleep", "ms": ms, "then": done() })
+}
+
+/// Never finishes the first delivery, and acknowledges the next one.
+#[must_use]
+pub fn hang_once() -> Value {
+    sequence(&[done_after(600_000), done()])
+}
+
+/// Rejects the message with a delivery error.
+#[must_use]
+pub fn reject() -> Value {
+    json!({ "do": "reject", "reason": "delivery-error", "text": "on purpose" })
+}
+
+/// Each delivery takes the next step.
+#[must_use]
+pub fn sequence(steps: &[Value]) -> Value {
+    json!({ "do": "sequence", "steps": steps })
+}

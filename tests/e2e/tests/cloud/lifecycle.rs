@@ -1,0 +1,211 @@
+//! Tests that run on every broker: the start, outages, crashes and the shutdown of a host.
+
+use std::time::{Duration, Instant};
+
+use pumphouse_e2e::script::{done, done_after, hang_once, reject};
+use pumphouse_e2e::{Signal, TIMEOUT};
+use serde_json::{Value, json};
+
+use crate::common::{Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, block_on, new_env};
+
+/// Lists these tests for one broker.
+macro_rules! tests_on {
+    ($module:ident::$broker:ident) => {
+        tests_on!(
+            $module::$broker,
+            the_host_recovers_from_closed_slow_and_silent_connections,
+            a_killed_host_loses_nothing,
+            an_idle_host_stays_connected,
+            the_host_waits_for_an_unavailable_broker,
+            a_shutdown_releases_unfinished_messages,
+            validate_fails_until_the_queues_exist,
+            publish_works_without_a_host,
+            message_bodies_are_never_logged
+        )
+    };
+    ($module:ident::$broker:ident, $($name:ident),+) => {
+        &[$((
+            concat!(module_path!(), "::", stringify!($module), "::", stringify!($name)),
+            lifecycle::$name::<$module::$broker>,
+        )),+]
+    };
+}
+pub(crate) use tests_on;
+
+pub(crate) fn the_host_recovers_from_closed_slow_and_silent_connections<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    let mut host = env.start();
+    broker.assert_receiving(&host);
+
+    block_on(broker.network().disconnect());
+    broker.assert_receiving(&host);
+
+    broker.network().throttle(20_000);
+    broker.assert_receiving(&host);
+    broker.network().throttle(0);
+
+    broker.wait_for_receives(&host);
+    broker.freeze(&host);
+    broker.assert_receiving(&host);
+    host.wait_ready();
+    broker.stop_and_assert_empty(host);
+}
+
+/// C-1, C-19: when the leases have expired, the next host handles the unfinished messages with a higher count.
+pub(crate) fn a_killed_host_loses_nothing<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    let host = env.start();
+    let ids = broker.send_to_all("a", &hang_once());
+    host.wait_for_calls(&ids);
+    host.kill();
+
+    let host = env.start();
+    host.wait_until(RECOVERY_TIMEOUT, "the redeliveries", || {
+        ids.iter().all(|id| env.done_ids().contains(id))
+    });
+    // The key isn't blocked.
+    broker.assert_receiving(&host);
+    broker.stop_and_assert_empty(host);
+    for id in &ids {
+        let counts = env.delivery_counts(id);
+        assert!(counts.len() > 1 && counts.is_sorted_by(|a, b| a < b), "{id}: {counts:?}");
+    }
+}
+
+/// The host is idle for longer than the intervals of heartbeats and keep-alive pings.
+pub(crate) fn an_idle_host_stays_connected<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    let host = env.start();
+    let errors = || {
+        ["pumphouse_receive_errors_total", "pumphouse_receive_timeouts_total"]
+            .map(|name| host.metrics().sum(name, &[]))
+    };
+    broker.wait_for_receives(&host);
+    let before = errors();
+    std::thread::sleep(Duration::from_secs(35));
+    assert_eq!(host.readiness(), 200);
+    broker.assert_receiving(&host);
+    assert_eq!(errors(), before, "{}", host.log.text());
+    broker.stop_and_assert_empty(host);
+}
+
+/// The broker is unavailable when the host starts, and again later. The host logs the outage once for each subscription,
+/// not for each attempt. The broker's client prints and logs nothing.
+pub(crate) fn the_host_waits_for_an_unavailable_broker<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    block_on(broker.network().take_down());
+    let mut host = env.spawn_through(&["sh", "-c", "exec \"$@\" >stdout.txt", "sh"]);
+    broker.wait_for_outage(&host);
+    block_on(broker.network().restore());
+    host.wait_ready();
+    broker.assert_receiving(&host);
+
+    block_on(broker.network().take_down());
+    broker.wait_for_outage(&host);
+    host.wait_for_line(RECEIVE_FAILED);
+    let attempts = || host.metrics().sum("pumphouse_receive_errors_total", &[]) as usize;
+    let lines = || host.log.with_message(RECEIVE_FAILED).len();
+    let (attempts_before, lines_before) = (attempts(), lines());
+    host.wait_until(RECOVERY_TIMEOUT, "more attempts", || {
+        attempts() >= attempts_before + 2 * B::SOURCES.len()
+    });
+    assert!(lines() <= lines_before + B::SOURCES.len(), "{}", host.log.text());
+
+    block_on(broker.network().restore());
+    broker.assert_receiving(&host);
+    host.wait_ready();
+    host.wait_for_line("receiving again");
+    broker.stop_and_assert_empty(host);
+    assert_eq!(std::fs::read_to_string(env.path("stdout.txt")).unwrap(), "");
+    for line in env.lines() {
+        assert!(line.field("target").starts_with("pumphouse"), "{}", line.text);
+    }
+}
+
+/// Short calls finish and long ones are aborted. Their messages are released, and so are those that open receive calls
+/// return after the signal.
+pub(crate) fn a_shutdown_releases_unfinished_messages<B: Broker>() {
+    let broker = B::new();
+    // The lease is longer than any wait here, so a message comes back only if the host releases it.
+    let env = new_env("shutdown_timeout = \"16s\"", &broker.config("4m", ""));
+    let mut host = env.start();
+    let mut unfinished = broker.send_to_all("a", &hang_once());
+    host.wait_for_calls(&unfinished);
+    let slow = broker.send_to_all("b", &done_after(3_000));
+    host.wait_for_calls(&slow);
+    broker.wait_for_receives(&host);
+
+    let start = Instant::now();
+    host.begin_shutdown(Signal::TERM);
+    // A message on its way to a closing stream would have to wait for its lease.
+    let polled = B::SOURCES.iter().filter(|source| !source.starts_with("stream"));
+    unfinished.extend(polled.map(|source| broker.send(source, "c", &done())));
+    assert_eq!(host.wait_exit(TIMEOUT), 0);
+    assert!(start.elapsed() < Duration::from_secs(17), "{:?}", start.elapsed());
+    host.wait_until_done(Duration::ZERO, &slow);
+    assert_eq!(env.done_ids().len(), slow.len());
+
+    let host = env.start();
+    host.wait_until_done(TIMEOUT, &unfinished);
+    broker.stop_and_assert_empty(host);
+    slow.iter().for_each(|id| assert_eq!(env.delivery_counts(id), [0]));
+}
+
+/// `provision = "validate"` is the default.
+pub(crate) fn validate_fails_until_the_queues_exist<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    env.configure(&broker.config("10s", "").replace("provision = \"create\"", ""));
+    let output = env.command("run", &[]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(
+        B::SOURCES.iter().any(|source| output.stderr.contains(&broker.queue(source))),
+        "{output:#?}"
+    );
+
+    assert_eq!(broker.env().start().stop(), 0);
+    let host = env.start();
+    broker.assert_receiving(&host);
+    broker.stop_and_assert_empty(host);
+}
+
+/// The handler gets the header and the key from the command line, and the id that `publish` printed.
+pub(crate) fn publish_works_without_a_host<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    // Creates the queues.
+    assert_eq!(env.start().stop(), 0);
+    let ordered = B::SOURCES.last().unwrap();
+    let output = env.command("publish", &[ordered, "--key", "a", "--body", "hello"]).ok();
+    assert!(output.stdout.starts_with(&format!("published 1 to {}", B::NAME)), "{output:#?}");
+    let body = json!({ "do": "report", "then": done() });
+    let ids = env.publish_all(ordered, &["--key", "a", "--header", "type=greeting"], &[body]);
+
+    let host = env.start();
+    host.wait_until_done(RECOVERY_TIMEOUT, &ids);
+    broker.stop_and_assert_empty(host);
+    let line = env.lines().into_iter().find(|line| line.field("context") == "report").unwrap();
+    let report: Value = serde_json::from_str(line.field("text")).unwrap();
+    assert_eq!(report["ordering-key"], "a");
+    assert_eq!(report["headers"], json!([["type", "greeting"]]));
+}
+
+pub(crate) fn message_bodies_are_never_logged<B: Broker>() {
+    const MARKER: &str = "body-marker-5e1c0f77d2a94b13";
+    let broker = B::new();
+    let env =
+        new_env("log.level = \"trace\"\nshutdown_timeout = \"10s\"", &broker.config("10s", ""));
+    let host = env.start();
+    let [_, acknowledged] = [reject(), done()].map(|mut body| {
+        body["marker"] = MARKER.into();
+        broker.send_to_all("a", &body)
+    });
+    host.wait_until_done(TIMEOUT, &acknowledged);
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], B::SOURCES.len());
+    broker.stop_and_assert_empty(host);
+    assert_eq!(env.logs()[0].text().lines().find(|line| line.contains(MARKER)), None);
+}

@@ -1,0 +1,264 @@
+//! Runs the host with Apache RocketMQ.
+
+use std::sync::LazyLock;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use pumphouse_e2e::script::{reject, sequence};
+use pumphouse_e2e::{Host, TIMEOUT};
+use pumphouse_test_brokers::remoting::{self, Message, RemotingProxy, code};
+use pumphouse_test_brokers::{Certificate, Network, RocketMq, Setup, TopicKind, unique};
+use serde_json::{Value, json};
+
+use crate::common::{
+    Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders,
+    new_env, read_example, start_example, wait_for_example_orders,
+};
+
+pumphouse_e2e::tests! {
+    the_host_finds_a_broker_that_joins,
+    a_running_host_needs_no_name_server,
+    an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down,
+    requests_are_signed_and_use_tls,
+    assume_waits_for_missing_topics,
+    requests_have_the_configured_namespace_and_lease,
+    the_example_works,
+}
+
+static SERVER: LazyLock<RocketMq> = LazyLock::new(|| start(Setup::default()));
+
+/// The number of queues of a topic that the host creates.
+const QUEUES: u32 = 8;
+
+/// Each source is a topic and a consumer group with the same name.
+pub(crate) struct Rocketmq {
+    /// The address of the broker that the test sends to.
+    broker: String,
+    prefix: String,
+    proxy: RemotingProxy,
+}
+
+impl Broker for Rocketmq {
+    const NAME: &str = "RocketMQ";
+    const SOURCES: &[&str] = &["normal", "fifo"];
+
+    fn new() -> Self {
+        Self::on(&SERVER)
+    }
+
+    fn section(&self) -> String {
+        let namesrv = self.proxy.namesrv();
+        format!("[rocketmq]\nname_servers = [\"{namesrv}\"]\nprovision = \"create\"\n")
+    }
+
+    fn subscription_keys(&self, source: &str) -> String {
+        let name = self.queue(source);
+        format!(
+            "source.rocketmq = {{ topic = \"{name}\", group = \"{name}\", kind = \"{source}\" }}\n\
+             dead_letter.rocketmq.topic = \"{name}-dead\""
+        )
+    }
+
+    fn queue(&self, source: &str) -> String {
+        format!("{}-{source}", self.prefix)
+    }
+
+    fn send(&self, source: &str, key: &str, body: &Value) -> String {
+        send(&self.broker, &self.queue(source), key, body)
+    }
+
+    fn network(&self) -> &Network {
+        self.proxy.network()
+    }
+
+    fn open_receives(&self) -> u64 {
+        self.proxy.in_flight(code::POP_MESSAGE)
+    }
+
+    fn stop_and_assert_empty(&self, host: Host) {
+        for source in Self::SOURCES {
+            let name = self.queue(source);
+            host.wait_until(RECOVERY_TIMEOUT, &format!("{name} is consumed"), || {
+                let offsets = block_on(remoting::offsets(&self.broker, &name, &name)).unwrap();
+                offsets.consumed == offsets.stored
+            });
+        }
+        host.wait_until_settled(TIMEOUT);
+        assert_eq!(host.stop(), 0);
+    }
+}
+
+impl Rocketmq {
+    fn on(server: &RocketMq) -> Self {
+        let proxy = block_on(RemotingProxy::start(server)).unwrap();
+        Self { broker: server.brokers().remove(0), prefix: unique("test"), proxy }
+    }
+
+    /// Creates the topics and groups of the sources on every broker.
+    fn create_sources(&self, server: &RocketMq) {
+        for (source, kind) in [("normal", TopicKind::Normal), ("fifo", TopicKind::Fifo)] {
+            block_on(server.create_group(&self.queue(source), kind == TopicKind::Fifo)).unwrap();
+            block_on(server.create_topic(&self.queue(source), QUEUES, kind)).unwrap();
+        }
+    }
+}
+
+fn start(setup: Setup) -> RocketMq {
+    block_on(RocketMq::start(setup)).unwrap()
+}
+
+fn send(broker: &str, topic: &str, key: &str, body: &Value) -> String {
+    let body = body.to_string();
+    let message = Message { body: body.as_bytes(), group: Some(key), ..Message::default() };
+    block_on(remoting::send(broker, topic, QUEUES, message)).unwrap()
+}
+
+/// The host refreshes its routes twice a minute.
+fn the_host_finds_a_broker_that_joins() {
+    let mut server = start(Setup::default().two_brokers());
+    server.kill_broker(1);
+    let mut rocketmq = Rocketmq::on(&server);
+    let env = rocketmq.env();
+    let host = env.start();
+    rocketmq.assert_receiving(&host);
+
+    block_on(server.restart_broker(1)).unwrap();
+    rocketmq.create_sources(&server);
+    rocketmq.broker = server.brokers().remove(1);
+    rocketmq.assert_receiving(&host);
+    rocketmq.stop_and_assert_empty(host);
+}
+
+fn a_running_host_needs_no_name_server() {
+    let mut server = start(Setup::default());
+    let rocketmq = Rocketmq::on(&server);
+    let env = rocketmq.env();
+    let host = env.start();
+    rocketmq.assert_receiving(&host);
+    let failures = host.log.with_message(RECEIVE_FAILED).len();
+
+    server.kill_namesrv();
+    // Longer than the host uses a route before it refreshes it.
+    sleep(Duration::from_secs(36));
+    rocketmq.assert_receiving(&host);
+    assert_eq!(host.readiness(), 200);
+    assert_eq!(host.log.with_message(RECEIVE_FAILED).len(), failures, "{}", host.log.text());
+    rocketmq.stop_and_assert_empty(host);
+}
+
+/// RocketMQ's client never completes a poll whose connection was closed. The host must not wait for it.
+fn an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down() {
+    let rocketmq = Rocketmq::new();
+    let env = new_env("shutdown_timeout = \"40s\"", &rocketmq.config("2s", ""));
+    let network = rocketmq.network();
+    let faults: [(&str, &dyn Fn()); 3] = [
+        ("healthy", &|| {}),
+        ("silent", &|| network.freeze()),
+        ("down", &|| block_on(network.take_down())),
+    ];
+    for (name, fault) in faults {
+        let host = env.start();
+        rocketmq.wait_for_receives(&host);
+        fault();
+        let start = Instant::now();
+        assert_eq!(host.stop(), 0);
+        assert!(start.elapsed() < Duration::from_secs(5), "{name}: {:?}", start.elapsed());
+        block_on(network.disconnect());
+    }
+}
+
+/// The host creates topics, and publishes, receives, defers and rejects messages. It never shows a secret.
+fn requests_are_signed_and_use_tls() {
+    const SECRET: &str = "a secret of 16 or more";
+    let mut env = new_env("", "");
+    let certificate = Certificate::make(&env.path(""), "test").unwrap();
+    let server = start(Setup::default().login("pumphouse", SECRET).mutual_tls(&certificate));
+    let rocketmq = Rocketmq::on(&server);
+    let Certificate { certificate, key } = &certificate;
+    let section = format!(
+        "[rocketmq]\naccess_key = \"pumphouse\"\nsecret_key.env = \"ROCKETMQ_SECRET\"\n\
+         tls = {{ ca_file = \"{certificate}\", cert_file = \"{certificate}\", key_file = \"{key}\" }}"
+    );
+    // The proxy doesn't support TLS.
+    let config = rocketmq.config("10s", "").replace(&rocketmq.proxy.namesrv(), &server.namesrv());
+    env.configure(&config.replace("[rocketmq]", &section));
+
+    env.set_var("ROCKETMQ_SECRET", "another secret");
+    let output = env.command("run", &[]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stderr.contains("denied"), "{output:#?}");
+    assert!(!output.stderr.contains("another secret"), "{output:#?}");
+
+    env.set_var("ROCKETMQ_SECRET", SECRET);
+    let host = env.start();
+    let body = sequence(&[json!({ "do": "defer", "ms": 100 }), reject()]);
+    let ids: Vec<_> = Rocketmq::SOURCES.iter().map(|source| env.publish(source, &body)).collect();
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], ids.len());
+    host.wait_until_settled(TIMEOUT);
+    assert_eq!(host.metrics().sum("pumphouse_settle_failures_total", &[]), 0.0);
+    assert_eq!(host.stop(), 0);
+    ids.iter().for_each(|id| assert_eq!(env.delivery_counts(id), [0, 1]));
+    assert!(!env.logs()[0].text().contains(SECRET));
+}
+
+fn assume_waits_for_missing_topics() {
+    let rocketmq = Rocketmq::new();
+    let env = rocketmq.env();
+    env.configure(&rocketmq.config("10s", "").replace("\"create\"", "\"assume\""));
+    let mut host = env.spawn();
+    rocketmq.wait_for_outage(&host);
+    host.wait_until(TIMEOUT, "a problem that names the topic", || {
+        host.status_of("subscriptions", "fifo")["problem"]
+            .to_string()
+            .contains(&rocketmq.queue("fifo"))
+    });
+    assert_eq!(rocketmq.proxy.count(code::UPDATE_AND_CREATE_TOPIC), 0);
+
+    rocketmq.create_sources(&SERVER);
+    rocketmq.assert_receiving(&host);
+    host.wait_ready();
+    rocketmq.stop_and_assert_empty(host);
+}
+
+/// The lease is the handler's deadline plus ten seconds. After a crash, a message group waits no longer than this.
+fn requests_have_the_configured_namespace_and_lease() {
+    let mut rocketmq = Rocketmq::new();
+    let env = rocketmq.env();
+    env.configure(
+        &rocketmq.config("32s", "").replace("[rocketmq]", "[rocketmq]\nnamespace = \"shop\""),
+    );
+    let host = env.start();
+    rocketmq.prefix.insert_str(0, "shop%");
+    rocketmq.send_to_all("a", &sequence(&[json!({ "do": "defer", "ms": 100 }), reject()]));
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 2);
+    rocketmq.stop_and_assert_empty(host);
+    for pop in rocketmq.proxy.requests().iter().filter(|request| request.code == code::POP_MESSAGE)
+    {
+        assert_eq!(pop.field("invisibleTime"), Some("42000"));
+    }
+}
+
+/// RocketMQ's Java client reads the copies.
+fn the_example_works() {
+    let env = new_env("", "");
+    let host = start_example(
+        &env,
+        &read_example("rocketmq.toml").replace("127.0.0.1:9876", &SERVER.namesrv()),
+    );
+    let metadata = |topic: String| {
+        block_on(SERVER.create_group(&topic, false)).unwrap();
+        let copies = block_on(SERVER.java_client().receive(&topic, &topic, 1, TIMEOUT)).unwrap();
+        json!(copies[0].properties)
+    };
+    for (subscription, topic) in [("normal", "orders"), ("fifo", "orders-fifo")] {
+        let ids = example_orders().map(|(key, body)| send(&SERVER.brokers()[0], topic, key, &body));
+        wait_for_example_orders(&host, subscription);
+        let dead_letter = metadata(format!("{topic}-dead-letter"));
+        assert_example_copies(&ids, &dead_letter, &metadata(format!("{topic}-invalid")));
+        assert_eq!(dead_letter["originalTopic"], topic);
+    }
+    assert_eq!(host.stop(), 0);
+    for line in env.lines() {
+        assert_ne!(line.field("level"), "ERROR", "{}", line.text);
+    }
+}

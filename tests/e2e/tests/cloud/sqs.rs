@@ -1,0 +1,203 @@
+//! Runs the host with SQS.
+
+use std::sync::LazyLock;
+
+use pumphouse_e2e::script::{done, handler, hang_once, reject};
+use pumphouse_e2e::{Host, TIMEOUT};
+use pumphouse_test_brokers::proxy::Proxy;
+use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
+use serde_json::{Value, json};
+
+use crate::common::{
+    Broker, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders, new_env,
+    read_example, start_example, wait_for_example_orders,
+};
+
+pumphouse_e2e::tests! {
+    a_kill_before_the_removal_repeats_copies_but_not_deduplicated_calls,
+    a_shutdown_with_failed_settlements_exits_with_1,
+    the_example_works,
+    an_enveloped_source_unwraps_sns_notifications,
+    a_shared_dead_letter_queue_is_checked_once,
+}
+
+static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());
+
+pub(crate) struct Sqs {
+    prefix: String,
+    proxy: Proxy,
+}
+
+impl Broker for Sqs {
+    const NAME: &str = "SQS";
+    const SOURCES: &[&str] = &["standard", "fifo"];
+
+    fn new() -> Self {
+        Self { prefix: unique("test"), proxy: block_on(Proxy::start(&SERVER.endpoint())).unwrap() }
+    }
+
+    fn section(&self) -> String {
+        let endpoint = self.proxy.endpoint();
+        format!(
+            "[sqs]\nregion = \"us-east-1\"\nendpoint = \"{endpoint}\"\nprovision = \"create\"\n"
+        )
+    }
+
+    fn subscription_keys(&self, source: &str) -> String {
+        let queue = self.queue(source);
+        format!("source.sqs.queue = \"{queue}\"\ndead_letter.sqs.queue = \"dead-{queue}\"")
+    }
+
+    fn queue(&self, source: &str) -> String {
+        self.prefix.clone() + if source == "fifo" { ".fifo" } else { "" }
+    }
+
+    fn send(&self, source: &str, key: &str, body: &Value) -> String {
+        send(&self.queue(source), key, body)
+    }
+
+    fn network(&self) -> &Network {
+        self.proxy.network()
+    }
+
+    fn open_receives(&self) -> u64 {
+        self.proxy.in_flight("ReceiveMessage")
+    }
+
+    fn stop_and_assert_empty(&self, host: Host) {
+        for source in Self::SOURCES {
+            host.wait_until(RECOVERY_TIMEOUT, "an empty queue", || depth(&self.queue(source)) == 0);
+        }
+        assert_eq!(host.stop(), 0);
+    }
+}
+
+fn call(queue: &str, operation: &str, mut input: Value) -> Value {
+    let endpoint = SERVER.endpoint();
+    input["QueueUrl"] = format!("{endpoint}/000000000000/{queue}").into();
+    let response = block_on(raw::sqs(&endpoint, operation, &input)).unwrap();
+    assert_eq!(response.status, 200, "{operation} on {queue}: {}", response.body);
+    response.body
+}
+
+fn send(queue: &str, key: &str, body: &Value) -> String {
+    let mut input = json!({ "MessageBody": body.to_string() });
+    if queue.ends_with(".fifo") {
+        input["MessageGroupId"] = key.into();
+        input["MessageDeduplicationId"] = unique("message").into();
+    }
+    call(queue, "SendMessage", input)["MessageId"].as_str().unwrap().to_owned()
+}
+
+fn depth(queue: &str) -> u64 {
+    block_on(raw::sqs_depth(&SERVER.endpoint(), queue)).unwrap()
+}
+
+/// The metadata of the only rejected copy in a queue.
+fn metadata(queue: &str) -> Value {
+    assert_eq!(depth(queue), 1, "{queue}");
+    let response = call(queue, "ReceiveMessage", json!({ "MessageAttributeNames": ["All"] }));
+    let packed = &response["Messages"][0]["MessageAttributes"]["pumphouse"]["StringValue"];
+    serde_json::from_str(packed.as_str().unwrap()).unwrap()
+}
+
+/// C-9: if the host dies between a confirmed copy and the removal of the original, it sends another copy. A FIFO queue
+/// drops that one.
+///
+/// S-5: if the host dies after it marked a message as handled, the handler isn't called again.
+fn a_kill_before_the_removal_repeats_copies_but_not_deduplicated_calls() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    env.configure(&sqs.config("10s", "deduplicate = {}"));
+    let host = env.start();
+    let removals = ["standard", "fifo"].map(|source| {
+        let queue = sqs.queue(source);
+        let is_for_queue =
+            move |input: &Value| input["QueueUrl"].as_str().unwrap().ends_with(&queue);
+        sqs.proxy.on("DeleteMessageBatch").when(is_for_queue).hang()
+    });
+    let handled = sqs.send("standard", "a", &done());
+    let rejected = sqs.send("fifo", "a", &reject());
+    host.wait_until(TIMEOUT, "both removals", || removals.iter().all(|rule| rule.count() > 0));
+    host.wait_until_done(TIMEOUT, std::slice::from_ref(&handled));
+    host.kill();
+    sqs.proxy.clear_rules();
+
+    let host = env.start();
+    host.wait_for_metric("pumphouse_dedup_hits_total", &[], 1);
+    sqs.stop_and_assert_empty(host);
+    assert_eq!(env.delivery_counts(&handled), [0]);
+    assert_eq!(sqs.proxy.count("SendMessage"), 2);
+    assert_eq!(metadata(&format!("dead-{}", sqs.queue("fifo")))["originalMessageId"], rejected);
+}
+
+/// The log names the message and the broker's error.
+fn a_shutdown_with_failed_settlements_exits_with_1() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    env.configure(&sqs.config("4m", ""));
+    let host = env.start();
+    let ids = [sqs.send("standard", "a", &hang_once())];
+    host.wait_for_calls(&ids);
+    sqs.proxy.on("ChangeMessageVisibilityBatch").error(403, "AccessDenied", "simulated");
+    assert_eq!(host.stop(), 1);
+    let lines = env.logs()[0].with_message("settlement failed; the message may be handled again");
+    assert_eq!(lines[0].field("message_id"), ids[0]);
+    assert!(lines[0].field("error").contains("AccessDenied"), "{lines:?}");
+}
+
+/// The endpoint, the region and the credentials come from the environment, as the example describes.
+fn the_example_works() {
+    let mut env = new_env("", "");
+    env.set_var("AWS_REGION", "us-east-1");
+    env.set_var("AWS_ENDPOINT_URL", &SERVER.endpoint());
+    let host = start_example(&env, &read_example("sqs.toml"));
+    let ids = example_orders().map(|(key, body)| send("orders", key, &body));
+    wait_for_example_orders(&host, "orders");
+    assert_eq!(host.stop(), 0);
+    assert_example_copies(&ids, &metadata("orders-dead-letter"), &metadata("orders-invalid"));
+    assert_eq!(depth("orders"), 0);
+}
+
+fn an_enveloped_source_unwraps_sns_notifications() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    env.configure(&sqs.config("10s", "source.sqs.envelope = \"enveloped\""));
+    let host = env.start();
+    let notification = json!({
+        "Type": "Notification",
+        "MessageId": "d3b07384-d9a0-4c9b-8a0e-6f4f2b1c0000",
+        "TopicArn": "arn:aws:sns:us-east-1:000000000000:topic",
+        "Message": done().to_string(),
+        "Timestamp": "2026-01-01T00:00:00.000Z",
+    });
+    host.wait_until_done(TIMEOUT, &sqs.send_to_all("a", &notification));
+    sqs.stop_and_assert_empty(host);
+}
+
+/// The number of requests grows linearly with the number of queues. The host is ready only if all subscriptions receive.
+fn a_shared_dead_letter_queue_is_checked_once() {
+    const SOURCES: u64 = 240;
+    let sqs = Sqs::new();
+    let mut config = sqs.section() + &handler("2s");
+    for number in 0..SOURCES {
+        config += &format!(
+            "[subscriptions.s{number}]\nhandler = \"acme/work\"\n\
+             source.sqs.queue = \"shared-{number}\"\ndead_letter.sqs.queue = \"shared-dead\"\n"
+        );
+    }
+    let env = new_env("", &config);
+    let _host = env.start();
+
+    let queues = SOURCES + 1;
+    // Each queue is looked up, created, and looked up again.
+    assert_eq!(sqs.proxy.count("GetQueueUrl"), 2 * queues);
+    assert_eq!(sqs.proxy.count("CreateQueue"), queues);
+    // The host also requests the depth of the dead-letter queue every few seconds. A check for each source would double
+    // the number.
+    assert!(
+        sqs.proxy.count("GetQueueAttributes") < queues + SOURCES / 2,
+        "{:?}",
+        sqs.proxy.counts()
+    );
+}

@@ -1,0 +1,163 @@
+//! Follows `docs/handlers.md` and the commands that `pumphouse new` prints, in every language.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, binary, digest, root, run_within};
+use serde_json::Value;
+
+pumphouse_e2e::tests! {
+    the_guide_leads_from_a_new_project_to_a_replaced_handler,
+    a_new_c_project_builds_and_runs,
+    a_new_go_project_builds_and_runs,
+    a_new_javascript_project_builds_and_runs,
+    a_new_typescript_project_builds_and_runs,
+    a_new_python_project_builds_and_runs,
+}
+
+/// Time for one command on a busy machine: it may download a compiler or compile Python's interpreter.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// If this variable is set, as in CI, a missing tool fails the test.
+const REQUIRE_ALL_TOOLS: &str = "PUMPHOUSE_ALL_GUESTS";
+
+fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
+    let env = TestEnv::new(&code_blocks("toml").concat());
+    build(&env, "rust", "3 passed");
+    let deployed = env.path("handlers/orders.wasm");
+    fs::create_dir_all(env.path("handlers")).unwrap();
+    fs::copy(component(&env), &deployed).unwrap();
+    let commands = code_blocks("sh").concat();
+    let run = |command: &str| {
+        let commands = commands.lines().filter(|line| line.starts_with(command));
+        commands.map(|line| shell(&env, env.path(""), line)).collect::<Vec<Output>>()
+    };
+    assert!(run("pumphouse check")[0].stdout.contains("0 errors, 0 warnings"));
+    let host = env.start();
+    assert_eq!(run("pumphouse publish").len(), 3);
+    host.wait_until(TIMEOUT, "one message in each destination", || {
+        let waiting = |queue| env.peek(queue).len();
+        waiting("orders") == 0
+            && waiting("orders-invalid") == 1
+            && waiting("orders-dead-letter") == 1
+    });
+    assert_eq!(run("pumphouse peek").len(), 2);
+    assert_eq!(acknowledged(&host), 1.0);
+    replace(&env, &host, &deployed);
+    assert_eq!(host.stop(), 0);
+}
+
+fn a_new_c_project_builds_and_runs() {
+    try_build("c", "python3", "3 passed, 0 failed");
+}
+
+fn a_new_go_project_builds_and_runs() {
+    try_build("go", "go", "ok  \torders");
+}
+
+fn a_new_javascript_project_builds_and_runs() {
+    try_build("js", "npm", "# pass 3");
+}
+
+fn a_new_typescript_project_builds_and_runs() {
+    try_build("ts", "npm", "# pass 3");
+}
+
+fn a_new_python_project_builds_and_runs() {
+    try_build("python", "python3", "Ran 3 tests");
+}
+
+/// The code blocks of `docs/handlers.md` in this language.
+fn code_blocks(language: &str) -> Vec<String> {
+    let page = fs::read_to_string(root().join("docs/handlers.md")).unwrap();
+    let start = format!("```{language}\n");
+    let blocks = page.split(&start).skip(1);
+    blocks.map(|rest| rest.split("```").next().unwrap().to_owned()).collect()
+}
+
+fn component(env: &TestEnv) -> PathBuf {
+    env.path("orders/target/wasm32-wasip2/release/orders.wasm")
+}
+
+fn acknowledged(host: &Host) -> f64 {
+    host.metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")])
+}
+
+/// Changes the handler, builds it and copies it over the old file.
+fn replace(env: &TestEnv, host: &Host, deployed: &Path) {
+    let source = env.path("orders/src/lib.rs");
+    let text = fs::read_to_string(&source).unwrap();
+    assert!(text.contains("1..=100"), "{text}");
+    fs::write(&source, text.replace("1..=100", "1..=1000")).unwrap();
+    shell(env, env.path("orders"), "cargo build --release --target wasm32-wasip2");
+    fs::copy(component(env), deployed).unwrap();
+    let expected = digest(deployed);
+    host.wait_until(TIMEOUT, "the new version", || {
+        env.command("status", &[]).ok().stdout.contains(&expected[..12])
+    });
+    env.publish("orders", &Value::from(r#"{"quantity": 500}"#));
+    host.wait_until(TIMEOUT, "an answer of the new version", || acknowledged(host) == 2.0);
+}
+
+#[expect(clippy::print_stderr, reason = "says what is skipped")]
+fn try_build(language: &str, tool: &str, test_summary: &str) {
+    if is_installed(tool) {
+        build(&TestEnv::new(""), language, test_summary);
+    } else {
+        assert!(std::env::var_os(REQUIRE_ALL_TOOLS).is_none(), "{tool} is not installed");
+        eprintln!("skipped: {tool} is not installed");
+    }
+}
+
+/// Creates a project in the folder `orders` and runs every command that `new` prints.
+fn build(env: &TestEnv, language: &str, test_summary: &str) {
+    let new = ["new", "orders", "--lang", language];
+    let created = run_within(TIMEOUT, &mut env.pumphouse(&new), "").ok();
+    let steps = steps(&created.stdout);
+    let output: Vec<Output> =
+        steps.iter().map(|step| shell(env, env.path("orders"), step)).collect();
+    let printed = |text: &str| {
+        output.iter().any(|output| output.stdout.contains(text) || output.stderr.contains(text))
+    };
+    assert!(printed(test_summary), "{output:#?}");
+    assert!(output.last().unwrap().stdout.contains(r#""outcome": "ack""#), "{output:#?}");
+}
+
+fn is_installed(tool: &str) -> bool {
+    let version = if tool == "go" { "version" } else { "--version" };
+    let mut command = Command::new(tool);
+    command.arg(version).stdout(Stdio::null()).stderr(Stdio::null());
+    command.status().is_ok_and(|status| status.success())
+}
+
+/// The printed commands without their comments. The first changes the folder.
+fn steps(printed: &str) -> Vec<String> {
+    let indented = printed.lines().filter_map(|line| line.strip_prefix("  "));
+    let commands = indented.map(|line| line.split("   #").next().unwrap().trim().to_owned());
+    let steps: Vec<String> = commands.filter(|step| !step.starts_with("cd ")).collect();
+    assert!(steps.len() > 2 && steps.last().unwrap().starts_with("pumphouse invoke"), "{steps:?}");
+    steps
+}
+
+/// Runs a command in a shell without Cargo's variables.
+fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
+    let programs = env.path("bin");
+    fs::create_dir_all(&programs).unwrap();
+    let _ = symlink(binary(), programs.join("pumphouse"));
+    let path = std::env::var("PATH").unwrap();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", command]).current_dir(folder);
+    for (name, _) in std::env::vars_os() {
+        if name.to_string_lossy().starts_with("CARGO") && name != "CARGO_HOME" {
+            shell.env_remove(name);
+        }
+    }
+    shell.env("PATH", format!("{}:{path}", programs.display()));
+    // All tests share Zig's compiled standard library.
+    shell.env("ZIG_GLOBAL_CACHE_DIR", root().join("target/test-servers/guests/zig"));
+    shell.env("NO_COLOR", "1").env("PIP_DISABLE_PIP_VERSION_CHECK", "1");
+    run_within(COMMAND_TIMEOUT, &mut shell, "").ok()
+}
