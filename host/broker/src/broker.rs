@@ -1,29 +1,28 @@
 //! The broker: its queues, and how it opens and closes.
 
-use std::collections::{BTreeMap, HashMap};
-use std::hash::{BuildHasher, RandomState};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use pumphouse_contract::ports::{Depth, Sink, Source};
-use pumphouse_contract::{Clock, Timestamp};
-use tokio::sync::oneshot;
+use pumphouse_contract::copy::reserved_names;
+use pumphouse_contract::ports::{
+    BoxFuture, Depth, PublishError, QueuedMessage, Queues, Sink, Source,
+};
+use pumphouse_contract::{Clock, Outgoing};
 
-use crate::error::{BrokerError, StoreError};
-use crate::ledger::{Entry, Ledger, Sequence};
-use crate::limits::{Limits, Quota};
-use crate::lock::DirectoryLock;
-use crate::ops::{Create, Op};
-use crate::queue::{Queue, Queues, check_name};
+use crate::backend::Backend;
+use crate::disk::Disk;
+use crate::error::{BrokerError, NO_SUCH_QUEUE, StoreError};
+use crate::limits::{Limits, MAX_PEEK_BYTES, MAX_PEEK_MESSAGES, Quota};
+use crate::queue::QueueMap;
+use crate::queue::index::PeekedMessage;
 use crate::sink::QueueSink;
 use crate::source::QueueSource;
-use crate::store::{Store, Stored};
-use crate::writer::Writer;
+
+const MAX_NAME_BYTES: usize = 255;
 
 /// The embedded broker. Clones share the same queues.
 #[derive(Clone)]
-pub struct Broker(pub(crate) Arc<Inner>);
+pub struct Broker(Arc<Backend>);
 
 impl std::fmt::Debug for Broker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -31,35 +30,17 @@ impl std::fmt::Debug for Broker {
     }
 }
 
-pub(crate) struct Inner {
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) backing: Backing,
-    pub(crate) queues: Arc<Queues>,
-    pub(crate) quota: Arc<Quota>,
-    /// A random number for this run of the broker. It is part of every receipt and message id.
-    pub(crate) opening: u32,
-    serial: AtomicU64,
-    sequence: AtomicU64,
-    closed: AtomicBool,
-}
-
-/// Where a change must be stored before anyone sees it.
-pub(crate) enum Backing {
-    Memory,
-    Durable(Writer),
-}
-
 impl Broker {
     /// Creates a broker in memory with the limits [`Limits::MEMORY`]. Its messages are lost when it is dropped.
     #[must_use]
     pub fn memory(clock: Arc<dyn Clock>) -> Self {
-        Self::memory_within(clock, Limits::MEMORY)
+        Self::memory_with_limits(clock, Limits::MEMORY)
     }
 
     /// Creates a broker in memory with the given limits.
     #[must_use]
-    pub fn memory_within(clock: Arc<dyn Clock>, limits: Limits) -> Self {
-        Self::new(clock, Backing::Memory, Arc::default(), Quota::new(limits))
+    pub fn memory_with_limits(clock: Arc<dyn Clock>, limits: Limits) -> Self {
+        Self(Backend::new(clock, QueueMap::default(), Quota::new(limits), None))
     }
 
     /// Opens the durable broker of a state directory with the limits [`Limits::DURABLE`]. Creates the directory if it
@@ -71,41 +52,25 @@ impl Broker {
     /// Fails if another host uses the directory, if the directory can't be used, or if its store is damaged or was
     /// written by a newer version.
     pub async fn open(directory: &Path, clock: Arc<dyn Clock>) -> Result<Self, BrokerError> {
-        Self::open_within(directory, clock, Limits::DURABLE).await
+        Self::open_with_limits(directory, clock, Limits::DURABLE).await
     }
 
     /// Opens the durable broker with the given limits.
     ///
     /// # Errors
     /// Fails like [`Self::open`].
-    pub async fn open_within(
+    pub async fn open_with_limits(
         directory: &Path,
         clock: Arc<dyn Clock>,
         limits: Limits,
     ) -> Result<Self, BrokerError> {
         let directory = directory.to_owned();
-        let opening = tokio::task::spawn_blocking(move || open(directory, clock, limits));
-        opening.await.map_err(|_| StoreError::Closed)?
-    }
-
-    fn new(
-        clock: Arc<dyn Clock>,
-        backing: Backing,
-        queues: Arc<Queues>,
-        quota: Arc<Quota>,
-    ) -> Self {
-        // The standard library seeds this hasher with random numbers from the system.
-        let random = RandomState::new().hash_one(std::process::id());
-        Self(Arc::new(Inner {
-            clock,
-            backing,
-            queues,
-            quota,
-            opening: u32::try_from(random >> 32).unwrap_or_default(),
-            serial: AtomicU64::new(0),
-            sequence: AtomicU64::new(1),
-            closed: AtomicBool::new(false),
-        }))
+        let task = tokio::task::spawn_blocking(move || {
+            let quota = Quota::new(limits);
+            let (disk, queues) = Disk::open(&directory, Arc::clone(&clock), &quota)?;
+            Ok(Self(Backend::new(clock, queues, quota, Some(disk))))
+        });
+        task.await.map_err(|_| StoreError::Closed)?
     }
 
     /// Creates a queue. Does nothing if it exists.
@@ -114,22 +79,11 @@ impl Broker {
     /// Fails if the name isn't valid, or if the store can't save the queue.
     pub async fn create(&self, queue: &str) -> Result<(), BrokerError> {
         check_name(queue)?;
-        self.0.usable()?;
+        self.0.ensure_open()?;
         if self.exists(queue) {
             return Ok(());
         }
-        let writer = match &self.0.backing {
-            Backing::Memory => {
-                self.0.queues.add(queue, Queue::new(0));
-                return Ok(());
-            }
-            Backing::Durable(writer) => writer,
-        };
-        let (reply, answer) = oneshot::channel();
-        let queues = Arc::clone(&self.0.queues);
-        let create = Create { name: queue.to_owned(), queues, row: 0, reply };
-        writer.reserve().await?.send(Op::Create(create));
-        Ok(writer.answer(answer).await?)
+        Ok(self.0.create_queue(queue).await?)
     }
 
     /// Whether the queue exists.
@@ -156,8 +110,8 @@ impl Broker {
     /// Fails if the name isn't valid or the broker is closed.
     pub fn source(&self, queue: &str) -> Result<Arc<dyn Source>, BrokerError> {
         check_name(queue)?;
-        self.0.usable()?;
-        Ok(Arc::new(QueueSource::new(self.clone(), queue)))
+        self.0.ensure_open()?;
+        Ok(Arc::new(QueueSource::new(Arc::clone(&self.0), queue)))
     }
 
     /// A sink that publishes to a queue. The queue may be created later. Until then, publishing fails.
@@ -166,122 +120,79 @@ impl Broker {
     /// Fails if the name isn't valid or the broker is closed.
     pub fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>, BrokerError> {
         check_name(queue)?;
-        self.0.usable()?;
-        Ok(Arc::new(QueueSink::new(self.clone(), queue)))
+        self.0.ensure_open()?;
+        Ok(Arc::new(QueueSink::new(Arc::clone(&self.0), queue)))
     }
 
-    /// Why the store failed, for readiness checks. `None` if it works. A failed store works again only after a
-    /// restart.
+    /// Why the store failed. `None` if it works. A failed store works again only after a restart.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
-        match &self.0.backing {
-            Backing::Memory => None,
-            Backing::Durable(writer) => writer.problem().map(ToString::to_string),
-        }
+        self.0.disk.as_ref()?.writer.failure().map(ToString::to_string)
     }
 
     /// Completes pending operations, rejects new ones and unlocks the state directory. Receivers that wait for
     /// messages stop waiting. Deliveries that aren't settled yet will be delivered again.
     pub async fn close(&self) {
-        self.0.closed.store(true, Ordering::Release);
-        self.0.queues.wake_all();
-        if let Backing::Durable(writer) = &self.0.backing {
-            writer.close().await;
+        self.0.close().await;
+    }
+}
+
+impl Queues for Broker {
+    fn publish<'a>(
+        &'a self,
+        queue: &'a str,
+        message: Outgoing,
+    ) -> BoxFuture<'a, Result<String, PublishError>> {
+        Box::pin(async move {
+            let refused = |text: String| PublishError::Refused(queue.to_owned(), text);
+            let names = reserved_names(&message.headers).join(", ");
+            if !names.is_empty() {
+                return Err(refused(format!("headers of rejected copies are reserved: {names}")));
+            }
+            self.sink(queue).map_err(|error| refused(error.to_string()))?.publish(message).await
+        })
+    }
+
+    fn peek<'a>(
+        &'a self,
+        name: &'a str,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>> {
+        Box::pin(async move {
+            let missing = || PublishError::Missing(name.to_owned(), NO_SUCH_QUEUE.into());
+            let queue = self.0.queues.get(name).ok_or_else(missing)?;
+            match self.0.peek(&queue, max.min(MAX_PEEK_MESSAGES)).await {
+                Ok(batch) => Ok(limit_bytes(batch)),
+                Err(error) => Err(PublishError::Unavailable(name.to_owned(), error.to_string())),
+            }
+        })
+    }
+}
+
+/// The first messages whose bodies fit into [`MAX_PEEK_BYTES`], but at least one.
+fn limit_bytes(batch: Vec<PeekedMessage>) -> Vec<QueuedMessage> {
+    let mut messages = Vec::new();
+    let mut bytes = 0;
+    for PeekedMessage { message, deliveries, state, .. } in batch {
+        let Some(message) = message else { continue };
+        if bytes > 0 && bytes + message.body.len() > MAX_PEEK_BYTES {
+            break;
         }
+        bytes += message.body.len();
+        messages.push(QueuedMessage { message, deliveries, state });
     }
+    messages
 }
 
-impl Inner {
-    /// Fails if the broker is closed.
-    pub(crate) fn usable(&self) -> Result<(), StoreError> {
-        if self.closed.load(Ordering::Acquire) { Err(StoreError::Closed) } else { Ok(()) }
-    }
-
-    /// The next sequence number in memory. Call it while the queue is locked, so that the numbers follow the queue's
-    /// order.
-    pub(crate) fn next_sequence(&self) -> Sequence {
-        self.sequence.fetch_add(1, Ordering::Relaxed)
-    }
-
-    /// A message id of 32 hexadecimal digits that sorts by time: 12 digits for the time, 8 for this run of the
-    /// broker, and 12 for a serial number.
-    pub(crate) fn message_id(&self, now: Timestamp) -> String {
-        let serial = self.serial.fetch_add(1, Ordering::Relaxed) & 0xffff_ffff_ffff;
-        let number =
-            (u128::from(now.0) << 80) | (u128::from(self.opening) << 48) | u128::from(serial);
-        format!("{number:032x}")
-    }
-
-    pub(crate) fn depth(&self, queue: &Queue) -> Depth {
-        let (messages, oldest) = queue.read(Ledger::depth);
-        let now = self.clock.wall();
-        Depth {
-            messages: u64::try_from(messages).ok(),
-            oldest_age: oldest.map(|oldest| now.since(oldest)),
-        }
-    }
-}
-
-fn open(directory: PathBuf, clock: Arc<dyn Clock>, limits: Limits) -> Result<Broker, BrokerError> {
-    let unusable = |source| BrokerError::Directory { directory: directory.clone(), source };
-    make_directory(&directory).map_err(unusable)?;
-    let lock = DirectoryLock::take(&directory)?;
-    let store = Store::open(&directory)?;
-    let quota = Quota::new(limits);
-    let queues = load(&store, clock.as_ref(), &quota)
-        .map_err(|source| BrokerError::Open { path: store.path().to_owned(), source })?;
-    let writer = Writer::start(store, lock, Arc::clone(&clock)).map_err(unusable)?;
-    tracing::info!(directory = %directory.display(), "embedded broker started");
-    Ok(Broker::new(clock, Backing::Durable(writer), Arc::new(queues), quota))
-}
-
-/// Creates the directory with access for this user only, and syncs its parent so that it survives a crash.
-fn make_directory(directory: &Path) -> std::io::Result<()> {
-    if directory.is_dir() {
+fn check_name(name: &str) -> Result<(), BrokerError> {
+    let problem = if name.is_empty() {
+        "it is empty"
+    } else if name.len() > MAX_NAME_BYTES {
+        "it is longer than 255 bytes"
+    } else if name.chars().any(char::is_control) {
+        "it contains a control character"
+    } else {
         return Ok(());
-    }
-    let mut builder = std::fs::DirBuilder::new();
-    builder.recursive(true);
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(directory)?;
-    match directory.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => std::fs::File::open(parent)?.sync_all(),
-        _ => std::fs::File::open(".")?.sync_all(),
-    }
-}
-
-/// Builds the queues from the store.
-fn load(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite::Result<Queues> {
-    let mut ledgers: BTreeMap<i64, Ledger> = BTreeMap::new();
-    let mut keys = HashMap::new();
-    let now = clock.mono();
-    store.messages(clock.wall(), |stored| {
-        let ledger = ledgers.entry(stored.queue).or_default();
-        let (sequence, left) = (stored.sequence, stored.left);
-        let entry = entry(stored, &mut keys, quota);
-        match left {
-            Some(left) => ledger.restore(sequence, entry, now.plus(left)),
-            None => ledger.push(sequence, entry),
-        }
-    })?;
-    let queues = Queues::default();
-    for (row, name) in store.queues()? {
-        queues.add(&name, Queue::with(row, ledgers.remove(&row).unwrap_or_default()));
-    }
-    Ok(queues)
-}
-
-fn entry(stored: Stored, keys: &mut HashMap<String, Arc<str>>, quota: &Arc<Quota>) -> Entry {
-    Entry {
-        key: stored.key.map(|key| {
-            let shared = Arc::from(key.as_str());
-            Arc::clone(keys.entry(key).or_insert(shared))
-        }),
-        published_at: stored.published_at,
-        count: stored.count,
-        first_received_at: stored.first_received_at,
-        message: None,
-        _charge: quota.forced_slot(),
-    }
+    };
+    Err(BrokerError::InvalidName(name.chars().take(MAX_NAME_BYTES).collect(), problem))
 }

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub(crate) const NO_SUCH_QUEUE: &str = "no queue has that name";
+
 /// Why the broker couldn't be opened, or a queue couldn't be created.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerError {
@@ -28,7 +30,7 @@ pub enum BrokerError {
     },
     /// A newer version of Pumphouse wrote the store.
     #[error(
-        "broker store {} has schema {found}, newer than the {known} that this version knows: \
+        "broker store {} has schema version {found}, but the newest supported is {supported}; \
          use a newer version of pumphouse, or another directory",
         path.display()
     )]
@@ -38,7 +40,7 @@ pub enum BrokerError {
         /// The schema version found in it.
         found: i64,
         /// The newest schema version that this program supports.
-        known: i64,
+        supported: i64,
     },
     /// The store can't be opened or read.
     #[error("broker store {} can't be opened", path.display())]
@@ -52,22 +54,33 @@ pub enum BrokerError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The name isn't valid for a queue.
-    #[error("queue name {0:?} is refused: {1}")]
-    Name(String, &'static str),
+    #[error("invalid queue name {0:?}: {1}")]
+    InvalidName(String, &'static str),
 }
 
 /// Why the store rejected an operation. No part of the operation was applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The disk is full. Callers can try again when there is space.
-    #[error(
-        "the disk of broker store {0} is full: free some space, nothing that was confirmed is lost"
-    )]
-    Full(Arc<str>),
+    #[error("the disk of broker store {0} is full: free some space; no confirmed message is lost")]
+    DiskFull(Arc<str>),
+    /// The broker has its maximum number of messages.
+    #[error("the broker is full: its limit is {0} messages")]
+    TooManyMessages(usize),
+    /// The broker in memory has its maximum number of bytes.
+    #[error("the broker is full: its limit is {0} bytes in memory")]
+    MemoryFull(usize),
     /// A write failed, so the state of the disk is unknown. The store must be opened again to read it.
-    #[error("broker store {0} failed and takes nothing more until the host is restarted: {1}")]
+    #[error("broker store {0} failed and is unavailable until the host is restarted: {1}")]
     Failed(Arc<str>, Arc<str>),
     /// The broker is closed.
     #[error("the broker is closed")]
     Closed,
+}
+
+impl StoreError {
+    /// Whether the operation can succeed once there is more space.
+    pub(crate) fn is_full(&self) -> bool {
+        matches!(self, Self::DiskFull(_) | Self::TooManyMessages(_) | Self::MemoryFull(_))
+    }
 }

@@ -3,24 +3,21 @@
 //! It counts every delivery exactly, including those whose lease expired. Messages with the same ordering key stay in
 //! order, even when they are redelivered. The durable broker confirms a change only after it is on the disk.
 //!
-//! Both brokers share the queue logic in `ledger.rs`. The durable one commits each change before anyone sees it.
+//! The crate has four layers. Each uses only those listed before it, `error` and `limits`.
+//!
+//! 1. `queue` decides which message is delivered next. It works in memory, for both kinds of broker.
+//! 2. `disk` commits changes to SQLite, and then applies them to the queues.
+//! 3. `backend` applies each operation either directly or through `disk`.
+//! 4. `source`, `sink` and `broker` are the public interface.
 
+mod backend;
 mod broker;
-mod codec;
+mod disk;
 mod error;
-mod ledger;
 mod limits;
-mod lock;
-mod ops;
-mod peek;
 mod queue;
-mod recent;
-mod reserve;
-mod settling;
 mod sink;
 mod source;
-mod store;
-mod writer;
 
 pub use broker::Broker;
 pub use error::{BrokerError, StoreError};

@@ -4,23 +4,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-pub(crate) const LONGEST_DELAY: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+use crate::error::StoreError;
 
-pub(crate) const LONGEST_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
-
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(20);
+pub(crate) const MAX_DELAY: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+pub(crate) const MAX_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(20);
 
 /// Maximum number of messages in one receive, and of settlements in one batch.
-pub(crate) const BATCH: usize = 128;
+pub(crate) const MAX_BATCH: usize = 128;
 
 /// How long a queue remembers a deduplication id.
-pub(crate) const DEDUPLICATION: Duration = Duration::from_secs(5 * 60);
+pub(crate) const DEDUP_WINDOW: Duration = Duration::from_secs(5 * 60);
 
-/// A queue in memory forgets the oldest deduplication id when it has this many.
-pub(crate) const MOST_REMEMBERED: usize = 100_000;
+/// Maximum number of messages in one peek. Their bodies stay in memory until they are sent.
+pub(crate) const MAX_PEEK_MESSAGES: usize = 100;
 
-/// In bytes.
-pub(crate) const LONGEST_NAME: usize = 255;
+/// Maximum number of body bytes in one peek. The first message is included even if it is larger.
+pub(crate) const MAX_PEEK_BYTES: usize = 8 << 20;
 
 /// The limits of a broker. All its queues share them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,24 +48,9 @@ impl Limits {
 /// How much of the limits all queues use together.
 #[derive(Debug)]
 pub(crate) struct Quota {
-    limits: Limits,
+    pub(crate) limits: Limits,
     messages: AtomicUsize,
     bytes: AtomicUsize,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Exceeded {
-    Messages(usize),
-    Bytes(usize),
-}
-
-impl std::fmt::Display for Exceeded {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Messages(most) => write!(f, "the broker is full: it holds {most} messages"),
-            Self::Bytes(most) => write!(f, "the broker is full: it holds {most} bytes in memory"),
-        }
-    }
 }
 
 impl Quota {
@@ -73,47 +58,43 @@ impl Quota {
         Arc::new(Self { limits, messages: AtomicUsize::new(0), bytes: AtomicUsize::new(0) })
     }
 
-    pub(crate) fn limits(&self) -> &Limits {
-        &self.limits
-    }
-
     /// Reserves space for one message, without its bytes.
-    pub(crate) fn slot(self: &Arc<Self>) -> Result<Charge, Exceeded> {
-        let most = self.limits.messages;
+    pub(crate) fn acquire(self: &Arc<Self>) -> Result<QuotaGuard, StoreError> {
+        let max = self.limits.messages;
         let before = self.messages.fetch_add(1, Ordering::Relaxed);
-        let charge = Charge { quota: Arc::clone(self), bytes: 0 };
-        if before < most { Ok(charge) } else { Err(Exceeded::Messages(most)) }
+        let guard = QuotaGuard { quota: Arc::clone(self), bytes: 0 };
+        if before < max { Ok(guard) } else { Err(StoreError::TooManyMessages(max)) }
     }
 
     /// Reserves space for a message that is already stored, even beyond the limit.
-    pub(crate) fn forced_slot(self: &Arc<Self>) -> Charge {
+    pub(crate) fn force_acquire(self: &Arc<Self>) -> QuotaGuard {
         self.messages.fetch_add(1, Ordering::Relaxed);
-        Charge { quota: Arc::clone(self), bytes: 0 }
+        QuotaGuard { quota: Arc::clone(self), bytes: 0 }
     }
 }
 
 /// The part of the quota that one message uses. Dropping it frees that part.
 #[derive(Debug)]
-pub(crate) struct Charge {
+pub(crate) struct QuotaGuard {
     quota: Arc<Quota>,
     bytes: usize,
 }
 
-impl Charge {
+impl QuotaGuard {
     /// Reserves space for the message's bytes too.
-    pub(crate) fn hold_bytes(&mut self, bytes: usize) -> Result<(), Exceeded> {
-        let most = self.quota.limits.memory_bytes;
+    pub(crate) fn add_bytes(&mut self, bytes: usize) -> Result<(), StoreError> {
+        let max = self.quota.limits.memory_bytes;
         let before = self.quota.bytes.fetch_add(bytes, Ordering::Relaxed);
-        if before.saturating_add(bytes) > most {
+        if before.saturating_add(bytes) > max {
             self.quota.bytes.fetch_sub(bytes, Ordering::Relaxed);
-            return Err(Exceeded::Bytes(most));
+            return Err(StoreError::MemoryFull(max));
         }
         self.bytes += bytes;
         Ok(())
     }
 }
 
-impl Drop for Charge {
+impl Drop for QuotaGuard {
     fn drop(&mut self) {
         self.quota.messages.fetch_sub(1, Ordering::Relaxed);
         self.quota.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
@@ -125,15 +106,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_given_up_can_be_held_again() {
+    fn dropping_a_guard_frees_its_share() {
         let quota = Quota::new(Limits { message_bytes: 10, messages: 2, memory_bytes: 10 });
-        let mut one = quota.slot().expect("room");
-        let two = quota.slot().expect("room");
-        assert_eq!(quota.slot().err(), Some(Exceeded::Messages(2)));
-        assert_eq!(one.hold_bytes(11), Err(Exceeded::Bytes(10)));
-        assert_eq!(one.hold_bytes(10), Ok(()));
+        let mut one = quota.acquire().unwrap();
+        let two = quota.acquire().unwrap();
+        assert_eq!(quota.acquire().err(), Some(StoreError::TooManyMessages(2)));
+        assert_eq!(one.add_bytes(11), Err(StoreError::MemoryFull(10)));
+        assert_eq!(one.add_bytes(10), Ok(()));
         drop((one, two));
-        let mut again = quota.slot().expect("room");
-        assert_eq!(again.hold_bytes(10), Ok(()));
+        let mut again = quota.acquire().unwrap();
+        assert_eq!(again.add_bytes(10), Ok(()));
     }
 }

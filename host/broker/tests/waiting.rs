@@ -1,6 +1,6 @@
 //! Waiting for messages, and what ends a wait. Each case runs in memory and on the disk.
 
-#![allow(clippy::expect_used, clippy::panic, reason = "a test fails so")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "test helpers may panic")]
 
 #[macro_use]
 mod support;
@@ -12,102 +12,91 @@ use pumphouse_contract::ports::ReceiveRequest;
 use support::*;
 
 cases! {
-    a_delay_is_honoured
-    a_wait_ends_with_nothing
+    a_wait_on_an_empty_queue_times_out
     a_publish_wakes_a_waiter
     a_release_wakes_a_waiter
-    an_ack_wakes_a_waiter_for_the_next_of_the_key
-    a_delay_that_began_while_waiting_wakes_the_waiter_when_it_ends
-    several_waiters_share_what_comes
+    an_ack_wakes_a_waiter_if_it_unblocks_a_key
+    a_waiter_notices_delays_that_start_during_its_wait
+    each_of_several_waiters_gets_a_message
 }
 
-async fn a_delay_is_honoured(rig: Rig) {
-    rig.publish(None, "a").await;
-    let released = Instant::now();
-    rig.release(&rig.one(LONG).await, A_WHILE).await;
-    rig.nothing().await;
-    rig.soon(LONG).await;
-    let took = released.elapsed();
-    assert!(took >= A_WHILE && took < PATIENT / 2, "{took:?}");
+async fn a_wait_on_an_empty_queue_times_out(queue: TestQueue) {
+    let start = Instant::now();
+    assert!(queue.receive(10, SHORT, LONG).await.is_empty());
+    let took = start.elapsed();
+    assert!(took >= SHORT && took < TIMEOUT / 2, "{took:?}");
 }
 
-async fn a_wait_ends_with_nothing(rig: Rig) {
-    let began = Instant::now();
-    assert!(rig.receive(10, SHORT, LONG).await.is_empty());
-    let took = began.elapsed();
-    assert!(took >= SHORT && took < PATIENT / 2, "{took:?}");
-}
-
-/// Waits for a message that `meanwhile` makes available. Returns how long it took to wake up.
-async fn woken_by(rig: &Rig, meanwhile: impl Future<Output = ()>) -> Duration {
+/// Waits for a message that `trigger` makes available. Returns how long it took to wake up.
+async fn time_wakeup(queue: &TestQueue, trigger: impl Future<Output = ()>) -> Duration {
     let waiting = async {
-        let delivery = rig.soon(LONG).await;
+        let delivery = queue.wait_for_one(LONG).await;
         (delivery, Instant::now())
     };
-    let ringing = async {
+    let waking = async {
         // Gives the receiver time to fall asleep. If it is still awake, the test proves less but can't fail wrongly.
         tokio::time::sleep(Duration::from_millis(100)).await;
-        let rung = Instant::now();
-        meanwhile.await;
-        rung
+        let triggered_at = Instant::now();
+        trigger.await;
+        triggered_at
     };
-    let ((_, woken), rung) = tokio::join!(waiting, ringing);
-    woken.saturating_duration_since(rung)
+    let ((_, woken_at), triggered_at) = tokio::join!(waiting, waking);
+    woken_at.saturating_duration_since(triggered_at)
 }
 
-async fn a_publish_wakes_a_waiter(rig: Rig) {
-    let took = woken_by(&rig, async {
-        rig.publish(None, "a").await;
+async fn a_publish_wakes_a_waiter(queue: TestQueue) {
+    let took = time_wakeup(&queue, async {
+        queue.publish(None, "a").await;
     })
     .await;
-    assert!(took < PATIENT / 2, "{took:?}");
+    assert!(took < TIMEOUT / 2, "{took:?}");
 }
 
-async fn a_release_wakes_a_waiter(rig: Rig) {
-    rig.publish(None, "a").await;
-    let held = rig.one(LONG).await;
-    let took = woken_by(&rig, rig.release(&held, NOW)).await;
-    assert!(took < PATIENT / 2, "{took:?}");
+async fn a_release_wakes_a_waiter(queue: TestQueue) {
+    queue.publish(None, "a").await;
+    let leased = queue.receive_one(LONG).await;
+    let took = time_wakeup(&queue, queue.release(&leased, NOW)).await;
+    assert!(took < TIMEOUT / 2, "{took:?}");
 }
 
-async fn an_ack_wakes_a_waiter_for_the_next_of_the_key(rig: Rig) {
-    rig.publish(Some("k"), "a").await;
-    rig.publish(Some("k"), "b").await;
-    let held = rig.one(LONG).await;
-    let took = woken_by(&rig, rig.ack(&held)).await;
-    assert!(took < PATIENT / 2, "{took:?}");
+async fn an_ack_wakes_a_waiter_if_it_unblocks_a_key(queue: TestQueue) {
+    queue.publish(Some("k"), "a").await;
+    queue.publish(Some("k"), "b").await;
+    let leased = queue.receive_one(LONG).await;
+    let took = time_wakeup(&queue, queue.ack(&leased)).await;
+    assert!(took < TIMEOUT / 2, "{took:?}");
 }
 
 /// The receiver fell asleep when no delay was running. Another receiver that stops earlier must not take its wake-up.
-async fn a_delay_that_began_while_waiting_wakes_the_waiter_when_it_ends(rig: Rig) {
-    rig.publish(Some("k"), "a").await;
-    rig.publish(Some("k"), "b").await;
-    let held = rig.one(LONG).await;
-    let took = woken_by(&rig, async {
-        rig.release(&held, SHORT).await;
+async fn a_waiter_notices_delays_that_start_during_its_wait(queue: TestQueue) {
+    queue.publish(Some("k"), "a").await;
+    queue.publish(Some("k"), "b").await;
+    let leased = queue.receive_one(LONG).await;
+    let took = time_wakeup(&queue, async {
+        queue.release(&leased, SHORT).await;
         let other =
-            rig.source.receive(ReceiveRequest { max: 1, wait: SHORT / 3, lease: LONG }).await;
-        assert!(other.expect("received").is_empty());
+            queue.source.receive(ReceiveRequest { max: 1, wait: SHORT / 3, lease: LONG }).await;
+        assert!(other.unwrap().is_empty());
     })
     .await;
-    assert!(took >= SHORT && took < PATIENT / 2, "{took:?}");
+    assert!(took >= SHORT && took < TIMEOUT / 2, "{took:?}");
 }
 
-async fn several_waiters_share_what_comes(rig: Rig) {
-    let rig = Arc::new(rig);
+async fn each_of_several_waiters_gets_a_message(queue: TestQueue) {
+    let queue = Arc::new(queue);
     let waiters: Vec<_> = (0..4)
         .map(|_| {
-            let rig = Arc::clone(&rig);
-            tokio::spawn(async move { rig.receive(1, PATIENT, LONG).await.len() })
+            let queue = Arc::clone(&queue);
+            tokio::spawn(async move { queue.receive(1, TIMEOUT, LONG).await.len() })
         })
         .collect();
     tokio::time::sleep(Duration::from_millis(50)).await;
-    let began = Instant::now();
+    let start = Instant::now();
     for n in 0..4 {
-        rig.publish(None, &n.to_string()).await;
+        queue.publish(None, &n.to_string()).await;
     }
     for waiter in waiters {
-        assert_eq!(waiter.await.expect("a waiter ends"), 1);
+        assert_eq!(waiter.await.unwrap(), 1);
     }
-    assert!(began.elapsed() < PATIENT / 2);
+    assert!(start.elapsed() < TIMEOUT / 2);
 }

@@ -1,37 +1,38 @@
 //! Shared by the tests: an adjustable clock, and short names for a subscription's operations.
-#![allow(dead_code, unused_macros, reason = "each test file uses its own part")]
+#![allow(dead_code, unused_macros, reason = "each test file uses only a part")]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use pumphouse_broker::Broker;
+use pumphouse_broker::{Broker, Limits};
 use pumphouse_contract::ports::{Action, ReceiveRequest, SettleFailure, Settlement, Sink, Source};
 use pumphouse_contract::{Clock, Delivery, Mono, Outgoing, Timestamp};
 use tokio::time::Instant;
 
 /// Runs each case with both brokers.
 macro_rules! cases {
-    ($($(#[$note:meta])* $case:ident)*) => {
+    ($($case:ident)*) => {
         mod memory {
-            $($(#[$note])* #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-            async fn $case() { super::$case(super::Rig::memory().await).await; })*
+            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            async fn $case() { super::$case(super::TestQueue::memory().await).await; })*
         }
         mod durable {
-            $($(#[$note])* #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-            async fn $case() { super::$case(super::Rig::durable().await).await; })*
+            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            async fn $case() { super::$case(super::TestQueue::durable().await).await; })*
         }
     };
 }
 
 /// A lease that doesn't expire during a test.
 pub(crate) const LONG: Duration = Duration::from_secs(600);
+pub(crate) const LONG_MILLIS: i64 = LONG.as_millis() as i64;
 /// A lease or delay that a test waits for.
 pub(crate) const SHORT: Duration = Duration::from_millis(300);
 /// A delay that leaves time for another check first.
-pub(crate) const A_WHILE: Duration = Duration::from_millis(1_500);
+pub(crate) const MEDIUM: Duration = Duration::from_millis(1_500);
 /// A wait that ends early if the test succeeds.
-pub(crate) const PATIENT: Duration = Duration::from_secs(15);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) const NOW: Duration = Duration::ZERO;
 
 /// Follows Tokio's time. Tests can change its wall clock.
@@ -43,19 +44,19 @@ pub(crate) struct TestClock {
 
 impl TestClock {
     pub(crate) fn start() -> Arc<Self> {
-        let since_epoch = std::time::UNIX_EPOCH.elapsed().expect("a date after 1970");
-        let wall = u64::try_from(since_epoch.as_millis()).expect("a date");
+        let since_epoch = std::time::UNIX_EPOCH.elapsed().unwrap();
+        let wall = u64::try_from(since_epoch.as_millis()).unwrap();
         Arc::new(Self { origin: Instant::now(), wall, skew: AtomicI64::new(0) })
     }
 
-    pub(crate) fn step(&self, millis: i64) {
+    pub(crate) fn shift(&self, millis: i64) {
         self.skew.fetch_add(millis, Ordering::SeqCst);
     }
 }
 
 impl Clock for TestClock {
     fn wall(&self) -> Timestamp {
-        let elapsed = u64::try_from(self.origin.elapsed().as_millis()).expect("a short test");
+        let elapsed = u64::try_from(self.origin.elapsed().as_millis()).unwrap();
         Timestamp((self.wall + elapsed).saturating_add_signed(self.skew.load(Ordering::SeqCst)))
     }
 
@@ -65,7 +66,7 @@ impl Clock for TestClock {
 }
 
 /// A queue with its source and sink.
-pub(crate) struct Rig {
+pub(crate) struct TestQueue {
     pub(crate) broker: Broker,
     pub(crate) clock: Arc<TestClock>,
     pub(crate) source: Arc<dyn Source>,
@@ -75,41 +76,46 @@ pub(crate) struct Rig {
 
 pub(crate) const QUEUE: &str = "orders";
 
-impl Rig {
+impl TestQueue {
     pub(crate) async fn memory() -> Self {
         let clock = TestClock::start();
         let broker = Broker::memory(clock.clone());
-        Self::around(broker, clock, None).await
+        Self::new(broker, clock, None).await
     }
 
     pub(crate) async fn durable() -> Self {
-        let directory = tempfile::tempdir().expect("a directory");
-        let clock = TestClock::start();
-        let broker = Broker::open(directory.path(), clock.clone()).await.expect("it opens");
-        Self::around(broker, clock, Some(directory)).await
+        Self::durable_with_limits(Limits::DURABLE).await
     }
 
-    pub(crate) async fn around(
+    pub(crate) async fn durable_with_limits(limits: Limits) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let clock = TestClock::start();
+        let broker =
+            Broker::open_with_limits(directory.path(), clock.clone(), limits).await.unwrap();
+        Self::new(broker, clock, Some(directory)).await
+    }
+
+    pub(crate) async fn new(
         broker: Broker,
         clock: Arc<TestClock>,
         directory: Option<tempfile::TempDir>,
     ) -> Self {
-        broker.create(QUEUE).await.expect("a queue");
-        let source = broker.source(QUEUE).expect("a source");
-        let sink = broker.sink(QUEUE).expect("a sink");
+        broker.create(QUEUE).await.unwrap();
+        let source = broker.source(QUEUE).unwrap();
+        let sink = broker.sink(QUEUE).unwrap();
         Self { broker, clock, source, sink, directory }
     }
 
     /// Closes and reopens the durable broker.
     pub(crate) async fn reopen(self) -> Self {
         self.broker.close().await;
-        let directory = self.directory.expect("a durable broker");
-        let broker = Broker::open(directory.path(), self.clock.clone()).await.expect("it opens");
-        Self::around(broker, self.clock, Some(directory)).await
+        let directory = self.directory.unwrap();
+        let broker = Broker::open(directory.path(), self.clock.clone()).await.unwrap();
+        Self::new(broker, self.clock, Some(directory)).await
     }
 
     pub(crate) async fn publish(&self, key: Option<&str>, body: &str) -> String {
-        self.sink.publish(outgoing(key, body)).await.expect("published")
+        self.sink.publish(outgoing(key, body)).await.unwrap()
     }
 
     pub(crate) async fn receive(
@@ -118,24 +124,24 @@ impl Rig {
         wait: Duration,
         lease: Duration,
     ) -> Vec<Delivery> {
-        self.source.receive(ReceiveRequest { max, wait, lease }).await.expect("received")
+        self.source.receive(ReceiveRequest { max, wait, lease }).await.unwrap()
     }
 
     /// Receives the only available message.
-    pub(crate) async fn one(&self, lease: Duration) -> Delivery {
+    pub(crate) async fn receive_one(&self, lease: Duration) -> Delivery {
         let mut deliveries = self.receive(10, NOW, lease).await;
         assert_eq!(deliveries.len(), 1, "{deliveries:?}");
-        deliveries.pop().expect("one")
+        deliveries.pop().unwrap()
     }
 
     /// Waits for a single message.
-    pub(crate) async fn soon(&self, lease: Duration) -> Delivery {
-        let mut deliveries = self.receive(10, PATIENT, lease).await;
+    pub(crate) async fn wait_for_one(&self, lease: Duration) -> Delivery {
+        let mut deliveries = self.receive(10, TIMEOUT, lease).await;
         assert_eq!(deliveries.len(), 1, "{deliveries:?}");
-        deliveries.pop().expect("one")
+        deliveries.pop().unwrap()
     }
 
-    pub(crate) async fn nothing(&self) {
+    pub(crate) async fn assert_none_ready(&self) {
         let deliveries = self.receive(10, NOW, LONG).await;
         assert!(deliveries.is_empty(), "{deliveries:?}");
     }
@@ -156,8 +162,8 @@ impl Rig {
         assert_eq!(self.settle(delivery, Action::Release(delay)).await, Ok(()));
     }
 
-    pub(crate) fn messages(&self) -> u64 {
-        self.broker.depth(QUEUE).expect("a queue").messages.expect("a number")
+    pub(crate) fn depth(&self) -> u64 {
+        self.broker.depth(QUEUE).unwrap().messages.unwrap()
     }
 }
 
@@ -167,12 +173,12 @@ pub(crate) async fn settle(
     action: Action,
 ) -> Result<(), SettleFailure> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
-    let mut answers = source.settle(vec![settlement.clone()]).await;
-    assert_eq!(answers.len(), 1);
-    answers.pop().expect("one").map_err(|unsettled| {
-        assert_eq!(unsettled.settlement, settlement, "it is given back");
-        assert!(!unsettled.text.is_empty());
-        unsettled.failure
+    let mut results = source.settle(vec![settlement.clone()]).await;
+    assert_eq!(results.len(), 1);
+    results.pop().unwrap().map_err(|error| {
+        assert_eq!(error.settlement, settlement, "the error returns the settlement");
+        assert!(!error.text.is_empty());
+        error.failure
     })
 }
 
@@ -185,7 +191,7 @@ pub(crate) fn outgoing(key: Option<&str>, body: &str) -> Outgoing {
 }
 
 pub(crate) fn body(delivery: &Delivery) -> &str {
-    std::str::from_utf8(&delivery.message.body).expect("text")
+    std::str::from_utf8(&delivery.message.body).unwrap()
 }
 
 pub(crate) fn bodies(deliveries: &[Delivery]) -> Vec<&str> {

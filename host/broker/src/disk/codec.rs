@@ -7,7 +7,7 @@ const TEXT: u8 = 0;
 const NUMBER: u8 = 1;
 const BINARY: u8 = 2;
 
-pub(crate) fn encode(headers: &Headers) -> Vec<u8> {
+pub(super) fn encode(headers: &Headers) -> Vec<u8> {
     let mut out = Vec::with_capacity(headers.iter().map(|(n, v)| n.len() + v.len() + 9).sum());
     for (name, value) in headers.iter() {
         let (kind, bytes) = match value {
@@ -16,13 +16,13 @@ pub(crate) fn encode(headers: &Headers) -> Vec<u8> {
             HeaderValue::Binary(bytes) => (BINARY, bytes.as_ref()),
         };
         out.push(kind);
-        put(&mut out, name.as_bytes());
-        put(&mut out, bytes);
+        write_field(&mut out, name.as_bytes());
+        write_field(&mut out, bytes);
     }
     out
 }
 
-fn put(out: &mut Vec<u8>, bytes: &[u8]) {
+fn write_field(out: &mut Vec<u8>, bytes: &[u8]) {
     // The message size limit is far below 32 bits.
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     out.extend_from_slice(&length.to_le_bytes());
@@ -30,17 +30,17 @@ fn put(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 /// Returns `None` if the bytes aren't valid headers.
-pub(crate) fn decode(mut bytes: &[u8]) -> Option<Headers> {
+pub(super) fn decode(mut bytes: &[u8]) -> Option<Headers> {
     let mut pairs = Vec::new();
     while let Some((kind, rest)) = bytes.split_first() {
         bytes = rest;
-        let name = text(take(&mut bytes)?)?;
-        let value = take(&mut bytes)?;
+        let name = parse_text(read_field(&mut bytes)?)?;
+        let value = read_field(&mut bytes)?;
         pairs.push((
             name,
             match *kind {
-                TEXT => HeaderValue::Text(text(value)?),
-                NUMBER => HeaderValue::Number(text(value)?),
+                TEXT => HeaderValue::Text(parse_text(value)?),
+                NUMBER => HeaderValue::Number(parse_text(value)?),
                 BINARY => HeaderValue::Binary(Bytes::copy_from_slice(value)),
                 _ => return None,
             },
@@ -49,15 +49,15 @@ pub(crate) fn decode(mut bytes: &[u8]) -> Option<Headers> {
     Some(pairs.into_iter().collect())
 }
 
-fn take<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn read_field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     let length = usize::try_from(u32::from_le_bytes(*length)).ok()?;
-    let (taken, rest) = rest.split_at_checked(length)?;
+    let (field, rest) = rest.split_at_checked(length)?;
     *bytes = rest;
-    Some(taken)
+    Some(field)
 }
 
-fn text(bytes: &[u8]) -> Option<String> {
+fn parse_text(bytes: &[u8]) -> Option<String> {
     std::str::from_utf8(bytes).ok().map(str::to_owned)
 }
 
@@ -77,13 +77,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn headers_come_back_as_they_went(pairs in prop::collection::vec((any::<String>(), value()), 0..8)) {
+        fn headers_survive_a_round_trip(pairs in prop::collection::vec((any::<String>(), value()), 0..8)) {
             let headers: Headers = pairs.into_iter().collect();
             prop_assert_eq!(decode(&encode(&headers)), Some(headers));
         }
 
         #[test]
-        fn bytes_that_are_no_headers_do_no_harm(bytes in any::<Vec<u8>>()) {
+        fn random_bytes_decode_exactly_or_not_at_all(bytes in any::<Vec<u8>>()) {
             if let Some(headers) = decode(&bytes) {
                 prop_assert_eq!(encode(&headers), bytes);
             }

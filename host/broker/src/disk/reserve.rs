@@ -15,28 +15,24 @@ const BYTES: usize = 8 << 20;
 
 /// The file that occupies the space.
 #[derive(Debug)]
-pub(crate) struct Reserve(PathBuf);
+pub(super) struct SpaceReserve(PathBuf);
 
-impl Reserve {
-    pub(crate) fn of(directory: &Path) -> Self {
+impl SpaceReserve {
+    pub(super) fn new(directory: &Path) -> Self {
         Self(directory.join(FILE))
     }
 
     /// Whether the file exists, at any size.
-    pub(crate) fn exists(&self) -> bool {
+    pub(super) fn exists(&self) -> bool {
         self.0.exists()
     }
 
     /// Creates the file if necessary. Returns false if there isn't enough space.
-    pub(crate) fn hold(&self) -> bool {
+    pub(super) fn allocate(&self) -> bool {
         if fs::metadata(&self.0).is_ok_and(|file| file.len() == BYTES as u64) {
             return true;
         }
-        let held = self.write();
-        if held.is_err() {
-            self.give_up();
-        }
-        held.is_ok()
+        self.write().inspect_err(|_| self.release()).is_ok()
     }
 
     fn write(&self) -> io::Result<()> {
@@ -49,7 +45,7 @@ impl Reserve {
     }
 
     /// Deletes the file to free its space.
-    pub(crate) fn give_up(&self) {
+    pub(super) fn release(&self) {
         if let Err(error) = fs::remove_file(&self.0)
             && error.kind() != io::ErrorKind::NotFound
         {
@@ -63,17 +59,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_room_is_held_and_given_up() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let reserve = Reserve::of(directory.path());
+    fn the_file_is_allocated_released_and_repaired() {
+        let directory = tempfile::tempdir().unwrap();
+        let reserve = SpaceReserve::new(directory.path());
         let file = directory.path().join(FILE);
-        assert!(reserve.hold() && reserve.hold());
-        assert_eq!(fs::metadata(&file).expect("a file").len(), BYTES as u64);
-        reserve.give_up();
+        assert!(reserve.allocate() && reserve.allocate());
+        assert_eq!(fs::metadata(&file).unwrap().len(), BYTES as u64);
+        reserve.release();
         assert!(!file.exists());
-        reserve.give_up();
-        fs::write(&file, "cut short").expect("written");
-        assert!(reserve.hold());
-        assert_eq!(fs::metadata(&file).expect("a file").len(), BYTES as u64);
+        reserve.release();
+        fs::write(&file, "truncated").unwrap();
+        assert!(reserve.allocate());
+        assert_eq!(fs::metadata(&file).unwrap().len(), BYTES as u64);
     }
 }

@@ -15,8 +15,9 @@ CREATE TABLE message (
     body BLOB NOT NULL
 ) STRICT;
 
--- A table of its own, so that counting a delivery does not rewrite the message.
--- until: when the lease lapses or the delay ends, in milliseconds since the epoch; length: how long it was.
+-- A separate table, so that counting a delivery does not rewrite the message.
+-- until: when the delay ends, in milliseconds since the epoch.
+-- length: the delay in milliseconds, so that a clock that is set back can't prolong it.
 CREATE TABLE delivery (
     seq INTEGER PRIMARY KEY,
     count INTEGER NOT NULL,
@@ -25,6 +26,7 @@ CREATE TABLE delivery (
     length INTEGER NOT NULL
 ) STRICT;
 
+-- Recent deduplication ids.
 CREATE TABLE recent (
     queue INTEGER NOT NULL,
     deduplication_id TEXT NOT NULL,

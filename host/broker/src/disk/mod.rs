@@ -1,0 +1,230 @@
+//! The operations of the durable broker.
+//!
+//! Each operation has two parts: one writes to the store, and one updates the queue after the commit. The writer
+//! thread runs both, so queues change in commit order, and an operation completes even if its caller stops waiting.
+
+mod codec;
+mod lock;
+mod reserve;
+mod store;
+mod writer;
+
+use std::collections::HashMap;
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
+use pumphouse_contract::{Clock, Lease};
+use rusqlite::OptionalExtension;
+
+use crate::error::{BrokerError, StoreError};
+use crate::limits::{MAX_PEEK_BYTES, Quota, QuotaGuard};
+use crate::queue::index::{Entry, Index, PeekedMessage, TakenMessage};
+use crate::queue::settle::{self, SettleResult};
+use crate::queue::{NewMessage, Queue, QueueMap};
+use store::{Insertion, Store};
+use writer::Writer;
+
+pub(crate) struct Disk {
+    pub(crate) writer: Writer,
+    clock: Arc<dyn Clock>,
+}
+
+impl Disk {
+    /// Opens the store in `directory` and loads its queues. Blocks.
+    pub(crate) fn open(
+        directory: &Path,
+        clock: Arc<dyn Clock>,
+        quota: &Arc<Quota>,
+    ) -> Result<(Self, QueueMap), BrokerError> {
+        let unusable = |source| BrokerError::Directory { directory: directory.to_owned(), source };
+        create_directory(directory).map_err(unusable)?;
+        let lock = lock::lock_directory(directory)?;
+        let store = Store::open(directory)?;
+        let queues = load_queues(&store, clock.as_ref(), quota)
+            .map_err(|source| BrokerError::Open { path: store.path().to_owned(), source })?;
+        let writer = Writer::start(store, lock, Arc::clone(&clock)).map_err(unusable)?;
+        tracing::info!(directory = %directory.display(), "embedded broker started");
+        Ok((Self { writer, clock }, queues))
+    }
+
+    pub(crate) async fn create_queue(
+        &self,
+        queues: QueueMap,
+        name: &str,
+    ) -> Result<(), StoreError> {
+        let committed = self.writer.reserve_insert(0).await?.commit(
+            name.to_owned(),
+            |name, transaction| transaction.create_queue(name),
+            move |name, id| id.map(|id| queues.add(&name, id, Index::default())),
+        );
+        committed.await
+    }
+
+    pub(crate) async fn publish(
+        &self,
+        queue: Arc<Queue>,
+        new: NewMessage,
+        mut quota: QuotaGuard,
+    ) -> Result<String, StoreError> {
+        let queue_id = queue.id;
+        let committed = self.writer.reserve_insert(new.size).await?.commit(
+            new,
+            move |new, transaction| transaction.publish(queue_id, new),
+            move |new, insertion| match insertion? {
+                Insertion::DuplicateOf(id) => Ok(id),
+                Insertion::New(sequence) => {
+                    let id = new.message.id.clone();
+                    let fits_in_memory = quota.add_bytes(new.size).is_ok();
+                    let mut entry = Entry::new(new.message, new.published_at, quota);
+                    if !fits_in_memory {
+                        entry.message = None;
+                    }
+                    queue.update(|index| index.push(sequence, entry, None));
+                    Ok(id)
+                }
+            },
+        );
+        committed.await
+    }
+
+    pub(crate) async fn take(
+        &self,
+        queue: &Arc<Queue>,
+        request: ReceiveRequest,
+    ) -> Result<Vec<TakenMessage>, StoreError> {
+        // Check this even if the queue is empty, so that the subscription notices a failed broker.
+        if let Some(failure) = self.writer.failure() {
+            return Err(failure.clone());
+        }
+        let has_ready = queue.update(|index| {
+            index.expire_timers(self.clock.mono());
+            index.has_ready()
+        });
+        if !has_ready {
+            return Ok(Vec::new());
+        }
+        let permit = self.writer.reserve().await?;
+        let (lease, wall) = (Lease::from(self.clock.mono(), request.lease), self.clock.wall());
+        let batch = queue.update(|index| index.take(request.max, lease, wall));
+        if batch.is_empty() {
+            return Ok(batch);
+        }
+        let queue = Arc::clone(queue);
+        let committed = permit.commit(
+            batch,
+            |batch, transaction| {
+                for taken in batch {
+                    transaction.count_delivery(
+                        taken.sequence,
+                        taken.count,
+                        taken.first_received_at,
+                    )?;
+                    if taken.message.is_none() {
+                        let (message, undecodable) = transaction.fetch(taken.sequence)?;
+                        (taken.message, taken.undecodable) = (Some(message), undecodable);
+                    }
+                }
+                Ok(())
+            },
+            move |batch, result| {
+                queue.update(|index| match result {
+                    Ok(()) => index.confirm_take(&batch),
+                    Err(_) => index.cancel_take(&batch),
+                });
+                result.map(|()| batch)
+            },
+        );
+        committed.await
+    }
+
+    pub(crate) async fn settle(
+        &self,
+        queue: &Arc<Queue>,
+        batch: &[Settlement],
+        run_id: u32,
+    ) -> Result<Vec<SettleResult>, StoreError> {
+        let permit = self.writer.reserve().await?;
+        let (now, wall) = (self.clock.mono(), self.clock.wall());
+        let results = queue.update(|index| settle::begin(index, batch, run_id, now));
+        if results.iter().all(Result::is_err) {
+            return Ok(results);
+        }
+        let queue = Arc::clone(queue);
+        let committed = permit.commit(
+            results,
+            move |results, transaction| {
+                results.iter().flatten().try_for_each(|&(sequence, action)| match action {
+                    Action::Ack => transaction.remove(sequence),
+                    Action::Release(delay) => transaction.release(sequence, wall, delay),
+                })
+            },
+            move |mut results, stored| {
+                queue.update(|index| match stored {
+                    Ok(()) => settle::confirm(index, &results, now),
+                    Err(error) => settle::cancel(index, &mut results, &error),
+                });
+                Ok(results)
+            },
+        );
+        committed.await
+    }
+
+    /// Reads the messages that aren't in memory. This needs the writer thread, which has the only connection.
+    pub(crate) async fn fetch(
+        &self,
+        batch: Vec<PeekedMessage>,
+    ) -> Result<Vec<PeekedMessage>, StoreError> {
+        let fetched = self.writer.reserve().await?.commit(
+            batch,
+            |batch, transaction| {
+                let mut bytes = 0;
+                for peeked in batch {
+                    if peeked.message.is_none() && bytes < MAX_PEEK_BYTES {
+                        let row = transaction.fetch(peeked.sequence).optional()?;
+                        peeked.message = row.map(|(message, _)| message);
+                    }
+                    bytes += peeked.message.as_ref().map_or(0, |message| message.body.len());
+                }
+                Ok(())
+            },
+            |batch, result| result.map(|()| batch),
+        );
+        fetched.await
+    }
+}
+
+/// Creates the directory with access for this user only, and syncs its parent so that it survives a crash.
+fn create_directory(directory: &Path) -> std::io::Result<()> {
+    if directory.is_dir() {
+        return Ok(());
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    File::open(directory.join(".."))?.sync_all()
+}
+
+fn load_queues(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite::Result<QueueMap> {
+    let mut indexes: HashMap<i64, Index> = HashMap::new();
+    // Messages with the same ordering key share one copy of it.
+    let mut keys: HashMap<Arc<str>, Arc<str>> = HashMap::new();
+    let now = clock.mono();
+    store.for_each_message(clock.wall(), |row| {
+        let entry = Entry {
+            key: row.key.map(|key| Arc::clone(keys.entry(key).or_insert_with_key(Arc::clone))),
+            published_at: row.published_at,
+            count: row.count,
+            first_received_at: row.first_received_at,
+            message: None,
+            _quota: quota.force_acquire(),
+        };
+        let delayed_until = row.remaining_delay.map(|delay| now.plus(delay));
+        indexes.entry(row.queue).or_default().push(row.sequence, entry, delayed_until);
+    })?;
+    let queues = QueueMap::default();
+    for (id, name) in store.queues()? {
+        queues.add(&name, id, indexes.remove(&id).unwrap_or_default());
+    }
+    Ok(queues)
+}

@@ -1,0 +1,398 @@
+//! The SQLite database of the durable broker. Every call blocks.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pumphouse_contract::{Message, Timestamp};
+use rusqlite::config::DbConfig;
+use rusqlite::{Connection, OpenFlags, OptionalExtension, TransactionBehavior, params};
+
+use super::codec;
+use super::reserve::SpaceReserve;
+use crate::error::BrokerError;
+use crate::limits::DEDUP_WINDOW;
+use crate::queue::NewMessage;
+use crate::queue::index::Sequence;
+
+pub(super) const FILE: &str = "broker.sqlite";
+
+const SCHEMA_VERSION: i64 = 1;
+
+/// Number of pages in the write-ahead log, of 4 KiB each, that triggers a checkpoint.
+const MAX_WAL_PAGES: i64 = 1_000;
+
+/// How long to wait if another program uses the database.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
+
+const MAX_CACHED_STATEMENTS: usize = 32;
+
+/// The result of publishing a message.
+pub(super) enum Insertion {
+    New(Sequence),
+    /// The message with this id had the same deduplication id.
+    DuplicateOf(String),
+}
+
+/// What the store knows about a message, without the message itself.
+#[derive(Debug)]
+pub(super) struct MessageRow {
+    pub(super) sequence: Sequence,
+    pub(super) queue: i64,
+    pub(super) key: Option<Arc<str>>,
+    pub(super) published_at: Timestamp,
+    pub(super) count: u32,
+    pub(super) first_received_at: Option<Timestamp>,
+    /// `None` if it was never delivered.
+    pub(super) remaining_delay: Option<Duration>,
+}
+
+#[derive(Debug)]
+pub(super) struct Store {
+    connection: Connection,
+    path: PathBuf,
+    file: Option<FileId>,
+    wal: Option<FileId>,
+    next_sequence: Sequence,
+}
+
+impl Store {
+    /// Opens or creates the database. The caller must have locked the directory.
+    pub(super) fn open(directory: &Path) -> Result<Self, BrokerError> {
+        let path = directory.join(FILE);
+        let is_lost = is_lost(&path);
+        let open_error = |source| BrokerError::Open { path: path.clone(), source };
+        let mut connection = connect(&path).map_err(open_error)?;
+        let found = create_tables(&mut connection).map_err(open_error)?;
+        if found != SCHEMA_VERSION {
+            return Err(BrokerError::Newer { path, found, supported: SCHEMA_VERSION });
+        }
+        let last = connection
+            .query_row("SELECT coalesce(max(seq), 0) FROM message", [], |row| row.get(0))
+            .map_err(open_error)?;
+        if is_lost {
+            let path = path.display();
+            tracing::warn!(%path, "embedded queues are empty: the broker's store was deleted or emptied");
+        }
+        let (file, wal) = (read_file_id(&path), read_file_id(&wal_path(&path)));
+        Ok(Self { connection, path, file, wal, next_sequence: from_sql(last) + 1 })
+    }
+
+    /// Whether the database file is still at its path. SQLite doesn't notice if someone deletes or empties the file,
+    /// and then loses everything it writes.
+    pub(super) fn is_in_place(&self) -> bool {
+        !is_empty(&self.path) && read_file_id(&self.path) == self.file
+    }
+
+    /// Removes the write-ahead log of a database that was deleted or replaced. The next start would apply it to the new file.
+    pub(super) fn remove_wal(&self) {
+        let wal = wal_path(&self.path);
+        if read_file_id(&wal) == self.wal
+            && let Err(error) = fs::remove_file(&wal)
+        {
+            tracing::warn!(path = %wal.display(), %error, "log of a lost database not removed");
+        }
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The id and name of every queue.
+    pub(super) fn queues(&self) -> rusqlite::Result<Vec<(i64, String)>> {
+        let mut statement = self.connection.prepare("SELECT id, name FROM queue")?;
+        statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
+    }
+
+    /// Calls `visit` for every message, in sequence order.
+    pub(super) fn for_each_message(
+        &self,
+        now: Timestamp,
+        mut visit: impl FnMut(MessageRow),
+    ) -> rusqlite::Result<()> {
+        let mut statement = self.connection.prepare(
+            "SELECT m.seq, m.queue, m.ordering_key, m.published_at,
+                    d.count, d.first_received_at, d.until, d.length
+             FROM message AS m LEFT JOIN delivery AS d ON d.seq = m.seq ORDER BY m.seq",
+        )?;
+        let mut rows = statement.query([])?;
+        while let Some(row) = rows.next()? {
+            visit(read_message_row(row, now)?);
+        }
+        Ok(())
+    }
+
+    /// Runs one transaction, which is on the disk when this returns. An error rolls it back.
+    pub(super) fn transaction(
+        &mut self,
+        write: impl FnOnce(&mut Transaction<'_>) -> rusqlite::Result<()>,
+    ) -> rusqlite::Result<()> {
+        let transaction =
+            self.connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        write(&mut Transaction {
+            connection: &transaction,
+            next_sequence: &mut self.next_sequence,
+        })?;
+        transaction.commit()
+    }
+
+    /// If the log is long, writes it into the database and deletes old deduplication ids.
+    ///
+    /// SQLite could do this automatically at a commit, but it would ignore disk errors.
+    pub(super) fn checkpoint_if_due(&mut self, now: Timestamp) -> rusqlite::Result<()> {
+        if self.wal_pages()? < MAX_WAL_PAGES {
+            return Ok(());
+        }
+        self.transaction(|transaction| transaction.purge_deduplication_ids(now))?;
+        self.checkpoint("PRAGMA wal_checkpoint(PASSIVE)")
+    }
+
+    fn wal_pages(&self) -> rusqlite::Result<i64> {
+        let mut statement = self.connection.prepare_cached("PRAGMA wal_checkpoint(NOOP)")?;
+        statement.query_row([], |row| Ok(row.get::<_, i64>(1)? - row.get::<_, i64>(2)?))
+    }
+
+    /// Empties the log to free its disk space.
+    pub(super) fn truncate_wal(&mut self) -> rusqlite::Result<()> {
+        self.checkpoint("PRAGMA wal_checkpoint(TRUNCATE)")
+    }
+
+    fn checkpoint(&self, pragma: &str) -> rusqlite::Result<()> {
+        self.connection.prepare_cached(pragma)?.query_row([], |_| Ok(()))
+    }
+}
+
+/// A transaction in progress.
+pub(super) struct Transaction<'a> {
+    connection: &'a Connection,
+    next_sequence: &'a mut Sequence,
+}
+
+impl Transaction<'_> {
+    /// Creates a queue if it doesn't exist. Returns its id.
+    pub(super) fn create_queue(&self, name: &str) -> rusqlite::Result<i64> {
+        self.execute("INSERT OR IGNORE INTO queue (name) VALUES (?1)", [name])?;
+        self.connection.query_row("SELECT id FROM queue WHERE name = ?1", [name], |row| row.get(0))
+    }
+
+    /// Adds a message at the end of the queue, unless it is a duplicate.
+    pub(super) fn publish(&mut self, queue: i64, new: &NewMessage) -> rusqlite::Result<Insertion> {
+        if let Some(id) = &new.deduplication_id
+            && let Some(first) = self.deduplicate(queue, id, &new.message.id, new.published_at)?
+        {
+            return Ok(Insertion::DuplicateOf(first));
+        }
+        self.insert(queue, &new.message).map(Insertion::New)
+    }
+
+    /// Stores a message's deduplication id. If another message already has this id, stores nothing and returns that
+    /// message's id.
+    fn deduplicate(
+        &self,
+        queue: i64,
+        deduplication_id: &str,
+        message_id: &str,
+        now: Timestamp,
+    ) -> rusqlite::Result<Option<String>> {
+        // Also replace an id that expires too far in the future, which happens if the clock went back.
+        self.execute(
+            "INSERT INTO recent (queue, deduplication_id, message_id, until) VALUES (?1, ?2, ?3, ?5)
+             ON CONFLICT DO UPDATE SET message_id = ?3, until = ?5 WHERE until <= ?4 OR until > ?5",
+            (queue, deduplication_id, message_id, to_sql(now.0), expiry(now, DEDUP_WINDOW)),
+        )?;
+        if self.connection.changes() > 0 {
+            return Ok(None);
+        }
+        self.connection
+            .prepare_cached(
+                "SELECT message_id FROM recent WHERE queue = ?1 AND deduplication_id = ?2",
+            )?
+            .query_row(params![queue, deduplication_id], |row| row.get(0))
+            .optional()
+    }
+
+    fn purge_deduplication_ids(&self, now: Timestamp) -> rusqlite::Result<()> {
+        let window = [to_sql(now.0), expiry(now, DEDUP_WINDOW)];
+        self.execute("DELETE FROM recent WHERE until <= ?1 OR until > ?2", window)
+    }
+
+    fn insert(&mut self, queue: i64, message: &Message) -> rusqlite::Result<Sequence> {
+        let sequence = *self.next_sequence;
+        self.execute(
+            "INSERT INTO message
+                (seq, queue, published_at, ordering_key, id, content_type, headers, body)
+             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+            params![
+                to_sql(sequence),
+                queue,
+                to_sql(message.published_at.unwrap_or(Timestamp(0)).0),
+                message.ordering_key,
+                message.id,
+                message.content_type,
+                codec::encode(&message.headers),
+                message.body.as_ref(),
+            ],
+        )?;
+        *self.next_sequence = sequence.saturating_add(1);
+        Ok(sequence)
+    }
+
+    /// The message, and the reason if it can't be decoded.
+    pub(super) fn fetch(
+        &self,
+        sequence: Sequence,
+    ) -> rusqlite::Result<(Arc<Message>, Option<String>)> {
+        self.connection
+            .prepare_cached(
+                "SELECT published_at, ordering_key, id, content_type, headers, body
+                 FROM message WHERE seq = ?1",
+            )?
+            .query_row([to_sql(sequence)], |row| {
+                let headers = codec::decode(row.get_ref(4)?.as_blob()?);
+                let undecodable =
+                    headers.is_none().then(|| "its headers in the store are damaged".to_owned());
+                let message = Message {
+                    published_at: Some(Timestamp(from_sql(row.get(0)?))),
+                    ordering_key: row.get(1)?,
+                    id: row.get(2)?,
+                    content_type: row.get(3)?,
+                    headers: headers.unwrap_or_default(),
+                    body: Bytes::copy_from_slice(row.get_ref(5)?.as_blob()?),
+                };
+                Ok((Arc::new(message), undecodable))
+            })
+    }
+
+    /// Stores a message's new delivery count. The lease isn't stored, because it ends with this process.
+    pub(super) fn count_delivery(
+        &self,
+        sequence: Sequence,
+        count: u32,
+        first_received_at: Timestamp,
+    ) -> rusqlite::Result<()> {
+        self.execute(
+            "INSERT INTO delivery (seq, count, first_received_at, until, length)
+             VALUES (?1, ?2, ?3, 0, 0)
+             ON CONFLICT DO UPDATE SET count = ?2, until = 0, length = 0",
+            (to_sql(sequence), count, to_sql(first_received_at.0)),
+        )
+    }
+
+    pub(super) fn release(
+        &self,
+        sequence: Sequence,
+        now: Timestamp,
+        delay: Duration,
+    ) -> rusqlite::Result<()> {
+        let values = [to_sql(sequence), expiry(now, delay), millis(delay)];
+        self.execute("UPDATE delivery SET until = ?2, length = ?3 WHERE seq = ?1", values)
+    }
+
+    pub(super) fn remove(&self, sequence: Sequence) -> rusqlite::Result<()> {
+        self.execute("DELETE FROM message WHERE seq = ?1", [to_sql(sequence)])?;
+        self.execute("DELETE FROM delivery WHERE seq = ?1", [to_sql(sequence)])
+    }
+
+    fn execute(&self, statement: &str, values: impl rusqlite::Params) -> rusqlite::Result<()> {
+        self.connection.prepare_cached(statement)?.execute(values).map(drop)
+    }
+}
+
+/// Device and inode.
+type FileId = (u64, u64);
+
+fn read_file_id(path: &Path) -> Option<FileId> {
+    fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
+}
+
+/// Whether the file is missing or empty.
+fn is_empty(path: &Path) -> bool {
+    fs::metadata(path).map_or(true, |file| file.len() == 0)
+}
+
+fn wal_path(path: &Path) -> PathBuf {
+    path.with_extension("sqlite-wal")
+}
+
+/// Whether there was a database that is missing or empty now. After the first start, the log or the reserve file
+/// always exists: closing the database keeps the log, and only a full disk removes the reserve.
+fn is_lost(path: &Path) -> bool {
+    let was_used = wal_path(path).exists()
+        || path.parent().is_some_and(|directory| SpaceReserve::new(directory).exists());
+    was_used && is_empty(path)
+}
+
+fn connect(path: &Path) -> rusqlite::Result<Connection> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
+        | OpenFlags::SQLITE_OPEN_CREATE
+        | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let connection = Connection::open_with_flags(path, flags)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
+    connection.set_prepared_statement_cache_capacity(MAX_CACHED_STATEMENTS);
+    // With an exclusive lock, SQLite keeps the log's index in memory. A mapped file could crash the process if the
+    // disk is full.
+    connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
+    connection.pragma_update(None, "journal_mode", "WAL")?;
+    connection.pragma_update(None, "synchronous", "FULL")?;
+    connection.pragma_update(None, "wal_autocheckpoint", 0)?;
+    // Checkpoints only run when we start them, so that we see disk errors.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
+    connection.pragma_update(None, "temp_store", "MEMORY")?;
+    Ok(connection)
+}
+
+/// Creates the tables if the database is new. Returns its schema version.
+fn create_tables(connection: &mut Connection) -> rusqlite::Result<i64> {
+    let version = connection.pragma_query_value(None, "user_version", |row| row.get(0))?;
+    if version != 0 {
+        return Ok(version);
+    }
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    transaction.execute_batch(include_str!("schema.sql"))?;
+    transaction.pragma_update(None, "user_version", SCHEMA_VERSION)?;
+    transaction.commit()?;
+    Ok(SCHEMA_VERSION)
+}
+
+fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result<MessageRow> {
+    let first: Option<i64> = row.get(5)?;
+    let until: Option<i64> = row.get(6)?;
+    let length: Option<i64> = row.get(7)?;
+    Ok(MessageRow {
+        sequence: from_sql(row.get(0)?),
+        queue: row.get(1)?,
+        key: row.get(2)?,
+        published_at: Timestamp(from_sql(row.get(3)?)),
+        count: row.get::<_, Option<u32>>(4)?.unwrap_or(0),
+        first_received_at: first.map(from_sql).map(Timestamp),
+        remaining_delay: until.zip(length).map(|(until, length)| {
+            Duration::from_millis(from_sql(until).saturating_sub(now.0).min(from_sql(length)))
+        }),
+    })
+}
+
+/// SQLite's integers are signed. Our numbers never need the highest bit.
+fn to_sql(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}
+
+/// The inverse of [`to_sql`]. Stored numbers are never negative.
+fn from_sql(value: i64) -> u64 {
+    u64::try_from(value).unwrap_or_default()
+}
+
+fn expiry(now: Timestamp, length: Duration) -> i64 {
+    to_sql(now.0).saturating_add(millis(length))
+}
+
+/// Whole milliseconds, rounded up so that no message returns too early.
+fn millis(length: Duration) -> i64 {
+    i64::try_from(length.as_nanos().div_ceil(1_000_000)).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+#[path = "store_tests.rs"]
+mod tests;

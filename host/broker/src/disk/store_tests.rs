@@ -1,0 +1,112 @@
+use super::*;
+
+fn message() -> Message {
+    Message { id: "m".into(), published_at: Some(Timestamp(1)), ..Message::default() }
+}
+
+/// The remaining time at `now` of a ten-second delay that began at 1,000,000.
+fn remaining_delay_at(now: u64) -> Option<Duration> {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    store
+        .transaction(|transaction| {
+            let sequence = transaction.insert(1, &message())?;
+            transaction.count_delivery(sequence, 1, Timestamp(1_000_000))?;
+            transaction.release(sequence, Timestamp(1_000_000), Duration::from_secs(10))
+        })
+        .unwrap();
+    let mut remaining_delay = None;
+    store.for_each_message(Timestamp(now), |row| remaining_delay = row.remaining_delay).unwrap();
+    remaining_delay
+}
+
+#[test]
+fn a_delay_continues_after_a_restart() {
+    assert_eq!(remaining_delay_at(1_004_000), Some(Duration::from_secs(6)));
+    assert_eq!(remaining_delay_at(2_000_000), Some(Duration::ZERO));
+}
+
+#[test]
+fn setting_the_clock_back_does_not_prolong_a_delay() {
+    assert_eq!(remaining_delay_at(0), Some(Duration::from_secs(10)));
+}
+
+#[test]
+fn part_of_a_millisecond_counts_as_a_whole_one() {
+    assert_eq!(millis(Duration::from_nanos(1)), 1);
+    assert_eq!(millis(Duration::from_millis(7)), 7);
+    assert_eq!(millis(Duration::MAX), i64::MAX);
+}
+
+fn deduplicate(store: &mut Store, message_id: &str, now: u64) -> Option<String> {
+    let mut found = None;
+    store
+        .transaction(|transaction| {
+            found = transaction.deduplicate(1, "d", message_id, Timestamp(now))?;
+            Ok(())
+        })
+        .unwrap();
+    found
+}
+
+#[test]
+fn a_deduplication_id_expires_even_if_the_clock_is_set_back() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    let window = 300_000;
+    let start = 10_000_000;
+    assert_eq!(deduplicate(&mut store, "first", start), None);
+    assert_eq!(deduplicate(&mut store, "second", start + window - 1).as_deref(), Some("first"));
+    assert_eq!(deduplicate(&mut store, "third", start + window), None);
+    assert_eq!(deduplicate(&mut store, "fourth", start + window + 1).as_deref(), Some("third"));
+    assert_eq!(deduplicate(&mut store, "fifth", start - window), None, "the clock stepped back");
+}
+
+#[test]
+fn the_write_ahead_log_stays_small() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut store = Store::open(directory.path()).unwrap();
+    let body = Bytes::from(vec![7; 100_000]);
+    for _ in 0..400 {
+        let big = Message { body: body.clone(), ..message() };
+        store
+            .transaction(|transaction| {
+                let sequence = transaction.insert(1, &big)?;
+                transaction.remove(sequence)
+            })
+            .unwrap();
+        store.checkpoint_if_due(Timestamp(1)).unwrap();
+    }
+    let log = directory.path().join(format!("{FILE}-wal"));
+    let bytes = std::fs::metadata(log).unwrap().len();
+    assert!(bytes < 10 << 20, "the log has {bytes} bytes");
+    assert!(store.wal_pages().unwrap() < MAX_WAL_PAGES);
+}
+
+/// Whether opening the store logs a warning about lost messages.
+fn warns(directory: &Path) -> bool {
+    let path = directory.join("log");
+    let log = Arc::new(fs::File::create(&path).unwrap());
+    let subscriber = tracing_subscriber::fmt().with_writer(log).finish();
+    tracing::subscriber::with_default(subscriber, || {
+        drop(Store::open(directory).unwrap());
+    });
+    fs::read_to_string(path).unwrap().contains("store was deleted or emptied")
+}
+
+#[test]
+fn a_deleted_or_emptied_store_causes_one_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join(FILE);
+    assert!(!warns(directory.path()), "the very first start");
+    assert!(!warns(directory.path()));
+    fs::write(&file, "").unwrap();
+    assert!(warns(directory.path()));
+    assert!(!warns(directory.path()));
+    fs::remove_file(&file).unwrap();
+    assert!(warns(directory.path()));
+    fs::remove_file(&file).unwrap();
+    fs::remove_file(wal_path(&file)).unwrap();
+    assert!(SpaceReserve::new(directory.path()).allocate());
+    assert!(warns(directory.path()), "only the reserve file remains");
+}

@@ -1,0 +1,297 @@
+//! The state of one queue: its messages, their leases and delays, and the order within each key.
+//!
+//! Nothing here waits, locks or uses the disk. If a change must reach the disk before anyone sees it, it has two
+//! steps. [`Index::take`] and [`Index::begin_settle`] reserve a message, and another call then confirms or cancels
+//! the change. The brokers in memory and on the disk use the same steps.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+
+use pumphouse_contract::{Lease, Message, Mono, Timestamp};
+
+use super::dedup::DedupCache;
+use crate::limits::QuotaGuard;
+
+/// A number that increases with every message. It defines the order within a key.
+pub(crate) type Sequence = u64;
+
+/// A message in the index.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    /// The ordering key. Messages with the same key are delivered one after the other.
+    pub(crate) key: Option<Arc<str>>,
+    pub(crate) published_at: Timestamp,
+    /// Number of deliveries so far.
+    pub(crate) count: u32,
+    pub(crate) first_received_at: Option<Timestamp>,
+    /// `None` if the message is only on the disk.
+    pub(crate) message: Option<Arc<Message>>,
+    /// Frees the message's share of the quota when it is removed.
+    pub(crate) _quota: QuotaGuard,
+}
+
+impl Entry {
+    /// A new message that is kept in memory.
+    pub(crate) fn new(message: Arc<Message>, published_at: Timestamp, quota: QuotaGuard) -> Self {
+        Self {
+            key: message.ordering_key.as_deref().map(Arc::from),
+            published_at,
+            count: 0,
+            first_received_at: None,
+            message: Some(message),
+            _quota: quota,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// In the list of available messages.
+    Ready,
+    /// Waits for an earlier message with the same key.
+    Behind,
+    /// Taken, but its delivery count isn't stored yet.
+    Taken,
+    /// Leased until this time.
+    Leased(Mono),
+    /// Leased until this time. Its settlement isn't stored yet.
+    Settling(Mono),
+    /// Released, and available from this time on.
+    Delayed(Mono),
+}
+
+impl State {
+    /// The state that operators see. An expired lease or delay still shows until the next receive.
+    fn label(self) -> &'static str {
+        match self {
+            Self::Ready => "ready",
+            Self::Behind => "behind",
+            Self::Taken | Self::Leased(_) | Self::Settling(_) => "leased",
+            Self::Delayed(_) => "delayed",
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Item {
+    entry: Entry,
+    state: State,
+}
+
+/// A message that was taken for delivery.
+#[derive(Debug, Clone)]
+pub(crate) struct TakenMessage {
+    pub(crate) sequence: Sequence,
+    /// Number of deliveries, including this one.
+    pub(crate) count: u32,
+    pub(crate) first_received_at: Timestamp,
+    pub(crate) lease: Lease,
+    /// `None` until it is read from the disk.
+    pub(crate) message: Option<Arc<Message>>,
+    /// Why the stored message can't be decoded.
+    pub(crate) undecodable: Option<String>,
+}
+
+/// A message that an operator looks at.
+pub(crate) struct PeekedMessage {
+    pub(crate) sequence: Sequence,
+    /// `None` until it is read from the disk, or if it was removed in the meantime.
+    pub(crate) message: Option<Arc<Message>>,
+    pub(crate) deliveries: u32,
+    pub(crate) state: &'static str,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum LeaseError {
+    #[error("the lease expired, or the delivery is already settled")]
+    Ended,
+    #[error("an earlier settlement is still in progress")]
+    Settling,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Index {
+    items: BTreeMap<Sequence, Item>,
+    /// The available messages: those without a key, and at most the first of each key.
+    ready: VecDeque<Sequence>,
+    /// The messages of each key in order. Only the first can be taken, so none overtakes another.
+    lanes: HashMap<Arc<str>, VecDeque<Sequence>>,
+    /// When leases expire and delays end.
+    timers: BTreeSet<(Mono, Sequence)>,
+    /// Recent deduplication ids. Unused by the durable broker.
+    pub(crate) dedup: DedupCache,
+}
+
+impl Index {
+    /// Adds a message. Call it in sequence order.
+    pub(crate) fn push(&mut self, sequence: Sequence, entry: Entry, delayed_until: Option<Mono>) {
+        let is_first_of_key = entry.key.as_ref().is_none_or(|key| {
+            let lane = self.lanes.entry(Arc::clone(key)).or_default();
+            lane.push_back(sequence);
+            lane.len() == 1
+        });
+        let state = match delayed_until {
+            // Only the first message of a key is ever taken, so the others have no delay.
+            _ if !is_first_of_key => State::Behind,
+            Some(until) => State::Delayed(until),
+            None => State::Ready,
+        };
+        self.items.insert(sequence, Item { entry, state });
+        self.schedule(sequence, state);
+    }
+
+    /// Whether a message was available at the last update. Ignores leases and delays that ended since.
+    pub(crate) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    /// When the next lease expires or the next delay ends.
+    pub(crate) fn next_due(&self) -> Option<Mono> {
+        self.timers.first().map(|(due, _)| *due)
+    }
+
+    /// The number of messages, and when the oldest was published.
+    pub(crate) fn depth(&self) -> (usize, Option<Timestamp>) {
+        let oldest = self.items.first_key_value().map(|(_, item)| item.entry.published_at);
+        (self.items.len(), oldest)
+    }
+
+    /// The oldest messages, without taking them.
+    pub(crate) fn peek(&self, max: usize) -> Vec<PeekedMessage> {
+        let oldest = self.items.iter().take(max).map(|(&sequence, item)| PeekedMessage {
+            sequence,
+            message: item.entry.message.clone(),
+            deliveries: item.entry.count,
+            state: item.state.label(),
+        });
+        oldest.collect()
+    }
+
+    /// Makes messages available whose lease or delay has ended.
+    pub(crate) fn expire_timers(&mut self, now: Mono) {
+        while let Some(&(due, sequence)) = self.timers.first()
+            && due <= now
+        {
+            self.timers.pop_first();
+            self.set_state(sequence, State::Ready);
+        }
+    }
+
+    /// Reserves up to `max` messages and counts their delivery. Call [`Self::confirm_take`] or [`Self::cancel_take`]
+    /// next.
+    pub(crate) fn take(&mut self, max: usize, lease: Lease, now: Timestamp) -> Vec<TakenMessage> {
+        self.expire_timers(lease.received);
+        let batch = self.ready.drain(..max.min(self.ready.len())).filter_map(|sequence| {
+            let Item { entry, state } = self.items.get_mut(&sequence)?;
+            *state = State::Taken;
+            entry.count = entry.count.saturating_add(1);
+            Some(TakenMessage {
+                sequence,
+                count: entry.count,
+                first_received_at: *entry.first_received_at.get_or_insert(now),
+                lease,
+                message: entry.message.clone(),
+                undecodable: None,
+            })
+        });
+        batch.collect()
+    }
+
+    /// Starts the leases of taken messages.
+    pub(crate) fn confirm_take(&mut self, batch: &[TakenMessage]) {
+        for taken in batch {
+            self.set_state(taken.sequence, State::Leased(taken.lease.until));
+        }
+    }
+
+    /// Puts taken messages back at the front. Nobody received them, so the deliveries don't count.
+    pub(crate) fn cancel_take(&mut self, batch: &[TakenMessage]) {
+        for taken in batch.iter().rev() {
+            let Some(item) = self.items.get_mut(&taken.sequence) else { continue };
+            item.state = State::Ready;
+            item.entry.count = item.entry.count.saturating_sub(1);
+            if item.entry.count == 0 {
+                item.entry.first_received_at = None;
+            }
+            self.ready.push_front(taken.sequence);
+        }
+    }
+
+    /// Reserves a delivery for its settlement. `count` is the delivery's number. Call [`Self::remove`],
+    /// [`Self::release`] or [`Self::cancel_settle`] next.
+    pub(crate) fn begin_settle(
+        &mut self,
+        sequence: Sequence,
+        count: u32,
+        now: Mono,
+    ) -> Result<(), LeaseError> {
+        let item = self.items.get_mut(&sequence).ok_or(LeaseError::Ended)?;
+        match item.state {
+            _ if item.entry.count != count => Err(LeaseError::Ended),
+            State::Leased(until) if until > now => {
+                item.state = State::Settling(until);
+                self.timers.remove(&(until, sequence));
+                Ok(())
+            }
+            State::Settling(_) => Err(LeaseError::Settling),
+            _ => Err(LeaseError::Ended),
+        }
+    }
+
+    /// Extends the lease of a delivery. `count` is the delivery's number.
+    pub(crate) fn extend(
+        &mut self,
+        sequence: Sequence,
+        count: u32,
+        now: Mono,
+        until: Mono,
+    ) -> Result<(), LeaseError> {
+        self.begin_settle(sequence, count, now)?;
+        self.set_state(sequence, State::Leased(until));
+        Ok(())
+    }
+
+    /// Restores the lease after the settlement couldn't be stored.
+    pub(crate) fn cancel_settle(&mut self, sequence: Sequence) {
+        if let Some(State::Settling(until)) = self.items.get(&sequence).map(|item| item.state) {
+            self.set_state(sequence, State::Leased(until));
+        }
+    }
+
+    /// Removes a message. The next message with the same key becomes available.
+    pub(crate) fn remove(&mut self, sequence: Sequence) {
+        let Some(item) = self.items.remove(&sequence) else { return };
+        let Some(key) = item.entry.key else { return };
+        let Some(lane) = self.lanes.get_mut(&key) else { return };
+        lane.pop_front();
+        match lane.front().copied() {
+            Some(next) => self.set_state(next, State::Ready),
+            None => drop(self.lanes.remove(&key)),
+        }
+    }
+
+    /// Makes a message available again, immediately or from `until` on. It stays the first of its key.
+    pub(crate) fn release(&mut self, sequence: Sequence, until: Option<Mono>) {
+        self.set_state(sequence, until.map_or(State::Ready, State::Delayed));
+    }
+
+    fn set_state(&mut self, sequence: Sequence, state: State) {
+        if let Some(item) = self.items.get_mut(&sequence) {
+            item.state = state;
+            self.schedule(sequence, state);
+        }
+    }
+
+    /// Adds a message to the ready list or the timers, as its new state requires.
+    fn schedule(&mut self, sequence: Sequence, state: State) {
+        match state {
+            State::Ready => self.ready.push_back(sequence),
+            State::Leased(due) | State::Delayed(due) => _ = self.timers.insert((due, sequence)),
+            State::Behind | State::Taken | State::Settling(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "index_tests.rs"]
+mod tests;
