@@ -10,13 +10,14 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, TransactionBehavior, ffi};
 
 /// The name of the database file in the state directory.
-pub const FILE: &str = "state.db";
+pub const DATABASE_FILE: &str = "state.db";
 
-/// A file next to the database with the number of the last opening.
-const LAST_OPENING: &str = "state.opening";
+/// A file next to the database with a copy of its generation: see [`is_expected_database`].
+const GENERATION_FILE: &str = "state.opening";
 
-/// Must exceed the number of openings that can fail between the database's commit and the write of [`LAST_OPENING`].
-const MAX_UNWRITTEN_OPENINGS: i64 = 1000;
+/// Must exceed the number of times in a row that the generation can be committed without being written to
+/// [`GENERATION_FILE`].
+const MAX_GENERATION_GAP: i64 = 1000;
 
 /// The schema version that this program writes, and the newest that it can read.
 const SCHEMA_VERSION: i64 = 2;
@@ -28,7 +29,7 @@ const APPLICATION_ID: i64 = 0x5055_4d50;
 const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum size in bytes of the write-ahead log's file after a checkpoint.
-const LOG_SIZE_LIMIT: i64 = 16 * 1024 * 1024;
+const MAX_WAL_BYTES: i64 = 16 * 1024 * 1024;
 
 const VERSION_1: &str = "
     CREATE TABLE marks (
@@ -39,7 +40,7 @@ const VERSION_1: &str = "
     ) STRICT, WITHOUT ROWID;
     CREATE INDEX marks_by_until ON marks (until);";
 
-/// The number of openings starts at a random value, so it also distinguishes two databases.
+/// `openings` has the generation. It starts at a random value, so it also distinguishes two databases.
 const VERSION_2: &str = "
     CREATE TABLE unfinished_calls (
         scope TEXT NOT NULL,
@@ -71,14 +72,14 @@ pub enum StateOpenError {
         source: rusqlite::Error,
     },
     /// The file belongs to another program.
-    #[error("{} is not a state store of pumphouse; name another state directory", path.display())]
+    #[error("{} belongs to another program; use another state directory", path.display())]
     Foreign {
         /// The file.
         path: PathBuf,
     },
     /// A newer version of Pumphouse wrote the file.
     #[error(
-        "state store {} has schema version {found}, this pumphouse knows versions up to {known}; run the version that wrote it, or name another state directory",
+        "state store {} has schema version {found}, but the newest supported is {supported}; upgrade pumphouse, or use another state directory",
         path.display()
     )]
     Newer {
@@ -87,7 +88,7 @@ pub enum StateOpenError {
         /// The schema version found in it.
         found: i64,
         /// The newest schema version that this program supports.
-        known: i64,
+        supported: i64,
     },
     /// The writer thread can't be started.
     #[error("the thread of state store {} can't be started", path.display())]
@@ -116,7 +117,7 @@ pub(crate) fn describe(error: &rusqlite::Error) -> String {
 }
 
 /// Whether the file is damaged. Only replacing or deleting it helps then.
-pub(crate) fn is_damage(error: &rusqlite::Error) -> bool {
+pub(crate) fn is_corruption(error: &rusqlite::Error) -> bool {
     matches!(
         error.sqlite_error_code(),
         Some(ffi::ErrorCode::DatabaseCorrupt | ffi::ErrorCode::NotADatabase)
@@ -124,7 +125,7 @@ pub(crate) fn is_damage(error: &rusqlite::Error) -> bool {
 }
 
 fn remedy(error: &rusqlite::Error) -> &'static str {
-    if is_damage(error) { "; replace the damaged file by a backup, or delete it" } else { "" }
+    if is_corruption(error) { "; replace the damaged file with a backup, or delete it" } else { "" }
 }
 
 /// Device and inode.
@@ -134,7 +135,7 @@ fn file_id(file: &Metadata) -> FileId {
     (file.dev(), file.ino())
 }
 
-fn find(path: &Path) -> Option<FileId> {
+fn read_file_id(path: &Path) -> Option<FileId> {
     std::fs::metadata(path).ok().as_ref().map(file_id)
 }
 
@@ -143,29 +144,36 @@ pub(crate) struct Database {
     pub(crate) connection: Connection,
     path: PathBuf,
     file: Option<FileId>,
-    log: Option<FileId>,
+    wal: Option<FileId>,
 }
 
 impl Database {
     /// Opens or creates the database. Logs a warning if an earlier database is missing.
-    pub(crate) fn open(path: &Path, last: Option<&mut LastFile>) -> Result<Self, StateOpenError> {
-        let failed = |source| StateOpenError::Database { path: path.to_owned(), source };
-        let mut connection = Connection::open(path).map_err(failed)?;
-        writes_log_back_on_close(&connection, false).map_err(failed)?;
-        connection.busy_timeout(BUSY_TIMEOUT).map_err(failed)?;
-        let reopened = last.map(|last| last.prepare_reopening(&connection, path));
-        let last = reopened.transpose().map_err(failed)?;
-        check_owner(&connection, path)?;
-        configure(&connection).map_err(failed)?;
-        let opening = migrate(&mut connection).map_err(failed)?;
-        write_log_back(&connection).map_err(failed)?;
-        writes_log_back_on_close(&connection, true).map_err(failed)?;
-        let follows = follows_last_opening(path, opening)?;
-        let file = find(path);
-        if !follows || last.is_some_and(|last| last != file) {
-            warn_of_replacement(path);
+    pub(crate) fn open(
+        path: &Path,
+        mut previous: Option<&mut ClosedDatabase>,
+    ) -> Result<Self, StateOpenError> {
+        let open_error = |source| StateOpenError::Database { path: path.to_owned(), source };
+        let mut connection = Connection::open(path).map_err(open_error)?;
+        set_checkpoint_on_close(&connection, false).map_err(open_error)?;
+        connection.busy_timeout(BUSY_TIMEOUT).map_err(open_error)?;
+        if let Some(previous) = &mut previous {
+            previous.prepare_reopening(&connection, path).map_err(open_error)?;
         }
-        Ok(Self { connection, path: path.to_owned(), file, log: find(&log_path(path)) })
+        check_owner(&connection, path)?;
+        configure(&connection).map_err(open_error)?;
+        let generation = migrate(&mut connection).map_err(open_error)?;
+        checkpoint(&connection).map_err(open_error)?;
+        set_checkpoint_on_close(&connection, true).map_err(open_error)?;
+        let is_expected = is_expected_database(path, generation)?;
+        let file = read_file_id(path);
+        if !is_expected || previous.is_some_and(|previous| previous.file != file) {
+            tracing::warn!(
+                path = %path.display(),
+                "state store was deleted, emptied or replaced: messages that were handled before may be handled again"
+            );
+        }
+        Ok(Self { connection, path: path.to_owned(), file, wal: read_file_id(&wal_path(path)) })
     }
 
     /// Whether the database file is still at its path. SQLite doesn't notice if someone deletes or empties the file.
@@ -175,96 +183,88 @@ impl Database {
     }
 
     /// Closes the database without writing, after an error or because its file is missing.
-    pub(crate) fn abandon(self, is_damaged: bool) -> LastFile {
-        let _ = writes_log_back_on_close(&self.connection, false);
+    pub(crate) fn abandon(self, is_damaged: bool) -> ClosedDatabase {
+        let _ = set_checkpoint_on_close(&self.connection, false);
         drop(self.connection);
-        LastFile { file: self.file, log: self.log, is_damaged }
+        ClosedDatabase { file: self.file, wal: self.wal, is_damaged }
     }
-}
-
-fn warn_of_replacement(path: &Path) {
-    tracing::warn!(
-        path = %path.display(),
-        "state store was deleted, emptied or replaced: messages that were handled before may be handled again"
-    );
 }
 
 /// The files of a closed database.
 #[derive(Debug)]
-pub(crate) struct LastFile {
+pub(crate) struct ClosedDatabase {
     file: Option<FileId>,
-    log: Option<FileId>,
+    wal: Option<FileId>,
     is_damaged: bool,
 }
 
-impl LastFile {
-    /// Checks the files before the database is opened again. Returns the id of the last file.
-    fn prepare_reopening(
-        &mut self,
-        connection: &Connection,
-        path: &Path,
-    ) -> Result<Option<FileId>, rusqlite::Error> {
-        let log = log_path(path);
-        if find(path) != self.file && self.log.is_some() && find(&log) == self.log {
+impl ClosedDatabase {
+    /// Checks the files before the database is opened again.
+    fn prepare_reopening(&mut self, connection: &Connection, path: &Path) -> rusqlite::Result<()> {
+        let wal = wal_path(path);
+        if read_file_id(path) != self.file && self.wal.is_some() && read_file_id(&wal) == self.wal {
             // SQLite would apply the old log to the new file.
-            let _ = std::fs::remove_file(log);
-            self.log = None;
+            let _ = std::fs::remove_file(wal);
+            self.wal = None;
         }
         if self.is_damaged {
             verify(connection)?;
         }
-        Ok(self.file)
+        Ok(())
     }
 }
 
 /// Checks the whole file, because the damage may be in any part of it.
-fn verify(connection: &Connection) -> Result<(), rusqlite::Error> {
+fn verify(connection: &Connection) -> rusqlite::Result<()> {
     let found: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
-    if found == "ok" { Ok(()) } else { Err(error(ffi::SQLITE_CORRUPT)) }
+    if found == "ok" { Ok(()) } else { Err(sqlite_error(ffi::SQLITE_CORRUPT)) }
 }
 
 /// Sets whether closing the database writes the log into it. After an error it must not: the file may have been
 /// replaced, and a second sync by the same connection can succeed although the first one lost data.
-fn writes_log_back_on_close(connection: &Connection, it_does: bool) -> Result<(), rusqlite::Error> {
-    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !it_does).map(drop)
+fn set_checkpoint_on_close(connection: &Connection, is_enabled: bool) -> rusqlite::Result<()> {
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !is_enabled).map(drop)
 }
 
-fn log_path(path: &Path) -> PathBuf {
+fn wal_path(path: &Path) -> PathBuf {
     path.with_extension("db-wal")
 }
 
-fn error(code: i32) -> rusqlite::Error {
+fn sqlite_error(code: i32) -> rusqlite::Error {
     rusqlite::Error::SqliteFailure(ffi::Error::new(code), None)
 }
 
 /// Rejects another program's file or a newer schema before writing anything.
 fn check_owner(connection: &Connection, path: &Path) -> Result<(), StateOpenError> {
-    let failed = |source| StateOpenError::Database { path: path.to_owned(), source };
-    let number = |pragma| connection.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
+    let open_error = |source| StateOpenError::Database { path: path.to_owned(), source };
+    let read_pragma =
+        |pragma| connection.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
     let tables: i64 = connection
         .query_row("SELECT count(*) FROM sqlite_schema", [], |row| row.get(0))
-        .map_err(failed)?;
-    let (application, found) =
-        (number("application_id").map_err(failed)?, number("user_version").map_err(failed)?);
+        .map_err(open_error)?;
+    let (application, found) = (
+        read_pragma("application_id").map_err(open_error)?,
+        read_pragma("user_version").map_err(open_error)?,
+    );
     if tables > 0 && application != APPLICATION_ID {
         return Err(StateOpenError::Foreign { path: path.to_owned() });
     }
     if found > SCHEMA_VERSION {
         let path = path.to_owned();
-        return Err(StateOpenError::Newer { path, found, known: SCHEMA_VERSION });
+        return Err(StateOpenError::Newer { path, found, supported: SCHEMA_VERSION });
     }
     Ok(())
 }
 
-fn configure(connection: &Connection) -> Result<(), rusqlite::Error> {
+fn configure(connection: &Connection) -> rusqlite::Result<()> {
     connection.pragma_update_and_check(None, "journal_mode", "WAL", |_| Ok(()))?;
     connection.pragma_update(None, "synchronous", "FULL")?;
-    connection.pragma_update_and_check(None, "journal_size_limit", LOG_SIZE_LIMIT, |_| Ok(()))?;
+    connection.pragma_update_and_check(None, "journal_size_limit", MAX_WAL_BYTES, |_| Ok(()))?;
     Ok(())
 }
 
-/// Updates the schema. Returns the number of this opening.
-fn migrate(connection: &mut Connection) -> Result<i64, rusqlite::Error> {
+/// Updates the schema and increments the generation. Returns the new generation.
+fn migrate(connection: &mut Connection) -> rusqlite::Result<i64> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     let version: i64 = transaction.pragma_query_value(None, "user_version", |row| row.get(0))?;
     if version < 1 {
@@ -275,38 +275,40 @@ fn migrate(connection: &mut Connection) -> Result<i64, rusqlite::Error> {
         transaction.execute_batch(VERSION_2)?;
         transaction.pragma_update(None, "user_version", SCHEMA_VERSION)?;
     }
-    let count = "UPDATE openings SET number = number + 1 RETURNING number";
-    let opening = transaction.query_row(count, [], |row| row.get(0))?;
+    let increment = "UPDATE openings SET number = number + 1 RETURNING number";
+    let generation = transaction.query_row(increment, [], |row| row.get(0))?;
     transaction.commit()?;
-    Ok(opening)
+    Ok(generation)
 }
 
 /// Writes the log into the database and empties it.
 ///
 /// An earlier connection may have failed to sync the log. Its contents can still be read, but may not be on the disk.
 /// Anything added to it could be lost too.
-fn write_log_back(connection: &Connection) -> Result<(), rusqlite::Error> {
+fn checkpoint(connection: &Connection) -> rusqlite::Result<()> {
     let is_busy: bool =
         connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
-    if is_busy { Err(error(ffi::SQLITE_BUSY)) } else { Ok(()) }
+    if is_busy { Err(sqlite_error(ffi::SQLITE_BUSY)) } else { Ok(()) }
 }
 
-/// Whether this is the database that was last opened in this directory, or the first one. Saves the opening's number.
+/// Whether this is the database that was last opened in this directory, or the first one. Saves its generation.
 ///
-/// The database counts its openings, and a file next to it has a copy of the number. A new database starts at another
-/// number, and a backup has a lower one. If the file is missing, there was no store yet. The file may be behind after
+/// The generation increases each time the database is opened, and a file next to it has a copy. A new database has a
+/// random generation, and a backup has a lower one.
+///
+/// If the file is missing, there was no store yet. The file may be behind after
 /// a crash, so it needs no sync. Unlike the write-ahead log, it also exists after a clean shutdown.
-fn follows_last_opening(path: &Path, opening: i64) -> Result<bool, StateOpenError> {
-    let file = path.with_file_name(LAST_OPENING);
-    let last = std::fs::read_to_string(&file).ok().and_then(|text| text.parse::<i64>().ok());
+fn is_expected_database(path: &Path, generation: i64) -> Result<bool, StateOpenError> {
+    let file = path.with_file_name(GENERATION_FILE);
+    let previous = std::fs::read_to_string(&file).ok().and_then(|text| text.parse::<i64>().ok());
     // Always 20 bytes, so that the write needs no new space on a full disk.
     OpenOptions::new()
         .write(true)
         .create(true)
         .truncate(false)
         .open(&file)
-        .and_then(|mut file| write!(file, "{opening:+020}"))
+        .and_then(|mut file| write!(file, "{generation:+020}"))
         .map_err(|source| StateOpenError::Directory { path: file, source })?;
-    let since = last.map(|last| opening.saturating_sub(last));
-    Ok(since.is_none_or(|since| (1..=MAX_UNWRITTEN_OPENINGS).contains(&since)))
+    let gap = previous.map(|previous| generation.saturating_sub(previous));
+    Ok(gap.is_none_or(|gap| (1..=MAX_GENERATION_GAP).contains(&gap)))
 }

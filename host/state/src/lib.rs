@@ -9,6 +9,6 @@ mod sqlite;
 mod store;
 mod writer;
 
-pub use database::{FILE, StateOpenError};
+pub use database::{DATABASE_FILE, StateOpenError};
 pub use memory::MemoryState;
 pub use sqlite::SqliteState;

@@ -8,11 +8,10 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
 use tokio::time::Instant;
 
-/// Default maximum number of marks.
-const MOST: usize = 1_000_000;
+const MAX_MARKS: usize = 1_000_000;
 
 /// Maximum number of expired marks that one commit removes.
-const PURGE: usize = 8;
+const MAX_PURGED: usize = 8;
 
 /// How long to remember calls that began but never ended.
 const UNFINISHED_CALLS_TTL: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -25,23 +24,23 @@ const UNFINISHED_CALLS_TTL: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 #[derive(Debug)]
 pub struct MemoryState {
     marks: Mutex<Marks>,
-    most: usize,
+    max_marks: usize,
 }
 
 #[derive(Debug, Default)]
 struct Marks {
-    by_key: HashMap<Arc<MarkKey>, Place>,
-    by_until: BTreeMap<Place, Arc<MarkKey>>,
+    by_key: HashMap<Arc<MarkKey>, Expiry>,
+    by_expiry: BTreeMap<Expiry, Arc<MarkKey>>,
     /// The latest time that a caller passed.
     now: Option<Timestamp>,
-    next: u64,
-    warned: bool,
+    serial: u64,
+    warned_full: bool,
     /// The number of unfinished calls, and when the last one began.
     unfinished_calls: HashMap<MarkKey, (u32, Instant)>,
 }
 
 /// A mark's position in the order of expiry. The number distinguishes marks that expire at the same time.
-type Place = (Timestamp, u64);
+type Expiry = (Timestamp, u64);
 
 impl Default for MemoryState {
     fn default() -> Self {
@@ -53,25 +52,7 @@ impl MemoryState {
     /// Creates an empty store for up to a million marks.
     #[must_use]
     pub fn new() -> Self {
-        Self::holding(MOST)
-    }
-
-    /// Creates an empty store for up to `most` marks, but at least one.
-    #[must_use]
-    pub fn holding(most: usize) -> Self {
-        Self { marks: Mutex::default(), most: most.max(1) }
-    }
-
-    /// The number of marks, including expired ones that aren't removed yet.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.lock().by_key.len()
-    }
-
-    /// Whether the store has no marks.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
+        Self { marks: Mutex::default(), max_marks: MAX_MARKS }
     }
 
     fn lock(&self) -> MutexGuard<'_, Marks> {
@@ -85,34 +66,34 @@ impl Marks {
         self.by_key.get(key).is_some_and(|(until, _)| *until > now)
     }
 
-    fn store(&mut self, Commit { mark, until }: Commit, most: usize) {
-        self.next += 1;
+    fn store(&mut self, Commit { mark, until }: Commit, max_marks: usize) {
+        self.serial += 1;
         let until = self.by_key.get(&mark).map_or(until, |(earlier, _)| until.max(*earlier));
-        let (mark, place) = (Arc::new(mark), (until, self.next));
-        if let Some(earlier) = self.by_key.insert(Arc::clone(&mark), place) {
-            self.by_until.remove(&earlier);
+        let (mark, expiry) = (Arc::new(mark), (until, self.serial));
+        if let Some(earlier) = self.by_key.insert(Arc::clone(&mark), expiry) {
+            self.by_expiry.remove(&earlier);
         }
-        self.by_until.insert(place, mark);
+        self.by_expiry.insert(expiry, mark);
         self.purge();
-        self.fit(most);
+        self.evict_beyond(max_marks);
     }
 
     /// Removes more marks than a commit adds, so expired ones can't accumulate.
     fn purge(&mut self) {
         let Some(now) = self.now else { return };
-        for _ in 0..PURGE {
-            if self.by_until.first_key_value().is_none_or(|((until, _), _)| *until > now) {
+        for _ in 0..MAX_PURGED {
+            if self.by_expiry.first_key_value().is_none_or(|((until, _), _)| *until > now) {
                 return;
             }
-            self.forget_first();
+            self.remove_first();
         }
     }
 
-    fn fit(&mut self, most: usize) {
-        while self.by_key.len() > most {
-            self.forget_first();
-            if !std::mem::replace(&mut self.warned, true) {
-                tracing::warn!(most, "deduplication memory full: oldest entries dropped");
+    fn evict_beyond(&mut self, max_marks: usize) {
+        while self.by_key.len() > max_marks {
+            self.remove_first();
+            if !std::mem::replace(&mut self.warned_full, true) {
+                tracing::warn!(max_marks, "deduplication memory full: oldest entries dropped");
             }
         }
     }
@@ -122,8 +103,8 @@ impl Marks {
         self.unfinished_calls.get(key).map_or(0, |(count, _)| *count)
     }
 
-    fn forget_first(&mut self) {
-        if let Some((_, mark)) = self.by_until.pop_first() {
+    fn remove_first(&mut self) {
+        if let Some((_, mark)) = self.by_expiry.pop_first() {
             self.by_key.remove(&mark);
         }
     }
@@ -140,7 +121,7 @@ impl State for MemoryState {
     }
 
     fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
-        self.lock().store(commit, self.most);
+        self.lock().store(commit, self.max_marks);
         Box::pin(std::future::ready(Ok(())))
     }
 
@@ -177,23 +158,24 @@ mod tests {
 
     /// S-5: the time-to-live limits the size of the store.
     #[tokio::test]
-    async fn s_5_expired_marks_are_removed_as_new_ones_come() {
+    async fn s_5_commits_remove_expired_marks() {
         let state = MemoryState::new();
         for n in 0..10_000 {
-            let one = commit(n, n + 100);
-            state.seen(&one.mark, Timestamp(n)).await.unwrap();
-            state.commit(one).await.unwrap();
-            assert!(state.len() <= 101, "{}", state.len());
+            let entry = commit(n, n + 100);
+            state.seen(&entry.mark, Timestamp(n)).await.unwrap();
+            state.commit(entry).await.unwrap();
+            let marks = state.lock().by_key.len();
+            assert!(marks <= 101, "{marks}");
         }
     }
 
     #[tokio::test]
-    async fn past_its_number_what_would_expire_next_is_forgotten() {
-        let state = MemoryState::holding(10);
+    async fn a_full_store_evicts_the_marks_that_expire_next() {
+        let state = MemoryState { max_marks: 10, ..MemoryState::new() };
         for n in 0..100 {
             state.commit(commit(n, 1000 + n)).await.unwrap();
         }
-        assert_eq!(state.len(), 10);
+        assert_eq!(state.lock().by_key.len(), 10);
         assert!(!state.seen(&commit(89, 0).mark, Timestamp(1)).await.unwrap());
         assert!(state.seen(&commit(90, 0).mark, Timestamp(1)).await.unwrap());
     }
@@ -210,13 +192,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_mark_that_is_stored_again_is_held_once() {
+    async fn a_repeated_mark_is_stored_once() {
         let state = MemoryState::new();
         for until in [50, 900, 10] {
             state.commit(commit(1, until)).await.unwrap();
         }
-        assert_eq!(state.len(), 1);
-        assert_eq!(state.lock().by_until.len(), 1);
+        assert_eq!(state.lock().by_key.len(), 1);
+        assert_eq!(state.lock().by_expiry.len(), 1);
         assert!(state.seen(&commit(1, 0).mark, Timestamp(899)).await.unwrap());
     }
 }

@@ -10,13 +10,10 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::database::StateOpenError;
 use crate::store::{Store, Write};
-use crate::writer::{self, Request};
-
-/// Maximum number of requests that wait for the thread. Further callers wait until there is space.
-pub(crate) const QUEUE: usize = 1024;
+use crate::writer::{self, MAX_QUEUED_REQUESTS, Request};
 
 /// Maximum time for an answer. After that, the request fails.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Stores marks in a SQLite database, `state.db` in the state directory.
 ///
@@ -45,7 +42,7 @@ impl SqliteState {
     pub fn open(directory: &Path) -> Result<Self, StateOpenError> {
         let store = Store::open(directory)?;
         let file = store.path().to_owned();
-        let (sender, receiver) = mpsc::channel(QUEUE);
+        let (sender, receiver) = mpsc::channel(MAX_QUEUED_REQUESTS);
         std::thread::Builder::new()
             .name("pumphouse-state".to_owned())
             .spawn(move || writer::run(store, receiver))
@@ -56,26 +53,26 @@ impl SqliteState {
     /// Completes the pending requests, closes the database and ends the thread. Later calls fail. Waits at most 10 s.
     pub async fn close(&self) {
         let (sender, closed) = oneshot::channel();
-        let asked = async {
+        let exchange = async {
             if self.requests.send(Request::Close(sender)).await.is_ok() {
                 let _ = closed.await;
             }
         };
-        if tokio::time::timeout(ANSWER_TIMEOUT, asked).await.is_err() {
+        if tokio::time::timeout(REQUEST_TIMEOUT, exchange).await.is_err() {
             tracing::warn!(path = %self.path, "state store not closed in time");
         }
     }
 
-    async fn ask<T>(
+    async fn send<T>(
         &self,
         request: impl FnOnce(writer::Reply<T>) -> Request,
     ) -> Result<T, StateError> {
-        let (reply, answer) = oneshot::channel();
-        let asked = async {
+        let (reply, response) = oneshot::channel();
+        let exchange = async {
             self.requests.send(request(reply)).await.map_err(|_| self.error("closed"))?;
-            answer.await.map_err(|_| self.error("closed before it answered"))?
+            response.await.map_err(|_| self.error("closed before it answered"))?
         };
-        tokio::time::timeout(ANSWER_TIMEOUT, asked)
+        tokio::time::timeout(REQUEST_TIMEOUT, exchange)
             .await
             .unwrap_or_else(|_| Err(self.error("no answer within 10 s")))
     }
@@ -91,26 +88,26 @@ impl State for SqliteState {
         key: &'a MarkKey,
         now: Timestamp,
     ) -> BoxFuture<'a, Result<bool, StateError>> {
-        Box::pin(self.ask(move |reply| Request::Seen(key.clone(), now, reply)))
+        Box::pin(self.send(move |reply| Request::Seen(key.clone(), now, reply)))
     }
 
     fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(self.ask(move |reply| Request::Write(Write::Mark(commit), reply)))
+        Box::pin(self.send(move |reply| Request::Write(Write::Mark(commit), reply)))
     }
 
     fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
-        Box::pin(self.ask(move |reply| Request::UnfinishedCalls(key.clone(), reply)))
+        Box::pin(self.send(move |reply| Request::UnfinishedCalls(key.clone(), reply)))
     }
 
     fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        Box::pin(self.ask(move |reply| Request::Write(Write::CallBegan(key.clone()), reply)))
+        Box::pin(self.send(move |reply| Request::Write(Write::CallBegan(key.clone()), reply)))
     }
 
     fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        Box::pin(self.ask(move |reply| Request::Write(Write::CallEnded(key.clone()), reply)))
+        Box::pin(self.send(move |reply| Request::Write(Write::CallEnded(key.clone()), reply)))
     }
 
     fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(self.ask(Request::Check))
+        Box::pin(self.send(Request::Check))
     }
 }

@@ -8,26 +8,28 @@ use pumphouse_contract::ports::{Commit, MarkKey, StateError};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, ffi, params};
 
-use crate::database::{Database, FILE, LastFile, StateOpenError, describe, is_damage};
+use crate::database::{
+    ClosedDatabase, DATABASE_FILE, Database, StateOpenError, describe, is_corruption,
+};
 
 /// Minimum number of expired marks to remove in one transaction, if there are that many.
-const PURGE_AT_LEAST: usize = 64;
+const MIN_PURGED: usize = 64;
 
 /// Length of the key that a check stores. It is much longer than a real key, so that a store that is nearly full
 /// doesn't alternate between working and failing.
-const CHECK_BYTES: usize = 64 * 1024;
+const PROBE_KEY_BYTES: usize = 64 * 1024;
 
-const SEEN: &str = "SELECT until FROM marks WHERE scope = ?1 AND key = ?2";
+const SELECT_MARK: &str = "SELECT until FROM marks WHERE scope = ?1 AND key = ?2";
 
-const STORE: &str = "
+const UPSERT_MARK: &str = "
     INSERT INTO marks (scope, key, until) VALUES (?1, ?2, ?3)
     ON CONFLICT (scope, key) DO UPDATE SET until = max(until, excluded.until)";
 
-const PURGE: &str = "
+const PURGE_MARKS: &str = "
     DELETE FROM marks WHERE (scope, key) IN
         (SELECT scope, key FROM marks WHERE until <= ?1 ORDER BY until LIMIT ?2)";
 
-const REMOVE: &str = "DELETE FROM marks WHERE scope = ?1 AND key = ?2";
+const DELETE_MARK: &str = "DELETE FROM marks WHERE scope = ?1 AND key = ?2";
 
 /// Records expire after 14 days, the longest time that SQS keeps a message.
 const UNFINISHED_CALLS: &str = "
@@ -41,7 +43,7 @@ const CALL_BEGAN: &str = "
 const CALL_ENDED: &str = "DELETE FROM unfinished_calls WHERE scope = ?1 AND key = ?2";
 
 /// Unfinished calls are rare, so the table needs no index by time.
-const FORGET_CALLS: &str =
+const PURGE_CALLS: &str =
     "DELETE FROM unfinished_calls WHERE last_began < unixepoch('now', '-14 days')";
 
 #[derive(Debug)]
@@ -60,10 +62,10 @@ pub(crate) struct Store {
     /// `None` after an error. The next request opens the file again.
     database: Option<Database>,
     /// The files that were closed last, if any.
-    last: Option<LastFile>,
+    previous: Option<ClosedDatabase>,
     /// The latest time that a caller passed. Marks that expired before it are removed.
     now: Timestamp,
-    /// The first error of this round. All later requests of the round return it, so that they don't all wait for the
+    /// The first error of this batch. All later requests of the batch return it, so that they don't all wait for the
     /// same lock.
     failure: Option<StateError>,
 }
@@ -72,13 +74,17 @@ impl Store {
     /// Opens the database in `directory` and updates its schema. If the file is locked or damaged, or the disk is
     /// full, a later request opens it.
     pub(crate) fn open(directory: &Path) -> Result<Self, StateOpenError> {
-        make_directory(directory)
+        // Only the host's user may read a new directory, because keys may reveal something about messages.
+        std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(directory)
             .map_err(|source| StateOpenError::Directory { path: directory.to_owned(), source })?;
-        let path = directory.join(FILE);
+        let path = directory.join(DATABASE_FILE);
         let database = match Database::open(&path, None) {
             Ok(database) => Some(database),
             Err(StateOpenError::Database { source, .. })
-                if is_rolled_back(&source) || is_damage(&source) =>
+                if is_rolled_back(&source) || is_corruption(&source) =>
             {
                 let problem = describe(&source);
                 tracing::warn!(path = %path.display(), problem, "state store not available");
@@ -86,22 +92,22 @@ impl Store {
             }
             Err(error) => return Err(error),
         };
-        Ok(Self { path, database, last: None, now: Timestamp(0), failure: None })
+        Ok(Self { path, database, previous: None, now: Timestamp(0), failure: None })
     }
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Starts a new round of requests. Forgets the last error, and closes the database if its file was replaced.
-    pub(crate) fn begin_round(&mut self) {
+    /// Starts a new batch of requests. Forgets the last error, and closes the database if its file was replaced.
+    pub(crate) fn begin_batch(&mut self) {
         self.failure = None;
-        if let Some(gone) = self.database.take_if(|database| !database.is_in_place()) {
-            self.last = Some(gone.abandon(false));
+        if let Some(database) = self.database.take_if(|database| !database.is_in_place()) {
+            self.previous = Some(database.abandon(false));
         }
     }
 
-    /// Whether a request in this round failed.
+    /// Whether a request in this batch failed.
     pub(crate) fn has_failed(&self) -> bool {
         self.failure.is_some()
     }
@@ -109,32 +115,39 @@ impl Store {
     /// Whether the message's mark is still valid at `now`.
     pub(crate) fn seen(&mut self, key: &MarkKey, now: Timestamp) -> Result<bool, StateError> {
         self.now = now;
-        let until: Option<i64> = self.run(|connection| find(connection, SEEN, key))?;
+        let until: Option<i64> =
+            self.with_connection(|connection| select(connection, SELECT_MARK, key))?;
         Ok(until.is_some_and(|until| until > to_sql(now)))
     }
 
     /// The number of calls for the message that began but never ended.
     pub(crate) fn unfinished_calls(&mut self, key: &MarkKey) -> Result<u32, StateError> {
-        let count = self.run(|connection| find(connection, UNFINISHED_CALLS, key))?;
+        let count = self.with_connection(|connection| select(connection, UNFINISHED_CALLS, key))?;
         Ok(count.unwrap_or(0))
     }
 
     /// Writes all changes in one transaction, or none. The same transaction removes some expired marks.
     pub(crate) fn write(&mut self, writes: &[Write]) -> Result<(), StateError> {
         // Remove more marks than this adds, so expired ones can't accumulate.
-        let purge = writes.len().saturating_mul(2).max(PURGE_AT_LEAST);
+        let max_purged = writes.len().saturating_mul(2).max(MIN_PURGED);
         let now = self.now;
-        self.run(|connection| write(connection, writes, now, purge))
+        self.with_connection(|connection| {
+            let transaction =
+                connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+            writes.iter().try_for_each(|write| write.apply(&transaction))?;
+            purge(&transaction, now, max_purged)?;
+            transaction.commit()
+        })
     }
 
     /// Checks that marks can be stored.
     pub(crate) fn check(&mut self) -> Result<(), StateError> {
-        self.run(|connection| {
-            let key = MarkKey { scope: "".into(), key: "x".repeat(CHECK_BYTES) };
-            find::<u32>(connection, UNFINISHED_CALLS, &key)?;
+        self.with_connection(|connection| {
+            let key = MarkKey { scope: "".into(), key: "x".repeat(PROBE_KEY_BYTES) };
+            select::<u32>(connection, UNFINISHED_CALLS, &key)?;
             // Use two transactions. A single one that adds and removes the same row writes nothing to the disk.
-            connection.execute(STORE, params![&*key.scope, key.key, 0])?;
-            connection.execute(REMOVE, params![&*key.scope, key.key])?;
+            connection.execute(UPSERT_MARK, params![&*key.scope, key.key, 0])?;
+            connection.execute(DELETE_MARK, params![&*key.scope, key.key])?;
             Ok(())
         })
     }
@@ -142,13 +155,13 @@ impl Store {
     /// Removes some expired marks. Returns how many.
     pub(crate) fn purge(&mut self) -> Result<usize, StateError> {
         let now = self.now;
-        self.run(|connection| purge(connection, now, PURGE_AT_LEAST))
+        self.with_connection(|connection| purge(connection, now, MIN_PURGED))
     }
 
     /// Runs `work` with the database, and opens it first if necessary.
-    fn run<T>(
+    fn with_connection<T>(
         &mut self,
-        work: impl FnOnce(&mut Connection) -> Result<T, rusqlite::Error>,
+        work: impl FnOnce(&mut Connection) -> rusqlite::Result<T>,
     ) -> Result<T, StateError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
@@ -156,21 +169,21 @@ impl Store {
         let mut database = match self.database.take() {
             Some(database) => database,
             None => {
-                let opened = Database::open(&self.path, self.last.as_mut());
-                opened.map_err(|error| self.failed(error.cause()))?
+                let opened = Database::open(&self.path, self.previous.as_mut());
+                opened.map_err(|error| self.record_failure(error.cause()))?
             }
         };
         let result = work(&mut database.connection);
         match &result {
             Err(error) if !is_rolled_back(error) => {
-                self.last = Some(database.abandon(is_damage(error)));
+                self.previous = Some(database.abandon(is_corruption(error)));
             }
             _ => self.database = Some(database),
         }
-        result.map_err(|error| self.failed(describe(&error)))
+        result.map_err(|error| self.record_failure(describe(&error)))
     }
 
-    fn failed(&mut self, text: String) -> StateError {
+    fn record_failure(&mut self, text: String) -> StateError {
         let error = StateError { path: self.path.display().to_string(), text };
         self.failure.insert(error).clone()
     }
@@ -181,49 +194,31 @@ impl Store {
     }
 }
 
-/// Only the host's user may read a new directory, because keys may reveal something about messages.
-fn make_directory(directory: &Path) -> std::io::Result<()> {
-    let mut builder = std::fs::DirBuilder::new();
-    builder.recursive(true).mode(0o700).create(directory)
-}
-
-fn find<T: FromSql>(
+fn select<T: FromSql>(
     connection: &Connection,
     statement: &str,
     key: &MarkKey,
-) -> Result<Option<T>, rusqlite::Error> {
+) -> rusqlite::Result<Option<T>> {
     connection
         .prepare_cached(statement)?
         .query_row(params![&*key.scope, key.key], |row| row.get(0))
         .optional()
 }
 
-fn purge(connection: &Connection, now: Timestamp, max: usize) -> Result<usize, rusqlite::Error> {
+fn purge(connection: &Connection, now: Timestamp, max: usize) -> rusqlite::Result<usize> {
     let max = i64::try_from(max).unwrap_or(i64::MAX);
-    connection.prepare_cached(PURGE)?.execute(params![to_sql(now), max])
-}
-
-fn write(
-    connection: &mut Connection,
-    writes: &[Write],
-    now: Timestamp,
-    max_purged: usize,
-) -> Result<(), rusqlite::Error> {
-    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    writes.iter().try_for_each(|one| one.apply(&transaction))?;
-    purge(&transaction, now, max_purged)?;
-    transaction.commit()
+    connection.prepare_cached(PURGE_MARKS)?.execute(params![to_sql(now), max])
 }
 
 impl Write {
-    fn apply(&self, transaction: &Transaction<'_>) -> Result<(), rusqlite::Error> {
+    fn apply(&self, transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         let (statement, key) = match self {
             Self::Mark(Commit { mark, until }) => {
                 let parameters = params![&*mark.scope, mark.key, to_sql(*until)];
-                return transaction.prepare_cached(STORE)?.execute(parameters).map(drop);
+                return transaction.prepare_cached(UPSERT_MARK)?.execute(parameters).map(drop);
             }
             Self::CallBegan(key) => {
-                transaction.prepare_cached(FORGET_CALLS)?.execute([])?;
+                transaction.prepare_cached(PURGE_CALLS)?.execute([])?;
                 (CALL_BEGAN, key)
             }
             Self::CallEnded(key) => (CALL_ENDED, key),
@@ -272,19 +267,19 @@ mod tests {
 
     /// S-5: a store that fails never acknowledges. It works again when the disk has space.
     #[test]
-    fn s_5_a_full_disk_stores_nothing_and_passes() {
+    fn s_5_writes_fail_until_a_full_disk_has_space_again() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = Store::open(directory.path()).unwrap();
         limit_pages(&store, pages(&store));
         let many: Vec<_> = (0..1000).map(|n| mark(n, 10)).collect();
         let error = store.write(&many).unwrap_err();
         assert!(error.text.contains("full"), "{error}");
-        assert!(error.path.ends_with(FILE), "{error}");
-        store.begin_round();
+        assert!(error.path.ends_with(DATABASE_FILE), "{error}");
+        store.begin_batch();
         assert!(!store.seen(&key(0), Timestamp(1)).unwrap());
         assert!(store.check().unwrap_err().text.contains("full"));
         limit_pages(&store, 1 << 20);
-        store.begin_round();
+        store.begin_batch();
         store.check().unwrap();
         store.write(&many).unwrap();
         assert!(store.seen(&key(0), Timestamp(1)).unwrap());
@@ -293,10 +288,10 @@ mod tests {
     /// S-5: the time-to-live limits the size of the store. The test adds ten thousand marks, of which a few hundred
     /// are valid at any time.
     #[test]
-    fn s_5_expired_marks_are_removed_as_new_ones_come() {
+    fn s_5_commits_remove_expired_marks() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = Store::open(directory.path()).unwrap();
-        let mut most = 0;
+        let mut peak = 0;
         for n in 0..10_000 {
             store.seen(&key(n), Timestamp(n)).unwrap();
             // Write in batches, because a sync for each mark would make the test slow.
@@ -304,13 +299,13 @@ mod tests {
                 let batch: Vec<_> = (n - 19..=n).map(|n| mark(n, n + 300)).collect();
                 store.write(&batch).unwrap();
             }
-            most = most.max(marks(&store));
+            peak = peak.max(marks(&store));
         }
-        assert!((280..=400).contains(&most), "{most}");
+        assert!((280..=400).contains(&peak), "{peak}");
     }
 
     #[test]
-    fn a_purge_takes_a_bounded_number_until_nothing_is_expired() {
+    fn expired_marks_are_purged_in_limited_batches() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = Store::open(directory.path()).unwrap();
         let many: Vec<_> = (0..100).map(|n| mark(n, 5)).collect();
@@ -323,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_full_disk_and_a_lock_leave_the_handle_as_it_was() {
+    fn the_connection_survives_only_a_full_disk_or_a_lock() {
         let error = |code| rusqlite::Error::SqliteFailure(ffi::Error::new(code), None);
         for code in [ffi::SQLITE_FULL, ffi::SQLITE_BUSY, ffi::SQLITE_BUSY_SNAPSHOT] {
             assert!(is_rolled_back(&error(code)), "{code}");
@@ -334,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_leaves_nothing() {
+    fn a_check_leaves_no_mark() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = Store::open(directory.path()).unwrap();
         store.check().unwrap();
@@ -342,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_time_is_kept() {
+    fn the_latest_possible_expiry_does_not_overflow() {
         let directory = tempfile::tempdir().unwrap();
         let mut store = Store::open(directory.path()).unwrap();
         store.write(&[mark(1, u64::MAX)]).unwrap();

@@ -6,14 +6,13 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::{MarkKey, StateError};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::sqlite::QUEUE;
 use crate::store::{Store, Write};
 
-/// Maximum number of requests in one round. It includes all that wait, so that each is answered within one round.
-const ROUND: usize = QUEUE;
+/// Further callers wait until the queue has space. The thread takes all queued requests as one batch.
+pub(crate) const MAX_QUEUED_REQUESTS: usize = 1024;
 
 /// How often to remove expired marks if nothing is written.
-const PURGE_EVERY: Duration = Duration::from_secs(1);
+const PURGE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, StateError>>;
 
@@ -33,18 +32,18 @@ pub(crate) enum Request {
 
 /// Answers requests until one closes the store or all senders are dropped.
 pub(crate) fn run(mut store: Store, mut requests: mpsc::Receiver<Request>) {
-    let mut round = Vec::with_capacity(ROUND);
+    let mut batch = Vec::with_capacity(MAX_QUEUED_REQUESTS);
     let mut closing = Vec::new();
-    let mut purged = Instant::now();
-    while closing.is_empty() && requests.blocking_recv_many(&mut round, ROUND) > 0 {
-        store.begin_round();
-        let writes = answer_reads(&mut store, round.drain(..), &mut closing);
+    let mut last_purge = Instant::now();
+    while closing.is_empty() && requests.blocking_recv_many(&mut batch, MAX_QUEUED_REQUESTS) > 0 {
+        store.begin_batch();
+        let writes = answer_reads(&mut store, batch.drain(..), &mut closing);
         if !writes.is_empty() {
             answer_writes(&mut store, writes);
-            purged = Instant::now();
-        } else if purged.elapsed() >= PURGE_EVERY && !store.has_failed() {
+            last_purge = Instant::now();
+        } else if last_purge.elapsed() >= PURGE_INTERVAL && !store.has_failed() {
             purge(&mut store);
-            purged = Instant::now();
+            last_purge = Instant::now();
         }
     }
     requests.close();
@@ -54,25 +53,19 @@ pub(crate) fn run(mut store: Store, mut requests: mpsc::Receiver<Request>) {
     }
 }
 
-/// Answers reads before the writes of the same round, so that no caller relies on a mark that isn't stored yet.
+/// Answers reads before the writes of the same batch, so that no caller relies on a mark that isn't stored yet.
 fn answer_reads(
     store: &mut Store,
-    round: impl Iterator<Item = Request>,
+    batch: impl Iterator<Item = Request>,
     closing: &mut Vec<oneshot::Sender<()>>,
 ) -> Vec<(Write, Reply<()>)> {
     let mut writes = Vec::new();
-    for request in round {
+    for request in batch {
         match request {
-            Request::Seen(key, now, reply) => {
-                let _ = reply.send(store.seen(&key, now));
-            }
-            Request::UnfinishedCalls(key, reply) => {
-                let _ = reply.send(store.unfinished_calls(&key));
-            }
+            Request::Seen(key, now, reply) => _ = reply.send(store.seen(&key, now)),
+            Request::UnfinishedCalls(key, reply) => _ = reply.send(store.unfinished_calls(&key)),
             Request::Write(write, reply) => writes.push((write, reply)),
-            Request::Check(reply) => {
-                let _ = reply.send(store.check());
-            }
+            Request::Check(reply) => _ = reply.send(store.check()),
             Request::Close(closed) => closing.push(closed),
         }
     }
@@ -82,9 +75,9 @@ fn answer_reads(
 /// Writes even if a caller has stopped waiting, because its message was handled.
 fn answer_writes(store: &mut Store, writes: Vec<(Write, Reply<()>)>) {
     let (writes, replies): (Vec<_>, Vec<_>) = writes.into_iter().unzip();
-    let stored = store.write(&writes);
+    let result = store.write(&writes);
     for reply in replies {
-        let _ = reply.send(stored.clone());
+        let _ = reply.send(result.clone());
     }
 }
 

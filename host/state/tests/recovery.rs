@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::ports::{Commit, MarkKey, State};
-use pumphouse_state::{FILE, SqliteState};
+use pumphouse_state::{DATABASE_FILE, SqliteState};
 use rusqlite::Connection;
 
 /// Maximum time until a check notices that the store fails.
@@ -33,21 +33,21 @@ impl Write for Log {
 }
 
 /// A store with access to its file.
-struct Rig {
+struct Fixture {
     directory: tempfile::TempDir,
     state: SqliteState,
 }
 
-impl Rig {
+impl Fixture {
     /// Creates a store with one mark.
     async fn new() -> Self {
         static SUBSCRIBER: Once = Once::new();
         SUBSCRIBER.call_once(|| tracing_subscriber::fmt().with_writer(|| Log).init());
         let directory = tempfile::tempdir().unwrap();
         let state = SqliteState::open(directory.path()).unwrap();
-        let rig = Self { directory, state };
-        rig.commit("m-1").await;
-        rig
+        let store = Self { directory, state };
+        store.commit("m-1").await;
+        store
     }
 
     async fn commit(&self, key: &str) {
@@ -59,7 +59,7 @@ impl Rig {
     }
 
     fn file(&self) -> PathBuf {
-        self.directory.path().join(FILE)
+        self.directory.path().join(DATABASE_FILE)
     }
 
     /// Stops the host, changes its files and starts it again.
@@ -78,10 +78,10 @@ impl Rig {
         copy
     }
 
-    async fn check_fails(&self) -> String {
-        let began = Instant::now();
+    async fn expect_check_failure(&self) -> String {
+        let start = Instant::now();
         let error = self.state.check().await.unwrap_err();
-        assert!(began.elapsed() < MAX_CHECK_TIME, "{:?}", began.elapsed());
+        assert!(start.elapsed() < MAX_CHECK_TIME, "{:?}", start.elapsed());
         error.to_string()
     }
 
@@ -110,15 +110,15 @@ fn damage(file: &Path) {
 
 #[tokio::test]
 async fn a_check_fails_while_another_program_has_locked_the_store() {
-    let rig = Rig::new().await;
-    let other = Connection::open(rig.file()).unwrap();
+    let store = Fixture::new().await;
+    let other = Connection::open(store.file()).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
-    let error = rig.check_fails().await;
+    let error = store.expect_check_failure().await;
     assert!(error.contains("locked"), "{error}");
     other.execute_batch("ROLLBACK").unwrap();
-    rig.state.check().await.unwrap();
-    assert!(rig.seen("m-1").await);
-    assert_eq!(rig.warnings(), 0);
+    store.state.check().await.unwrap();
+    assert!(store.seen("m-1").await);
+    assert_eq!(store.warnings(), 0);
 }
 
 #[tokio::test]
@@ -129,114 +129,114 @@ async fn a_store_that_is_locked_at_the_start_is_opened_later() {
         connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE").unwrap();
         other = Some(connection);
     };
-    let rig = Rig::new().await.restart(lock).await;
-    let error = rig.check_fails().await;
+    let store = Fixture::new().await.restart(lock).await;
+    let error = store.expect_check_failure().await;
     assert!(error.contains("locked"), "{error}");
     drop(other);
-    rig.state.check().await.unwrap();
-    assert!(rig.seen("m-1").await);
-    assert_eq!(rig.warnings(), 0);
+    store.state.check().await.unwrap();
+    assert!(store.seen("m-1").await);
+    assert_eq!(store.warnings(), 0);
 }
 
 #[tokio::test]
 async fn a_damaged_store_fails_until_its_file_is_deleted() {
-    let rig = Rig::new().await.restart(damage).await;
-    let error = rig.state.seen(&mark("m-1"), Timestamp(1)).await.unwrap_err().to_string();
+    let store = Fixture::new().await.restart(damage).await;
+    let error = store.state.seen(&mark("m-1"), Timestamp(1)).await.unwrap_err().to_string();
     assert!(error.contains("malformed") && error.contains("replace the damaged file"), "{error}");
     for _ in 0..2 {
-        let error = rig.check_fails().await;
+        let error = store.expect_check_failure().await;
         assert!(error.contains("malformed"), "{error}");
     }
-    fs::remove_file(rig.file()).unwrap();
-    rig.state.check().await.unwrap();
-    assert!(!rig.seen("m-1").await);
-    rig.commit("new").await;
-    assert!(rig.seen("new").await);
-    assert_eq!(rig.warnings(), 1);
+    fs::remove_file(store.file()).unwrap();
+    store.state.check().await.unwrap();
+    assert!(!store.seen("m-1").await);
+    store.commit("new").await;
+    assert!(store.seen("new").await);
+    assert_eq!(store.warnings(), 1);
 }
 
 #[tokio::test]
 async fn a_damaged_store_works_again_once_its_file_is_replaced_by_a_backup() {
-    let rig = Rig::new().await;
-    let copy = rig.back_up();
-    let rig = rig.restart(damage).await;
-    rig.state.seen(&mark("m-1"), Timestamp(1)).await.unwrap_err();
-    rig.check_fails().await;
-    fs::copy(copy, rig.file()).unwrap();
-    rig.state.check().await.unwrap();
-    assert!(rig.seen("m-1").await);
+    let store = Fixture::new().await;
+    let copy = store.back_up();
+    let store = store.restart(damage).await;
+    store.state.seen(&mark("m-1"), Timestamp(1)).await.unwrap_err();
+    store.expect_check_failure().await;
+    fs::copy(copy, store.file()).unwrap();
+    store.state.check().await.unwrap();
+    assert!(store.seen("m-1").await);
 }
 
 #[tokio::test]
-async fn a_store_that_is_deleted_or_emptied_while_the_host_runs_begins_again() {
+async fn a_store_that_is_deleted_or_emptied_while_in_use_is_recreated() {
     let delete: fn(&Path) = |file| fs::remove_file(file).unwrap();
     let empty: fn(&Path) = |file| fs::write(file, "").unwrap();
     for lose in [delete, empty] {
-        let rig = Rig::new().await;
-        lose(&rig.file());
-        rig.commit("new").await;
-        assert!(!rig.seen("m-1").await);
-        let rig = rig.restart(|_| ()).await;
-        assert!(rig.seen("new").await, "the mark went to a file that nobody finds again");
-        assert_eq!(rig.warnings(), 1);
+        let store = Fixture::new().await;
+        lose(&store.file());
+        store.commit("new").await;
+        assert!(!store.seen("m-1").await);
+        let store = store.restart(|_| ()).await;
+        assert!(store.seen("new").await, "the mark was written to the deleted file");
+        assert_eq!(store.warnings(), 1);
     }
 }
 
 /// SQLite must not apply the old file's log to the copy.
 #[tokio::test]
 async fn a_store_that_is_replaced_while_the_host_runs_is_used_as_it_is() {
-    let rig = Rig::new().await;
-    let copy = rig.back_up();
-    rig.commit("later").await;
-    fs::rename(copy, rig.file()).unwrap();
-    assert!(rig.seen("m-1").await);
-    assert!(!rig.seen("later").await);
-    assert_eq!(rig.warnings(), 1);
-    let rig = rig.restart(|_| ()).await;
-    let found: String = Connection::open(rig.file())
+    let store = Fixture::new().await;
+    let copy = store.back_up();
+    store.commit("later").await;
+    fs::rename(copy, store.file()).unwrap();
+    assert!(store.seen("m-1").await);
+    assert!(!store.seen("later").await);
+    assert_eq!(store.warnings(), 1);
+    let store = store.restart(|_| ()).await;
+    let found: String = Connection::open(store.file())
         .unwrap()
         .query_row("PRAGMA integrity_check", [], |row| row.get(0))
         .unwrap();
     assert_eq!(found, "ok");
-    assert_eq!(rig.warnings(), 1);
+    assert_eq!(store.warnings(), 1);
 }
 
 #[tokio::test]
-async fn a_store_that_is_gone_at_a_start_is_warned_of_once() {
+async fn a_lost_store_causes_one_warning_at_startup() {
     let delete: fn(&Path) = |file| fs::remove_file(file).unwrap();
     let empty: fn(&Path) = |file| fs::write(file, "").unwrap();
     for lose in [delete, empty] {
-        let rig = Rig::new().await.restart(|_| ()).await;
-        assert_eq!(rig.warnings(), 0, "the first start, and an ordinary one");
-        let rig = rig.restart(lose).await;
-        assert_eq!(rig.warnings(), 1);
-        let rig = rig.restart(|_| ()).await;
-        assert_eq!(rig.warnings(), 1);
+        let store = Fixture::new().await.restart(|_| ()).await;
+        assert_eq!(store.warnings(), 0, "the first start, and an ordinary one");
+        let store = store.restart(lose).await;
+        assert_eq!(store.warnings(), 1);
+        let store = store.restart(|_| ()).await;
+        assert_eq!(store.warnings(), 1);
     }
 }
 
 #[tokio::test]
-async fn a_backup_of_an_earlier_run_is_warned_of_at_the_start() {
-    let rig = Rig::new().await;
-    let copy = rig.back_up();
-    let rig = rig.restart(|_| ()).await;
-    let rig = rig.restart(|file| fs::rename(copy, file).unwrap()).await;
-    assert!(rig.seen("m-1").await);
-    assert_eq!(rig.warnings(), 1);
+async fn a_restored_backup_causes_a_warning_at_startup() {
+    let store = Fixture::new().await;
+    let copy = store.back_up();
+    let store = store.restart(|_| ()).await;
+    let store = store.restart(|file| fs::rename(copy, file).unwrap()).await;
+    assert!(store.seen("m-1").await);
+    assert_eq!(store.warnings(), 1);
 }
 
 /// Uses a directory in place of the file, because root can write to read-only files.
 #[tokio::test]
 async fn a_check_fails_while_the_file_cannot_be_written() {
-    let rig = Rig::new().await;
-    let away = rig.directory.path().join("away");
-    fs::rename(rig.file(), &away).unwrap();
-    fs::create_dir(rig.file()).unwrap();
-    let error = rig.check_fails().await;
+    let store = Fixture::new().await;
+    let moved = store.directory.path().join("away");
+    fs::rename(store.file(), &moved).unwrap();
+    fs::create_dir(store.file()).unwrap();
+    let error = store.expect_check_failure().await;
     assert!(error.contains("unable to open"), "{error}");
-    fs::remove_dir(rig.file()).unwrap();
-    fs::rename(away, rig.file()).unwrap();
-    rig.state.check().await.unwrap();
-    assert!(rig.seen("m-1").await);
-    assert_eq!(rig.warnings(), 0);
+    fs::remove_dir(store.file()).unwrap();
+    fs::rename(moved, store.file()).unwrap();
+    store.state.check().await.unwrap();
+    assert!(store.seen("m-1").await);
+    assert_eq!(store.warnings(), 0);
 }
