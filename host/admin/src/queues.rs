@@ -4,39 +4,32 @@ use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::ports::{PublishError, QueuedMessage, Queues};
 use pumphouse_contract::{HeaderValue, Headers, Outgoing};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
+use serde_json::json;
 use tokio::sync::Semaphore;
 
-use crate::AdminPorts;
-use crate::answers::{now, refuse};
+use crate::api::{AdminPorts, ApiError, ApiResult, json_response};
 
 /// Maximum size of a request: a message of 4 MiB in base64, and the JSON around it.
-pub(crate) const LONGEST_REQUEST: usize = 6 << 20;
-const MOST_SHOWN: usize = 100;
-/// Maximum number of concurrent requests to see messages. Each keeps every body in memory twice, raw and encoded.
-const LOOKS_AT_ONCE: usize = 4;
+pub(crate) const MAX_REQUEST_BYTES: usize = 6 << 20;
+const MAX_PEEKED_MESSAGES: usize = 100;
+/// Each peek keeps every body in memory twice, raw and encoded.
+const MAX_CONCURRENT_PEEKS: usize = 4;
 
-static LOOKS: Semaphore = Semaphore::const_new(LOOKS_AT_ONCE);
+static PEEK_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_PEEKS);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Message {
+struct PublishRequest {
     body_base64: String,
     #[serde(default)]
     headers: Vec<(String, String)>,
     content_type: Option<String>,
     ordering_key: Option<String>,
-}
-
-#[derive(Serialize)]
-struct Published {
-    id: String,
 }
 
 /// `POST /v1/queues/{queue}/messages`.
@@ -45,35 +38,26 @@ pub(crate) async fn publish(
     Path(queue): Path<String>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
-) -> Response {
-    let queues = match allowed(&ports, &headers) {
-        Ok(queues) => queues,
-        Err(refusal) => return *refusal,
-    };
+) -> ApiResult {
+    let queues = authorize(&ports, &headers)?;
     // Protects against web pages: a browser sends JSON to another site only after a preflight request, and we don't
     // allow any.
     if !is_json(&headers) {
-        return refuse(
-            StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            "the content type must be application/json",
-        );
+        let error = "the content type must be application/json";
+        return Err(ApiError(StatusCode::UNSUPPORTED_MEDIA_TYPE, error.into()));
     }
-    let outgoing = match body.map_err(|error| error.to_string()).and_then(|body| outgoing(&body)) {
-        Ok(outgoing) => outgoing,
-        Err(error) => return refuse(StatusCode::BAD_REQUEST, error),
-    };
-    match queues.publish(&queue, outgoing).await {
-        Ok(id) => now(StatusCode::CREATED, Published { id }),
-        Err(error) => failed(&error),
-    }
+    let bad_request = |error| ApiError(StatusCode::BAD_REQUEST, error);
+    let body = body.map_err(|error| bad_request(error.to_string()))?;
+    let id = queues.publish(&queue, parse_message(&body).map_err(bad_request)?).await?;
+    Ok(json_response(StatusCode::CREATED, json!({ "id": id })))
 }
 
-fn outgoing(body: &[u8]) -> Result<Outgoing, String> {
-    let message: Message = serde_json::from_slice(body)
-        .map_err(|error| format!("the request describes no message: {error}"))?;
+fn parse_message(body: &[u8]) -> Result<Outgoing, String> {
+    let message: PublishRequest =
+        serde_json::from_slice(body).map_err(|error| format!("invalid request body: {error}"))?;
     let body = STANDARD
         .decode(&message.body_base64)
-        .map_err(|error| format!("body_base64 is no base64: {error}"))?;
+        .map_err(|error| format!("body_base64 is not valid base64: {error}"))?;
     Ok(Outgoing {
         headers: message.headers.into_iter().collect::<Headers>(),
         content_type: message.content_type,
@@ -84,17 +68,17 @@ fn outgoing(body: &[u8]) -> Result<Outgoing, String> {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Look {
+pub(crate) struct PeekQuery {
     max: Option<usize>,
 }
 
 #[derive(Serialize)]
-struct Shown {
-    messages: Vec<Item>,
+struct PeekResponse {
+    messages: Vec<PeekedMessage>,
 }
 
 #[derive(Serialize)]
-struct Item {
+struct PeekedMessage {
     id: String,
     state: &'static str,
     deliveries: u32,
@@ -112,35 +96,32 @@ struct Item {
 pub(crate) async fn peek(
     State(ports): State<AdminPorts>,
     Path(queue): Path<String>,
-    Query(look): Query<Look>,
+    Query(query): Query<PeekQuery>,
     headers: HeaderMap,
-) -> Response {
-    let queues = match allowed(&ports, &headers) {
-        Ok(queues) => queues,
-        Err(refusal) => return *refusal,
-    };
-    let max = look.max.unwrap_or(MOST_SHOWN).min(MOST_SHOWN);
-    let Ok(_look) = LOOKS.try_acquire() else {
+) -> ApiResult {
+    let queues = authorize(&ports, &headers)?;
+    let max = query.max.unwrap_or(MAX_PEEKED_MESSAGES).min(MAX_PEEKED_MESSAGES);
+    let Ok(_permit) = PEEK_PERMITS.try_acquire() else {
         let error = "too many requests for messages; try again";
-        return refuse(StatusCode::TOO_MANY_REQUESTS, error);
+        return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
     };
-    match queues.peek(&queue, max).await {
-        Ok(waiting) => {
-            now(StatusCode::OK, Shown { messages: waiting.into_iter().map(Item::from).collect() })
-        }
-        Err(error) => failed(&error),
-    }
+    let messages = queues.peek(&queue, max).await?.into_iter().map(Into::into).collect();
+    Ok(json_response(StatusCode::OK, PeekResponse { messages }))
 }
 
-impl From<QueuedMessage> for Item {
-    fn from(waiting: QueuedMessage) -> Self {
-        let QueuedMessage { message, deliveries, state } = waiting;
+impl From<QueuedMessage> for PeekedMessage {
+    fn from(queued: QueuedMessage) -> Self {
+        let QueuedMessage { message, deliveries, state } = queued;
         let text = std::str::from_utf8(&message.body).ok().map(str::to_owned);
         Self {
             id: message.id.clone(),
             state,
             deliveries,
-            headers: message.headers.iter().map(|(n, v)| (n.to_owned(), shown(v))).collect(),
+            headers: message
+                .headers
+                .iter()
+                .map(|(n, v)| (n.to_owned(), format_header(v)))
+                .collect(),
             content_type: message.content_type.clone(),
             ordering_key: message.ordering_key.clone(),
             published_at: message.published_at.map(|at| at.rfc3339()),
@@ -150,7 +131,7 @@ impl From<QueuedMessage> for Item {
     }
 }
 
-fn shown(value: &HeaderValue) -> String {
+fn format_header(value: &HeaderValue) -> String {
     match value {
         HeaderValue::Text(text) | HeaderValue::Number(text) => text.clone(),
         HeaderValue::Binary(bytes) => STANDARD.encode(bytes),
@@ -158,22 +139,22 @@ fn shown(value: &HeaderValue) -> String {
 }
 
 /// Returns the queues if the host has any and the `Host` header is valid.
-fn allowed(ports: &AdminPorts, headers: &HeaderMap) -> Result<Arc<dyn Queues>, Box<Response>> {
+fn authorize<'a>(ports: &'a AdminPorts, headers: &HeaderMap) -> ApiResult<&'a dyn Queues> {
     let Some(queues) = &ports.queues else {
         let error = "this host has no embedded broker";
-        return Err(Box::new(refuse(StatusCode::NOT_FOUND, error)));
+        return Err(ApiError(StatusCode::NOT_FOUND, error.into()));
     };
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    if !is_address(host) {
-        let error = "the host must be asked by its address or as localhost";
-        return Err(Box::new(refuse(StatusCode::FORBIDDEN, error)));
+    if !is_ip_or_localhost(host) {
+        let error = "the Host header must be an IP address or localhost";
+        return Err(ApiError(StatusCode::FORBIDDEN, error.into()));
     }
-    Ok(queues.clone())
+    Ok(queues.as_ref())
 }
 
 /// Whether a `Host` header contains an IP address or `localhost`. Any other name could belong to an attacker who
 /// points it here (DNS rebinding).
-fn is_address(host: &str) -> bool {
+fn is_ip_or_localhost(host: &str) -> bool {
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.chars().all(|c| c.is_ascii_digit()) => name,
         Some(_) | None => host,
@@ -183,20 +164,23 @@ fn is_address(host: &str) -> bool {
 }
 
 fn is_json(headers: &HeaderMap) -> bool {
-    let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    let kind = kind.unwrap_or_default().split(';').next().unwrap_or_default();
-    kind.trim().eq_ignore_ascii_case("application/json")
+    let media_type =
+        headers.get(header::CONTENT_TYPE).and_then(|media_type| media_type.to_str().ok());
+    let media_type = media_type.unwrap_or_default().split(';').next().unwrap_or_default();
+    media_type.trim().eq_ignore_ascii_case("application/json")
 }
 
-fn failed(error: &PublishError) -> Response {
-    let status = match error {
-        PublishError::Missing(..) => StatusCode::NOT_FOUND,
-        PublishError::Refused(..) | PublishError::CopyRefused(..) => {
-            StatusCode::UNPROCESSABLE_ENTITY
-        }
-        PublishError::Unavailable(..) => StatusCode::SERVICE_UNAVAILABLE,
-    };
-    refuse(status, error.to_string())
+impl From<PublishError> for ApiError {
+    fn from(error: PublishError) -> Self {
+        let status = match error {
+            PublishError::Missing(..) => StatusCode::NOT_FOUND,
+            PublishError::Refused(..) | PublishError::CopyRefused(..) => {
+                StatusCode::UNPROCESSABLE_ENTITY
+            }
+            PublishError::Unavailable(..) => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self(status, error.to_string())
+    }
 }
 
 #[cfg(test)]
@@ -204,12 +188,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_asked_by_its_address() {
+    fn only_ip_addresses_and_localhost_are_accepted() {
         for good in ["127.0.0.1", "127.0.0.1:9180", "[::1]:9180", "localhost:1", "LOCALHOST"] {
-            assert!(is_address(good), "{good}");
+            assert!(is_ip_or_localhost(good), "{good}");
         }
         for bad in ["", "evil.example", "evil.example:9180", "127.0.0.1.evil.example"] {
-            assert!(!is_address(bad), "{bad}");
+            assert!(!is_ip_or_localhost(bad), "{bad}");
         }
     }
 }

@@ -20,8 +20,9 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::stages::{Connection, Stage, Stages};
-use crate::{AdminPorts, answers};
+use crate::api::AdminPorts;
+use crate::routes;
+use crate::stages::{Stage, StageTracker, Stages};
 
 /// Maximum number of open connections: the sum of all stages, and some that are closing.
 const MAX_CONNECTIONS: usize = 512;
@@ -33,15 +34,15 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
 pub const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long open connections may last after the shutdown begins.
-pub const STOP_GRACE: Duration = Duration::from_secs(2);
+pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long to wait after the system refused to accept a connection.
-const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Maximum size of the request line and headers together.
-const HEADER_BYTES: usize = 16 * 1024;
+const MAX_HEADER_BYTES: usize = 16 * 1024;
 
-/// Serves requests on `listener` until `shutdown` completes, and then finishes open ones for at most [`STOP_GRACE`].
+/// Serves requests on `listener` until `shutdown` completes, and then finishes open ones for at most [`SHUTDOWN_TIMEOUT`].
 ///
 /// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`]. The client must send the request's
 /// headers within [`HEADER_TIMEOUT`]. The size of the body is limited. If too many connections are at the same stage
@@ -56,7 +57,7 @@ pub async fn serve(
 ) -> io::Result<()> {
     let address = listener.local_addr()?;
     tracing::info!(%address, "admin listener started");
-    let router = answers::router(ports);
+    let router = routes::router(ports);
     let (stop, stopping) = watch::channel(());
     let stages = Arc::<Stages>::default();
     let mut connections = JoinSet::new();
@@ -66,15 +67,15 @@ pub async fn serve(
         tokio::select! {
             () = &mut shutdown => break,
             stream = accept(&listener), if connections.len() < MAX_CONNECTIONS => {
-                let place = Arc::new(Connection::new(stages.clone()));
-                connections.spawn(converse(stream, router.clone(), place, stopping.clone()));
+                let tracker = Arc::new(StageTracker::new(stages.clone()));
+                connections.spawn(serve_connection(stream, router.clone(), tracker, stopping.clone()));
             }
-            Some(ended) = connections.join_next() => note(ended),
+            Some(result) = connections.join_next() => log_panic(result),
         }
     }
     drop(listener);
     drop(stop);
-    finish(connections).await;
+    drain(connections).await;
     tracing::info!(%address, "admin listener closed");
     Ok(())
 }
@@ -84,16 +85,16 @@ async fn accept(listener: &TcpListener) -> TcpStream {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => return stream,
-            Err(error) if is_of_one_connection(&error) => {}
+            Err(error) if is_client_error(&error) => {}
             Err(error) => {
                 tracing::warn!(%error, "admin connection not accepted");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
 }
 
-fn is_of_one_connection(error: &io::Error) -> bool {
+fn is_client_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted
@@ -103,31 +104,32 @@ fn is_of_one_connection(error: &io::Error) -> bool {
 }
 
 /// Serves one request.
-async fn converse(
+async fn serve_connection(
     stream: TcpStream,
     router: Router,
-    place: Arc<Connection>,
+    tracker: Arc<StageTracker>,
     mut stopping: watch::Receiver<()>,
 ) {
-    let handling = place.clone();
-    let service = service_fn(move |request| handle(request, router.clone(), handling.clone()));
+    let service_tracker = tracker.clone();
+    let service =
+        service_fn(move |request| handle(request, router.clone(), service_tracker.clone()));
     let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
-        .max_buf_size(HEADER_BYTES)
+        .max_buf_size(MAX_HEADER_BYTES)
         .keep_alive(false)
         .serve_connection(TokioIo::new(stream), service);
-    let ended = tokio::select! {
-        ended = &mut connection => ended,
+    let result = tokio::select! {
+        result = &mut connection => result,
         // The sender is dropped when serving ends. Requests that haven't arrived by then aren't answered.
         _ = stopping.changed() => {
             std::pin::Pin::new(&mut connection).graceful_shutdown();
             connection.await
         }
-        () = place.replaced() => return abort(connection.into_parts().io.into_inner()),
+        () = tracker.evicted() => return abort(connection.into_parts().io.into_inner()),
         () = sleep(CONNECTION_TIMEOUT) => return abort(connection.into_parts().io.into_inner()),
     };
-    if let Err(error) = ended {
+    if let Err(error) = result {
         tracing::debug!(%error, "admin connection failed");
     }
 }
@@ -141,27 +143,27 @@ fn abort(stream: TcpStream) {
 async fn handle(
     request: Request<Incoming>,
     router: Router,
-    place: Arc<Connection>,
+    tracker: Arc<StageTracker>,
 ) -> Result<Response, Infallible> {
-    place.enter(Stage::Handling);
-    let answer = TowerToHyperService::new(router).call(request).await;
-    place.enter(Stage::Answer);
-    answer
+    tracker.enter(Stage::Handling);
+    let response = TowerToHyperService::new(router).call(request).await;
+    tracker.enter(Stage::Response);
+    response
 }
 
-async fn finish(mut connections: JoinSet<()>) {
+async fn drain(mut connections: JoinSet<()>) {
     let all = async {
-        while let Some(ended) = connections.join_next().await {
-            note(ended);
+        while let Some(result) = connections.join_next().await {
+            log_panic(result);
         }
     };
-    if timeout(STOP_GRACE, all).await.is_err() {
+    if timeout(SHUTDOWN_TIMEOUT, all).await.is_err() {
         connections.shutdown().await;
     }
 }
 
-fn note(ended: Result<(), JoinError>) {
-    if let Err(error) = ended {
+fn log_panic(result: Result<(), JoinError>) {
+    if let Err(error) = result {
         tracing::error!(%error, "admin request failed");
     }
 }

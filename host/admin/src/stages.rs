@@ -1,6 +1,6 @@
 //! Limits the connections at each stage of a request by closing the oldest one.
 //!
-//! Slow clients therefore only replace each other, and fast ones are served.
+//! Slow clients therefore only evict each other, and fast ones are served.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -13,7 +13,7 @@ pub(crate) enum Stage {
     /// The host prepares the response. The client may still send a body.
     Handling,
     /// The client reads the response.
-    Answer,
+    Response,
 }
 
 impl Stage {
@@ -24,7 +24,7 @@ impl Stage {
             // Each may use 4 MiB for a message.
             Self::Handling => 128,
             // Each may use many MiB for a response.
-            Self::Answer => 32,
+            Self::Response => 32,
         }
     }
 }
@@ -39,25 +39,25 @@ impl Stages {
     }
 }
 
-/// One connection. Dropping it makes room for another.
+/// Tracks the stage of one connection until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Connection {
+pub(crate) struct StageTracker {
     stages: Arc<Stages>,
-    replaced: Arc<Notify>,
+    evicted: Arc<Notify>,
 }
 
-impl Connection {
+impl StageTracker {
     pub(crate) fn new(stages: Arc<Stages>) -> Self {
-        let connection = Self { stages, replaced: Arc::default() };
-        connection.enter(Stage::Request);
-        connection
+        let tracker = Self { stages, evicted: Arc::default() };
+        tracker.enter(Stage::Request);
+        tracker
     }
 
     /// Moves to another stage. If that is full, closes its oldest connection.
     pub(crate) fn enter(&self, stage: Stage) {
         let mut all = self.stages.connections();
-        all.retain(|(_, other)| !Arc::ptr_eq(other, &self.replaced));
-        all.push((stage, self.replaced.clone()));
+        all.retain(|(_, other)| !Arc::ptr_eq(other, &self.evicted));
+        all.push((stage, self.evicted.clone()));
         let at_stage = all.iter().filter(|(at, _)| *at == stage).count();
         let oldest = all.iter().position(|(at, _)| *at == stage);
         if let Some(oldest) = oldest.filter(|_| at_stage > stage.max_connections()) {
@@ -66,13 +66,13 @@ impl Connection {
     }
 
     /// Completes when this connection must close to make room for a newer one.
-    pub(crate) async fn replaced(&self) {
-        self.replaced.notified().await;
+    pub(crate) async fn evicted(&self) {
+        self.evicted.notified().await;
     }
 }
 
-impl Drop for Connection {
+impl Drop for StageTracker {
     fn drop(&mut self) {
-        self.stages.connections().retain(|(_, other)| !Arc::ptr_eq(other, &self.replaced));
+        self.stages.connections().retain(|(_, other)| !Arc::ptr_eq(other, &self.evicted));
     }
 }

@@ -5,23 +5,20 @@ use std::collections::BTreeMap;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
-use axum::response::Response;
 use pumphouse_contract::Usage;
-use pumphouse_contract::effective_limits::Limit;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
 use serde::{Deserialize, Serialize};
 
-use crate::AdminPorts;
-use crate::answers::{now, refuse};
+use crate::api::{AdminPorts, ApiError, ApiResult, json_response};
 
 /// Page size if the request has none.
-const DEFAULT_PAGE: usize = 100;
-const LARGEST_PAGE: usize = 1_000;
+const DEFAULT_PAGE_SIZE: usize = 100;
+const MAX_PAGE_SIZE: usize = 1_000;
 
 /// A page of a list: at most `limit` entries with names after `after`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Page {
+pub(crate) struct TenantsQuery {
     limit: Option<usize>,
     #[serde(default)]
     after: String,
@@ -29,14 +26,14 @@ pub(crate) struct Page {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct HandlersPage {
+pub(crate) struct HandlersQuery {
     limit: Option<usize>,
     #[serde(default)]
     after: String,
     tenant: Option<String>,
 }
 
-type Asked<T> = Result<Query<T>, QueryRejection>;
+type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 
 #[derive(Serialize)]
 struct TenantList {
@@ -62,7 +59,7 @@ struct Tenant {
     running: usize,
     waiting: usize,
     throttled: bool,
-    usage: Used,
+    usage: UsageJson,
 }
 
 #[derive(Serialize)]
@@ -76,12 +73,12 @@ struct Handler {
     limits: BTreeMap<&'static str, String>,
     /// Names and HTTP destinations, but never secret values.
     grants: Vec<String>,
-    usage: Used,
+    usage: UsageJson,
 }
 
 /// Resource usage in JSON.
 #[derive(Serialize)]
-struct Used {
+struct UsageJson {
     calls: u64,
     acks: u64,
     defers: u64,
@@ -103,7 +100,7 @@ struct Used {
     instances_peak: u64,
 }
 
-impl From<Usage> for Used {
+impl From<Usage> for UsageJson {
     fn from(usage: Usage) -> Self {
         let faults = usage.fault_kinds().map(|(kind, faults)| (kind.label(), faults)).collect();
         let limit_trips = usage.limit_trips().collect();
@@ -132,75 +129,78 @@ impl From<Usage> for Used {
 }
 
 /// `GET /v1/tenants?limit=N&after=NAME`.
-pub(crate) async fn tenants(State(ports): State<AdminPorts>, page: Asked<Page>) -> Response {
-    let page = match page {
-        Ok(Query(page)) => page,
-        Err(error) => return refuse(StatusCode::BAD_REQUEST, error.body_text()),
-    };
+pub(crate) async fn list_tenants(
+    State(ports): State<AdminPorts>,
+    query: ParsedQuery<TenantsQuery>,
+) -> ApiResult {
+    let Query(query) = query?;
     let all = ports.tenants.list();
-    let listed = all.into_iter().filter(|tenant| tenant.name > page.after);
-    let (shown, next) = cut(listed, page.limit, |tenant| &tenant.name);
-    let problems = problems(&ports.handlers.list());
-    let tenants = shown.into_iter().map(|tenant| shown_tenant(&ports, tenant, &problems)).collect();
-    now(StatusCode::OK, TenantList { tenants, next })
+    let remaining = all.into_iter().filter(|tenant| tenant.name > query.after);
+    let (page, next) = paginate(remaining, query.limit, |tenant| &tenant.name);
+    let problems = count_problems(&ports.handlers.list());
+    let tenants =
+        page.into_iter().map(|tenant| describe_tenant(&ports, tenant, &problems)).collect();
+    Ok(json_response(StatusCode::OK, TenantList { tenants, next }))
 }
 
 /// `GET /v1/tenants/{tenant}`.
-pub(crate) async fn tenant(State(ports): State<AdminPorts>, Path(name): Path<String>) -> Response {
+pub(crate) async fn get_tenant(
+    State(ports): State<AdminPorts>,
+    Path(name): Path<String>,
+) -> ApiResult {
     let mut all = ports.tenants.list().into_iter();
     let Some(tenant) = all.find(|tenant| tenant.name == name) else {
-        return refuse(StatusCode::NOT_FOUND, format!("there is no tenant {name:?}"));
+        return Err(ApiError(StatusCode::NOT_FOUND, format!("unknown tenant {name:?}")));
     };
-    let problems = problems(&ports.handlers.list());
-    now(StatusCode::OK, shown_tenant(&ports, tenant, &problems))
+    let problems = count_problems(&ports.handlers.list());
+    Ok(json_response(StatusCode::OK, describe_tenant(&ports, tenant, &problems)))
 }
 
 /// `GET /v1/handlers?tenant=NAME&limit=N&after=NAME`.
-pub(crate) async fn handlers(
+pub(crate) async fn list_handlers(
     State(ports): State<AdminPorts>,
-    page: Asked<HandlersPage>,
-) -> Response {
-    let page = match page {
-        Ok(Query(page)) => page,
-        Err(error) => return refuse(StatusCode::BAD_REQUEST, error.body_text()),
+    query: ParsedQuery<HandlersQuery>,
+) -> ApiResult {
+    let Query(query) = query?;
+    let matches = |handler: &HandlerStatus| {
+        let is_in_tenant =
+            query.tenant.as_deref().is_none_or(|tenant| tenant == tenant_of(&handler.name));
+        is_in_tenant && handler.name > query.after
     };
-    let wanted = |handler: &HandlerStatus| {
-        let ours = page.tenant.as_deref().is_none_or(|tenant| tenant == tenant_of(&handler.name));
-        ours && handler.name > page.after
-    };
-    let listed = ports.handlers.list().into_iter().filter(wanted);
-    let (shown, next) = cut(listed, page.limit, |handler| &handler.name);
+    let remaining = ports.handlers.list().into_iter().filter(matches);
+    let (page, next) = paginate(remaining, query.limit, |handler| &handler.name);
     let tenants = ports.tenants.list();
-    let usages = usages(&tenants);
-    let handlers = shown.into_iter().map(|one| shown_handler(&ports, one, &usages)).collect();
-    now(StatusCode::OK, HandlerList { handlers, next })
+    let usages = usage_by_handler(&tenants);
+    let handlers =
+        page.into_iter().map(|status| describe_handler(&ports, status, &usages)).collect();
+    Ok(json_response(StatusCode::OK, HandlerList { handlers, next }))
 }
 
 /// `GET /v1/handlers/{tenant}/{handler}`.
-pub(crate) async fn handler(
+pub(crate) async fn get_handler(
     State(ports): State<AdminPorts>,
-    Path((tenant, short)): Path<(String, String)>,
-) -> Response {
-    let name = format!("{tenant}/{short}");
-    let Some(handler) = ports.handlers.list().into_iter().find(|one| one.name == name) else {
-        return refuse(StatusCode::NOT_FOUND, format!("there is no handler {name:?}"));
+    Path((tenant, handler)): Path<(String, String)>,
+) -> ApiResult {
+    let name = format!("{tenant}/{handler}");
+    let Some(handler) = ports.handlers.list().into_iter().find(|status| status.name == name) else {
+        return Err(ApiError(StatusCode::NOT_FOUND, format!("unknown handler {name:?}")));
     };
     let tenants = ports.tenants.list();
-    let usages = usages(&tenants);
-    now(StatusCode::OK, shown_handler(&ports, handler, &usages))
+    let usages = usage_by_handler(&tenants);
+    Ok(json_response(StatusCode::OK, describe_handler(&ports, handler, &usages)))
 }
 
 /// Returns one page of a sorted list, and the last name on it if more follow.
-fn cut<T>(
-    mut listed: impl Iterator<Item = T>,
+fn paginate<T>(
+    mut remaining: impl Iterator<Item = T>,
     limit: Option<usize>,
     name: impl Fn(&T) -> &String,
 ) -> (Vec<T>, Option<String>) {
-    let limit = limit.unwrap_or(DEFAULT_PAGE).clamp(1, LARGEST_PAGE);
-    let shown: Vec<T> = listed.by_ref().take(limit).collect();
-    let more = listed.next().is_some();
-    let next = shown.last().filter(|_| more).map(|last| name(last).clone());
-    (shown, next)
+    let limit = limit.unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
+    let page: Vec<T> = remaining.by_ref().take(limit).collect();
+    let has_more = remaining.next().is_some();
+    let next = page.last().filter(|_| has_more).map(|last| name(last).clone());
+    (page, next)
 }
 
 fn tenant_of(handler: &str) -> &str {
@@ -208,7 +208,7 @@ fn tenant_of(handler: &str) -> &str {
 }
 
 /// Number of handlers with a problem, by tenant.
-fn problems(handlers: &[HandlerStatus]) -> BTreeMap<String, usize> {
+fn count_problems(handlers: &[HandlerStatus]) -> BTreeMap<String, usize> {
     let mut problems = BTreeMap::new();
     for handler in handlers.iter().filter(|handler| handler.problem.is_some()) {
         *problems.entry(tenant_of(&handler.name).to_owned()).or_default() += 1;
@@ -217,25 +217,21 @@ fn problems(handlers: &[HandlerStatus]) -> BTreeMap<String, usize> {
 }
 
 /// Usage by the handler's full name.
-fn usages(tenants: &[TenantStatus]) -> BTreeMap<&str, Usage> {
+fn usage_by_handler(tenants: &[TenantStatus]) -> BTreeMap<&str, Usage> {
     let handlers = tenants.iter().flat_map(|tenant| &tenant.handlers);
     handlers.map(|handler| (handler.name.as_str(), handler.usage)).collect()
 }
 
-fn limits(limits: Vec<Limit>) -> BTreeMap<&'static str, String> {
-    limits.into_iter().collect()
-}
-
-fn shown_tenant(
+fn describe_tenant(
     ports: &AdminPorts,
     tenant: TenantStatus,
     problems: &BTreeMap<String, usize>,
 ) -> Tenant {
-    let terms = ports.terms.tenant(&tenant.name);
+    let limits = ports.limits.tenant(&tenant.name).map(|effective| effective.limits);
     Tenant {
         handlers: tenant.handlers.len(),
         problems: problems.get(&tenant.name).copied().unwrap_or_default(),
-        limits: terms.map(|terms| limits(terms.limits)).unwrap_or_default(),
+        limits: limits.into_iter().flatten().collect(),
         weight: tenant.weight,
         running: tenant.running,
         waiting: tenant.waiting,
@@ -245,17 +241,18 @@ fn shown_tenant(
     }
 }
 
-fn shown_handler(
+fn describe_handler(
     ports: &AdminPorts,
     handler: HandlerStatus,
     usages: &BTreeMap<&str, Usage>,
 ) -> Handler {
     let HandlerStatus { name, digest, component, problem } = handler;
     let usage = usages.get(name.as_str()).copied().unwrap_or_default();
-    let (mut instances, mut granted, mut of_calls) = (None, Vec::new(), Vec::new());
-    if let Some(terms) = ports.terms.handler(&name) {
-        (instances, granted, of_calls) = (Some(terms.instances), terms.grants, terms.limits);
-    }
+    let (instances, grants, limits) = ports
+        .limits
+        .handler(&name)
+        .map(|effective| (Some(effective.instances), effective.grants, effective.limits))
+        .unwrap_or_default();
     Handler {
         tenant: tenant_of(&name).to_owned(),
         name,
@@ -263,8 +260,8 @@ fn shown_handler(
         component,
         problem,
         instances,
-        limits: limits(of_calls),
-        grants: granted,
+        limits: limits.into_iter().collect(),
+        grants,
         usage: usage.into(),
     }
 }

@@ -1,0 +1,208 @@
+//! Tests the admin listener over real sockets.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod server;
+mod tenants;
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use pumphouse_admin::{AdminPorts, Metrics, serve};
+use pumphouse_contract::ports::{
+    EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus, Handlers,
+    SubscriptionStatus, Subscriptions, TenantStatus, Tenants,
+};
+use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
+use serde_json::Value;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+
+/// A host whose state the test sets.
+#[derive(Default)]
+struct FakeHost {
+    /// The number of tenants. They are named `t0000`, `t0001` and so on, and have three handlers each.
+    tenants: usize,
+    subscriptions: Mutex<Vec<SubscriptionStatus>>,
+    rejected: Mutex<Option<String>>,
+}
+
+impl Subscriptions for FakeHost {
+    fn list(&self) -> Vec<SubscriptionStatus> {
+        self.subscriptions.lock().unwrap().clone()
+    }
+
+    fn rejected_configuration(&self) -> Option<String> {
+        self.rejected.lock().unwrap().clone()
+    }
+}
+
+impl FakeHost {
+    fn names(&self) -> impl Iterator<Item = String> {
+        (0..self.tenants).map(|n| format!("t{n:04}"))
+    }
+}
+
+fn usage() -> Usage {
+    let mut usage = Usage {
+        calls: 7,
+        acks: 7,
+        cpu: Duration::from_millis(1_500),
+        memory_peak: 1 << 20,
+        host_calls: 9,
+        bytes_in: 100,
+        bytes_out: 10,
+        log_dropped: 3,
+        ..Usage::default()
+    };
+    for kind in [FaultKind::Memory, FaultKind::Memory, FaultKind::Trap] {
+        usage.add(&CallReport::fault(Fault::new(kind, "")));
+    }
+    usage
+}
+
+impl Handlers for FakeHost {
+    fn list(&self) -> Vec<HandlerStatus> {
+        let handlers =
+            self.names().flat_map(|tenant| ["a", "b", "c"].map(|h| format!("{tenant}/{h}")));
+        handlers
+            .map(|name| HandlerStatus {
+                problem: name.ends_with('b').then(|| "not a component".to_owned()),
+                name,
+                digest: "0123abcd".into(),
+                component: "orders.wasm".into(),
+            })
+            .collect()
+    }
+}
+
+impl Tenants for FakeHost {
+    fn list(&self) -> Vec<TenantStatus> {
+        let handler = |name: String| HandlerUsage { name, usage: usage() };
+        self.names()
+            .map(|name| TenantStatus {
+                handlers: ["a", "b", "c"].map(|h| handler(format!("{name}/{h}"))).to_vec(),
+                name,
+                usage: usage(),
+                weight: 100,
+                running: 1,
+                waiting: 2,
+                throttled: true,
+            })
+            .collect()
+    }
+}
+
+impl EffectiveLimits for FakeHost {
+    fn tenant(&self, name: &str) -> Option<EffectiveTenant> {
+        let limits = vec![("messages_rate", "10 a second".to_owned())];
+        Some(EffectiveTenant { name: name.into(), handlers: 3, limits })
+    }
+
+    fn handler(&self, name: &str) -> Option<EffectiveHandler> {
+        (!name.ends_with('c')).then(|| EffectiveHandler {
+            name: name.into(),
+            component: "orders.wasm".into(),
+            instances: "a fresh one for each message",
+            limits: vec![("memory", "16MiB".to_owned())],
+            grants: vec!["logging".into(), "secrets.token".into()],
+        })
+    }
+}
+
+struct Admin {
+    host: Arc<FakeHost>,
+    address: SocketAddr,
+    stop: oneshot::Sender<()>,
+    server: JoinHandle<std::io::Result<()>>,
+}
+
+impl Admin {
+    async fn start() -> Self {
+        Self::with_tenants(1).await
+    }
+
+    async fn with_tenants(tenants: usize) -> Self {
+        Self::serve(tenants, Arc::new(String::new)).await
+    }
+
+    async fn with_metrics(metrics: Metrics) -> Self {
+        Self::serve(1, metrics).await
+    }
+
+    async fn serve(tenants: usize, metrics: Metrics) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let host = Arc::new(FakeHost { tenants, ..FakeHost::default() });
+        let ports = AdminPorts {
+            subscriptions: host.clone(),
+            handlers: host.clone(),
+            tenants: host.clone(),
+            limits: host.clone(),
+            metrics,
+            queues: None,
+            version: "1.2.3",
+        };
+        let (stop, stopped) = oneshot::channel();
+        let server = tokio::spawn(serve(listener, ports, async {
+            let _ = stopped.await;
+        }));
+        Self { host, address, stop, server }
+    }
+
+    async fn stop(self) -> Duration {
+        let start = Instant::now();
+        self.stop.send(()).unwrap();
+        self.server.await.unwrap().unwrap();
+        start.elapsed()
+    }
+
+    async fn connect(&self) -> TcpStream {
+        TcpStream::connect(self.address).await.unwrap()
+    }
+
+    async fn request(&self, method: &str, path: &str) -> Response {
+        self.send(format!("{method} {path} HTTP/1.1\r\nhost: admin\r\n\r\n").as_bytes()).await
+    }
+
+    async fn get(&self, path: &str) -> Response {
+        self.request("GET", path).await
+    }
+
+    async fn get_json(&self, path: &str) -> (u16, Value) {
+        let response = self.get(path).await;
+        (response.status, response.json())
+    }
+
+    async fn send(&self, request: &[u8]) -> Response {
+        let mut stream = self.connect().await;
+        stream.write_all(request).await.unwrap();
+        Response::read(&mut stream).await
+    }
+}
+
+struct Response {
+    status: u16,
+    head: String,
+    body: String,
+}
+
+impl Response {
+    /// Reads until the server closes the connection, which it does after each response.
+    async fn read(stream: &mut TcpStream) -> Self {
+        let mut bytes = Vec::new();
+        stream.read_to_end(&mut bytes).await.unwrap();
+        let text = String::from_utf8(bytes).unwrap();
+        let (head, body) = text.split_once("\r\n\r\n").unwrap();
+        let status = head.split(' ').nth(1).unwrap().parse().unwrap();
+        Self { status, head: head.to_lowercase(), body: body.into() }
+    }
+
+    fn json(&self) -> Value {
+        assert!(self.head.contains("content-type: application/json"), "{}", self.head);
+        serde_json::from_str(&self.body).unwrap()
+    }
+}

@@ -1,0 +1,240 @@
+//! Tests the status endpoints, and how the listener treats slow and invalid requests.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use pumphouse_admin::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
+use pumphouse_contract::ports::{Condition, SubscriptionStatus};
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::Admin;
+
+fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> SubscriptionStatus {
+    SubscriptionStatus {
+        name: name.into(),
+        condition,
+        problem: problem.map(Into::into),
+        in_flight: 2,
+        oldest_in_progress: Some(Duration::from_millis(1500)),
+        handler: "acme/orders".into(),
+    }
+}
+
+#[tokio::test]
+async fn a_host_is_alive_even_if_a_subscription_waits() {
+    let admin = Admin::start().await;
+    *admin.host.subscriptions.lock().unwrap() =
+        vec![subscription("orders", Condition::Waiting, Some("no broker"))];
+    let response = admin.get("/healthz").await;
+    assert_eq!((response.status, response.json()), (200, json!({ "status": "alive" })));
+}
+
+#[tokio::test]
+async fn a_host_is_ready_if_all_subscriptions_run() {
+    let admin = Admin::start().await;
+    let response = admin.get("/readyz").await;
+    assert_eq!(
+        (response.status, response.json()),
+        (200, json!({ "ready": true, "not_ready": [] }))
+    );
+    for (condition, status) in [
+        (Condition::Running, 200),
+        (Condition::Starting, 503),
+        (Condition::Waiting, 503),
+        (Condition::Draining, 503),
+        (Condition::Stopped, 503),
+    ] {
+        *admin.host.subscriptions.lock().unwrap() = vec![
+            subscription("orders", Condition::Running, None),
+            subscription("returns", condition, Some("broker unavailable")),
+        ];
+        let response = admin.get("/readyz").await;
+        assert_eq!(response.status, status, "{condition:?}");
+        let expected = if status == 200 {
+            json!([])
+        } else {
+            json!([{ "name": "returns", "condition": condition.label(), "problem": "broker unavailable" }])
+        };
+        assert_eq!(response.json()["not_ready"], expected, "{condition:?}");
+    }
+}
+
+/// A rejected configuration is reported, but doesn't make the host unready.
+#[tokio::test]
+async fn the_status_says_why_the_configuration_was_rejected() {
+    let admin = Admin::start().await;
+    assert_eq!(admin.get("/status").await.json()["configuration_problem"], Value::Null);
+    *admin.host.rejected.lock().unwrap() = Some("line 3: unknown key".into());
+    let response = admin.get("/status").await;
+    assert_eq!(response.json()["configuration_problem"], "line 3: unknown key");
+    assert_eq!(admin.get("/readyz").await.status, 200);
+}
+
+#[tokio::test]
+async fn the_status_lists_subscriptions_and_handlers() {
+    let admin = Admin::start().await;
+    *admin.host.subscriptions.lock().unwrap() =
+        vec![subscription("orders", Condition::Waiting, Some("broker unavailable"))];
+    let response = admin.get("/status").await;
+    assert_eq!(response.status, 200);
+    let expected = json!({
+        "version": "1.2.3",
+        "configuration_problem": null,
+        "subscriptions": [{
+            "name": "orders",
+            "condition": "waiting",
+            "problem": "broker unavailable",
+            "in_flight": 2,
+            "oldest_in_progress_seconds": 1.5,
+            "handler": "acme/orders",
+        }],
+        "handlers": [
+            { "name": "t0000/a", "digest": "0123abcd", "component": "orders.wasm", "problem": null },
+            { "name": "t0000/b", "digest": "0123abcd", "component": "orders.wasm", "problem": "not a component" },
+            { "name": "t0000/c", "digest": "0123abcd", "component": "orders.wasm", "problem": null },
+        ],
+    });
+    assert_eq!(response.json(), expected);
+    assert!(response.head.contains("cache-control: no-store"), "{}", response.head);
+}
+
+#[tokio::test]
+async fn each_scrape_returns_fresh_and_complete_metrics() {
+    let scrapes = Arc::new(Mutex::new(0));
+    let counter = Arc::clone(&scrapes);
+    let admin = Admin::with_metrics(Arc::new(move || {
+        let mut scrapes = counter.lock().unwrap();
+        *scrapes += 1;
+        format!("x_total {scrapes}\n{}# EOF\n", "# a long line of nothing\n".repeat(100_000))
+    }))
+    .await;
+    for n in 1..=2 {
+        let response = admin.get("/metrics").await;
+        assert_eq!(response.status, 200);
+        let media_type = "content-type: application/openmetrics-text; version=1.0.0; charset=utf-8";
+        assert!(response.head.contains(media_type), "{}", response.head);
+        assert!(
+            response.body.starts_with(&format!("x_total {n}\n"))
+                && response.body.ends_with("# EOF\n")
+        );
+    }
+}
+
+#[tokio::test]
+async fn unknown_paths_and_methods_get_a_json_error() {
+    let admin = Admin::start().await;
+    for path in ["/", "/healthz/", "/Metrics", "/status/../x", "/%00"] {
+        let response = admin.get(path).await;
+        assert_eq!(response.status, 404, "{path}");
+        assert!(response.json()["error"].as_str().unwrap().contains("/healthz"), "{path}");
+    }
+    for path in ["/healthz", "/readyz", "/status", "/metrics", "/v1/tenants", "/v1/handlers"] {
+        for method in ["POST", "DELETE", "PUT", "BREW"] {
+            let response = admin.request(method, path).await;
+            assert_eq!(response.status, 405, "{method} {path}");
+            assert!(response.json()["error"].is_string());
+            assert!(response.head.contains("allow: get,head"), "{}", response.head);
+        }
+    }
+}
+
+#[tokio::test]
+async fn malformed_and_oversized_requests_are_refused() {
+    let admin = Admin::start().await;
+    assert_eq!(admin.send(b"no request at all\r\n\r\n").await.status, 400);
+    let long =
+        format!("GET /healthz HTTP/1.1\r\nhost: admin\r\nx: {}\r\n\r\n", "y".repeat(64 * 1024));
+    let mut stream = admin.connect().await;
+    // The server may respond and close the connection before everything is sent.
+    let _ = stream.write_all(long.as_bytes()).await;
+    let mut bytes = Vec::new();
+    let _ = stream.read_to_end(&mut bytes).await;
+    assert!(!bytes.starts_with(b"HTTP/1.1 200"), "{}", String::from_utf8_lossy(&bytes));
+    assert_eq!(admin.get("/healthz").await.status, 200);
+}
+
+/// The body isn't read, whatever its declared size.
+#[tokio::test]
+async fn a_request_is_refused_without_waiting_for_its_body() {
+    let admin = Admin::start().await;
+    let start = Instant::now();
+    let head = "POST /status HTTP/1.1\r\nhost: admin\r\ncontent-length: 99999999999\r\n\r\n";
+    assert_eq!(admin.send(head.as_bytes()).await.status, 405);
+    assert!(start.elapsed() < HEADER_TIMEOUT, "{:?}", start.elapsed());
+}
+
+/// More clients than the listener allows send only part of a request, or don't read the response.
+#[tokio::test]
+async fn slow_clients_do_not_delay_health_checks() {
+    let admin = Admin::with_metrics(Arc::new(|| "x".repeat(8 << 20))).await;
+    for request in [
+        "",
+        "GET /healthz HTTP/1.1\r\nx",
+        "POST /v1/queues/orders/messages HTTP/1.1\r\nhost: admin\r\ncontent-length: 99\r\n\r\n{",
+        "GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n",
+    ] {
+        let mut slow = Vec::new();
+        for _ in 0..600 {
+            let mut stream = admin.connect().await;
+            stream.write_all(request.as_bytes()).await.unwrap();
+            slow.push(stream);
+        }
+        for path in ["/healthz", "/readyz", "/metrics"] {
+            let response = tokio::time::timeout(Duration::from_secs(1), admin.get(path)).await;
+            assert_eq!(
+                response.map(|response| response.status),
+                Ok(200),
+                "{path} during {request:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_does_not_read_is_cut_off() {
+    let admin = Admin::with_metrics(Arc::new(|| "x".repeat(64 * 1024 * 1024))).await;
+    let mut stream = admin.connect().await;
+    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n").await.unwrap();
+    tokio::time::sleep(CONNECTION_TIMEOUT + Duration::from_secs(1)).await;
+    let mut bytes = Vec::new();
+    let read = stream.read_to_end(&mut bytes).await;
+    assert!(read.is_err() || bytes.len() < 64 * 1024 * 1024, "{} bytes", bytes.len());
+}
+
+#[tokio::test]
+async fn an_unfinished_request_delays_the_shutdown_only_until_the_timeout() {
+    let admin = Admin::start().await;
+    let address = admin.address;
+    let idle = admin.connect().await;
+    let mut unfinished = admin.connect().await;
+    unfinished.write_all(b"GET /healthz HTTP/1.1\r\nx").await.unwrap();
+    // The server accepts connections in order, so it has accepted both when it answers this one.
+    assert_eq!(admin.get("/healthz").await.status, 200);
+    let took = admin.stop().await;
+    assert!(took < SHUTDOWN_TIMEOUT + Duration::from_secs(1), "{took:?}");
+    TcpStream::connect(address).await.unwrap_err();
+    drop(idle);
+}
+
+#[tokio::test]
+async fn an_idle_connection_does_not_delay_the_shutdown() {
+    let admin = Admin::start().await;
+    let idle = admin.connect().await;
+    assert_eq!(admin.get("/healthz").await.status, 200);
+    let took = admin.stop().await;
+    assert!(took < SHUTDOWN_TIMEOUT, "{took:?}");
+    drop(idle);
+}
+
+#[tokio::test]
+async fn a_panic_affects_only_its_request() {
+    let admin = Admin::with_metrics(Arc::new(|| panic!("metrics are broken"))).await;
+    let mut stream = admin.connect().await;
+    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n").await.unwrap();
+    let mut bytes = Vec::new();
+    let _ = stream.read_to_end(&mut bytes).await;
+    assert!(bytes.is_empty(), "{}", String::from_utf8_lossy(&bytes));
+    assert_eq!(admin.get("/healthz").await.status, 200);
+}
