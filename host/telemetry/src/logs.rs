@@ -35,12 +35,12 @@ pub struct LogSettings {
     /// Default directives for libraries that log more than users can act on, such as `client=error`. They apply until
     /// `filter` or `RUST_LOG` names the same target or a more specific one. A general level such as `info` doesn't
     /// replace them.
-    pub beneath: String,
+    pub library_filter: String,
 }
 
 impl Default for LogSettings {
     fn default() -> Self {
-        Self { format: LogFormat::Auto, filter: "info".to_owned(), beneath: String::new() }
+        Self { format: LogFormat::Auto, filter: "info".to_owned(), library_filter: String::new() }
     }
 }
 
@@ -58,8 +58,8 @@ pub enum LogError {
         source: ParseError,
     },
     /// Logging is already set up.
-    #[error("logs are set up already")]
-    SetUpAlready(#[source] tracing_subscriber::util::TryInitError),
+    #[error("logging is already initialized")]
+    AlreadyInitialized(#[source] tracing_subscriber::util::TryInitError),
 }
 
 /// Sends the log of this process to standard error until it ends.
@@ -70,22 +70,20 @@ pub enum LogError {
 /// # Errors
 /// Fails if the directives are invalid or logging is already set up.
 pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
-    let from_variable = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
-    let (text, origin) = from_variable
+    let from_env = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
+    let (text, origin) = from_env
         .map_or_else(|| (settings.filter.clone(), "the settings"), |text| (text, "RUST_LOG"));
-    let filter = parse(&settings.beneath, &text).map_err(|source| LogError::Filter {
-        filter: text,
-        origin,
-        source,
-    })?;
-    let terminal = std::io::stderr().is_terminal();
+    let filter = parse_filter(&settings.library_filter, &text)
+        .map_err(|source| LogError::Filter { filter: text, origin, source })?;
+    let is_terminal = std::io::stderr().is_terminal();
     let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let layer = layer(settings.format, terminal, terminal && !no_color, std::io::stderr);
-    subscriber(filter, layer).try_init().map_err(LogError::SetUpAlready)
+    let layer = layer(settings.format, is_terminal, is_terminal && !no_color, std::io::stderr);
+    subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)
 }
 
-fn parse(beneath: &str, filter: &str) -> Result<EnvFilter, ParseError> {
-    let parts: Vec<&str> = [beneath, filter].into_iter().filter(|part| !part.is_empty()).collect();
+fn parse_filter(library_filter: &str, filter: &str) -> Result<EnvFilter, ParseError> {
+    let parts: Vec<&str> =
+        [library_filter, filter].into_iter().filter(|part| !part.is_empty()).collect();
     EnvFilter::builder().with_regex(false).parse(parts.join(","))
 }
 
@@ -98,19 +96,19 @@ fn subscriber(
 
 fn layer<W>(
     format: LogFormat,
-    terminal: bool,
+    is_terminal: bool,
     colors: bool,
     writer: W,
 ) -> Box<dyn Layer<Registry> + Send + Sync>
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
-    match (format, terminal) {
+    match (format, is_terminal) {
         (LogFormat::Text, _) | (LogFormat::Auto, true) => {
             let layer = tracing_subscriber::fmt::layer();
-            layer.fmt_fields(text::Fields).with_ansi(colors).with_writer(writer).boxed()
+            layer.fmt_fields(text::EscapedFields).with_ansi(colors).with_writer(writer).boxed()
         }
-        (LogFormat::Json, _) | (LogFormat::Auto, false) => json::Lines::to(writer).boxed(),
+        (LogFormat::Json, _) | (LogFormat::Auto, false) => json::JsonLayer { writer }.boxed(),
     }
 }
 

@@ -1,62 +1,39 @@
 //! The metrics of a host.
+//!
+//! Each metric is defined where it gets its value: in `events.rs` if it counts the events of a pump, or in
+//! `sampled.rs` if it is read from the host's status at each scrape.
+//!
+//! Names that start with `messaging_` follow OpenTelemetry's messaging conventions, which are still in development.
+//! Labels contain only names from the configuration or fixed words, never a message's id, key or text.
 
-mod accounts;
-mod calls;
-mod families;
+mod events;
 mod histogram;
-mod observer;
-mod requests;
 mod sampled;
+mod scrape;
 mod series;
-mod spent;
+mod usage;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
-use prometheus_client::encoding::text;
-use prometheus_client::registry::Registry;
 use pumphouse_contract::Destination;
-use pumphouse_contract::ports::{Depth, HandlerStatus, Observer, SubscriptionStatus, TenantStatus};
+use pumphouse_contract::ports::{Depth, Observer};
 
-use accounts::Accounts;
-use families::Families;
-use observer::Recorder;
-use sampled::Sampled;
-use spent::Spent;
+use events::Recorder;
+use sampled::{Sampler, SourceStats};
+use scrape::Scrape;
+use series::{Families, lock};
 
-pub use accounts::OTHER;
+pub use events::Subscription;
+pub use sampled::HostStatus;
 
-/// The media type of [`Metrics::encode`].
-pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-
-/// The labels of a subscription's metrics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Subscription<'a> {
-    /// Its name.
-    pub name: &'a str,
-    /// The tenant of its handler.
-    pub tenant: &'a str,
-    /// Its handler: `tenant/name`.
-    pub handler: &'a str,
-    /// OpenTelemetry's `messaging.system` for its source.
-    pub system: &'a str,
-    /// Its source, as configured.
-    pub source: &'a str,
-}
+const DEFAULT_MAX_LABELS: usize = 1_000;
 
 /// All metrics of a host. Clones share the same values.
 #[derive(Debug, Clone)]
-pub struct Metrics(Arc<Inner>);
-
-#[derive(Debug)]
-struct Inner {
-    registry: Registry,
-    families: Families,
-    sampled: Arc<Sampled>,
-    accounts: Arc<Accounts>,
+pub struct Metrics {
+    families: Arc<Families>,
+    sampler: Arc<Mutex<Sampler>>,
 }
-
-/// Default maximum number of handlers with separate series.
-const DEFAULT_HANDLERS: usize = 1_000;
 
 impl Default for Metrics {
     fn default() -> Self {
@@ -65,23 +42,17 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Creates empty metrics with separate series for up to a thousand handlers.
+    /// Creates empty metrics with labels for up to 1,000 handlers and 1,000 tenants.
     #[must_use]
     pub fn new() -> Self {
-        Self::with_handlers(DEFAULT_HANDLERS)
+        Self::with_max_labels(DEFAULT_MAX_LABELS)
     }
 
-    /// Creates empty metrics. In the usage from [`Metrics::accounts`], at most `most` handlers and as many tenants
-    /// have separate series. The others are summed as [`OTHER`].
+    /// Creates empty metrics with labels for up to `max_labels` handlers, and as many tenants. The others share the
+    /// label `_other`.
     #[must_use]
-    pub fn with_handlers(most: usize) -> Self {
-        let mut registry = Registry::default();
-        let families = Families::registered_in(&mut registry);
-        let accounts = Arc::new(Accounts::new(most));
-        let sampled = Arc::new(Sampled::new(most, Arc::clone(&accounts)));
-        registry.register_collector(Box::new(Arc::clone(&sampled)));
-        registry.register_collector(Box::new(Spent(Arc::clone(&accounts))));
-        Self(Arc::new(Inner { registry, families, sampled, accounts }))
+    pub fn with_max_labels(max_labels: usize) -> Self {
+        Self { families: Arc::default(), sampler: Arc::new(Mutex::new(Sampler::new(max_labels))) }
     }
 
     /// Returns an observer that records a subscription's events. Recording takes a few atomic additions, without
@@ -91,52 +62,28 @@ impl Metrics {
     /// counters, even after a reload.
     #[must_use]
     pub fn subscription(&self, subscription: Subscription<'_>) -> Arc<dyn Observer> {
-        Arc::new(Recorder::new(&self.0.families, subscription))
+        Arc::new(Recorder::new(&self.families, subscription))
     }
 
-    /// Replaces the sampled values: deliveries in progress, readiness, handler versions, and whether the
-    /// configuration file was rejected. Subscriptions and handlers that aren't listed disappear. Call this before
-    /// each [`encode`](Self::encode).
-    pub fn refresh(
-        &self,
-        subscriptions: &[SubscriptionStatus],
-        handlers: &[HandlerStatus],
-        configuration_rejected: bool,
-    ) {
-        self.0.sampled.refresh(subscriptions, handlers, configuration_rejected);
+    /// Sets the depth of a subscription's dead-letter or invalid-message destination.
+    pub fn set_depth(&self, subscription: &str, destination: Destination, depth: Depth) {
+        lock(&self.sampler).depths.insert((subscription.to_owned(), destination.label()), depth);
     }
 
-    /// Updates the usage of tenants and handlers. Call this before each [`encode`](Self::encode), and before
-    /// [`refresh`](Self::refresh).
-    pub fn accounts(&self, tenants: &[TenantStatus]) {
-        self.0.accounts.look(tenants);
+    /// Sets how many messages a subscription's source has buffered, and how many the broker has redelivered so far
+    /// while a handler was still working on them.
+    pub fn set_source_stats(&self, subscription: &str, buffered: usize, early_redeliveries: u64) {
+        let stats = SourceStats { buffered, early_redeliveries };
+        lock(&self.sampler).sources.insert(subscription.to_owned(), stats);
     }
 
-    /// Sets the depth of a rejection destination. Unknown values aren't shown. A [`refresh`](Self::refresh) without
-    /// the subscription removes it.
-    pub fn depth(&self, subscription: &str, destination: Destination, depth: Depth) {
-        self.0.sampled.depth(subscription, destination, depth);
-    }
-
-    /// Sets the number of messages that a subscription's source has buffered. A [`refresh`](Self::refresh) without
-    /// the subscription removes it.
-    pub fn held(&self, subscription: &str, messages: usize) {
-        self.0.sampled.held(subscription, messages);
-    }
-
-    /// Sets the total number of messages that the broker delivered again while a handler was working on them. A
-    /// [`refresh`](Self::refresh) without the subscription removes it.
-    pub fn delivered_again(&self, subscription: &str, messages: u64) {
-        self.0.sampled.delivered_again(subscription, messages);
-    }
-
-    /// Returns all metrics as OpenMetrics text.
+    /// Returns all metrics as OpenMetrics text. Forgets the depths and source statistics of subscriptions that aren't
+    /// in `status`.
     #[must_use]
-    pub fn encode(&self) -> String {
-        let mut text = String::new();
-        if let Err(error) = text::encode(&mut text, &self.0.registry) {
-            tracing::error!(%error, "metrics not encoded");
-        }
-        text
+    pub fn encode(&self, status: &HostStatus) -> String {
+        let mut scrape = Scrape::default();
+        self.families.add_to(&mut scrape);
+        lock(&self.sampler).sample(status, &mut scrape);
+        scrape.encode()
     }
 }

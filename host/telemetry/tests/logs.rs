@@ -10,11 +10,11 @@ use pumphouse_telemetry::{LogError, LogFormat, LogSettings, init_logs};
 const CHILD: &str = "PUMPHOUSE_TEST_LOGS";
 
 /// Runs a test of this file in a separate process.
-fn child(test: &str, filter: &str, variable: Option<&str>) -> Output {
+fn run_child(test: &str, filter: &str, rust_log: Option<&str>) -> Output {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args([test, "--exact", "--nocapture"]).env(CHILD, filter).env_remove("RUST_LOG");
-    if let Some(variable) = variable {
-        command.env("RUST_LOG", variable);
+    if let Some(rust_log) = rust_log {
+        command.env("RUST_LOG", rust_log);
     }
     command.output().unwrap()
 }
@@ -25,7 +25,7 @@ fn log(filter: String) -> Result<(), LogError> {
     init_logs(&settings)?;
     tracing::debug!(attempt = 1, "detail");
     tracing::info!(attempt = 2, "lifecycle");
-    assert!(matches!(init_logs(&settings), Err(LogError::SetUpAlready(_))));
+    assert!(matches!(init_logs(&settings), Err(LogError::AlreadyInitialized(_))));
     Ok(())
 }
 
@@ -37,33 +37,33 @@ fn messages(output: &Output) -> Vec<String> {
 }
 
 #[test]
-fn the_variable_takes_the_place_of_the_settings() {
+fn rust_log_overrides_the_settings() {
     if let Ok(filter) = std::env::var(CHILD) {
         return log(filter).unwrap();
     }
-    let seen = |filter, variable| {
-        let output = child("the_variable_takes_the_place_of_the_settings", filter, variable);
+    let logged = |filter, rust_log| {
+        let output = run_child("rust_log_overrides_the_settings", filter, rust_log);
         assert!(output.status.success(), "{output:?}");
         messages(&output)
     };
-    assert_eq!(seen("info", None), ["lifecycle"]);
-    assert_eq!(seen("info", Some("")), ["lifecycle"]);
-    assert_eq!(seen("info", Some("debug")), ["detail", "lifecycle"]);
-    assert_eq!(seen("debug", Some("warn")), [""; 0]);
+    assert_eq!(logged("info", None), ["lifecycle"]);
+    assert_eq!(logged("info", Some("")), ["lifecycle"]);
+    assert_eq!(logged("info", Some("debug")), ["detail", "lifecycle"]);
+    assert_eq!(logged("debug", Some("warn")), [""; 0]);
 }
 
 #[test]
-fn a_filter_that_is_not_valid_is_an_error_that_names_it_and_its_origin() {
+fn an_invalid_filter_is_reported_with_its_origin() {
     if let Ok(filter) = std::env::var(CHILD) {
         let error = log(filter).unwrap_err().to_string();
         return eprintln!("{error}");
     }
-    let test = "a_filter_that_is_not_valid_is_an_error_that_names_it_and_its_origin";
-    for (filter, variable, expected) in [
+    let test = "an_invalid_filter_is_reported_with_its_origin";
+    for (filter, rust_log, expected) in [
         ("info,x=loud", None, r#"log filter "info,x=loud" from the settings is not valid"#),
         ("info", Some("x=loud"), r#"log filter "x=loud" from RUST_LOG is not valid"#),
     ] {
-        let output = child(test, filter, variable);
+        let output = run_child(test, filter, rust_log);
         assert!(output.status.success(), "{output:?}");
         assert_eq!(String::from_utf8(output.stderr).unwrap().trim_end(), expected);
     }

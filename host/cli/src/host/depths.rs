@@ -31,7 +31,7 @@ pub(crate) async fn watch(
         }
         for (destination, sink) in destinations(&sinks) {
             if let Ok(Ok(depth)) = timeout(TIMEOUT, sink.depth()).await {
-                metrics.depth(&subscription, destination, depth);
+                metrics.set_depth(&subscription, destination, depth);
             }
         }
     }

@@ -55,7 +55,7 @@ pub(crate) fn log(config: &Config) -> Result<()> {
         pumphouse_config::LogFormat::Json => LogFormat::Json,
     };
     let filter = filter(config.host.log.level.word());
-    Ok(init_logs(&LogSettings { format, filter, beneath: QUIET.to_owned() })?)
+    Ok(init_logs(&LogSettings { format, filter, library_filter: QUIET.to_owned() })?)
 }
 
 /// The log filter for this level. Libraries never log below `info`: the compiler's traces would delay the start by
@@ -69,6 +69,6 @@ fn filter(level: &str) -> String {
 
 /// Sets up logging for interactive commands.
 pub(crate) fn log_as_text() -> Result<()> {
-    let (format, beneath) = (LogFormat::Text, QUIET.to_owned());
-    Ok(init_logs(&LogSettings { format, beneath, ..LogSettings::default() })?)
+    let (format, library_filter) = (LogFormat::Text, QUIET.to_owned());
+    Ok(init_logs(&LogSettings { format, library_filter, ..LogSettings::default() })?)
 }

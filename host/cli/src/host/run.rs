@@ -13,7 +13,7 @@ use pumphouse_contract::{Clock, Rule};
 use pumphouse_pump::SystemClock;
 use pumphouse_sandbox::{Sandbox, SandboxSettings};
 use pumphouse_state::{MemoryState, SqliteState};
-use pumphouse_telemetry::Metrics;
+use pumphouse_telemetry::{HostStatus, Metrics};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -133,7 +133,7 @@ fn serve_admin(
         subscriptions: registry.clone(),
         handlers: Arc::new(services.sandbox.clone()),
         tenants: Arc::new(services.sandbox.clone()),
-        terms: registry.clone(),
+        limits: registry.clone(),
         metrics: metrics_encoder(services, registry),
         queues: Some(registry.clone()),
         version: env!("CARGO_PKG_VERSION"),
@@ -152,16 +152,17 @@ fn metrics_encoder(
     let (metrics, registry, sandbox) =
         (services.metrics.clone(), registry.clone(), services.sandbox.clone());
     Arc::new(move || {
-        let rejected = registry.rejected_configuration().is_some();
-        metrics.accounts(&Tenants::list(&sandbox));
-        metrics.refresh(&registry.list(), &Handlers::list(&sandbox), rejected);
         for subscription in registry.all() {
             if let Some(source) = subscription.source() {
-                metrics.held(subscription.name(), source.held());
-                metrics.delivered_again(subscription.name(), source.duplicates());
+                metrics.set_source_stats(subscription.name(), source.held(), source.duplicates());
             }
         }
-        metrics.encode()
+        metrics.encode(&HostStatus {
+            subscriptions: registry.list(),
+            handlers: Handlers::list(&sandbox),
+            tenants: Tenants::list(&sandbox),
+            is_config_rejected: registry.rejected_configuration().is_some(),
+        })
     })
 }
 

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::fmt;
 use std::io::Write;
 
+use pumphouse_contract::with_causes;
 use serde::Serialize;
 use serde_json::Value;
 use tracing::field::{Field, Visit};
@@ -17,19 +18,11 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::LookupSpan;
 
-use super::text::with_causes;
-
 /// Writes each event as one flat object: time, level, target and message, then the fields of the event and its spans.
 /// If a name occurs more than once, the innermost value wins.
 #[derive(Debug)]
-pub(crate) struct Lines<W> {
-    writer: W,
-}
-
-impl<W> Lines<W> {
-    pub(crate) fn to(writer: W) -> Self {
-        Self { writer }
-    }
+pub(crate) struct JsonLayer<W> {
+    pub(crate) writer: W,
 }
 
 #[derive(Serialize)]
@@ -46,7 +39,7 @@ struct Line<'a> {
 #[derive(Default, Clone)]
 struct Fields(BTreeMap<&'static str, Value>);
 
-impl<S, W> Layer<S> for Lines<W>
+impl<S, W> Layer<S> for JsonLayer<W>
 where
     S: Subscriber + for<'s> LookupSpan<'s>,
     W: for<'w> MakeWriter<'w> + 'static,
@@ -70,8 +63,8 @@ where
     fn on_event(&self, event: &Event<'_>, context: Context<'_, S>) {
         let mut fields = Fields::default();
         for span in context.event_scope(event).into_iter().flat_map(|scope| scope.from_root()) {
-            if let Some(Fields(of_span)) = span.extensions().get::<Fields>() {
-                fields.0.extend(of_span.iter().map(|(name, value)| (*name, value.clone())));
+            if let Some(Fields(span_fields)) = span.extensions().get::<Fields>() {
+                fields.0.extend(span_fields.iter().map(|(name, value)| (*name, value.clone())));
             }
         }
         event.record(&mut fields);
@@ -79,20 +72,20 @@ where
     }
 }
 
-impl<W: for<'w> MakeWriter<'w>> Lines<W> {
+impl<W: for<'w> MakeWriter<'w>> JsonLayer<W> {
     fn write(&self, event: &Event<'_>, Fields(mut fields): Fields) {
         let mut timestamp = String::new();
         // If the clock can't be read, only the time is missing.
         let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
         let metadata = event.metadata();
         // Records from the `log` crate have their target in a field.
-        let logged = fields.remove("log.target");
+        let log_target = fields.remove("log.target");
         fields.retain(|name, _| !name.starts_with("log."));
         let message = fields.remove("message").unwrap_or_default();
         let line = Line {
             timestamp: &timestamp,
             level: metadata.level().as_str(),
-            target: logged.as_ref().and_then(Value::as_str).unwrap_or(metadata.target()),
+            target: log_target.as_ref().and_then(Value::as_str).unwrap_or(metadata.target()),
             message: &message,
             fields: &fields,
         };

@@ -6,9 +6,9 @@ use serde_json::Value;
 use super::*;
 
 #[derive(Debug, Clone, Default)]
-struct Kept(Arc<Mutex<Vec<u8>>>);
+struct Buffer(Arc<Mutex<Vec<u8>>>);
 
-impl Write for Kept {
+impl Write for Buffer {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.lock().unwrap().extend_from_slice(bytes);
         Ok(bytes.len())
@@ -19,19 +19,20 @@ impl Write for Kept {
     }
 }
 
-/// All lines that `log` writes.
-fn lines(format: LogFormat, filter: &str, log: impl FnOnce()) -> Vec<String> {
-    let kept = Kept::default();
-    let writer = kept.clone();
-    let layer = layer(format, false, false, move || writer.clone());
-    tracing::subscriber::with_default(subscriber(parse("", filter).unwrap(), layer), log);
-    let text = String::from_utf8(kept.0.lock().unwrap().clone()).unwrap();
+/// All lines that `log` writes. The default level of the library `client` is `error`.
+fn capture(format: LogFormat, is_terminal: bool, filter: &str, log: impl FnOnce()) -> Vec<String> {
+    let buffer = Buffer::default();
+    let writer = buffer.clone();
+    let layer = layer(format, is_terminal, false, move || writer.clone());
+    let filter = parse_filter("client=error", filter).unwrap();
+    tracing::subscriber::with_default(subscriber(filter, layer), log);
+    let text = String::from_utf8(buffer.0.lock().unwrap().clone()).unwrap();
     assert!(text.is_empty() || text.ends_with('\n'), "{text:?}");
     text.lines().map(ToOwned::to_owned).collect()
 }
 
 fn one_line(format: LogFormat, log: impl FnOnce()) -> String {
-    let lines = lines(format, "info", log);
+    let lines = capture(format, false, "info", log);
     assert_eq!(lines.len(), 1, "{lines:#?}");
     lines.into_iter().next().unwrap()
 }
@@ -43,7 +44,7 @@ fn json(log: impl FnOnce()) -> Value {
 /// Text that a guest or a broker could send to forge a log line in either format.
 const FORGERY: &str = "no\n2026-11-30T02:50:14Z ERROR pumphouse: gone\r\u{1b}[2K\u{2028}{\"level\":\"ERROR\"}\u{0}\u{9b}1m\u{202e}\" outcome=\"ack";
 
-fn everywhere(text: &str) {
+fn log_in_every_field(text: &str) {
     let span = tracing::info_span!("process", subscription = "orders", message_id = %text, late = tracing::field::Empty);
     span.record("late", text);
     let _entered = span.enter();
@@ -53,9 +54,9 @@ fn everywhere(text: &str) {
 
 #[test]
 fn no_value_can_forge_a_line_of_text() {
-    let line = one_line(LogFormat::Text, || everywhere(FORGERY));
-    let odd: Vec<char> = line.chars().filter(|c| c.is_control() || !c.is_ascii()).collect();
-    assert!(odd.is_empty(), "{odd:?} in {line}");
+    let line = one_line(LogFormat::Text, || log_in_every_field(FORGERY));
+    let unescaped: Vec<char> = line.chars().filter(|c| c.is_control() || !c.is_ascii()).collect();
+    assert!(unescaped.is_empty(), "{unescaped:?} in {line}");
     assert!(line.contains(r"no\n2026"), "{line}");
     // Quotation marks in values are escaped, so a value can't forge a field either.
     assert!(line.contains(r#"plain="no\n"#) && line.contains(r#"\" outcome=\"ack""#), "{line}");
@@ -63,7 +64,7 @@ fn no_value_can_forge_a_line_of_text() {
 
 #[test]
 fn no_value_can_forge_a_line_of_json() {
-    let line = json(|| everywhere(FORGERY));
+    let line = json(|| log_in_every_field(FORGERY));
     for field in ["message", "message_id", "late", "display", "plain", "error"] {
         assert_eq!(line[field], FORGERY, "{field}");
     }
@@ -150,46 +151,31 @@ fn the_filter_decides_by_target_and_level() {
         tracing::info!("info");
         tracing::info!(target: "aws_sdk", "noise");
     };
-    assert_eq!(lines(LogFormat::Json, "info,aws_sdk=warn", log).len(), 1);
-    assert_eq!(lines(LogFormat::Json, "debug", log).len(), 3);
-    assert_eq!(lines(LogFormat::Json, "off", log).len(), 0);
-    parse("", "info,pumphouse_pump=loud").unwrap_err();
-}
-
-/// A library stays quiet until the filter names it.
-#[test]
-fn a_talkative_library_is_quiet_until_it_is_named() {
-    let said = |filter: &str| {
-        let kept = Kept::default();
-        let writer = kept.clone();
-        let layer = layer(LogFormat::Json, false, false, move || writer.clone());
-        let filter = parse("client=error", filter).unwrap();
-        tracing::subscriber::with_default(subscriber(filter, layer), || {
-            tracing::info!(target: "client_rust::route", "noise");
-            tracing::error!(target: "client_rust", "broken");
-            tracing::info!("ours");
-        });
-        let text = String::from_utf8(kept.0.lock().unwrap().clone()).unwrap();
-        text.lines().count()
-    };
-    assert_eq!(said("info"), 2);
-    assert_eq!(said("debug"), 2);
-    assert_eq!(said("info,client=info"), 3);
-    assert_eq!(said("client_rust::route=debug,info"), 3);
-    assert_eq!(said("info,client=off"), 1);
-    assert_eq!(said("error"), 1);
+    assert_eq!(capture(LogFormat::Json, false, "info,aws_sdk=warn", log).len(), 1);
+    assert_eq!(capture(LogFormat::Json, false, "debug", log).len(), 3);
+    assert_eq!(capture(LogFormat::Json, false, "off", log).len(), 0);
+    parse_filter("", "info,pumphouse_pump=loud").unwrap_err();
 }
 
 #[test]
-fn auto_is_text_on_a_terminal_alone() {
-    let starts = |terminal| {
-        let kept = Kept::default();
-        let writer = kept.clone();
-        let layer = layer(LogFormat::Auto, terminal, false, move || writer.clone());
-        let subscriber = subscriber(parse("", "info").unwrap(), layer);
-        tracing::subscriber::with_default(subscriber, || tracing::info!("started"));
-        kept.0.lock().unwrap().first().copied()
+fn a_library_stays_quiet_until_the_filter_names_it() {
+    let log = || {
+        tracing::info!(target: "client_rust::route", "noise");
+        tracing::error!(target: "client_rust", "broken");
+        tracing::info!("ours");
     };
-    assert_eq!(starts(false), Some(b'{'));
-    assert_ne!(starts(true), Some(b'{'));
+    let count_lines = |filter| capture(LogFormat::Json, false, filter, log).len();
+    assert_eq!(count_lines("info"), 2);
+    assert_eq!(count_lines("debug"), 2);
+    assert_eq!(count_lines("info,client=info"), 3);
+    assert_eq!(count_lines("client_rust::route=debug,info"), 3);
+    assert_eq!(count_lines("info,client=off"), 1);
+    assert_eq!(count_lines("error"), 1);
+}
+
+#[test]
+fn auto_means_text_only_on_a_terminal() {
+    let log = || tracing::info!("started");
+    assert!(capture(LogFormat::Auto, false, "info", log)[0].starts_with('{'));
+    assert!(!capture(LogFormat::Auto, true, "info", log)[0].starts_with('{'));
 }

@@ -3,26 +3,28 @@
 use std::error::Error;
 use std::fmt::{self, Write};
 
+use pumphouse_contract::with_causes;
 use tracing::field::{Field, Visit};
-use tracing_subscriber::field::{MakeVisitor, VisitFmt, VisitOutput};
+use tracing_subscriber::field::RecordFields;
+use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::Writer;
 
 /// Formats fields as `name=value`, and the message without its name. The default formatter doesn't escape line breaks
 /// and control sequences in `Display` values.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Fields;
+pub(crate) struct EscapedFields;
 
-pub(crate) struct Visitor<'a> {
+struct Visitor<'a> {
     writer: Writer<'a>,
-    first: bool,
+    is_first: bool,
     result: fmt::Result,
 }
 
-impl<'a> MakeVisitor<Writer<'a>> for Fields {
-    type Visitor = Visitor<'a>;
-
-    fn make_visitor(&self, writer: Writer<'a>) -> Visitor<'a> {
-        Visitor { writer, first: true, result: Ok(()) }
+impl<'a> FormatFields<'a> for EscapedFields {
+    fn format_fields<R: RecordFields>(&self, writer: Writer<'a>, fields: R) -> fmt::Result {
+        let mut visitor = Visitor { writer, is_first: true, result: Ok(()) };
+        fields.record(&mut visitor);
+        visitor.result
     }
 }
 
@@ -33,7 +35,7 @@ impl Visitor<'_> {
         if name.starts_with("log.") || self.result.is_err() {
             return;
         }
-        let separator = if std::mem::take(&mut self.first) { "" } else { " " };
+        let separator = if std::mem::take(&mut self.is_first) { "" } else { " " };
         self.result = match name {
             "message" => write!(self.writer, "{separator}{}", Escaped(value)),
             _ if is_plain(value) => write!(self.writer, "{separator}{name}={value}"),
@@ -54,24 +56,6 @@ impl Visit for Visitor<'_> {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         self.write(field, &format!("{value:?}"));
     }
-}
-
-impl VisitOutput<fmt::Result> for Visitor<'_> {
-    fn finish(self) -> fmt::Result {
-        self.result
-    }
-}
-
-impl VisitFmt for Visitor<'_> {
-    fn writer(&mut self) -> &mut dyn Write {
-        &mut self.writer
-    }
-}
-
-/// The error and its causes in one line.
-pub(crate) fn with_causes(error: &(dyn Error + 'static)) -> String {
-    let causes = std::iter::successors(error.source(), |&cause| cause.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
 /// Whether the value is a single word that needs no quotation marks.

@@ -1,137 +1,105 @@
-//! A histogram without locks. The one in `prometheus_client` uses a lock.
+//! A histogram without locks. The one in `prometheus_client` has a lock, which all threads of a subscription would
+//! take several times for each message.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::family::MetricConstructor;
 use prometheus_client::metrics::{MetricType, TypedMetric};
 
-/// The buckets of a histogram and the unit in which they are shown.
+/// The buckets of a histogram.
 #[derive(Debug)]
-pub(crate) struct Scale {
-    /// The inclusive upper limits of the buckets, in ascending order.
-    bounds: &'static [u64],
-    /// Divides recorded values to get the unit that is shown.
-    per_unit: f64,
+pub(super) struct Buckets {
+    /// The inclusive upper bounds in the metric's unit, in ascending order.
+    bounds: &'static [f64],
+    /// Converts recorded integers to the metric's unit, such as nanoseconds to seconds.
+    divisor: f64,
 }
 
-const MICROSECOND: u64 = 1_000;
-const MILLISECOND: u64 = 1_000 * MICROSECOND;
-const SECOND: u64 = 1_000 * MILLISECOND;
-const KIBIBYTE: u64 = 1024;
-const MEBIBYTE: u64 = 1024 * KIBIBYTE;
+const KIB: f64 = 1024.0;
+const MIB: f64 = 1024.0 * KIB;
 
 /// For calls and requests, from fast handlers to long polls.
-pub(crate) static LATENCY: Scale = Scale {
+pub(super) static LATENCY: Buckets = Buckets {
     bounds: &[
-        100 * MICROSECOND,
-        500 * MICROSECOND,
-        MILLISECOND,
-        5 * MILLISECOND,
-        10 * MILLISECOND,
-        25 * MILLISECOND,
-        50 * MILLISECOND,
-        100 * MILLISECOND,
-        250 * MILLISECOND,
-        500 * MILLISECOND,
-        SECOND,
-        5 * SECOND,
-        10 * SECOND,
-        30 * SECOND,
-        60 * SECOND,
+        0.0001, 0.0005, 0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 10.0, 30.0, 60.0,
     ],
-    per_unit: 1e9,
+    divisor: 1e9,
 };
 
 /// For steps within a call.
-pub(crate) static SHORT: Scale = Scale {
+pub(super) static SHORT_LATENCY: Buckets = Buckets {
     bounds: &[
-        10 * MICROSECOND,
-        25 * MICROSECOND,
-        50 * MICROSECOND,
-        100 * MICROSECOND,
-        250 * MICROSECOND,
-        500 * MICROSECOND,
-        MILLISECOND,
-        5 * MILLISECOND,
-        10 * MILLISECOND,
-        50 * MILLISECOND,
-        100 * MILLISECOND,
-        500 * MILLISECOND,
-        SECOND,
-        10 * SECOND,
+        10e-6, 25e-6, 50e-6, 100e-6, 250e-6, 500e-6, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1.0, 10.0,
     ],
-    per_unit: 1e9,
+    divisor: 1e9,
 };
 
 /// For the memory of handlers.
-pub(crate) static MEMORY: Scale = Scale {
+pub(super) static MEMORY: Buckets = Buckets {
     bounds: &[
-        64 * KIBIBYTE,
-        256 * KIBIBYTE,
-        MEBIBYTE,
-        2 * MEBIBYTE,
-        4 * MEBIBYTE,
-        16 * MEBIBYTE,
-        64 * MEBIBYTE,
-        256 * MEBIBYTE,
-        1024 * MEBIBYTE,
+        64.0 * KIB,
+        256.0 * KIB,
+        MIB,
+        2.0 * MIB,
+        4.0 * MIB,
+        16.0 * MIB,
+        64.0 * MIB,
+        256.0 * MIB,
+        1024.0 * MIB,
     ],
-    per_unit: 1.0,
+    divisor: 1.0,
 };
 
 /// For numbers of earlier deliveries.
-pub(crate) static COUNTS: Scale =
-    Scale { bounds: &[0, 1, 2, 3, 4, 5, 10, 20, 50, 100], per_unit: 1.0 };
+pub(super) static COUNTS: Buckets =
+    Buckets { bounds: &[0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 10.0, 20.0, 50.0, 100.0], divisor: 1.0 };
 
 /// Clones record to the same histogram.
 #[derive(Debug, Clone)]
-pub(crate) struct Histogram(Arc<Inner>);
+pub(super) struct Histogram(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    scale: &'static Scale,
-    /// One for each limit, and one for larger values.
-    buckets: Box<[AtomicU64]>,
+    buckets: &'static Buckets,
+    /// One for each bound, and one for larger values.
+    counts: Box<[AtomicU64]>,
     sum: AtomicU64,
 }
 
-impl Histogram {
-    pub(crate) fn new(scale: &'static Scale) -> Self {
-        let buckets = (0..=scale.bounds.len()).map(|_| AtomicU64::new(0)).collect();
-        Self(Arc::new(Inner { scale, buckets, sum: AtomicU64::new(0) }))
+impl MetricConstructor<Histogram> for &'static Buckets {
+    fn new_metric(&self) -> Histogram {
+        let counts = (0..=self.bounds.len()).map(|_| AtomicU64::new(0)).collect();
+        Histogram(Arc::new(Inner { buckets: self, counts, sum: AtomicU64::new(0) }))
     }
+}
 
-    pub(crate) fn observe(&self, value: u64) {
-        let Inner { scale, buckets, sum } = &*self.0;
-        if let Some(bucket) = buckets.get(scale.bounds.partition_point(|bound| *bound < value)) {
-            bucket.fetch_add(1, Ordering::Relaxed);
+impl Histogram {
+    pub(super) fn observe(&self, value: u64) {
+        let Inner { buckets, counts, sum } = &*self.0;
+        let scaled = value as f64 / buckets.divisor;
+        if let Some(count) = counts.get(buckets.bounds.partition_point(|bound| *bound < scaled)) {
+            count.fetch_add(1, Ordering::Relaxed);
         }
         sum.fetch_add(value, Ordering::Relaxed);
     }
 
-    pub(crate) fn observe_duration(&self, took: Duration) {
+    pub(super) fn observe_duration(&self, took: Duration) {
         self.observe(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
     }
 }
 
-impl Scale {
-    #[expect(clippy::cast_precision_loss, reason = "what is shown is a floating-point number")]
-    fn shown(&self, value: u64) -> f64 {
-        value as f64 / self.per_unit
-    }
-}
-
 impl EncodeMetric for Histogram {
-    fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result<(), std::fmt::Error> {
-        let Inner { scale, buckets, sum } = &*self.0;
-        let bounds = scale.bounds.iter().map(|bound| scale.shown(*bound)).chain([f64::INFINITY]);
-        let counts = buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed));
-        let buckets: Vec<(f64, u64)> = bounds.zip(counts).collect();
-        let count = buckets.iter().map(|(_, count)| count).sum();
-        let sum = scale.shown(sum.load(Ordering::Relaxed));
-        encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> std::fmt::Result {
+        let Inner { buckets, counts, sum } = &*self.0;
+        let bounds = buckets.bounds.iter().copied().chain([f64::INFINITY]);
+        let counts = counts.iter().map(|count| count.load(Ordering::Relaxed));
+        let counts: Vec<(f64, u64)> = bounds.zip(counts).collect();
+        let total = counts.iter().map(|(_, count)| count).sum();
+        let sum = sum.load(Ordering::Relaxed) as f64 / buckets.divisor;
+        encoder.encode_histogram::<NoLabelSet>(sum, total, &counts, None)
     }
 
     fn metric_type(&self) -> MetricType {
@@ -159,8 +127,8 @@ mod tests {
     }
 
     #[test]
-    fn a_value_at_a_bound_belongs_below_it() {
-        let histogram = Histogram::new(&COUNTS);
+    fn upper_bounds_are_inclusive() {
+        let histogram = (&COUNTS).new_metric();
         for count in [0, 0, 1, 6, 100, 101, 4_000_000_000] {
             histogram.observe(count);
         }
@@ -181,7 +149,7 @@ mod tests {
 
     #[test]
     fn durations_are_shown_in_seconds() {
-        let histogram = Histogram::new(&LATENCY);
+        let histogram = (&LATENCY).new_metric();
         histogram.observe_duration(Duration::from_millis(1500));
         histogram.observe_duration(Duration::MAX);
         let text = encoded(&histogram);
@@ -192,8 +160,8 @@ mod tests {
 
     #[test]
     fn bounds_ascend() {
-        for scale in [&LATENCY, &SHORT, &MEMORY, &COUNTS] {
-            assert!(scale.bounds.is_sorted(), "{scale:?}");
+        for buckets in [&LATENCY, &SHORT_LATENCY, &MEMORY, &COUNTS] {
+            assert!(buckets.bounds.is_sorted(), "{buckets:?}");
         }
     }
 }

@@ -1,222 +1,271 @@
-//! Metrics that are sampled before each scrape instead of being counted.
+//! The metrics that are read from the host's status at each scrape.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::{BTreeMap, HashSet};
 
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
-use prometheus_client::metrics::MetricType;
-use pumphouse_contract::Destination;
-use pumphouse_contract::ports::{Condition, Depth, HandlerStatus, SubscriptionStatus};
+use pumphouse_contract::Usage;
+use pumphouse_contract::ports::{
+    Condition, Depth, HandlerStatus, SubscriptionStatus, TenantStatus,
+};
 
-use super::accounts::{Accounts, OTHER};
-use crate::names::{self, Name, labels};
+use super::scrape::{Labels, Scrape};
+use super::usage::{OTHER, UsageSeries};
 
-pub(super) type Label = (&'static str, String);
+/// The status of a host at the time of a scrape.
+#[derive(Debug, Clone, Default)]
+pub struct HostStatus {
+    /// All subscriptions.
+    pub subscriptions: Vec<SubscriptionStatus>,
+    /// All handlers.
+    pub handlers: Vec<HandlerStatus>,
+    /// All tenants, with the usage of their handlers.
+    pub tenants: Vec<TenantStatus>,
+    /// Whether the configuration file has errors, so that an earlier version is in use.
+    pub is_config_rejected: bool,
+}
 
-pub(super) type Series = Vec<(Vec<Label>, f64)>;
-
-/// The latest sample of the host's state.
 #[derive(Debug)]
-pub(crate) struct Sampled {
-    look: Mutex<Look>,
-    /// Maximum number of handlers that are shown individually. Those with separate usage series come first.
-    most: usize,
-    accounts: Arc<Accounts>,
+pub(super) struct SourceStats {
+    pub(super) buffered: usize,
+    pub(super) early_redeliveries: u64,
 }
 
-#[derive(Debug, Default)]
-struct Look {
-    subscriptions: Vec<SubscriptionStatus>,
-    handlers: Vec<HandlerStatus>,
-    /// Number of other handlers whose file on disk isn't the version in use.
-    others_rejected: usize,
-    others: usize,
-    configuration_rejected: bool,
-    depths: BTreeMap<(String, &'static str), Depth>,
-    held: BTreeMap<String, usize>,
-    again: BTreeMap<String, u64>,
+/// The values that are kept between scrapes.
+#[derive(Debug)]
+pub(super) struct Sampler {
+    /// By subscription and destination.
+    pub(super) depths: BTreeMap<(String, &'static str), Depth>,
+    /// By subscription.
+    pub(super) sources: BTreeMap<String, SourceStats>,
+    usage: UsageSeries,
 }
 
-impl Sampled {
-    pub(crate) fn new(most: usize, accounts: Arc<Accounts>) -> Self {
-        Self { look: Mutex::default(), most, accounts }
+impl Sampler {
+    pub(super) fn new(max_labels: usize) -> Self {
+        let usage = UsageSeries::new(max_labels);
+        Self { depths: BTreeMap::new(), sources: BTreeMap::new(), usage }
     }
 
-    pub(crate) fn refresh(
-        &self,
-        subscriptions: &[SubscriptionStatus],
-        handlers: &[HandlerStatus],
-        configuration_rejected: bool,
-    ) {
-        let (shown, others) = self.chosen(handlers);
-        let mut look = self.lock();
-        look.subscriptions = subscriptions.to_vec();
-        look.handlers = shown;
-        look.others = others.len();
-        look.others_rejected = others.iter().filter(|one| one.problem.is_some()).count();
-        look.configuration_rejected = configuration_rejected;
-        let listed = |name: &String| subscriptions.iter().any(|s| s.name == *name);
-        look.depths.retain(|(name, _), _| listed(name));
-        look.held.retain(|name, _| listed(name));
-        look.again.retain(|name, _| listed(name));
+    pub(super) fn sample(&mut self, status: &HostStatus, scrape: &mut Scrape) {
+        let names: HashSet<_> = status.subscriptions.iter().map(|status| &status.name).collect();
+        self.depths.retain(|(name, _), _| names.contains(name));
+        self.sources.retain(|name, _| names.contains(name));
+        self.usage.update(&status.tenants);
+
+        sample_subscriptions(&status.subscriptions, scrape);
+        self.sample_sources(scrape);
+        self.sample_depths(scrape);
+        self.sample_handlers(&status.handlers, scrape);
+        self.sample_usage(scrape);
+        self.sample_tenants(scrape);
+        scrape.gauge(
+            "pumphouse_config_rejected",
+            "1 if the configuration file has errors and an earlier one is in use, else 0",
+            vec![(Labels::new(), status.is_config_rejected.into())],
+        );
     }
 
-    /// The handlers to show individually, and the others. If there are too many, handlers with separate usage series
-    /// come first, and then the rest in order.
-    fn chosen<'a>(
-        &self,
-        handlers: &'a [HandlerStatus],
-    ) -> (Vec<HandlerStatus>, Vec<&'a HandlerStatus>) {
-        if handlers.len() <= self.most {
-            return (handlers.to_vec(), Vec::new());
+    fn sample_sources(&self, scrape: &mut Scrape) {
+        let sources = Rows::by("subscription", &self.sources);
+        scrape.gauge(
+            "pumphouse_buffered_messages",
+            "Messages that the broker has pushed and that wait for a handler",
+            sources.map(|source| source.buffered as f64),
+        );
+        scrape.counter(
+            "pumphouse_early_redeliveries_total",
+            "Messages that the broker pushed again while a handler was still working on them",
+            sources.map(|source| source.early_redeliveries),
+        );
+    }
+
+    fn sample_depths(&self, scrape: &mut Scrape) {
+        let depths = self.depths.iter().map(|((name, destination), depth)| {
+            (vec![("subscription", name.clone()), ("destination", destination.to_string())], depth)
+        });
+        let depths = Rows(depths.collect());
+        scrape.gauge(
+            "pumphouse_dead_letter_depth",
+            "Messages in a dead-letter or invalid-message destination, if the broker reports it",
+            depths.filter_map(|depth| Some(depth.messages? as f64)),
+        );
+        scrape.gauge(
+            "pumphouse_dead_letter_oldest_age_seconds",
+            "Age of the oldest rejected message in a destination, if the broker reports it",
+            depths.filter_map(|depth| Some(depth.oldest_age?.as_secs_f64())),
+        );
+    }
+
+    fn sample_handlers(&self, handlers: &[HandlerStatus], scrape: &mut Scrape) {
+        // If there are too many handlers, prefer those that have a label in the usage metrics.
+        let mut handlers: Vec<_> = handlers.iter().collect();
+        handlers.sort_by_cached_key(|handler| !self.usage.has_label(&handler.name));
+        let others = handlers.split_off(handlers.len().min(self.usage.max_labels));
+
+        let mut rejected =
+            Rows::by("handler", handlers.iter().map(|status| (&status.name, status)))
+                .map(|handler| f64::from(handler.problem.is_some()));
+        if !others.is_empty() {
+            let count = others.iter().filter(|handler| handler.problem.is_some()).count();
+            rejected.push((vec![("handler", OTHER.to_owned())], count as f64));
         }
-        let (own, rest): (Vec<_>, Vec<_>) =
-            handlers.iter().partition(|one| self.accounts.has(&one.name));
-        let mut all = own.into_iter().chain(rest);
-        let shown = all.by_ref().take(self.most).cloned().collect();
-        (shown, all.collect())
+        scrape.gauge(
+            "pumphouse_handler_update_rejected",
+            "1 if the handler's file can't be used and an earlier version runs, else 0",
+            rejected,
+        );
+        scrape.info(
+            "pumphouse_handler_version_info",
+            "1 for the version of each handler in use, with its digest as a label",
+            handlers.iter().filter(|handler| !handler.digest.is_empty()).map(|handler| {
+                vec![("handler", handler.name.clone()), ("version", handler.digest.clone())]
+            }),
+        );
     }
 
-    pub(crate) fn depth(&self, subscription: &str, destination: Destination, depth: Depth) {
-        let key = (subscription.to_owned(), destination.label());
-        self.lock().depths.insert(key, depth);
+    fn sample_usage(&self, scrape: &mut Scrape) {
+        let handlers = self.usage.by_handler().into_iter().map(|(tenant, handler, usage)| {
+            (vec![("tenant", tenant.to_owned()), ("handler", handler.to_owned())], usage)
+        });
+        let handlers = Rows(handlers.collect());
+        scrape.counter(
+            "pumphouse_guest_calls_total",
+            "Handler calls by outcome. Handlers without their own series are counted as _other",
+            handlers.split_by("outcome", call_outcomes),
+        );
+        // Includes only faults that have occurred. All kinds for 1,000 handlers would be too many series.
+        scrape.counter(
+            "pumphouse_guest_faults_total",
+            "Handler calls that failed, by kind of fault",
+            handlers.split_by("kind", |usage| {
+                usage.fault_kinds().map(|(kind, count)| (kind.label(), count))
+            }),
+        );
+        scrape.counter(
+            "pumphouse_guest_limit_trips_total",
+            "Handler calls that exceeded a limit",
+            handlers.split_by("limit", Usage::limit_trips),
+        );
+        scrape.counter(
+            "pumphouse_guest_host_calls_total",
+            "Calls from handlers to the host",
+            handlers.map(|usage| usage.host_calls),
+        );
+        scrape.counter(
+            "pumphouse_guest_received_bytes_total",
+            "Data passed to handlers: messages and responses",
+            handlers.map(|usage| usage.bytes_in),
+        );
+        scrape.counter(
+            "pumphouse_guest_sent_bytes_total",
+            "Data passed by handlers: answers, log lines and requests",
+            handlers.map(|usage| usage.bytes_out),
+        );
+        scrape.counter(
+            "pumphouse_guest_log_dropped_total",
+            "Log lines dropped because a tenant exceeded its log_rate",
+            handlers.map(|usage| usage.log_dropped),
+        );
+        scrape.counter(
+            "pumphouse_guest_cpu_seconds_total",
+            "Processor time of handler calls",
+            handlers.map(|usage| usage.cpu.as_secs_f64()),
+        );
+        scrape.counter(
+            "pumphouse_guest_wait_seconds_total",
+            "Time that handler calls waited for an instance or a processor",
+            handlers.map(|usage| usage.waited.as_secs_f64()),
+        );
+        scrape.gauge(
+            "pumphouse_guest_memory_recent_peak_bytes",
+            "Peak memory of a handler call in the last one to two minutes",
+            handlers.map(|usage| usage.memory_recent_peak as f64),
+        );
     }
 
-    pub(crate) fn held(&self, subscription: &str, messages: usize) {
-        self.lock().held.insert(subscription.to_owned(), messages);
-    }
-
-    pub(crate) fn delivered_again(&self, subscription: &str, messages: u64) {
-        self.lock().again.insert(subscription.to_owned(), messages);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Look> {
-        self.look.lock().unwrap_or_else(PoisonError::into_inner)
+    fn sample_tenants(&self, scrape: &mut Scrape) {
+        let tenants = Rows::by("tenant", self.usage.load_by_tenant());
+        scrape.gauge(
+            "pumphouse_tenant_instances",
+            "Handler instances of the tenant",
+            tenants.map(|load| load.instances as f64),
+        );
+        scrape.gauge(
+            "pumphouse_tenant_running_calls",
+            "Calls of the tenant that can use a processor",
+            tenants.map(|load| load.running as f64),
+        );
+        scrape.gauge(
+            "pumphouse_tenant_waiting_calls",
+            "Calls of the tenant that wait for an instance or a processor",
+            tenants.map(|load| load.waiting as f64),
+        );
+        scrape.gauge(
+            "pumphouse_tenant_throttled",
+            "1 if the tenant receives fewer messages because its calls wait too long, else 0",
+            tenants.map(|load| load.throttled as f64),
+        );
     }
 }
 
-impl Look {
-    fn of_subscriptions(&self, value: impl Fn(&SubscriptionStatus) -> f64) -> Series {
-        let labels = |s: &SubscriptionStatus| vec![(labels::SUBSCRIPTION, s.name.clone())];
-        self.subscriptions.iter().map(|s| (labels(s), value(s))).collect()
+fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
+    let statuses = Rows::by("subscription", statuses.iter().map(|status| (&status.name, status)));
+    scrape.gauge(
+        "pumphouse_inflight",
+        "Deliveries in progress",
+        statuses.map(|status| status.in_flight as f64),
+    );
+    scrape.gauge(
+        "pumphouse_oldest_in_progress_age_seconds",
+        "Age of the oldest delivery in progress, 0 if there is none",
+        statuses.map(|status| status.oldest_in_progress.unwrap_or_default().as_secs_f64()),
+    );
+    scrape.gauge(
+        "pumphouse_subscription_ready",
+        "1 if the last receive request of the subscription succeeded, else 0",
+        statuses.map(|status| f64::from(status.condition == Condition::Running)),
+    );
+}
+
+/// Includes outcomes that haven't occurred yet, so that alerts notice the first fault.
+fn call_outcomes(usage: &Usage) -> [(&'static str, u64); 5] {
+    [
+        ("ack", usage.acks),
+        ("defer", usage.defers),
+        ("reject", usage.rejects),
+        ("fault", usage.all_faults()),
+        ("dropped", usage.dropped),
+    ]
+}
+
+/// Structs with their labels. Each method reads the samples of one metric from them.
+struct Rows<'a, T>(Vec<(Labels, &'a T)>);
+
+impl<'a, T> Rows<'a, T> {
+    /// Creates rows with a single label.
+    fn by(label: &'static str, rows: impl IntoIterator<Item = (impl ToString, &'a T)>) -> Self {
+        Self(rows.into_iter().map(|(name, row)| (vec![(label, name.to_string())], row)).collect())
     }
 
-    fn of_handlers(&self, value: impl Fn(&HandlerStatus) -> f64) -> Series {
-        let labels = |h: &HandlerStatus| vec![(labels::HANDLER, h.name.clone())];
-        self.handlers.iter().map(|h| (labels(h), value(h))).collect()
+    fn map<V>(&self, read: impl Fn(&T) -> V) -> Vec<(Labels, V)> {
+        self.filter_map(|row| Some(read(row)))
     }
 
-    fn rejected(&self) -> Series {
-        let mut series = self.of_handlers(|h| flag(h.problem.is_some()));
-        if self.others > 0 {
-            series.push((
-                vec![(labels::HANDLER, OTHER.to_owned())],
-                number(self.others_rejected as u64),
-            ));
+    fn filter_map<V>(&self, read: impl Fn(&T) -> Option<V>) -> Vec<(Labels, V)> {
+        self.0.iter().filter_map(|(labels, row)| Some((labels.clone(), read(row)?))).collect()
+    }
+
+    /// Reads several counts from each row, one for each value of an additional label.
+    fn split_by<I>(&self, label: &'static str, read: impl Fn(&'a T) -> I) -> Vec<(Labels, u64)>
+    where
+        I: IntoIterator<Item = (&'static str, u64)>,
+    {
+        let mut samples = Vec::new();
+        for (labels, row) in &self.0 {
+            for (value, count) in read(row) {
+                let labels = labels.iter().cloned().chain([(label, value.to_owned())]);
+                samples.push((labels.collect(), count));
+            }
         }
-        series
+        samples
     }
-
-    fn of_destinations(&self, value: impl Fn(&Depth) -> Option<f64>) -> Series {
-        let labels = |subscription: &String, destination: &str| {
-            vec![
-                (labels::SUBSCRIPTION, subscription.clone()),
-                (labels::DESTINATION, destination.to_owned()),
-            ]
-        };
-        self.depths
-            .iter()
-            .filter_map(|((name, to), depth)| Some((labels(name, to), value(depth)?)))
-            .collect()
-    }
-
-    fn of_sources(&self) -> Series {
-        let labels = |name: &String| vec![(labels::SUBSCRIPTION, name.clone())];
-        self.held.iter().map(|(name, held)| (labels(name), number(*held as u64))).collect()
-    }
-
-    fn gauges(&self) -> [(Name, Series); 8] {
-        let age = |s: &SubscriptionStatus| s.oldest_in_progress.unwrap_or_default().as_secs_f64();
-        [
-            (names::INFLIGHT, self.of_subscriptions(|s| number(s.in_flight as u64))),
-            (names::OLDEST_IN_PROGRESS, self.of_subscriptions(age)),
-            (names::BUFFERED_MESSAGES, self.of_sources()),
-            (names::READY, self.of_subscriptions(|s| flag(s.condition == Condition::Running))),
-            (names::DEAD_LETTER_DEPTH, self.of_destinations(|d| d.messages.map(number))),
-            (
-                names::DEAD_LETTER_OLDEST_AGE,
-                self.of_destinations(|d| d.oldest_age.map(|age| age.as_secs_f64())),
-            ),
-            (names::HANDLER_UPDATE_REJECTED, self.rejected()),
-            (names::CONFIG_REJECTED, vec![(Vec::new(), flag(self.configuration_rejected))]),
-        ]
-    }
-
-    fn versions(&self) -> impl Iterator<Item = [(&'static str, &str); 2]> {
-        let loaded = self.handlers.iter().filter(|h| !h.digest.is_empty());
-        loaded.map(|h| [(labels::HANDLER, h.name.as_str()), (labels::VERSION, h.digest.as_str())])
-    }
-}
-
-impl Collector for Sampled {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
-        let look = self.lock();
-        for (name, series) in look.gauges() {
-            encode_gauge(&mut encoder, name, &series)?;
-        }
-        encode_counter(&mut encoder, names::DELIVERED_AGAIN, &look.again)?;
-        let Name { help, .. } = names::HANDLER_VERSION;
-        let base = names::HANDLER_VERSION.base();
-        let mut versions =
-            encoder.encode_descriptor(base, &sentence(help), None, MetricType::Info)?;
-        for version in look.versions() {
-            versions.encode_info(&version)?;
-        }
-        Ok(())
-    }
-}
-
-pub(super) fn encode_gauge(
-    encoder: &mut DescriptorEncoder<'_>,
-    name: Name,
-    series: &Series,
-) -> Result<(), std::fmt::Error> {
-    let unit = name.unit();
-    let help = sentence(name.help);
-    let mut gauge =
-        encoder.encode_descriptor(name.base(), &help, unit.as_ref(), MetricType::Gauge)?;
-    for (labels, value) in series {
-        gauge.encode_family(labels)?.encode_gauge(value)?;
-    }
-    Ok(())
-}
-
-/// Encodes a counter that is kept elsewhere, by subscription.
-fn encode_counter(
-    encoder: &mut DescriptorEncoder<'_>,
-    name: Name,
-    series: &BTreeMap<String, u64>,
-) -> Result<(), std::fmt::Error> {
-    let help = sentence(name.help);
-    let mut counter = encoder.encode_descriptor(name.base(), &help, None, MetricType::Counter)?;
-    for (subscription, value) in series {
-        let labels = [(labels::SUBSCRIPTION, subscription.as_str())];
-        counter.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(value, None)?;
-    }
-    Ok(())
-}
-
-/// The registry also adds a period to its help texts.
-pub(super) fn sentence(help: &str) -> String {
-    format!("{help}.")
-}
-
-fn flag(is: bool) -> f64 {
-    f64::from(u8::from(is))
-}
-
-#[expect(clippy::cast_precision_loss, reason = "what is shown is a floating-point number")]
-pub(super) fn number(value: u64) -> f64 {
-    value as f64
 }

@@ -1,86 +1,134 @@
-//! Series that are looked up once, so that recording needs no lookup.
+//! Creates counters and histograms in advance, so that recording an event needs no lock.
 
-use std::sync::LazyLock;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 
-use super::families::{Counters, Histograms, Labels};
-use super::histogram::Histogram;
-use crate::names::labels;
+use super::histogram::{Buckets, Histogram, LATENCY};
+use super::scrape::{Labels, Scrape};
 
-/// A histogram that is created on first use, because few subscriptions need it.
-type Rare = LazyLock<Histogram, Box<dyn FnOnce() -> Histogram + Send>>;
+type HistogramFamily = Family<Labels, Histogram, &'static Buckets>;
 
-/// One value for each key of a short list.
-pub(crate) struct Each<K, V>(Vec<(K, V)>);
+/// The counters and histograms of all subscriptions with their help texts, by metric name.
+#[derive(Debug, Default)]
+pub(super) struct Families {
+    counters: Mutex<BTreeMap<String, (String, Family<Labels, Counter>)>>,
+    histograms: Mutex<BTreeMap<String, (String, HistogramFamily)>>,
+}
 
-impl<K: PartialEq + Copy, V> Each<K, V> {
-    pub(crate) fn of(keys: impl IntoIterator<Item = K>, value: impl Fn(K) -> V) -> Self {
-        Self(keys.into_iter().map(|key| (key, value(key))).collect())
+impl Families {
+    pub(super) fn add_to(&self, scrape: &mut Scrape) {
+        for (name, (help, family)) in &*lock(&self.histograms) {
+            scrape.add(name, help, family.clone());
+        }
+        for (name, (help, family)) in &*lock(&self.counters) {
+            scrape.add(name, help, family.clone());
+        }
     }
 
-    fn get(&self, key: K) -> Option<&V> {
-        self.0.iter().find(|(k, _)| *k == key).map(|(_, value)| value)
+    fn counter(&self, name: &str, help: &str) -> Family<Labels, Counter> {
+        let create = || (help.to_owned(), Family::default());
+        lock(&self.counters).entry(name.to_owned()).or_insert_with(create).1.clone()
+    }
+
+    fn histogram(&self, name: &str, help: &str, buckets: &'static Buckets) -> HistogramFamily {
+        let create = || (help.to_owned(), Family::new_with_constructor(buckets));
+        lock(&self.histograms).entry(name.to_owned()).or_insert_with(create).1.clone()
     }
 }
 
-impl<K: PartialEq + Copy> Each<K, Counter> {
-    /// Ignores keys that aren't in the list.
-    pub(crate) fn count(&self, key: K) {
-        if let Some(counter) = self.get(key) {
+/// Creates series with a common set of labels. Registers each metric on first use.
+pub(super) struct Scope<'a> {
+    families: &'a Families,
+    labels: Labels,
+}
+
+impl<'a> Scope<'a> {
+    pub(super) fn new(families: &'a Families) -> Self {
+        Self { families, labels: Labels::new() }
+    }
+
+    /// Returns a scope with additional labels.
+    pub(super) fn with<'v>(
+        &self,
+        labels: impl IntoIterator<Item = (&'static str, &'v str)>,
+    ) -> Self {
+        let added = labels.into_iter().map(|(name, value)| (name, value.to_owned()));
+        Self { families: self.families, labels: self.labels.iter().cloned().chain(added).collect() }
+    }
+
+    pub(super) fn counter(&self, name: &str, help: &str) -> Counter {
+        self.families.counter(name, help).get_or_create_owned(&self.labels)
+    }
+
+    /// Creates a counter for each combination of values for `labels`. An empty value omits its label.
+    pub(super) fn counter_vec<const N: usize>(
+        &self,
+        name: &str,
+        help: &str,
+        labels: [&'static str; N],
+        combinations: impl IntoIterator<Item = [&'static str; N]>,
+    ) -> CounterVec<N> {
+        let counters = combinations.into_iter().map(|values| {
+            let labels = labels.into_iter().zip(values).filter(|(_, value)| !value.is_empty());
+            (values, self.with(labels).counter(name, help))
+        });
+        CounterVec(counters.collect())
+    }
+
+    pub(super) fn histogram(&self, name: &str, help: &str, buckets: &'static Buckets) -> Histogram {
+        self.families.histogram(name, help, buckets).get_or_create_owned(&self.labels)
+    }
+
+    pub(super) fn timer(&self, name: &str, help: &str, error_types: &[&'static str]) -> Timer {
+        let family = self.families.histogram(name, help, &LATENCY);
+        Timer {
+            success: family.get_or_create_owned(&self.labels),
+            errors: error_types.iter().map(|error_type| (*error_type, OnceLock::new())).collect(),
+            labels: self.labels.clone(),
+            family,
+        }
+    }
+}
+
+/// Counters of one metric that differ in the values of `N` labels.
+pub(super) struct CounterVec<const N: usize>(Vec<([&'static str; N], Counter)>);
+
+impl<const N: usize> CounterVec<N> {
+    /// Does nothing if no counter was created for these values.
+    pub(super) fn inc(&self, values: [&str; N]) {
+        if let Some((_, counter)) = self.0.iter().find(|(known, _)| *known == values) {
             counter.inc();
         }
     }
 }
 
-/// Duration of an operation, with a separate histogram for each kind of failure.
-pub(crate) struct Timed<K> {
-    well: Histogram,
-    failed: Each<K, Rare>,
+/// Records the duration of an operation, with a separate histogram for each type of error.
+pub(super) struct Timer {
+    success: Histogram,
+    /// Created on first use, because few subscriptions need them.
+    errors: Vec<(&'static str, OnceLock<Histogram>)>,
+    family: HistogramFamily,
+    labels: Labels,
 }
 
-impl<K: PartialEq + Copy> Timed<K> {
-    pub(crate) fn new(
-        family: &Histograms,
-        base: &Labels,
-        kinds: impl IntoIterator<Item = K>,
-        label: impl Fn(K) -> &'static str,
-    ) -> Self {
-        let failed = |kind| rare(family.clone(), with(base, [(labels::ERROR, label(kind))]));
-        Self { well: family.of(base), failed: Each::of(kinds, failed) }
-    }
-
-    pub(crate) fn record(&self, failure: Option<K>, took: Duration) {
-        let histogram = match failure {
-            None => Some(&self.well),
-            Some(kind) => self.failed.get(kind).map(|rare| &**rare),
+impl Timer {
+    pub(super) fn observe(&self, took: Duration, error_type: Option<&str>) {
+        let Some(error_type) = error_type else { return self.success.observe_duration(took) };
+        let create = || {
+            let mut labels = self.labels.clone();
+            labels.push(("error_type", error_type.to_owned()));
+            self.family.get_or_create_owned(&labels)
         };
-        if let Some(histogram) = histogram {
-            histogram.observe_duration(took);
+        if let Some((_, histogram)) = self.errors.iter().find(|(known, _)| *known == error_type) {
+            histogram.get_or_init(create).observe_duration(took);
         }
     }
 }
 
-fn rare(family: Histograms, labels: Labels) -> Rare {
-    let make: Box<dyn FnOnce() -> Histogram + Send> = Box::new(move || family.of(&labels));
-    LazyLock::new(make)
-}
-
-/// Adds labels to `base`.
-pub(crate) fn with<'a>(
-    base: &Labels,
-    more: impl IntoIterator<Item = (&'static str, &'a str)>,
-) -> Labels {
-    let more = more.into_iter().map(|(label, value)| (label, value.to_owned()));
-    base.iter().cloned().chain(more).collect()
-}
-
-/// The counter with the labels in `base` and `more`.
-pub(crate) fn counter<'a>(
-    family: &Counters,
-    base: &Labels,
-    more: impl IntoIterator<Item = (&'static str, &'a str)>,
-) -> Counter {
-    family.get_or_create_owned(&with(base, more))
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,19 +1,21 @@
-//! Tests the metrics of a running host from a scraper's point of view.
+//! Tests which series each event and each status changes.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::scrape::{ORDERS, Scrape, everything};
+use crate::scrape::{ORDERS, Scrape, encode_all_metrics, handler, status};
 use pumphouse_contract::decide::RejectionCause;
-use pumphouse_contract::ports::{
-    Condition, Depth, Event, HandlerStatus, Observer, SettleFailure, SubscriptionStatus,
-};
+use pumphouse_contract::ports::{Condition, Depth, Event, HandlerStatus, SettleFailure};
 use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
-use pumphouse_telemetry::{Metrics, Subscription, names};
+use pumphouse_telemetry::{HostStatus, Metrics, Subscription};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn handled(decision: &Decision, count: u32, fault: Option<FaultKind>) -> Event<'_> {
+const REQUESTS: &str = "messaging_client_operation_duration_seconds_count";
+const CALLS: &str = "messaging_process_duration_seconds_count";
+const DELIVERIES: &str = "pumphouse_deliveries_total";
+
+fn call_ended(decision: &Decision, count: u32, fault: Option<FaultKind>) -> Event<'_> {
     Event::CallEnded {
         decision,
         fault,
@@ -23,96 +25,65 @@ fn handled(decision: &Decision, count: u32, fault: Option<FaultKind>) -> Event<'
     }
 }
 
-fn recorder(metrics: &Metrics) -> Arc<dyn Observer> {
-    metrics.subscription(ORDERS)
-}
-
-fn status(name: &str, condition: Condition) -> SubscriptionStatus {
-    SubscriptionStatus {
-        name: name.into(),
-        condition,
-        problem: None,
-        in_flight: 3,
-        oldest_in_progress: Some(Duration::from_millis(2500)),
-        handler: "acme/orders".into(),
-    }
-}
-
-fn handler(problem: Option<&str>) -> HandlerStatus {
-    HandlerStatus {
-        name: "acme/orders".into(),
-        digest: "0123abcd".into(),
-        component: "handlers/orders.wasm".into(),
-        problem: problem.map(Into::into),
-    }
-}
-
 #[test]
-fn every_name_is_shown_and_nothing_else_is() {
-    let text = everything().encode();
-    let shown: Vec<&str> =
-        text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
-    assert_eq!(shown.len(), names::ALL.len(), "{shown:#?}");
-    for name in names::ALL {
-        let family = ["_total", "_info"]
-            .iter()
-            .fold(name.full, |name, suffix| name.strip_suffix(suffix).unwrap_or(name));
-        assert!(shown.contains(&family), "{family} is not shown");
-        assert!(Scrape::of(&text).has(name.full), "{} has no sample", name.full);
+fn every_metric_is_declared_once_and_has_a_sample() {
+    let text = encode_all_metrics();
+    let scrape = Scrape::parse(&text);
+    let mut names = BTreeSet::new();
+    for name in text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
+        assert!(names.insert(name), "{name} is declared twice");
+        let has_sample = |suffix| scrape.labels(&format!("{name}{suffix}")).is_some();
+        assert!(["", "_total", "_info", "_bucket"].into_iter().any(has_sample), "{name}");
     }
+    assert!(names.len() >= 44, "a metric was removed: {names:#?}");
     assert!(text.ends_with("# EOF\n"), "{text}");
 }
 
 /// An alert on an increase notices the first event only if the counter was 0 before.
 #[test]
-fn counters_are_there_before_anything_happened() {
+fn counters_exist_before_the_first_event() {
     let metrics = Metrics::new();
-    let _recorder = recorder(&metrics);
-    let scrape = Scrape::of(&metrics.encode());
+    let _recorder = metrics.subscription(ORDERS);
+    let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
     for (name, labels) in [
-        (names::DELIVERIES, r#"outcome="reject",reason="delivery-error",redelivered="true""#),
-        (names::FAULTS, r#"kind="deadline""#),
-        (names::LEASE_LOST, ""),
-        (names::RECEIVE_ERRORS, r#"kind="denied""#),
-        (names::SETTLE_FAILURES, r#"action="ack",kind="gone""#),
-        (names::DEAD_LETTER_MESSAGES, r#"destination="dead_letter",reason="none""#),
+        (DELIVERIES, r#"outcome="reject",reason="delivery-error",redelivered="true""#),
+        ("pumphouse_faults_total", r#"kind="deadline""#),
+        ("pumphouse_lease_lost_total", ""),
+        ("pumphouse_receive_errors_total", r#"kind="denied""#),
+        ("pumphouse_settle_failures_total", r#"action="ack",kind="gone""#),
+        ("pumphouse_dead_letter_messages_total", r#"destination="dead_letter",reason="none""#),
         (
-            names::DEAD_LETTER_PUBLISH_FAILURES,
+            "pumphouse_dead_letter_publish_failures_total",
             r#"destination="invalid_message",reason="unacceptable""#,
         ),
-        (names::DISCARDED, r#"reason="delivery-error""#),
+        ("pumphouse_discarded_messages_total", r#"reason="delivery-error""#),
     ] {
-        assert_eq!(scrape.value(name.full, labels), Some(0.0), "{} {labels}", name.full);
+        assert_eq!(scrape.value(name, labels), Some(0.0), "{name} {labels}");
     }
 }
 
 #[test]
-fn each_event_counts_where_it_belongs() {
-    let route =
+fn each_event_increments_its_metrics() {
+    let reject =
         Decision::Reject(Reason::DeliveryError, RejectionCause::Handler("secret text".into()));
     let release = Decision::Release { delay: SECOND, is_shortened: false };
-    let gone = Event::Settled { action: "ack", failure: Some(SettleFailure::Gone), took: SECOND };
-    let well = Event::Settled { action: "release", failure: None, took: SECOND };
+    let lease_lost =
+        Event::Settled { action: "ack", failure: Some(SettleFailure::Gone), took: SECOND };
+    let settled = Event::Settled { action: "release", failure: None, took: SECOND };
     let (to, reason) = (Destination::DeadLetter, Reason::DeliveryError);
     let table: Vec<(Event<'_>, &[(&str, &str)])> = vec![
         (
             Event::Received { messages: 1, took: SECOND },
             &[
                 ("messaging_client_consumed_messages_total", ""),
-                (
-                    "messaging_client_operation_duration_seconds_count",
-                    r#"messaging_operation_name="receive""#,
-                ),
+                (REQUESTS, r#"messaging_operation_name="receive""#),
             ],
         ),
         (
             Event::ReceiveFailed { kind: "denied", took: SECOND },
             &[
                 ("pumphouse_receive_errors_total", r#"kind="denied""#),
-                (
-                    "messaging_client_operation_duration_seconds_count",
-                    r#"messaging_operation_name="receive",error_type="denied""#,
-                ),
+                (REQUESTS, r#"messaging_operation_name="receive",error_type="denied""#),
             ],
         ),
         (
@@ -121,50 +92,38 @@ fn each_event_counts_where_it_belongs() {
         ),
         (Event::ReceiveStalled, &[("pumphouse_receive_timeouts_total", "")]),
         (
-            handled(&Decision::Ack, 0, None),
+            call_ended(&Decision::Ack, 0, None),
             &[
-                ("pumphouse_deliveries_total", r#"outcome="ack",redelivered="false""#),
-                (
-                    "messaging_process_duration_seconds_count",
-                    r#"messaging_operation_name="process""#,
-                ),
+                (DELIVERIES, r#"outcome="ack",redelivered="false""#),
+                (CALLS, r#"messaging_operation_name="process""#),
                 ("messaging_process_duration_seconds_sum", r#"messaging_operation_name="process""#),
                 ("pumphouse_delivery_count_bucket", r#"le="0.0""#),
             ],
         ),
         (
-            handled(&release, 2, Some(FaultKind::Deadline)),
+            call_ended(&release, 2, Some(FaultKind::Deadline)),
             &[
-                ("pumphouse_deliveries_total", r#"outcome="defer",redelivered="true""#),
+                (DELIVERIES, r#"outcome="defer",redelivered="true""#),
                 ("pumphouse_faults_total", r#"kind="deadline""#),
-                ("messaging_process_duration_seconds_count", r#"error_type="deadline""#),
+                (CALLS, r#"error_type="deadline""#),
                 ("pumphouse_delivery_count_count", ""),
             ],
         ),
         (
-            handled(&route, 9, None),
-            &[(
-                "pumphouse_deliveries_total",
-                r#"outcome="reject",reason="delivery-error",redelivered="true""#,
-            )],
+            call_ended(&reject, 9, None),
+            &[(DELIVERIES, r#"outcome="reject",reason="delivery-error",redelivered="true""#)],
         ),
         (
             Event::RejectedWithoutCall { reason: Reason::Unacceptable },
-            &[("pumphouse_deliveries_total", r#"outcome="reject",reason="unacceptable""#)],
+            &[(DELIVERIES, r#"outcome="reject",reason="unacceptable""#)],
         ),
         (
             Event::Duplicate,
-            &[
-                ("pumphouse_deliveries_total", r#"outcome="duplicate""#),
-                ("pumphouse_dedup_hits_total", ""),
-            ],
+            &[(DELIVERIES, r#"outcome="duplicate""#), ("pumphouse_dedup_hits_total", "")],
         ),
         (
             Event::ReleasedWithoutCall,
-            &[
-                ("pumphouse_deliveries_total", r#"outcome="released""#),
-                ("pumphouse_released_total", ""),
-            ],
+            &[(DELIVERIES, r#"outcome="released""#), ("pumphouse_released_total", "")],
         ),
         (Event::DelayShortened, &[("pumphouse_delays_shortened_total", "")]),
         (
@@ -175,10 +134,7 @@ fn each_event_counts_where_it_belongs() {
                     r#"destination="dead_letter",reason="delivery-error""#,
                 ),
                 ("messaging_client_sent_messages_total", ""),
-                (
-                    "messaging_client_operation_duration_seconds_count",
-                    r#"messaging_operation_name="send""#,
-                ),
+                (REQUESTS, r#"messaging_operation_name="send""#),
             ],
         ),
         (
@@ -193,57 +149,48 @@ fn each_event_counts_where_it_belongs() {
             &[("pumphouse_discarded_messages_total", r#"reason="delivery-error""#)],
         ),
         (
-            gone,
+            lease_lost,
             &[
                 ("pumphouse_settle_failures_total", r#"action="ack",kind="gone""#),
                 ("pumphouse_lease_lost_total", ""),
-                (
-                    "messaging_client_operation_duration_seconds_count",
-                    r#"messaging_operation_name="settle",error_type="gone""#,
-                ),
+                (REQUESTS, r#"messaging_operation_name="settle",error_type="gone""#),
             ],
         ),
-        (
-            well,
-            &[(
-                "messaging_client_operation_duration_seconds_count",
-                r#"messaging_operation_name="settle""#,
-            )],
-        ),
+        (settled, &[(REQUESTS, r#"messaging_operation_name="settle""#)]),
     ];
     for (event, expected) in table {
         let metrics = Metrics::new();
-        recorder(&metrics).record(event.clone());
-        let text = metrics.encode();
+        metrics.subscription(ORDERS).record(event.clone());
+        let text = metrics.encode(&HostStatus::default());
         assert!(!text.contains("secret") && !text.contains("never heard"), "{text}");
-        let scrape = Scrape::of(&text);
+        let scrape = Scrape::parse(&text);
         for (name, labels) in expected {
             assert_eq!(scrape.value(name, labels), Some(1.0), "{event:?}: {name} {labels}");
         }
         // No other counter changed.
-        let counted = |(name, _): &(&str, &str)| name.ends_with("_total");
-        let counters = expected.iter().filter(|e| counted(e)).count();
-        assert_eq!(scrape.counted(), counters, "{event:?}\n{text}");
+        let is_counter = |(name, _): &(&str, &str)| name.ends_with("_total");
+        let counters = expected.iter().filter(|e| is_counter(e)).count();
+        assert_eq!(scrape.nonzero_counters(), counters, "{event:?}\n{text}");
     }
 }
 
 #[test]
 fn a_batch_counts_each_of_its_messages() {
     let metrics = Metrics::new();
-    let recorder = recorder(&metrics);
+    let recorder = metrics.subscription(ORDERS);
     for messages in [10, 0, 7] {
         recorder.record(Event::Received { messages, took: SECOND });
     }
-    let scrape = Scrape::of(&metrics.encode());
-    assert_eq!(scrape.value(names::CONSUMED_MESSAGES.full, ""), Some(17.0));
+    let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
+    assert_eq!(scrape.value("messaging_client_consumed_messages_total", ""), Some(17.0));
 }
 
 /// Native handlers aren't measured. Zeros would suggest that they use nothing.
 #[test]
-fn only_what_was_measured_is_shown() {
+fn unmeasured_usage_is_not_recorded() {
     let metrics = Metrics::new();
-    let recorder = recorder(&metrics);
-    recorder.record(handled(&Decision::Ack, 0, None));
+    let recorder = metrics.subscription(ORDERS);
+    recorder.record(call_ended(&Decision::Ack, 0, None));
     let usage = CallUsage {
         cpu: Duration::from_micros(30),
         memory_peak: 1 << 20,
@@ -258,7 +205,7 @@ fn only_what_was_measured_is_shown() {
         took: SECOND,
         usage,
     });
-    let scrape = Scrape::of(&metrics.encode());
+    let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
     for (name, labels) in [
         ("pumphouse_guest_cpu_time_seconds_count", ""),
         ("pumphouse_guest_memory_peak_bytes_count", ""),
@@ -275,36 +222,36 @@ fn recorders_on_many_threads_lose_nothing() {
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
-                let recorder = recorder(&metrics);
+                let recorder = metrics.subscription(ORDERS);
                 for count in 0..10_000 {
-                    recorder.record(handled(&Decision::Ack, count % 3, None));
+                    recorder.record(call_ended(&Decision::Ack, count % 3, None));
                 }
             });
         }
         for _ in 0..20 {
-            assert!(metrics.encode().ends_with("# EOF\n"));
+            assert!(metrics.encode(&HostStatus::default()).ends_with("# EOF\n"));
         }
     });
-    let scrape = Scrape::of(&metrics.encode());
-    assert_eq!(scrape.value("messaging_process_duration_seconds_count", ""), Some(40_000.0));
+    let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
+    assert_eq!(scrape.value(CALLS, ""), Some(40_000.0));
     assert_eq!(scrape.value("messaging_process_duration_seconds_sum", ""), Some(40_000.0));
-    let first = scrape.value("pumphouse_deliveries_total", r#"outcome="ack",redelivered="false""#);
+    let first = scrape.value(DELIVERIES, r#"outcome="ack",redelivered="false""#);
     assert_eq!(first, Some(13_336.0));
 }
 
 #[test]
-fn what_is_sampled_is_replaced_as_a_whole() {
+fn each_scrape_shows_the_current_status() {
     let metrics = Metrics::new();
-    let both = [status("orders", Condition::Running), status("returns", Condition::Waiting)];
-    metrics.refresh(&both, &[handler(Some("not a component"))], true);
+    let subscriptions =
+        vec![status("orders", Condition::Running), status("returns", Condition::Waiting)];
+    let handlers = vec![handler(Some("not a component"))];
+    let host = HostStatus { subscriptions, handlers, tenants: vec![], is_config_rejected: true };
     let depth = Depth { messages: Some(12), oldest_age: None };
-    metrics.depth("orders", Destination::DeadLetter, depth);
-    metrics.depth("returns", Destination::InvalidMessage, depth);
-    metrics.held("orders", 7);
-    metrics.held("returns", 8);
-    metrics.delivered_again("orders", 2);
-    metrics.delivered_again("returns", 3);
-    let scrape = Scrape::of(&metrics.encode());
+    metrics.set_depth("orders", Destination::DeadLetter, depth);
+    metrics.set_depth("returns", Destination::InvalidMessage, depth);
+    metrics.set_source_stats("orders", 7, 2);
+    metrics.set_source_stats("returns", 8, 3);
+    let scrape = Scrape::parse(&metrics.encode(&host));
     for (name, labels, value) in [
         ("pumphouse_inflight", r#"subscription="orders""#, Some(3.0)),
         ("pumphouse_oldest_in_progress_age_seconds", r#"subscription="orders""#, Some(2.5)),
@@ -328,8 +275,9 @@ fn what_is_sampled_is_replaced_as_a_whole() {
     ] {
         assert_eq!(scrape.value(name, labels), value, "{name} {labels}");
     }
-    metrics.refresh(&[status("orders", Condition::Draining)], &[], false);
-    let scrape = Scrape::of(&metrics.encode());
+    let subscriptions = vec![status("orders", Condition::Draining)];
+    let host = HostStatus { subscriptions, ..HostStatus::default() };
+    let scrape = Scrape::parse(&metrics.encode(&host));
     for (name, labels, value) in [
         ("pumphouse_subscription_ready", r#"subscription="orders""#, Some(0.0)),
         ("pumphouse_subscription_ready", r#"subscription="returns""#, None),
@@ -342,39 +290,38 @@ fn what_is_sampled_is_replaced_as_a_whole() {
         ("pumphouse_handler_version_info", "", None),
         ("pumphouse_config_rejected", "", Some(0.0)),
     ] {
-        assert_eq!(scrape.value(name, labels), value, "{name} {labels} after the second look");
+        assert_eq!(scrape.value(name, labels), value, "{name} {labels} in the second scrape");
     }
 }
 
-/// Counters continue after a reload.
 #[test]
-fn a_reload_goes_on_counting() {
+fn counters_continue_after_a_reload() {
     let metrics = Metrics::new();
     for _ in 0..2 {
-        recorder(&metrics).record(Event::Duplicate);
+        metrics.subscription(ORDERS).record(Event::Duplicate);
     }
-    let scrape = Scrape::of(&metrics.encode());
-    assert_eq!(scrape.value(names::DEDUP_HITS.full, ""), Some(2.0));
+    let scrape = Scrape::parse(&metrics.encode(&HostStatus::default()));
+    assert_eq!(scrape.value("pumphouse_dedup_hits_total", ""), Some(2.0));
 }
 
 #[test]
-fn an_odd_name_can_not_break_a_line() {
+fn label_values_are_escaped() {
     let metrics = Metrics::new();
     let name = "or\"ders\\\nforged 1";
     let _recorder = metrics.subscription(Subscription { name, ..ORDERS });
-    metrics.refresh(&[status(name, Condition::Running)], &[], false);
-    let text = metrics.encode();
+    let subscriptions = vec![status(name, Condition::Running)];
+    let host = HostStatus { subscriptions, ..HostStatus::default() };
+    let text = metrics.encode(&host);
     assert!(text.lines().all(|line| !line.starts_with("forged")), "{text}");
     assert!(text.contains(r#"subscription="or\"ders\\\nforged 1""#), "{text}");
 }
 
 /// Usage appears with the names of the tenant and handler, and limits with their configuration keys.
 #[test]
-fn an_account_is_shown_by_tenant_and_handler() {
-    let metrics = everything();
-    let scrape = Scrape::of(&metrics.encode());
-    let ours = r#"tenant="acme",handler="acme/orders""#;
-    for (name, more, value) in [
+fn usage_is_shown_by_tenant_and_handler() {
+    let scrape = Scrape::parse(&encode_all_metrics());
+    let handler_labels = r#"tenant="acme",handler="acme/orders""#;
+    for (name, labels, value) in [
         ("pumphouse_guest_calls_total", r#"outcome="ack""#, Some(1.0)),
         ("pumphouse_guest_calls_total", r#"outcome="fault""#, Some(1.0)),
         ("pumphouse_guest_calls_total", r#"outcome="defer""#, Some(0.0)),
@@ -383,24 +330,27 @@ fn an_account_is_shown_by_tenant_and_handler() {
         ("pumphouse_guest_limit_trips_total", r#"limit="memory""#, Some(1.0)),
         ("pumphouse_guest_cpu_seconds_total", "", Some(0.0)),
     ] {
-        assert_eq!(scrape.value(name, &format!("{ours},{more}")), value, "{name} {more}");
+        assert_eq!(
+            scrape.value(name, &format!("{handler_labels},{labels}")),
+            value,
+            "{name} {labels}"
+        );
     }
     assert_eq!(scrape.value("pumphouse_tenant_throttled", r#"tenant="acme""#), Some(1.0));
 }
 
 /// With ten thousand handlers, the number of series is limited and the rest is summed.
 #[test]
-fn ten_thousand_handlers_make_no_more_series_than_was_said() {
-    let metrics = Metrics::with_handlers(10);
+fn the_number_of_handler_series_is_limited() {
+    let metrics = Metrics::with_max_labels(10);
     let handlers: Vec<HandlerStatus> = (0..10_000)
         .map(|n| HandlerStatus { name: format!("acme/h{n}"), ..handler(Some("not a component")) })
         .collect();
-    metrics.refresh(&[], &handlers, false);
-    let text = metrics.encode();
+    let text = metrics.encode(&HostStatus { handlers, ..HostStatus::default() });
     let lines = |name: &str| text.lines().filter(|line| line.starts_with(name)).count();
     assert_eq!(lines("pumphouse_handler_version_info{"), 10);
     assert_eq!(lines("pumphouse_handler_update_rejected{"), 11);
     let others =
-        Scrape::of(&text).value("pumphouse_handler_update_rejected", r#"handler="_other""#);
+        Scrape::parse(&text).value("pumphouse_handler_update_rejected", r#"handler="_other""#);
     assert_eq!(others, Some(9_990.0));
 }

@@ -3,5 +3,5 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod alerts;
-mod metrics;
 mod scrape;
+mod values;

@@ -9,7 +9,7 @@ use pumphouse_contract::{
     CallReport, CallUsage, Count, Decision, Destination, Fault, FaultKind, HandlerUsage, Reason,
     TenantStatus, Usage,
 };
-use pumphouse_telemetry::{Metrics, Subscription};
+use pumphouse_telemetry::{HostStatus, Metrics, Subscription};
 
 pub(crate) const ORDERS: Subscription<'static> = Subscription {
     name: "orders",
@@ -31,13 +31,8 @@ struct Sample {
 
 impl Scrape {
     /// Parses all samples. Panics if a line is invalid.
-    pub(crate) fn of(text: &str) -> Self {
-        Self(text.lines().filter(|line| !line.starts_with('#')).map(Sample::read).collect())
-    }
-
-    /// Whether a metric with this name has a sample.
-    pub(crate) fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|s| s.name == name || s.name.strip_suffix("_bucket") == Some(name))
+    pub(crate) fn parse(text: &str) -> Self {
+        Self(text.lines().filter(|line| !line.starts_with('#')).map(Sample::parse).collect())
     }
 
     /// The value of the sample with this name and these labels. If several match, the one with the fewest other
@@ -53,7 +48,7 @@ impl Scrape {
     }
 
     /// The number of counters above 0.
-    pub(crate) fn counted(&self) -> usize {
+    pub(crate) fn nonzero_counters(&self) -> usize {
         self.0.iter().filter(|s| s.name.ends_with("_total") && s.value > 0.0).count()
     }
 
@@ -62,17 +57,37 @@ impl Scrape {
         let mut samples = self.0.iter().filter(|s| s.name == name).peekable();
         samples.peek()?;
         let key = |label: &str| label.split('=').next().unwrap_or_default().to_owned();
-        let every = samples.flat_map(|s| s.labels.split(',').map(key).collect::<Vec<_>>());
-        Some(every.collect())
+        let names = samples.flat_map(|s| s.labels.split(',').map(key).collect::<Vec<_>>());
+        Some(names.collect())
     }
 }
 
 impl Sample {
-    fn read(line: &str) -> Self {
+    fn parse(line: &str) -> Self {
         let (series, value) = line.rsplit_once(' ').unwrap();
         let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
         let labels = labels.strip_suffix('}').unwrap();
         Self { name: name.into(), labels: labels.into(), value: value.parse().unwrap() }
+    }
+}
+
+pub(crate) fn status(name: &str, condition: Condition) -> SubscriptionStatus {
+    SubscriptionStatus {
+        name: name.into(),
+        condition,
+        problem: None,
+        in_flight: 3,
+        oldest_in_progress: Some(Duration::from_millis(2500)),
+        handler: "acme/orders".into(),
+    }
+}
+
+pub(crate) fn handler(problem: Option<&str>) -> HandlerStatus {
+    HandlerStatus {
+        name: "acme/orders".into(),
+        digest: "0123abcd".into(),
+        component: "handlers/orders.wasm".into(),
+        problem: problem.map(Into::into),
     }
 }
 
@@ -92,8 +107,8 @@ fn tenant() -> TenantStatus {
     }
 }
 
-/// Metrics after every kind of event.
-pub(crate) fn everything() -> Metrics {
+/// A scrape in which every metric has a sample.
+pub(crate) fn encode_all_metrics() -> String {
     let metrics = Metrics::new();
     let recorder = metrics.subscription(ORDERS);
     let took = Duration::from_millis(3);
@@ -109,27 +124,13 @@ pub(crate) fn everything() -> Metrics {
     ] {
         recorder.record(event);
     }
-    metrics.accounts(&[tenant()]);
-    metrics.refresh(
-        &[SubscriptionStatus {
-            name: ORDERS.name.into(),
-            condition: Condition::Running,
-            problem: None,
-            in_flight: 1,
-            oldest_in_progress: Some(took),
-            handler: ORDERS.handler.into(),
-        }],
-        &[HandlerStatus {
-            name: ORDERS.handler.into(),
-            digest: "0123abcd".into(),
-            component: "handlers/orders.wasm".into(),
-            problem: None,
-        }],
-        false,
-    );
     let depth = Depth { messages: Some(1), oldest_age: Some(took) };
-    metrics.depth(ORDERS.name, Destination::DeadLetter, depth);
-    metrics.held(ORDERS.name, 7);
-    metrics.delivered_again(ORDERS.name, 1);
-    metrics
+    metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
+    metrics.set_source_stats(ORDERS.name, 7, 1);
+    metrics.encode(&HostStatus {
+        subscriptions: vec![status(ORDERS.name, Condition::Running)],
+        handlers: vec![handler(None)],
+        tenants: vec![tenant()],
+        is_config_rejected: false,
+    })
 }

@@ -2,27 +2,10 @@
 
 use std::path::Path;
 
-use crate::scrape::{Scrape, everything};
-use pumphouse_telemetry::names;
+use crate::scrape::{Scrape, encode_all_metrics};
 
 /// Keywords and functions of the query language that the rules use.
-const WORDS: [&str; 15] = [
-    "absent",
-    "by",
-    "for",
-    "group_left",
-    "histogram_quantile",
-    "ignoring",
-    "increase",
-    "max",
-    "min",
-    "on",
-    "or",
-    "rate",
-    "sum",
-    "unless",
-    "and",
-];
+const KEYWORDS: &str = "absent and by for group_left histogram_quantile ignoring increase max min on or rate sum unless";
 
 struct Alert {
     name: String,
@@ -42,13 +25,14 @@ impl Alert {
         self.value("expr")
             .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
             .filter(|word| word.starts_with(|c: char| c.is_ascii_lowercase()))
-            .filter(|word| !WORDS.contains(word))
+            .filter(|word| !KEYWORDS.split(' ').any(|keyword| keyword == *word))
             .collect()
     }
 
     fn metrics(&self) -> Vec<&str> {
-        let ours = |word: &&str| word.starts_with("pumphouse_") || word.starts_with("messaging_");
-        self.identifiers().into_iter().filter(ours).collect()
+        let is_metric =
+            |word: &&str| word.starts_with("pumphouse_") || word.starts_with("messaging_");
+        self.identifiers().into_iter().filter(is_metric).collect()
     }
 
     /// The labels that the outermost aggregation groups by.
@@ -59,7 +43,7 @@ impl Alert {
     }
 
     /// The labels that the alert's texts use.
-    fn shown(&self) -> Vec<String> {
+    fn labels_in_texts(&self) -> Vec<String> {
         let text = format!("{} {}", self.value("summary"), self.value("description"));
         let labels = text.split("$labels.").skip(1);
         labels
@@ -83,19 +67,19 @@ fn alerts() -> Vec<Alert> {
 }
 
 #[test]
-fn each_alert_asks_for_metrics_that_a_host_shows() {
-    let scrape = Scrape::of(&everything().encode());
+fn alerts_use_only_metrics_that_exist() {
+    let scrape = Scrape::parse(&encode_all_metrics());
     for alert in alerts() {
-        assert!(!alert.metrics().is_empty(), "{} asks for nothing of ours", alert.name);
+        assert!(!alert.metrics().is_empty(), "{} uses none of our metrics", alert.name);
         for metric in alert.metrics() {
-            assert!(scrape.labels(metric).is_some(), "{} asks for {metric}", alert.name);
+            assert!(scrape.labels(metric).is_some(), "{} uses {metric}", alert.name);
         }
     }
 }
 
 #[test]
-fn each_alert_groups_by_labels_that_its_metrics_have_and_shows_no_others() {
-    let scrape = Scrape::of(&everything().encode());
+fn alerts_use_only_labels_that_exist() {
+    let scrape = Scrape::parse(&encode_all_metrics());
     for alert in alerts() {
         let words = alert.identifiers();
         let metrics = alert.metrics();
@@ -104,19 +88,19 @@ fn each_alert_groups_by_labels_that_its_metrics_have_and_shows_no_others() {
                 |metric: &&str| scrape.labels(metric).is_some_and(|l| l.iter().any(|l| l == label));
             assert!(metrics.iter().any(has), "{}: no metric has {label}", alert.name);
         }
-        for label in alert.shown() {
+        for label in alert.labels_in_texts() {
             assert!(alert.groups().contains(&&*label), "{} shows {label}", alert.name);
         }
     }
 }
 
 #[test]
-fn each_alert_says_how_bad_it_is_and_what_to_do() {
+fn each_alert_has_a_severity_and_a_unique_name() {
     let alerts = alerts();
     let mut seen: Vec<&str> = Vec::new();
     for alert in &alerts {
         assert!(["warning", "critical"].contains(&alert.value("severity")), "{}", alert.name);
-        assert!(!seen.contains(&&*alert.name), "{} is there twice", alert.name);
+        assert!(!seen.contains(&&*alert.name), "{} is defined twice", alert.name);
         seen.push(&alert.name);
     }
     assert!(seen.len() >= 10, "{seen:?}");
@@ -125,20 +109,20 @@ fn each_alert_says_how_bad_it_is_and_what_to_do() {
 /// S-7: alerts on the depth, age and rate of every rejection destination, and on faults of the host that lose or
 /// duplicate messages.
 #[test]
-fn s_7_what_must_not_go_unnoticed_has_an_alert() {
+fn s_7_rejections_and_failures_have_alerts() {
     let alerts = alerts();
     for name in [
-        names::DEAD_LETTER_DEPTH,
-        names::DEAD_LETTER_OLDEST_AGE,
-        names::DEAD_LETTER_MESSAGES,
-        names::DEAD_LETTER_PUBLISH_FAILURES,
-        names::DISCARDED,
-        names::READY,
-        names::LEASE_LOST,
-        names::FAULTS,
-        names::CONFIG_REJECTED,
+        "pumphouse_dead_letter_depth",
+        "pumphouse_dead_letter_oldest_age_seconds",
+        "pumphouse_dead_letter_messages_total",
+        "pumphouse_dead_letter_publish_failures_total",
+        "pumphouse_discarded_messages_total",
+        "pumphouse_subscription_ready",
+        "pumphouse_lease_lost_total",
+        "pumphouse_faults_total",
+        "pumphouse_config_rejected",
     ] {
-        let asked = alerts.iter().any(|alert| alert.metrics().contains(&name.full));
-        assert!(asked, "no alert asks for {}", name.full);
+        let is_used = alerts.iter().any(|alert| alert.metrics().contains(&name));
+        assert!(is_used, "no alert uses {name}");
     }
 }

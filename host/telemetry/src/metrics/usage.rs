@@ -1,0 +1,164 @@
+//! The usage of tenants and handlers, in a limited number of series.
+//!
+//! The first handlers and tenants that are called get a label, and keep it so that no counter decreases or
+//! disappears. The others share the label [`OTHER`]. A tenant's series therefore always add up to its total.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use pumphouse_contract::{TenantStatus, Usage};
+
+/// The label value of handlers and tenants beyond the limit.
+pub(super) const OTHER: &str = "_other";
+
+#[derive(Debug, Default)]
+pub(super) struct UsageSeries {
+    /// Maximum number of handlers with a label, and of tenants with a label.
+    pub(super) max_labels: usize,
+    tenants: BTreeMap<String, TenantSeries>,
+    /// The sum of the tenants without a label.
+    other_usage: Usage,
+    other_load: Option<Load>,
+}
+
+#[derive(Debug, Default)]
+struct TenantSeries {
+    handlers: BTreeMap<String, HandlerSeries>,
+    /// The sum of the handlers without a label.
+    other_usage: Usage,
+    load: Load,
+}
+
+#[derive(Debug, Default)]
+struct HandlerSeries {
+    /// The usage at the last update. It restarts at zero if the handler is removed and added again.
+    last_reported: Usage,
+    total: Usage,
+}
+
+/// The current load of one or more tenants.
+#[derive(Debug, Default)]
+pub(super) struct Load {
+    pub(super) instances: u64,
+    pub(super) running: usize,
+    pub(super) waiting: usize,
+    pub(super) throttled: usize,
+}
+
+impl UsageSeries {
+    pub(super) fn new(max_labels: usize) -> Self {
+        Self { max_labels, ..Self::default() }
+    }
+
+    pub(super) fn update(&mut self, tenants: &[TenantStatus]) {
+        self.assign_labels(tenants);
+        let mut other_usage = Usage::default();
+        self.other_load = None;
+        for tenant in tenants {
+            if let Some(series) = self.tenants.get_mut(&tenant.name) {
+                series.update(tenant);
+            } else if was_called(&tenant.usage) {
+                other_usage = other_usage.plus(&tenant.usage);
+                self.other_load.get_or_insert_default().add(tenant);
+            }
+        }
+        self.other_usage = other_usage.combine(&self.other_usage, u64::max);
+    }
+
+    /// Gives the remaining labels to tenants and handlers that were called. If there aren't enough, those with the
+    /// most calls get them.
+    fn assign_labels(&mut self, tenants: &[TenantStatus]) {
+        let mut tenants: Vec<_> =
+            tenants.iter().filter(|tenant| was_called(&tenant.usage)).collect();
+        tenants.sort_by_key(|tenant| Reverse(tenant.usage.calls));
+        let mut candidates = Vec::new();
+        for tenant in tenants {
+            if self.tenants.len() < self.max_labels {
+                self.tenants.entry(tenant.name.clone()).or_default();
+            }
+            let Some(series) = self.tenants.get(&tenant.name) else { continue };
+            for handler in &tenant.handlers {
+                if was_called(&handler.usage) && !series.handlers.contains_key(&handler.name) {
+                    candidates.push((tenant, handler));
+                }
+            }
+        }
+        candidates.sort_by_key(|(_, handler)| Reverse(handler.usage.calls));
+        let assigned = self.tenants.values().map(|series| series.handlers.len()).sum();
+        candidates.truncate(self.max_labels.saturating_sub(assigned));
+        for (tenant, handler) in candidates {
+            let series = self.tenants.entry(tenant.name.clone()).or_default();
+            series.handlers.insert(handler.name.clone(), HandlerSeries::default());
+        }
+    }
+
+    pub(super) fn has_label(&self, handler: &str) -> bool {
+        let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
+        self.tenants.get(tenant).is_some_and(|series| series.handlers.contains_key(handler))
+    }
+
+    /// The tenant label, the handler label and the usage of each series.
+    pub(super) fn by_handler(&self) -> Vec<(&str, &str, &Usage)> {
+        let mut rows = Vec::new();
+        for (tenant, series) in &self.tenants {
+            for (handler, series) in &series.handlers {
+                rows.push((tenant.as_str(), handler.as_str(), &series.total));
+            }
+            rows.push((tenant, OTHER, &series.other_usage));
+        }
+        rows.push((OTHER, OTHER, &self.other_usage));
+        rows.retain(|(_, _, usage)| was_called(usage));
+        rows
+    }
+
+    pub(super) fn load_by_tenant(&self) -> impl Iterator<Item = (&str, &Load)> {
+        let labelled = self.tenants.iter().map(|(name, series)| (name.as_str(), &series.load));
+        labelled.chain(self.other_load.iter().map(|load| (OTHER, load)))
+    }
+}
+
+impl TenantSeries {
+    fn update(&mut self, tenant: &TenantStatus) {
+        let mut other_peak = 0;
+        for handler in &tenant.handlers {
+            match self.handlers.get_mut(&handler.name) {
+                Some(series) => series.update(&handler.usage),
+                None => other_peak = handler.usage.memory_recent_peak.max(other_peak),
+            }
+        }
+        // Start from the tenant's total, because it includes handlers that were removed.
+        let mut remainder = tenant.usage;
+        for series in self.handlers.values() {
+            remainder = remainder.combine(&series.total, u64::saturating_sub);
+        }
+        // The remainder may shrink, because a tenant and its handlers aren't read at exactly the same time.
+        self.other_usage = remainder.combine(&self.other_usage, u64::max);
+        self.other_usage.memory_recent_peak = other_peak;
+        self.load = Load::default();
+        self.load.add(tenant);
+    }
+}
+
+impl HandlerSeries {
+    fn update(&mut self, usage: &Usage) {
+        self.total = usage.since(&self.last_reported).combine(&self.total, u64::saturating_add);
+        self.last_reported = *usage;
+    }
+}
+
+impl Load {
+    fn add(&mut self, tenant: &TenantStatus) {
+        self.instances += tenant.usage.instances;
+        self.running += tenant.running;
+        self.waiting += tenant.waiting;
+        self.throttled += usize::from(tenant.throttled);
+    }
+}
+
+fn was_called(usage: &Usage) -> bool {
+    usage.calls > 0 || usage.dropped > 0 || !usage.cpu.is_zero()
+}
+
+#[cfg(test)]
+#[path = "usage_tests.rs"]
+mod tests;
