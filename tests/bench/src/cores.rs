@@ -8,29 +8,29 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
 /// While this exists, the current thread and the threads that it starts run on all cores except the first.
 pub(crate) struct Cores {
-    whole: CpuSet,
+    all: CpuSet,
     server: CpuSet,
 }
 
 impl Cores {
     /// Returns `None` if there is only one core, or if the system doesn't allow it. Then everything shares all cores.
-    pub(crate) fn part() -> Option<Self> {
-        let whole = sched_getaffinity(None).ok()?;
-        let first = (0..CpuSet::MAX_CPU).find(|core| whole.is_set(*core))?;
-        let (mut own, mut server) = (whole, CpuSet::new());
-        own.unset(first);
+    pub(crate) fn split() -> Option<Self> {
+        let all = sched_getaffinity(None).ok()?;
+        let first = (0..CpuSet::MAX_CPU).find(|core| all.is_set(*core))?;
+        let (mut bench, mut server) = (all, CpuSet::new());
+        bench.unset(first);
         server.set(first);
-        if own.count() == 0 || sched_setaffinity(None, &own).is_err() {
+        if bench.count() == 0 || sched_setaffinity(None, &bench).is_err() {
             return None;
         }
-        Some(Self { whole, server })
+        Some(Self { all, server })
     }
 
     /// Moves all child processes with all their threads to the first core.
     pub(crate) fn move_servers(&self) {
-        let own = getpid().as_raw_nonzero().get();
-        for process in numbers("/proc").filter(|process| descends(*process, own)) {
-            for thread in numbers(&format!("/proc/{process}/task")).filter_map(Pid::from_raw) {
+        let bench = getpid().as_raw_nonzero().get();
+        for process in list_ids("/proc").filter(|process| is_descendant(*process, bench)) {
+            for thread in list_ids(&format!("/proc/{process}/task")).filter_map(Pid::from_raw) {
                 // The thread may have ended.
                 let _ = sched_setaffinity(Some(thread), &self.server);
             }
@@ -40,23 +40,23 @@ impl Cores {
 
 impl Drop for Cores {
     fn drop(&mut self) {
-        let _ = sched_setaffinity(None, &self.whole);
+        let _ = sched_setaffinity(None, &self.all);
     }
 }
 
-fn numbers(folder: &str) -> impl Iterator<Item = i32> + use<> {
+fn list_ids(folder: &str) -> impl Iterator<Item = i32> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 /// Whether a process is a direct or indirect child of another.
-fn descends(process: i32, from: i32) -> bool {
-    std::iter::successors(parent(process), |above| parent(*above)).any(|above| above == from)
+fn is_descendant(process: i32, ancestor: i32) -> bool {
+    std::iter::successors(parent(process), |pid| parent(*pid)).any(|pid| pid == ancestor)
 }
 
 fn parent(process: i32) -> Option<i32> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     // The name in parentheses can contain anything. After it come the state and the parent.
-    let (_, behind) = stat.rsplit_once(')')?;
-    behind.split_whitespace().nth(1)?.parse().ok().filter(|above| *above > 0)
+    let (_, fields) = stat.rsplit_once(')')?;
+    fields.split_whitespace().nth(1)?.parse().ok().filter(|pid| *pid > 0)
 }

@@ -3,19 +3,18 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
-use pumphouse_contract::Outcome;
+use anyhow::Result;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::guests::component;
-use crate::io;
-use crate::measure::{Sample, Series, WALL};
+use crate::measure::{Sample, Series, WALL, ensure_ack};
 use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
+use crate::runtime;
 
 /// Computes for the number of steps in the message and acknowledges. The message `loop` makes it run forever.
 const GUEST: &str = "hostile.wasm";
@@ -25,17 +24,17 @@ const ROUNDS: usize = 10;
 /// Number of calls per round.
 const CALLS: usize = 400;
 /// The processor time of an honest call.
-const HONEST: Duration = Duration::from_millis(1);
+const CALL_CPU_TIME: Duration = Duration::from_millis(1);
 /// Time for the neighbour's calls to start.
-const SETTLING: Duration = Duration::from_millis(200);
-const PATIENCE: Duration = Duration::from_secs(10);
+const WARM_UP: Duration = Duration::from_millis(200);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum ratios of the median and the 99th percentile.
-const MOST_AT_MEDIAN: f64 = 1.5;
-const MOST_AT_TAIL: f64 = 2.0;
+const MAX_P50_RATIO: f64 = 1.5;
+const MAX_P99_RATIO: f64 = 2.0;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let sandbox = Sandbox::new(SandboxSettings::default())?;
-    let lines = io::run(measure(&sandbox, options));
+    let lines = runtime::block_on(measure(&sandbox, options));
     sandbox.shutdown();
     lines
 }
@@ -53,7 +52,7 @@ struct Bench<'a> {
     sandbox: &'a Sandbox,
     honest: Arc<LoadedHandler>,
     neighbour: Arc<LoadedHandler>,
-    /// A message that takes [`HONEST`] to handle.
+    /// A message that takes [`CALL_CPU_TIME`] to handle.
     work: Invocation,
 }
 
@@ -87,13 +86,14 @@ impl<'a> Bench<'a> {
                 }
             }
         }
-        let name = |what: &str| format!("fairness vs {neighbours} endless: {what} of 1 ms");
-        let pair = |of: fn(&Latencies) -> &Series| (of(&hostile), of(&honest));
-        let (middle, tail) = (pair(|it| &it.median), pair(|it| &it.tail));
+        let name = |label: &str| format!("fairness vs {neighbours} endless: {label} of 1 ms");
+        let pair = |select: fn(&Latencies) -> &Series| (select(&hostile), select(&honest));
+        let (median, tail) =
+            (pair(|latencies| &latencies.median), pair(|latencies| &latencies.tail));
         Ok(vec![
-            Line::versus(name("p50"), "µs", middle, WALL)
-                .target(Target::RatioAtMost(MOST_AT_MEDIAN)),
-            Line::versus(name("p99"), "µs", tail, WALL).target(Target::RatioAtMost(MOST_AT_TAIL)),
+            Line::versus(name("p50"), "µs", median, WALL)
+                .target(Target::RatioAtMost(MAX_P50_RATIO)),
+            Line::versus(name("p99"), "µs", tail, WALL).target(Target::RatioAtMost(MAX_P99_RATIO)),
         ])
     }
 
@@ -112,17 +112,17 @@ impl<'a> Bench<'a> {
                 }
             });
         }
-        sleep(SETTLING).await;
+        sleep(WARM_UP).await;
         let mut took = Vec::with_capacity(calls);
         for _ in 0..calls {
             took.push(call(&self.honest, &self.work).await?);
         }
         running.shutdown().await;
-        timeout(PATIENCE, self.idle()).await?;
+        timeout(IDLE_TIMEOUT, self.wait_until_idle()).await?;
         Ok(took)
     }
 
-    async fn idle(&self) {
+    async fn wait_until_idle(&self) {
         while self.sandbox.tenants().iter().any(|tenant| tenant.usage.instances > 0) {
             sleep(Duration::from_millis(1)).await;
         }
@@ -130,21 +130,21 @@ impl<'a> Bench<'a> {
 }
 
 async fn call(handler: &LoadedHandler, work: &Invocation) -> Result<Duration> {
-    let began = Instant::now();
-    let ended = handler.version().call(work.clone()).await;
-    ensure!(ended.result == Ok(Outcome::Ack), "the busy guest did not acknowledge");
-    Ok(began.elapsed())
+    let start = Instant::now();
+    let report = handler.version().call(work.clone()).await;
+    ensure_ack(&report.result)?;
+    Ok(start.elapsed())
 }
 
-/// Finds the message that takes [`HONEST`] on this machine.
+/// Finds the message that takes [`CALL_CPU_TIME`] on this machine.
 async fn calibrate(handler: &LoadedHandler) -> Result<Invocation> {
-    const TURNS: u32 = 1_000_000;
-    let mut least = Duration::MAX;
+    const STEPS: u32 = 1_000_000;
+    let mut fastest = Duration::MAX;
     for _ in 0..20 {
-        least = least.min(call(handler, &message::with_body(&TURNS.to_string())).await?);
+        fastest = fastest.min(call(handler, &message::with_body(&STEPS.to_string())).await?);
     }
-    let turns = f64::from(TURNS) * HONEST.as_secs_f64() / least.as_secs_f64();
-    Ok(message::with_body(&format!("{turns:.0}")))
+    let steps = f64::from(STEPS) * CALL_CPU_TIME.as_secs_f64() / fastest.as_secs_f64();
+    Ok(message::with_body(&format!("{steps:.0}")))
 }
 
 #[derive(Debug, Default)]
@@ -156,8 +156,8 @@ struct Latencies {
 impl Latencies {
     fn add(&mut self, mut took: Vec<Duration>) {
         took.sort_unstable();
-        let at = |part: usize| {
-            let rank = (took.len() * part).div_ceil(100).saturating_sub(1);
+        let at = |percent: usize| {
+            let rank = (took.len() * percent).div_ceil(100).saturating_sub(1);
             let wall = took.get(rank).map_or(f64::NAN, |took| took.as_secs_f64() * 1e6);
             Sample { wall, cpu: f64::NAN }
         };
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn percentiles_are_of_the_calls_of_a_round() {
+    fn each_round_adds_its_median_and_99th_percentile() {
         let mut latencies = Latencies::default();
         latencies.add((1..=400).rev().map(Duration::from_micros).collect());
         assert!((latencies.median.median(WALL) - 200.0).abs() < 1e-9);

@@ -32,7 +32,7 @@ impl Guest {
 }
 
 /// Returns the component with a number in a custom section. The code stays the same, but the digest changes.
-pub(crate) fn numbered(guest: Guest, number: usize) -> Result<Vec<u8>> {
+pub(crate) fn with_serial_number(guest: Guest, number: usize) -> Result<Vec<u8>> {
     let path = guest.component()?;
     let mut bytes = std::fs::read(&path).with_context(|| path.display().to_string())?;
     let number = format!("{number:08}");

@@ -1,14 +1,13 @@
 //! The benchmarks. Each compares the product with a minimal implementation of the same work, within one run.
 //!
 //! Run them with `cargo xtask bench [NAME]`. `docs/benchmarks.md` describes the measurements and the results.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
 mod compile;
 mod cores;
-mod counted;
+mod counting_source;
 mod fairness;
 mod guests;
-mod io;
 mod machine;
 mod many;
 mod measure;
@@ -17,9 +16,10 @@ mod native;
 mod options;
 mod pubsub;
 mod pump;
-mod pumping;
+mod pump_run;
 mod report;
 mod rocketmq;
+mod runtime;
 mod sandbox;
 mod sqs;
 mod turns;
@@ -41,21 +41,21 @@ fn main() -> ExitCode {
     if arguments.next().is_some_and(|first| first == compile::WORKER) {
         return pumphouse_sandbox::compile_worker(arguments);
     }
-    if let Some(part) = many::part(&std::env::args().skip(1).collect::<Vec<_>>()) {
-        return ended(part);
+    if let Some(result) = many::run_child_step(&std::env::args().skip(1).collect::<Vec<_>>()) {
+        return exit_code(result);
     }
     let Some(options) = Options::parse(std::env::args().skip(1)) else {
         eprint!("{}", options::USAGE);
         return ExitCode::from(64);
     };
     match run(&options) {
-        Ok(report) if options.strict && report.missed() => ExitCode::FAILURE,
-        run => ended(run.map(drop)),
+        Ok(report) if options.strict && report.has_missed_target() => ExitCode::FAILURE,
+        result => exit_code(result.map(drop)),
     }
 }
 
-fn ended(run: Result<()>) -> ExitCode {
-    match run {
+fn exit_code(result: Result<()>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");

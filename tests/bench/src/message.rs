@@ -26,15 +26,15 @@ pub(crate) fn outgoing() -> Outgoing {
 
 pub(crate) fn invocation() -> Invocation {
     let Outgoing { headers, body, .. } = outgoing();
-    of(headers, body)
+    build_invocation(headers, body)
 }
 
 /// The same message with another body.
 pub(crate) fn with_body(body: &str) -> Invocation {
-    of(outgoing().headers, body.to_owned().into())
+    build_invocation(outgoing().headers, body.to_owned().into())
 }
 
-fn of(headers: Headers, body: Bytes) -> Invocation {
+fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
     let message = Message {
         id: "0199d2f9a1b3c0ffee00000000000001".to_owned(),
         headers,

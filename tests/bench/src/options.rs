@@ -93,14 +93,14 @@ mod tests {
     }
 
     #[test]
-    fn one_group_or_all_of_them() {
+    fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
         assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(7));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 
     #[test]
-    fn what_means_nothing_is_refused() {
+    fn invalid_arguments_are_refused() {
         for arguments in [&["pumps"][..], &["pump", "sqs"], &["--fast"]] {
             assert_eq!(parse(arguments), None, "{arguments:?}");
         }

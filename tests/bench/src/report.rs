@@ -5,10 +5,10 @@ use std::fmt;
 use serde_json::{Value, json};
 
 use crate::machine::{self, Machine};
-use crate::measure::{Figure, Series, WALL};
+use crate::measure::{Metric, Series, WALL};
 
 /// Tolerance for targets that say "about".
-const ABOUT: f64 = 1.1;
+const TOLERANCE: f64 = 1.1;
 
 /// The target of a result.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -20,9 +20,9 @@ pub(crate) enum Target {
     AtLeast(f64),
     AtMost(f64),
     /// Expected difference from the baseline. It may be exceeded by a tenth.
-    AboutOver(f64),
+    OverheadAbout(f64),
     /// Maximum difference from the baseline.
-    OverAtMost(f64),
+    OverheadAtMost(f64),
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -33,48 +33,47 @@ pub(crate) struct Line {
     baseline: Option<f64>,
     ratio: Option<f64>,
     interval: Option<(f64, f64)>,
-    over: Option<f64>,
+    difference: Option<f64>,
     target: Option<Target>,
 }
 
 impl Line {
-    /// A result without a baseline.
-    pub(crate) fn alone(
+    /// The median of a series, without a baseline.
+    pub(crate) fn median(
         name: impl Into<String>,
         unit: &'static str,
         series: &Series,
-        figure: Figure,
+        metric: Metric,
     ) -> Self {
         Self {
             name: name.into(),
             unit,
-            measured: series.median(figure),
+            measured: series.median(metric),
             baseline: None,
             ratio: None,
             interval: None,
-            over: None,
+            difference: None,
             target: None,
         }
     }
 
-    /// The number of things per message.
-    #[expect(clippy::cast_precision_loss, reason = "a count is far below 2^52")]
-    pub(crate) fn counted(name: impl Into<String>, things: usize, messages: usize) -> Self {
-        let measured = things as f64 / messages as f64;
-        Self { measured, ..Self::alone(name, "", &Series::default(), WALL) }
+    /// A count divided by the number of messages.
+    pub(crate) fn per_message(name: impl Into<String>, count: usize, messages: usize) -> Self {
+        let measured = count as f64 / messages as f64;
+        Self { measured, ..Self::median(name, "", &Series::default(), WALL) }
     }
 
     /// A result that was measured once.
-    pub(crate) fn figure(name: impl Into<String>, unit: &'static str, measured: f64) -> Self {
-        Self { measured, ..Self::alone(name, unit, &Series::default(), WALL) }
+    pub(crate) fn single(name: impl Into<String>, unit: &'static str, measured: f64) -> Self {
+        Self { measured, ..Self::median(name, unit, &Series::default(), WALL) }
     }
 
     /// Adds a baseline that was measured once.
-    pub(crate) fn against(self, baseline: f64) -> Self {
+    pub(crate) fn with_baseline(self, baseline: f64) -> Self {
         Self {
             baseline: Some(baseline),
             ratio: Some(self.measured / baseline),
-            over: Some(self.measured - baseline),
+            difference: Some(self.measured - baseline),
             ..self
         }
     }
@@ -84,14 +83,14 @@ impl Line {
         name: impl Into<String>,
         unit: &'static str,
         (series, baseline): (&Series, &Series),
-        figure: Figure,
+        metric: Metric,
     ) -> Self {
         Self {
-            baseline: Some(baseline.median(figure)),
-            ratio: Some(series.ratio(baseline, figure)),
-            interval: Some(series.interval(baseline, figure)),
-            over: Some(series.over(baseline, figure)),
-            ..Self::alone(name, unit, series, figure)
+            baseline: Some(baseline.median(metric)),
+            ratio: Some(series.ratio(baseline, metric)),
+            interval: Some(series.interval(baseline, metric)),
+            difference: Some(series.difference(baseline, metric)),
+            ..Self::median(name, unit, series, metric)
         }
     }
 
@@ -102,29 +101,33 @@ impl Line {
     /// Whether the target is met, or `None` if there is no target.
     fn met(&self) -> Option<bool> {
         Some(match self.target? {
-            Target::RatioAtMost(most) => self.ratio.is_some_and(|ratio| ratio <= most),
-            Target::RatioAtLeast(least) => self.ratio.is_some_and(|ratio| ratio >= least),
-            Target::AtLeast(least) => self.measured >= least,
-            Target::AtMost(most) => self.measured <= most,
-            Target::AboutOver(most) => self.over.is_some_and(|over| over <= most * ABOUT),
-            Target::OverAtMost(most) => self.over.is_some_and(|over| over <= most),
+            Target::RatioAtMost(max) => self.ratio.is_some_and(|ratio| ratio <= max),
+            Target::RatioAtLeast(min) => self.ratio.is_some_and(|ratio| ratio >= min),
+            Target::AtLeast(min) => self.measured >= min,
+            Target::AtMost(max) => self.measured <= max,
+            Target::OverheadAbout(max) => {
+                self.difference.is_some_and(|difference| difference <= max * TOLERANCE)
+            }
+            Target::OverheadAtMost(max) => {
+                self.difference.is_some_and(|difference| difference <= max)
+            }
         })
     }
 
     fn target_text(&self) -> String {
         match self.target {
             None => String::new(),
-            Some(Target::RatioAtMost(most)) => format!("≤ {most} ×"),
-            Some(Target::RatioAtLeast(least)) => format!("≥ {least} ×"),
-            Some(Target::AtLeast(least)) => format!("≥ {least} {}", self.unit),
-            Some(Target::AtMost(most)) => format!("≤ {most} {}", self.unit),
-            Some(Target::OverAtMost(most)) => {
-                let over = self.over.unwrap_or(f64::NAN);
-                format!("≤ {most} {} over, is {over:.0}", self.unit)
+            Some(Target::RatioAtMost(max)) => format!("≤ {max} ×"),
+            Some(Target::RatioAtLeast(min)) => format!("≥ {min} ×"),
+            Some(Target::AtLeast(min)) => format!("≥ {min} {}", self.unit),
+            Some(Target::AtMost(max)) => format!("≤ {max} {}", self.unit),
+            Some(Target::OverheadAtMost(max)) => {
+                let difference = self.difference.unwrap_or(f64::NAN);
+                format!("≤ {max} {} over, is {difference:.0}", self.unit)
             }
-            Some(Target::AboutOver(most)) => {
-                let over = self.over.unwrap_or(f64::NAN);
-                format!("about {most} {} over, is {over:.1}", self.unit)
+            Some(Target::OverheadAbout(max)) => {
+                let difference = self.difference.unwrap_or(f64::NAN);
+                format!("about {max} {} over, is {difference:.1}", self.unit)
             }
         }
     }
@@ -147,7 +150,7 @@ impl Line {
             "baseline": self.baseline,
             "ratio": self.ratio,
             "interval": self.interval,
-            "over": self.over,
+            "over": self.difference,
             "target": self.target.map(|_| self.target_text()),
             "met": self.met(),
         })
@@ -156,12 +159,12 @@ impl Line {
 
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let figure = |figure: f64| format!("{} {}", short(figure), self.unit);
+        let with_unit = |value: f64| format!("{} {}", format_number(value), self.unit);
         let met = self.met().map_or("", |met| if met { "yes" } else { "NO" });
         f.write_str(&row(
             &self.name,
-            &figure(self.measured),
-            &self.baseline.map(figure).unwrap_or_default(),
+            &with_unit(self.measured),
+            &self.baseline.map(with_unit).unwrap_or_default(),
             &self.ratio_text(),
             &self.target_text(),
             met,
@@ -169,8 +172,8 @@ impl fmt::Display for Line {
     }
 }
 
-fn short(figure: f64) -> String {
-    if figure >= 1_000.0 { format!("{figure:.0}") } else { format!("{figure:.2}") }
+fn format_number(value: f64) -> String {
+    if value >= 1_000.0 { format!("{value:.0}") } else { format!("{value:.2}") }
 }
 
 fn row(name: &str, measured: &str, baseline: &str, ratio: &str, target: &str, met: &str) -> String {
@@ -203,7 +206,7 @@ impl Report {
     }
 
     /// Whether any target is missed.
-    pub(crate) fn missed(&self) -> bool {
+    pub(crate) fn has_missed_target(&self) -> bool {
         self.lines.iter().any(|line| line.met() == Some(false))
     }
 
@@ -237,26 +240,26 @@ mod tests {
     }
 
     #[test]
-    fn a_target_is_met_on_its_side() {
+    fn each_kind_of_target_is_checked() {
         assert_eq!(line(5.0, 4.0, Target::RatioAtMost(1.25)).met(), Some(true));
         assert_eq!(line(5.1, 4.0, Target::RatioAtMost(1.25)).met(), Some(false));
         assert_eq!(line(5.0, 4.0, Target::RatioAtLeast(1.3)).met(), Some(false));
         assert_eq!(line(5.0, 4.0, Target::AtLeast(5.0)).met(), Some(true));
         assert_eq!(line(5.0, 4.0, Target::AtMost(4.0)).met(), Some(false));
-        assert_eq!(line(15.0, 1.0, Target::AboutOver(13.0)).met(), Some(true));
-        assert_eq!(line(16.0, 1.0, Target::AboutOver(13.0)).met(), Some(false));
-        let figure = Line::figure("x", "µs", 5.0).against(4.0);
-        assert_eq!(figure.clone().target(Target::OverAtMost(1.0)).met(), Some(true));
-        assert_eq!(figure.target(Target::RatioAtMost(1.2)).met(), Some(false));
+        assert_eq!(line(15.0, 1.0, Target::OverheadAbout(13.0)).met(), Some(true));
+        assert_eq!(line(16.0, 1.0, Target::OverheadAbout(13.0)).met(), Some(false));
+        let value = Line::single("x", "µs", 5.0).with_baseline(4.0);
+        assert_eq!(value.clone().target(Target::OverheadAtMost(1.0)).met(), Some(true));
+        assert_eq!(value.target(Target::RatioAtMost(1.2)).met(), Some(false));
     }
 
     #[test]
-    fn one_missed_target_is_a_missed_run() {
+    fn one_missed_target_fails_the_run() {
         let mut report = Report::new(Machine::now());
         report.add(line(1.0, 1.0, Target::RatioAtMost(1.0)));
-        assert!(!report.missed());
+        assert!(!report.has_missed_target());
         report.add(line(2.0, 1.0, Target::RatioAtMost(1.0)));
-        assert!(report.missed());
+        assert!(report.has_missed_target());
         assert_eq!(report.json()["lines"][1]["met"], false);
     }
 }

@@ -6,10 +6,10 @@ use crate::measure::{CPU, RATE, Sample, Series};
 use crate::report::{Line, Target};
 
 /// The minimum ratio of the rates.
-const LEAST_RATE: f64 = 0.95;
+const MIN_RATE_RATIO: f64 = 0.95;
 
 /// Number of warm-up rounds. It must be even, because the order of the turns repeats every two rounds.
-const WARMING: usize = 2;
+const WARM_UP_ROUNDS: usize = 2;
 
 /// One side's part of a round.
 #[derive(Debug, Clone, Copy)]
@@ -22,8 +22,8 @@ impl Turn {
     }
 
     /// Whether the turn counts. The first rounds don't, because Java servers are still getting faster.
-    pub(crate) fn counts(self) -> bool {
-        self.0 >= WARMING * 2
+    pub(crate) fn is_measured(self) -> bool {
+        self.0 >= WARM_UP_ROUNDS * 2
     }
 }
 
@@ -35,7 +35,7 @@ impl fmt::Display for Turn {
 
 /// Returns the turns of all rounds, two per round, including the warm-up.
 pub(crate) fn turns(rounds: usize) -> impl Iterator<Item = Turn> {
-    (0..(WARMING + rounds) * 2).map(Turn)
+    (0..(WARM_UP_ROUNDS + rounds) * 2).map(Turn)
 }
 
 /// The results of one side.
@@ -48,7 +48,7 @@ pub(crate) struct Side {
 
 impl Side {
     pub(crate) fn add(&mut self, turn: Turn, sample: Sample, requests: usize, messages: usize) {
-        if !turn.counts() {
+        if !turn.is_measured() {
             return;
         }
         self.series.add(sample);
@@ -56,19 +56,24 @@ impl Side {
         self.messages += messages;
     }
 
-    /// Compares the pump with a baseline. `than` is the baseline's name.
-    pub(crate) fn lines(&self, who: &str, than: &str, baseline: &Self) -> Vec<Line> {
+    /// Compares the pump with a baseline. `baseline_name` is the baseline's name.
+    pub(crate) fn compare_with(
+        &self,
+        name: &str,
+        baseline_name: &str,
+        baseline: &Self,
+    ) -> Vec<Line> {
         let pair = (&self.series, &baseline.series);
         vec![
-            Line::versus(format!("{who}: messages vs {than}"), "/s", pair, RATE)
-                .target(Target::RatioAtLeast(LEAST_RATE)),
-            Line::versus(format!("{who}: CPU per message vs {than}"), "µs", pair, CPU),
-            self.asked(who),
+            Line::versus(format!("{name}: messages vs {baseline_name}"), "/s", pair, RATE)
+                .target(Target::RatioAtLeast(MIN_RATE_RATIO)),
+            Line::versus(format!("{name}: CPU per message vs {baseline_name}"), "µs", pair, CPU),
+            self.requests_line(name),
         ]
     }
 
     /// The number of requests per message.
-    pub(crate) fn asked(&self, who: &str) -> Line {
-        Line::counted(format!("{who}: requests per message"), self.requests, self.messages)
+    pub(crate) fn requests_line(&self, name: &str) -> Line {
+        Line::per_message(format!("{name}: requests per message"), self.requests, self.messages)
     }
 }

@@ -9,7 +9,7 @@ use pumphouse_contract::{Count, FaultKind, Message};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tokio::runtime::Runtime;
 
-struct Stage {
+struct Fixture {
     runtime: Runtime,
     handler: Arc<LoadedHandler>,
     /// Dropping the sandbox would stop it.
@@ -17,15 +17,15 @@ struct Stage {
     _file: tempfile::TempPath,
 }
 
-static STAGE: LazyLock<Stage> = LazyLock::new(|| {
+static FIXTURE: LazyLock<Fixture> = LazyLock::new(|| {
     let runtime = runtime();
     let settings = SandboxSettings { pool_slots: 4, ..SandboxSettings::default() };
-    let sandbox = Sandbox::new(settings).expect("a sandbox");
-    let file = file(&assembled("answer-arbitrary"));
+    let sandbox = Sandbox::new(settings).unwrap();
+    let file = write_temp_file(&assemble("answer-arbitrary"));
     let mut spec = HandlerSpec::new("fuzzed/guest", &*file);
     (spec.watch, spec.limits.deadline) = (false, Duration::from_secs(20));
-    let handler = runtime.block_on(sandbox.load(spec)).expect("the guest is a good one");
-    Stage { runtime, handler, _sandbox: sandbox, _file: file }
+    let handler = runtime.block_on(sandbox.load(spec)).unwrap();
+    Fixture { runtime, handler, _sandbox: sandbox, _file: file }
 });
 
 /// Makes the guest answer with these bytes.
@@ -41,31 +41,30 @@ pub fn guest(data: &[u8]) {
         subscription: "fuzzed".into(),
         count: Count(0),
     };
-    let ended = STAGE.runtime.block_on(async { STAGE.handler.version().call(call).await });
-    if let Err(fault) = ended.result {
-        let its_own = [FaultKind::InvalidResult, FaultKind::ResultSize, FaultKind::Trap];
-        assert!(its_own.contains(&fault.kind), "{fault:?}");
+    let report = FIXTURE.runtime.block_on(async { FIXTURE.handler.version().call(call).await });
+    if let Err(fault) = report.result {
+        let guest_faults = [FaultKind::InvalidResult, FaultKind::ResultSize, FaultKind::Trap];
+        assert!(guest_faults.contains(&fault.kind), "{fault:?}");
     }
 }
 
 /// Uses a single thread, because fuzzing runs many of these processes concurrently.
 pub(crate) fn runtime() -> Runtime {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
 }
 
 /// Assembles a handler from `guests/hostile/wat/handlers`.
-pub(crate) fn assembled(name: &str) -> Vec<u8> {
+pub(crate) fn assemble(name: &str) -> Vec<u8> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/hostile/wat");
-    let read = |path: PathBuf| std::fs::read_to_string(path).expect("a component in text");
+    let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let fields = read(folder.join("handlers").join(name).with_extension("wat"));
     let text = read(folder.join("handler.wat")).replace(";; FIELDS", &fields);
-    wat::parse_str(text).expect("a component")
+    wat::parse_str(text).unwrap()
 }
 
 /// Writes a temporary file, which is deleted when the returned path is dropped.
-pub(crate) fn file(bytes: &[u8]) -> tempfile::TempPath {
-    let path =
-        tempfile::Builder::new().suffix(".wasm").tempfile().expect("a file").into_temp_path();
-    std::fs::write(&path, bytes).expect("room for it");
+pub(crate) fn write_temp_file(bytes: &[u8]) -> tempfile::TempPath {
+    let path = tempfile::Builder::new().suffix(".wasm").tempfile().unwrap().into_temp_path();
+    std::fs::write(&path, bytes).unwrap();
     path
 }

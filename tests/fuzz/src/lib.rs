@@ -2,12 +2,7 @@
 //!
 //! The programs in `fuzz/` call these functions with coverage, for as long as you let them run. This crate's own test
 //! runs them for a few seconds with the corpora and mutations of them.
-#![allow(
-    clippy::expect_used,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "what is wrong is told by a panic"
-)]
+#![allow(clippy::panic, clippy::unwrap_used, reason = "a target reports a bug by panicking")]
 
 mod config;
 mod guest;
@@ -41,19 +36,19 @@ pub struct Target {
     /// Runs one input. Panics if it finds a bug.
     pub run: fn(&[u8]),
     /// Maximum length of an input, in bytes.
-    pub longest: usize,
+    pub max_len: usize,
 }
 
 /// The targets that this build includes.
 pub const TARGETS: &[Target] = &[
-    Target { name: "config", run: config, longest: 4_096 },
+    Target { name: "config", run: config, max_len: 4_096 },
     #[cfg(feature = "sqs")]
-    Target { name: "sqs", run: sqs, longest: 4_096 },
+    Target { name: "sqs", run: sqs, max_len: 4_096 },
     #[cfg(feature = "pubsub")]
-    Target { name: "pubsub", run: pubsub, longest: 4_096 },
+    Target { name: "pubsub", run: pubsub, max_len: 4_096 },
     #[cfg(feature = "rocketmq")]
-    Target { name: "rocketmq", run: rocketmq, longest: 4_096 },
-    Target { name: "guest", run: guest, longest: 4_096 },
-    Target { name: "component", run: component, longest: 8_192 },
-    Target { name: "artefact", run: artefact, longest: 4_096 },
+    Target { name: "rocketmq", run: rocketmq, max_len: 4_096 },
+    Target { name: "guest", run: guest, max_len: 4_096 },
+    Target { name: "component", run: component, max_len: 8_192 },
+    Target { name: "artefact", run: artefact, max_len: 4_096 },
 ];

@@ -2,9 +2,9 @@
 
 /// A random number generator. The same seed gives the same numbers.
 #[derive(Debug, Clone)]
-pub struct Roll(u64);
+pub struct Rng(u64);
 
-impl Roll {
+impl Rng {
     /// Creates a generator from a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
@@ -31,36 +31,36 @@ impl Roll {
 }
 
 /// Numbers that often cause bugs.
-const EDGES: [u64; 8] =
+const EDGE_CASES: [u64; 8] =
     [0, 1, 0x7f, 0xff, 0x7fff_ffff, 0xffff_ffff, 0x7fff_ffff_ffff_ffff, u64::MAX];
 
 /// Picks an input from the corpus and changes it in a few places, sometimes with a part of another input. The result
-/// has at most `longest` bytes.
+/// has at most `max_len` bytes.
 #[must_use]
-pub fn mutated(corpus: &[Vec<u8>], roll: &mut Roll, longest: usize) -> Vec<u8> {
-    let pick = |roll: &mut Roll| corpus.get(roll.below(corpus.len())).cloned().unwrap_or_default();
-    let mut bytes = pick(roll);
-    for _ in 0..=roll.below(6) {
-        let other = pick(roll);
-        change(&mut bytes, &other, roll);
+pub fn mutate(corpus: &[Vec<u8>], rng: &mut Rng, max_len: usize) -> Vec<u8> {
+    let pick = |rng: &mut Rng| corpus.get(rng.below(corpus.len())).cloned().unwrap_or_default();
+    let mut bytes = pick(rng);
+    for _ in 0..=rng.below(6) {
+        let other = pick(rng);
+        mutate_once(&mut bytes, &other, rng);
     }
-    bytes.truncate(longest);
+    bytes.truncate(max_len);
     bytes
 }
 
-fn change(bytes: &mut Vec<u8>, other: &[u8], roll: &mut Roll) {
-    let at = roll.below(bytes.len() + 1);
-    match roll.below(8) {
-        0 => flip(bytes, at, 1 << roll.below(8)),
-        1 => put(bytes, at, &[roll.byte()]),
-        2 => put_edge(bytes, at, roll),
-        3 => bytes.insert(at.min(bytes.len()), roll.byte()),
-        4 => remove(bytes, at, roll.below(16)),
+fn mutate_once(bytes: &mut Vec<u8>, other: &[u8], rng: &mut Rng) {
+    let at = rng.below(bytes.len() + 1);
+    match rng.below(8) {
+        0 => flip(bytes, at, 1 << rng.below(8)),
+        1 => overwrite(bytes, at, &[rng.byte()]),
+        2 => overwrite_with_edge_case(bytes, at, rng),
+        3 => bytes.insert(at.min(bytes.len()), rng.byte()),
+        4 => remove(bytes, at, rng.below(16)),
         5 => bytes.truncate(at),
-        6 => insert(bytes, at, part(other, roll)),
+        6 => insert(bytes, at, random_slice(other, rng)),
         _ => {
-            let own = part(bytes, roll).to_vec();
-            insert(bytes, at, &own);
+            let repeated = random_slice(bytes, rng).to_vec();
+            insert(bytes, at, &repeated);
         }
     }
 }
@@ -71,18 +71,18 @@ fn flip(bytes: &mut [u8], at: usize, bits: usize) {
     }
 }
 
-fn put_edge(bytes: &mut [u8], at: usize, roll: &mut Roll) {
-    let edge = EDGES.get(roll.below(EDGES.len())).copied().unwrap_or_default();
-    let width = 1 << roll.below(4);
-    if roll.below(2) == 0 {
-        put(bytes, at, edge.to_le_bytes().get(..width).unwrap_or_default());
+fn overwrite_with_edge_case(bytes: &mut [u8], at: usize, rng: &mut Rng) {
+    let edge = EDGE_CASES.get(rng.below(EDGE_CASES.len())).copied().unwrap_or_default();
+    let width = 1 << rng.below(4);
+    if rng.below(2) == 0 {
+        overwrite(bytes, at, edge.to_le_bytes().get(..width).unwrap_or_default());
     } else {
-        put(bytes, at, edge.to_be_bytes().get(8 - width..).unwrap_or_default());
+        overwrite(bytes, at, edge.to_be_bytes().get(8 - width..).unwrap_or_default());
     }
 }
 
-fn put(bytes: &mut [u8], at: usize, what: &[u8]) {
-    for (to, from) in bytes.iter_mut().skip(at).zip(what) {
+fn overwrite(bytes: &mut [u8], at: usize, patch: &[u8]) {
+    for (to, from) in bytes.iter_mut().skip(at).zip(patch) {
         *to = *from;
     }
 }
@@ -92,34 +92,34 @@ fn remove(bytes: &mut Vec<u8>, at: usize, length: usize) {
     bytes.drain(at.min(end)..end);
 }
 
-fn insert(bytes: &mut Vec<u8>, at: usize, what: &[u8]) {
+fn insert(bytes: &mut Vec<u8>, at: usize, patch: &[u8]) {
     let at = at.min(bytes.len());
-    bytes.splice(at..at, what.iter().copied());
+    bytes.splice(at..at, patch.iter().copied());
 }
 
-fn part<'a>(of: &'a [u8], roll: &mut Roll) -> &'a [u8] {
-    let from = roll.below(of.len() + 1);
-    let end = from.saturating_add(roll.below(32)).min(of.len());
-    of.get(from..end).unwrap_or_default()
+fn random_slice<'a>(bytes: &'a [u8], rng: &mut Rng) -> &'a [u8] {
+    let from = rng.below(bytes.len() + 1);
+    let end = from.saturating_add(rng.below(32)).min(bytes.len());
+    bytes.get(from..end).unwrap_or_default()
 }
 
 /// Replaces a part of a valid file. The first two bytes of `data` choose the position, and the third chooses whether
-/// the file ends after the replacement. The result always differs from `good`.
+/// the file ends after the replacement. The result always differs from `original`.
 #[must_use]
-pub fn spliced(good: &[u8], data: &[u8]) -> Vec<u8> {
+pub fn corrupt(original: &[u8], data: &[u8]) -> Vec<u8> {
     let byte = |at: usize| usize::from(data.get(at).copied().unwrap_or(0));
-    let at = (byte(0) << 8 | byte(1)) * (good.len() + 1) / 65_536;
-    let mut bytes = good.to_vec();
-    let what = data.get(3..).unwrap_or_default();
-    let end = at.saturating_add(what.len());
+    let at = (byte(0) << 8 | byte(1)) * (original.len() + 1) / 65_536;
+    let mut bytes = original.to_vec();
+    let patch = data.get(3..).unwrap_or_default();
+    let end = at.saturating_add(patch.len());
     if byte(2) % 2 == 1 {
         bytes.truncate(at);
-        bytes.extend_from_slice(what);
+        bytes.extend_from_slice(patch);
     } else {
         bytes.resize(bytes.len().max(end), 0);
-        put(&mut bytes, at, what);
+        overwrite(&mut bytes, at, patch);
     }
-    if bytes == good {
+    if bytes == original {
         bytes.push(0);
     }
     bytes

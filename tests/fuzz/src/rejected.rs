@@ -5,17 +5,17 @@ use pumphouse_contract::{
 };
 
 /// Creates the rejected copy of a delivery.
-pub(crate) fn copy(delivery: &Delivery) -> Outgoing {
-    let from = RejectionOrigin {
+pub(crate) fn dead_letter(delivery: &Delivery) -> Outgoing {
+    let origin = RejectionOrigin {
         source: "fuzzed",
         rejected_by: "fuzzed/acme/fuzzed@0",
         now: Timestamp(1_700_000_000_000),
     };
-    let why = RejectionCause::Handler(delivery.message.id.repeat(3));
-    rejected_copy(&delivery.message, Count(2), Reason::Unacceptable, &why, from)
+    let cause = RejectionCause::Handler(delivery.message.id.repeat(3));
+    rejected_copy(&delivery.message, Count(2), Reason::Unacceptable, &cause, origin)
 }
 
 /// Creates the same message without the rejection metadata, as an ordinary message.
-pub(crate) fn again(delivery: &Delivery) -> Outgoing {
-    Outgoing { rejection: None, ..copy(delivery) }
+pub(crate) fn plain_message(delivery: &Delivery) -> Outgoing {
+    Outgoing { rejection: None, ..dead_letter(delivery) }
 }

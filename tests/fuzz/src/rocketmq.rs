@@ -3,10 +3,10 @@
 use pumphouse_rocketmq::fuzzing::{Popped, fits, inflated, is_receipt, popped};
 
 use crate::input::Input;
-use crate::rejected::{again, copy};
+use crate::rejected::{dead_letter, plain_message};
 
 /// Maximum size of a decompressed body, in bytes.
-const MOST: usize = 64 << 20;
+const MAX_BODY_BYTES: usize = 64 << 20;
 
 /// Decodes the answer to a pop. The input contains flags, three lists, the time of the pop, and the messages. Also
 /// decodes the messages as a receipt and as a compressed body.
@@ -32,10 +32,13 @@ pub fn rocketmq(data: &[u8]) {
     };
     for delivery in popped(answer) {
         let fifo = flags & 8 != 0;
-        std::hint::black_box((fits(copy(&delivery), fifo), fits(again(&delivery), fifo)));
+        std::hint::black_box((
+            fits(dead_letter(&delivery), fifo),
+            fits(plain_message(&delivery), fifo),
+        ));
         assert!(is_receipt(&delivery.receipt.as_text()), "{:?}", delivery.receipt.as_text());
     }
     std::hint::black_box(is_receipt(&String::from_utf8_lossy(body)));
-    let grown = inflated(body, i32::from(u16::from(flags) << 3 | 1));
-    assert!(grown.is_none_or(|length| length <= MOST), "{grown:?}");
+    let length = inflated(body, i32::from(u16::from(flags) << 3 | 1));
+    assert!(length.is_none_or(|length| length <= MAX_BODY_BYTES), "{length:?}");
 }

@@ -4,7 +4,7 @@ use pumphouse_contract::BrokerCount;
 use pumphouse_sqs::fuzzing::{Received, fits, received};
 
 use crate::input::Input;
-use crate::rejected::{again, copy};
+use crate::rejected::{dead_letter, plain_message};
 
 const DATA_TYPES: [&str; 6] = ["String", "Number", "Binary", "String.uuid", "Number.int", "Odd"];
 const SYSTEM: [&str; 6] = [
@@ -35,13 +35,16 @@ pub fn sqs(data: &[u8]) {
     message.system.push(("ApproximateReceiveCount".into(), (input.byte()).to_string()));
     message.body = String::from_utf8_lossy(input.rest()).into_owned();
     let count = message.system.last().map(|(_, text)| text.clone()).unwrap_or_default();
-    let delivery = received(message).expect("a delivery");
+    let delivery = received(message).unwrap();
     assert_eq!(delivery.broker_count == BrokerCount::Unreported, count == "0", "{count}");
     for fifo in [false, true] {
-        std::hint::black_box((fits(copy(&delivery), fifo), fits(again(&delivery), fifo)));
+        std::hint::black_box((
+            fits(dead_letter(&delivery), fifo),
+            fits(plain_message(&delivery), fifo),
+        ));
     }
 }
 
-fn pick(from: &[&str], by: u8) -> String {
-    from.get(usize::from(by) % from.len()).copied().unwrap_or_default().to_owned()
+fn pick(choices: &[&str], byte: u8) -> String {
+    choices.get(usize::from(byte) % choices.len()).copied().unwrap_or_default().to_owned()
 }

@@ -7,17 +7,17 @@
 //! A failing input is saved in `target/tmp/fuzz/TARGET`. Add it to `fuzz/corpus/TARGET` to test it in every run.
 #![allow(
     missing_docs,
-    clippy::expect_used,
+    clippy::unwrap_used,
     clippy::panic,
     clippy::print_stderr,
-    reason = "a test fails by panicking, and says how far it came"
+    reason = "a test fails by panicking, and prints its progress"
 )]
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use pumphouse_fuzzing::mutation::{Roll, mutated};
+use pumphouse_fuzzing::mutation::{Rng, mutate};
 use pumphouse_fuzzing::{TARGETS, Target};
 
 fn run(name: &str) {
@@ -25,43 +25,43 @@ fn run(name: &str) {
         eprintln!("{name} is not in this build");
         return;
     };
-    let corpus = corpus(target);
+    let corpus = read_corpus(target);
     for input in &corpus {
-        try_one(target, input);
+        run_input(target, input);
     }
-    let (began, limit) = (Instant::now(), seconds());
+    let (start, limit) = (Instant::now(), time_limit());
     let mut seeds = 0..;
     let tried = seeds.by_ref().take_while(|seed: &u64| {
-        try_one(target, &mutated(&corpus, &mut Roll::new(*seed), target.longest));
-        began.elapsed() < limit
+        run_input(target, &mutate(&corpus, &mut Rng::new(*seed), target.max_len));
+        start.elapsed() < limit
     });
     eprintln!("{name}: {} inputs of the corpus, {} mutations", corpus.len(), tried.count());
 }
 
-fn corpus(target: &Target) -> Vec<Vec<u8>> {
+fn read_corpus(target: &Target) -> Vec<Vec<u8>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/corpus").join(target.name);
     let mut paths: Vec<PathBuf> = std::fs::read_dir(&folder)
         .unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
-        .map(|entry| entry.expect("an entry").path())
+        .map(|entry| entry.unwrap().path())
         .collect();
     paths.sort();
-    let corpus: Vec<_> = paths.iter().map(|path| std::fs::read(path).expect("an input")).collect();
+    let corpus: Vec<_> = paths.iter().map(|path| std::fs::read(path).unwrap()).collect();
     assert!(!corpus.is_empty(), "{} is empty", folder.display());
     corpus
 }
 
-fn seconds() -> Duration {
-    let asked = std::env::var("PUMPHOUSE_FUZZ_SECONDS").ok();
-    Duration::from_secs(asked.map_or(3, |text| text.parse().expect("a number of seconds")))
+fn time_limit() -> Duration {
+    let value = std::env::var("PUMPHOUSE_FUZZ_SECONDS").ok();
+    Duration::from_secs(value.map_or(3, |text| text.parse().unwrap()))
 }
 
-fn try_one(target: &Target, input: &[u8]) {
+fn run_input(target: &Target, input: &[u8]) {
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| (target.run)(input))) {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fuzz").join(target.name);
-        std::fs::create_dir_all(&folder).expect("a folder");
+        std::fs::create_dir_all(&folder).unwrap();
         let path = folder.join("failing");
-        std::fs::write(&path, input).expect("room for it");
-        eprintln!("the input that fails is in {}", path.display());
+        std::fs::write(&path, input).unwrap();
+        eprintln!("saved the failing input in {}", path.display());
         resume_unwind(panic);
     }
 }

@@ -1,7 +1,7 @@
-//! Calls a plug-in as often as it is told to, and says what that took.
+//! Measures calls of an Extism plug-in.
 //!
-//! A line `fresh N` or `reused N` on standard input is answered by a line with the nanoseconds on the clock and those on
-//! processors. It ends with its input.
+//! For each line `call_fresh N` or `reused N` on standard input, it makes N calls and prints the wall time and the
+//! processor time in nanoseconds. It exits at the end of the input.
 
 use std::io::{BufRead, Write};
 use std::time::{Duration, Instant};
@@ -25,28 +25,28 @@ fn main() -> Result<()> {
         let line = line?;
         let (kind, calls) = line.split_once(' ').context("no number of calls")?;
         let calls: u32 = calls.parse()?;
-        let (began, before) = (Instant::now(), processor_time());
+        let (start, cpu_before) = (Instant::now(), processor_time());
         for _ in 0..calls {
             match kind {
-                "fresh" => fresh(&compiled)?,
+                "fresh" => call_fresh(&compiled)?,
                 "reused" => call(&mut reused)?,
                 _ => bail!("no such kind: {kind}"),
             }
         }
-        let (wall, processors) = (began.elapsed(), processor_time().saturating_sub(before));
-        println!("{} {}", wall.as_nanos(), processors.as_nanos());
+        let (wall, cpu) = (start.elapsed(), processor_time().saturating_sub(cpu_before));
+        println!("{} {}", wall.as_nanos(), cpu.as_nanos());
         std::io::stdout().flush()?;
     }
     Ok(())
 }
 
-fn fresh(compiled: &CompiledPlugin) -> Result<()> {
+fn call_fresh(compiled: &CompiledPlugin) -> Result<()> {
     call(&mut Plugin::new_from_compiled(compiled)?)
 }
 
 fn call(plugin: &mut Plugin) -> Result<()> {
-    let answer: &[u8] = plugin.call(HANDLE, &MESSAGE[..])?;
-    ensure!(answer == ACK, "no acknowledgement: {answer:?}");
+    let output: &[u8] = plugin.call(HANDLE, &MESSAGE[..])?;
+    ensure!(output == ACK, "no acknowledgement: {output:?}");
     Ok(())
 }
 

@@ -1,5 +1,5 @@
-;; A handler as a plug-in of extism, by its own interface: it takes the message into its memory, as a component is given
-;; one, and acknowledges it by one byte.
+;; A handler as an Extism plug-in. It copies the message into its memory, because a component gets a copy too. It
+;; returns one byte as the acknowledgement.
 (module
   (import "extism:host/env" "input_length" (func $input_length (result i64)))
   (import "extism:host/env" "input_load_u64" (func $input_load (param i64) (result i64)))

@@ -15,18 +15,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Handler;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
-use self::process::Census;
-use crate::compile::percentile;
+use self::process::ProcessStats;
 use crate::guests::{self, Guest};
-use crate::measure::Stopwatch;
+use crate::measure::{ensure_ack, idle_cpu_percent, percentile};
 use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
+use crate::runtime;
 
 /// The argument that makes this program only compile the components and fill the cache.
 const PREPARE: &str = "many-prepare";
@@ -34,34 +33,34 @@ const PREPARE: &str = "many-prepare";
 const REGISTER: &str = "many-register";
 
 const HANDLERS: usize = 10_000;
-const OF_A_TENANT: usize = 10;
+const HANDLERS_PER_TENANT: usize = 10;
 /// Guests with Rust's standard library take a tenth of a second each to compile, so there are fewer.
-const WASIP2: usize = 1_024;
-const AT_ONCE: usize = 64;
+const WASIP2_HANDLERS: usize = 1_024;
+const CONCURRENT_LOADS: usize = 64;
 /// The first handlers also allocate memory that all handlers share, so they aren't measured.
-const FIRST: usize = 64;
+const WARM_UP_HANDLERS: usize = 64;
 const CALLS: usize = 1_000;
 const IDLE: Duration = Duration::from_secs(10);
 
-const LEAST_A_SECOND: f64 = 1_000.0;
-const MOST_KIB: f64 = 50.0;
-const MOST_OVER_WARM: f64 = 2_000.0;
+const MIN_REGISTRATIONS_PER_SECOND: f64 = 1_000.0;
+const MAX_KIB_EACH: f64 = 50.0;
+const MAX_COLD_START_MICROS: f64 = 2_000.0;
 /// The maximum in percent of a core.
-const MOST_WATCHING: f64 = 1.0;
+const MAX_IDLE_CPU: f64 = 1.0;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     pumphouse_sandbox::raise_open_files();
-    let runtime = runtime()?;
-    let built = std::env::current_exe()?;
-    let disk = built.parent().unwrap_or(Path::new("."));
+    let runtime = runtime::build()?;
+    let executable = std::env::current_exe()?;
+    let disk = executable.parent().unwrap_or(Path::new("."));
     // Measure the idle subscriptions first: the allocator would reuse memory that the other measurements freed.
     let mut lines = idle::run(&runtime, options)?;
-    for (guest, many) in [(Guest::Wasip2, WASIP2), (Guest::WithoutWasi, HANDLERS)] {
-        let many = options.scaled(many);
+    for (guest, count) in [(Guest::Wasip2, WASIP2_HANDLERS), (Guest::WithoutWasi, HANDLERS)] {
+        let count = options.scaled(count);
         let resident = options.scaled(SandboxSettings::default().resident);
-        let home = tempfile::Builder::new().prefix("bench-many-").tempdir_in(disk);
-        let home = home.context("making a folder")?;
-        let fleet = Fleet { guest, many, resident, home: home.path().to_owned() };
+        let directory = tempfile::Builder::new().prefix("bench-many-").tempdir_in(disk);
+        let directory = directory.context("creating a folder")?;
+        let fleet = Fleet { guest, count, resident, directory: directory.path().to_owned() };
         lines.extend(fleet.measure(&runtime)?);
     }
     runtime.shutdown_background();
@@ -70,65 +69,69 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
 
 struct Fleet {
     guest: Guest,
-    many: usize,
+    count: usize,
     /// Maximum number of handlers in memory.
     resident: usize,
-    home: PathBuf,
+    directory: PathBuf,
 }
 
-/// Runs a part of the work if the arguments name one. It has its own process to keep its memory separate.
-pub(crate) fn part(arguments: &[String]) -> Option<Result<()>> {
+/// Runs one step of the work if the arguments name one. It has its own process to keep its memory separate.
+pub(crate) fn run_child_step(arguments: &[String]) -> Option<Result<()>> {
     let (first, rest) = arguments.split_first()?;
     match first.as_str() {
-        PREPARE => Some(Fleet::of(rest).and_then(|fleet| fleet.prepare())),
-        REGISTER => Some(Fleet::of(rest).and_then(|fleet| fleet.print_registering())),
+        PREPARE => Some(Fleet::from_arguments(rest).and_then(|fleet| fleet.prepare())),
+        REGISTER => {
+            Some(Fleet::from_arguments(rest).and_then(|fleet| fleet.print_registration_cost()))
+        }
         _ => None,
     }
 }
 
 impl Fleet {
-    fn of(arguments: &[String]) -> Result<Self> {
-        let [guest, many, home] = arguments else { bail!("not for people") };
-        let guest = Guest::ALL.into_iter().find(|one| one.label() == guest);
+    fn from_arguments(arguments: &[String]) -> Result<Self> {
+        let [guest, count, directory] = arguments else {
+            bail!("expected a guest, a count and a directory")
+        };
+        let guest = Guest::ALL.into_iter().find(|known| known.label() == guest);
         let guest = guest.context("no such guest")?;
         let resident = SandboxSettings::default().resident;
-        Ok(Self { guest, many: many.parse()?, resident, home: home.into() })
+        Ok(Self { guest, count: count.parse()?, resident, directory: directory.into() })
     }
 
     /// Writes and compiles all components.
     fn prepare(&self) -> Result<()> {
         fs::create_dir_all(self.components())?;
-        for number in 0..self.many {
-            fs::write(self.component(number), guests::numbered(self.guest, number)?)?;
+        for number in 0..self.count {
+            fs::write(self.component(number), guests::with_serial_number(self.guest, number)?)?;
         }
         let sandbox = self.sandbox()?;
-        runtime()?.block_on(self.register(&sandbox, 0..self.many))?;
+        runtime::build()?.block_on(self.register(&sandbox, 0..self.count))?;
         sandbox.shutdown();
         Ok(())
     }
 
     /// Prints the number of handlers registered per second and the memory of each in KiB. Only one handler may be
     /// loaded.
-    #[expect(clippy::print_stdout, reason = "the answer of this process")]
-    fn print_registering(&self) -> Result<()> {
-        let sandbox = Self { resident: 1, home: self.home.clone(), ..*self }.sandbox()?;
-        let runtime = runtime()?;
-        let first = FIRST.min(self.many / 2);
+    #[expect(clippy::print_stdout, reason = "the parent process reads the result")]
+    fn print_registration_cost(&self) -> Result<()> {
+        let sandbox = Self { resident: 1, directory: self.directory.clone(), ..*self }.sandbox()?;
+        let runtime = runtime::build()?;
+        let first = WARM_UP_HANDLERS.min(self.count / 2);
         let mut handlers = runtime.block_on(self.register(&sandbox, 0..first))?;
-        let (before, began) = (Census::now()?, Instant::now());
-        handlers.extend(runtime.block_on(self.register(&sandbox, first..self.many))?);
-        let many = float(self.many - first);
-        let a_second = many / began.elapsed().as_secs_f64();
-        let each = Census::now()?.anonymous_over(&before) / many;
+        let (before, start) = (ProcessStats::now()?, Instant::now());
+        handlers.extend(runtime.block_on(self.register(&sandbox, first..self.count))?);
+        let count = (self.count - first) as f64;
+        let per_second = count / start.elapsed().as_secs_f64();
+        let cost_each = ProcessStats::now()?.memory_growth(&before) / count;
         ensure!(sandbox.resident() <= 1, "{} were loaded", sandbox.resident());
-        println!("{a_second} {each}");
+        println!("{per_second} {cost_each}");
         drop(handlers);
         sandbox.shutdown();
         Ok(())
     }
 
     fn components(&self) -> PathBuf {
-        self.home.join("components")
+        self.directory.join("components")
     }
 
     fn component(&self, number: usize) -> PathBuf {
@@ -136,7 +139,7 @@ impl Fleet {
     }
 
     fn sandbox(&self) -> Result<Sandbox> {
-        let cache = Some(self.home.join("cache"));
+        let cache = Some(self.directory.join("cache"));
         let resident = self.resident;
         Ok(Sandbox::new(SandboxSettings { cache, resident, ..SandboxSettings::default() })?)
     }
@@ -144,113 +147,113 @@ impl Fleet {
     async fn register(
         &self,
         sandbox: &Sandbox,
-        which: Range<usize>,
+        numbers: Range<usize>,
     ) -> Result<Vec<Arc<LoadedHandler>>> {
-        let tenants = self.many.div_ceil(OF_A_TENANT);
-        let loads = stream::iter(which).map(|number| {
+        let tenants = self.count.div_ceil(HANDLERS_PER_TENANT);
+        let loads = stream::iter(numbers).map(|number| {
             let name = format!("tenant-{}/handler-{number}", number % tenants);
             sandbox.load(HandlerSpec::new(name, self.component(number)))
         });
-        Ok(loads.buffered(AT_ONCE).try_collect().await?)
+        Ok(loads.buffered(CONCURRENT_LOADS).try_collect().await?)
     }
 
-    fn name(&self, what: &str) -> String {
-        format!("many, {} × {}: {what}", self.many, self.guest.label())
+    fn name(&self, label: &str) -> String {
+        format!("many, {} × {}: {label}", self.count, self.guest.label())
     }
 
     fn measure(&self, runtime: &Runtime) -> Result<Vec<Line>> {
         let preparing = Instant::now();
-        self.child(PREPARE)?;
-        let each = preparing.elapsed().as_secs_f64() * 1e3 / float(self.many);
-        let mut lines = vec![Line::figure(self.name("made and compiled, each"), "ms", each)];
-        lines.extend(self.of_registered()?);
+        self.run_child(PREPARE)?;
+        let cost_each = preparing.elapsed().as_secs_f64() * 1e3 / self.count as f64;
+        let mut lines = vec![Line::single(self.name("made and compiled, each"), "ms", cost_each)];
+        lines.extend(self.measure_registration()?);
         let sandbox = self.sandbox()?;
-        let resident = self.resident.min(self.many);
-        let first = FIRST.min(resident / 2);
+        let resident = self.resident.min(self.count);
+        let first = WARM_UP_HANDLERS.min(resident / 2);
         let mut handlers = runtime.block_on(self.register(&sandbox, 0..first))?;
         runtime.block_on(call_each(&handlers))?;
-        let before = Census::now()?;
+        let before = ProcessStats::now()?;
         handlers.extend(runtime.block_on(self.register(&sandbox, first..resident))?);
-        let loaded = Census::now()?;
+        let loaded = ProcessStats::now()?;
         runtime.block_on(call_each(&handlers))?;
-        lines.extend(self.of_residents(&sandbox, resident - first, &before, &loaded)?);
-        handlers.extend(runtime.block_on(self.register(&sandbox, resident..self.many))?);
-        lines.extend(self.of_cold_ones(runtime, &handlers)?);
-        lines.push(self.of_watching());
-        let began = Instant::now();
+        lines.extend(self.measure_resident(&sandbox, resident - first, &before, &loaded)?);
+        handlers.extend(runtime.block_on(self.register(&sandbox, resident..self.count))?);
+        lines.extend(self.measure_cold_starts(runtime, &handlers)?);
+        lines.push(self.measure_idle());
+        let start = Instant::now();
         drop(handlers);
-        let dropped = began.elapsed().as_secs_f64() * 1e6 / float(self.many);
-        lines.push(Line::figure(self.name("dropping one"), "µs", dropped));
+        let dropped = start.elapsed().as_secs_f64() * 1e6 / self.count as f64;
+        lines.push(Line::single(self.name("dropping one"), "µs", dropped));
         sandbox.shutdown();
         Ok(lines)
     }
 
-    /// Runs this program for a part of the work, and returns its output.
-    fn child(&self, part: &str) -> Result<String> {
+    /// Runs this program for one step of the work, and returns its output.
+    fn run_child(&self, step: &str) -> Result<String> {
         let output = Command::new("/proc/self/exe")
-            .args([part, self.guest.label(), &self.many.to_string()])
-            .arg(&self.home)
+            .args([step, self.guest.label(), &self.count.to_string()])
+            .arg(&self.directory)
             .stderr(Stdio::inherit())
             .output()?;
-        ensure!(output.status.success(), "{part} of {} failed", self.guest.label());
+        ensure!(output.status.success(), "{step} of {} failed", self.guest.label());
         Ok(String::from_utf8(output.stdout)?)
     }
 
     /// Measures handlers that aren't in memory.
-    fn of_registered(&self) -> Result<Vec<Line>> {
-        let printed = self.child(REGISTER)?;
+    fn measure_registration(&self) -> Result<Vec<Line>> {
+        let printed = self.run_child(REGISTER)?;
         let figures: Vec<f64> =
             printed.split_whitespace().map(str::parse).collect::<Result<_, _>>()?;
-        let [a_second, each] = figures[..] else { bail!("{REGISTER} printed {printed:?}") };
+        let [per_second, cost_each] = figures[..] else { bail!("{REGISTER} printed {printed:?}") };
         Ok(vec![
-            Line::figure(self.name("registered from the cache"), "/s", a_second)
-                .target(Target::AtLeast(LEAST_A_SECOND)),
-            Line::figure(self.name("memory of one that is not resident"), "KiB", each),
+            Line::single(self.name("registered from the cache"), "/s", per_second)
+                .target(Target::AtLeast(MIN_REGISTRATIONS_PER_SECOND)),
+            Line::single(self.name("memory of one that is not resident"), "KiB", cost_each),
         ])
     }
 
-    /// Measures the handlers that stay in memory. `came` is the number loaded after `before`. At `loaded`, they hadn't
+    /// Measures the handlers that stay in memory. `added` is the number loaded after `before`. At `loaded`, they hadn't
     /// been called yet.
-    fn of_residents(
+    fn measure_resident(
         &self,
         sandbox: &Sandbox,
-        came: usize,
-        before: &Census,
-        loaded: &Census,
+        added: usize,
+        before: &ProcessStats,
+        loaded: &ProcessStats,
     ) -> Result<Vec<Line>> {
-        let (census, resident) = (Census::now()?, sandbox.resident());
-        ensure!(resident == self.resident.min(self.many), "{resident} are resident");
-        let each = |over: f64| over / float(came);
+        let (called, resident) = (ProcessStats::now()?, sandbox.resident());
+        ensure!(resident == self.resident.min(self.count), "{resident} are resident");
+        let per_handler = |growth: f64| growth / added as f64;
         Ok(vec![
-            Line::figure(self.name("resident"), "", float(resident)),
-            Line::figure(
+            Line::single(self.name("resident"), "", resident as f64),
+            Line::single(
                 self.name("anonymous memory of a resident one, after load"),
                 "KiB",
-                each(loaded.anonymous_over(before)),
+                per_handler(loaded.memory_growth(before)),
             )
-            .target(Target::AtMost(MOST_KIB)),
-            Line::figure(
+            .target(Target::AtMost(MAX_KIB_EACH)),
+            Line::single(
                 self.name("the same, after a message"),
                 "KiB",
-                each(census.anonymous_over(before)),
+                per_handler(called.memory_growth(before)),
             ),
-            Line::figure(
+            Line::single(
                 self.name("open files of a resident one"),
                 "",
-                each(float(census.files) - float(before.files)),
+                per_handler(called.files as f64 - before.files as f64),
             ),
-            Line::figure(
+            Line::single(
                 self.name("memory maps of a resident one"),
                 "",
-                each(float(census.maps) - float(before.maps)),
+                per_handler(called.maps as f64 - before.maps as f64),
             ),
-            Line::figure(self.name("open files in all"), "", float(census.files)),
-            Line::figure(self.name("memory maps in all"), "", float(census.maps)),
+            Line::single(self.name("open files in all"), "", called.files as f64),
+            Line::single(self.name("memory maps in all"), "", called.maps as f64),
         ])
     }
 
     /// Compares the first calls of handlers that aren't in memory with calls of one that is.
-    fn of_cold_ones(
+    fn measure_cold_starts(
         &self,
         runtime: &Runtime,
         handlers: &[Arc<LoadedHandler>],
@@ -274,27 +277,21 @@ impl Fleet {
         let (mut warm, mut cold) = timed;
         let lines = [(0.5, "p50"), (0.99, "p99")].map(|(rank, text)| {
             let (warm, cold) = (percentile(&mut warm, rank), percentile(&mut cold, rank));
-            Line::figure(self.name(&format!("first message, {text}")), "µs", cold)
-                .against(warm)
-                .target(Target::OverAtMost(MOST_OVER_WARM))
+            Line::single(self.name(&format!("first message, {text}")), "µs", cold)
+                .with_baseline(warm)
+                .target(Target::OverheadAtMost(MAX_COLD_START_MICROS))
         });
         Ok(lines.into())
     }
 
     /// Measures the cost of watching all files while nothing changes.
-    fn of_watching(&self) -> Line {
+    fn measure_idle(&self) -> Line {
         // The thread that advances the epoch pauses a while after the last call.
         std::thread::sleep(Duration::from_secs(1));
-        let watch = Stopwatch::start();
-        std::thread::sleep(IDLE);
-        let percent = watch.stop(1).cpu / IDLE.as_secs_f64() / 1e4;
-        Line::figure(self.name("idle, with all files watched"), "% of a core", percent)
-            .target(Target::AtMost(MOST_WATCHING))
+        let percent = idle_cpu_percent(IDLE);
+        Line::single(self.name("idle, with all files watched"), "% of a core", percent)
+            .target(Target::AtMost(MAX_IDLE_CPU))
     }
-}
-
-fn runtime() -> Result<Runtime> {
-    Ok(Builder::new_multi_thread().thread_name("bench-io").enable_all().build()?)
 }
 
 async fn call_each(handlers: &[Arc<LoadedHandler>]) -> Result<()> {
@@ -306,14 +303,9 @@ async fn call_each(handlers: &[Arc<LoadedHandler>]) -> Result<()> {
 
 async fn call(handler: &LoadedHandler) -> Result<Duration> {
     let invocation = message::invocation();
-    let began = Instant::now();
-    let ended = handler.version().call(invocation).await;
-    let took = began.elapsed();
-    ensure!(ended.result == Ok(Outcome::Ack), "no acknowledgement: {:?}", ended.result);
+    let start = Instant::now();
+    let report = handler.version().call(invocation).await;
+    let took = start.elapsed();
+    ensure_ack(&report.result)?;
     Ok(took)
-}
-
-#[expect(clippy::cast_precision_loss, reason = "a count is far below 2^52")]
-fn float(number: usize) -> f64 {
-    number as f64
 }

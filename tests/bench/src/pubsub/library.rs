@@ -1,7 +1,5 @@
 //! The subscriber of Google's own library, used as in its documentation.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result};
 use google_cloud_auth::credentials::anonymous;
 use google_cloud_pubsub::client::Subscriber;
@@ -10,9 +8,7 @@ use google_cloud_pubsub::subscriber::MessageStream;
 use pumphouse_contract::Outcome;
 use tokio::time::timeout;
 
-use crate::measure::{Sample, Stopwatch};
-
-const PATIENCE: Duration = Duration::from_secs(120);
+use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 
 pub(super) async fn client(endpoint: &str) -> Result<Subscriber> {
     let credentials = anonymous::Builder::new().build();
@@ -34,7 +30,7 @@ pub(super) async fn consume(
         stream.shutdown_token().shutdown().await;
         anyhow::Ok(())
     };
-    timeout(PATIENCE, consumed).await.context("the library's subscriber stands still")??;
+    timeout(ROUND_TIMEOUT, consumed).await.context("the library's subscriber timed out")??;
     Ok(watch.stop(messages))
 }
 

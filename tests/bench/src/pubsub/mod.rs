@@ -10,54 +10,52 @@ use std::time::Duration;
 
 use anyhow::Result;
 use google_cloud_pubsub::client::Subscriber;
-use pumphouse_contract::Clock;
 use pumphouse_pubsub::{Mode, Provision, Pubsub, SourceSpec};
-use pumphouse_pump::SystemClock;
 
 use self::plain::Client;
 use self::server::Server;
 use crate::cores::Cores;
-use crate::counted::Counted;
-use crate::io;
+use crate::counting_source::CountingSource;
 use crate::measure::Sample;
 use crate::native::Native;
 use crate::options::Options;
-use crate::pumping::Pumping;
+use crate::pump_run::PumpRun;
 use crate::report::Line;
+use crate::runtime::{self, clock};
 use crate::turns::{Side, turns};
 
 /// Pull rounds vary by half because of the emulator's garbage collection and other load, so there are many. They are
 /// short, because the emulator's pulls get slower with more waiting messages.
-const PULLING_ROUNDS: usize = 100;
-const PULLED: usize = 5_000;
+const PULL_ROUNDS: usize = 100;
+const PULL_MESSAGES: usize = 5_000;
 /// Streaming rounds hardly vary.
-const STREAMING_ROUNDS: usize = 12;
+const STREAM_ROUNDS: usize = 12;
 /// The emulator pushes only a hundred messages every 50 ms, so more messages would only take longer.
-const PUSHED: usize = 2_000;
+const STREAM_MESSAGES: usize = 2_000;
 /// The number of concurrent pulls on both sides, with the name for the report. A single pull is fastest with the
 /// emulator, which handles concurrent pulls slowly. The real service needs several.
 const PULLS: [(usize, &str); 2] = [(1, "pubsub, one pull"), (4, "pubsub, four concurrent pulls")];
 /// Maximum number of messages in progress on a stream.
-const STREAMED: usize = 4 * BATCH;
+const STREAM_CONCURRENCY: usize = 4 * BATCH;
 /// Maximum number of messages per pull. The emulator never returns more.
 const BATCH: usize = 100;
 const LEASE: Duration = Duration::from_secs(60);
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
-    let cores = Cores::part();
-    io::run(measure(options, cores.as_ref()))
+    let cores = Cores::split();
+    runtime::block_on(measure(options, cores.as_ref()))
 }
 
 async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> {
     let bench = Bench::start().await?;
     cores.inspect(|cores| cores.move_servers());
-    let (rounds, messages) = (options.scaled(PULLING_ROUNDS), options.scaled(PULLED));
+    let (rounds, messages) = (options.scaled(PULL_ROUNDS), options.scaled(PULL_MESSAGES));
     let mut lines = Vec::new();
     for (pollers, name) in PULLS {
-        lines.extend(bench.pulling(pollers, name, rounds, messages).await?);
+        lines.extend(bench.compare_pulling(pollers, name, rounds, messages).await?);
     }
-    let (rounds, messages) = (options.scaled(STREAMING_ROUNDS), options.scaled(PUSHED));
-    lines.extend(bench.streaming(rounds, messages).await?);
+    let (rounds, messages) = (options.scaled(STREAM_ROUNDS), options.scaled(STREAM_MESSAGES));
+    lines.extend(bench.compare_streaming(rounds, messages).await?);
     Ok(lines)
 }
 
@@ -78,7 +76,7 @@ impl Bench {
     }
 
     /// Compares a pulling pump with pull loops.
-    async fn pulling(
+    async fn compare_pulling(
         &self,
         pollers: usize,
         name: &str,
@@ -87,38 +85,43 @@ impl Bench {
     ) -> Result<Vec<Line>> {
         let (mut plain, mut pumped) = (Side::default(), Side::default());
         for turn in turns(rounds) {
-            let at = self.server.filled(&format!("pull-{pollers}-{turn}"), LEASE, messages).await?;
+            let names = self
+                .server
+                .create_filled(&format!("pull-{pollers}-{turn}"), LEASE, messages)
+                .await?;
             if turn.is_pump() {
                 let (mode, concurrency) = (Mode::Pull, pollers * BATCH);
                 let (sample, requests) =
-                    self.pump(mode, concurrency, &at.subscription, messages).await?;
+                    self.pump(mode, concurrency, &names.subscription, messages).await?;
                 pumped.add(turn, sample, requests, messages);
             } else {
                 let sample =
-                    plain::consume(&self.plain, &at.subscription, messages, pollers).await?;
+                    plain::consume(&self.plain, &names.subscription, messages, pollers).await?;
                 plain.add(turn, sample, 0, messages);
             }
-            self.server.delete(at).await?;
+            self.server.delete(names).await?;
         }
-        Ok(pumped.lines(name, "plain", &plain))
+        Ok(pumped.compare_with(name, "plain", &plain))
     }
 
     /// Compares a streaming pump with the subscriber of Google's library, which also streams.
-    async fn streaming(&self, rounds: usize, messages: usize) -> Result<Vec<Line>> {
+    async fn compare_streaming(&self, rounds: usize, messages: usize) -> Result<Vec<Line>> {
         let (mut library, mut pumped) = (Side::default(), Side::default());
         for turn in turns(rounds) {
-            let at = self.server.filled(&format!("stream-{turn}"), LEASE, messages).await?;
+            let names =
+                self.server.create_filled(&format!("stream-{turn}"), LEASE, messages).await?;
             if turn.is_pump() {
-                let (sample, requests) =
-                    self.pump(Mode::Stream, STREAMED, &at.subscription, messages).await?;
+                let (sample, requests) = self
+                    .pump(Mode::Stream, STREAM_CONCURRENCY, &names.subscription, messages)
+                    .await?;
                 pumped.add(turn, sample, requests, messages);
             } else {
-                let sample = library::consume(&self.library, &at.subscription, messages).await?;
+                let sample = library::consume(&self.library, &names.subscription, messages).await?;
                 library.add(turn, sample, 0, messages);
             }
-            self.server.delete(at).await?;
+            self.server.delete(names).await?;
         }
-        Ok(pumped.lines("pubsub, stream", "library", &library))
+        Ok(pumped.compare_with("pubsub, stream", "library", &library))
     }
 
     /// Returns the cost per message and the total number of requests.
@@ -137,18 +140,14 @@ impl Bench {
             held: messages,
             ..SourceSpec::new(subscription, Provision::Validate)
         };
-        let counted = Counted::new(self.pubsub.source(spec).await?);
-        let (source, handler) = (counted.clone(), Arc::new(Native));
-        let pumping = Pumping { source, handler, clock: clock(), concurrency, messages };
-        let sample = pumping.run().await?;
+        let counter = CountingSource::new(self.pubsub.source(spec).await?);
+        let (source, handler) = (counter.clone(), Arc::new(Native));
+        let pump_run = PumpRun { source, handler, clock: clock(), concurrency, messages };
+        let sample = pump_run.run().await?;
         let requests = match mode {
-            Mode::Pull => counted.requests(),
-            Mode::Stream => counted.settlements(),
+            Mode::Pull => counter.requests(),
+            Mode::Stream => counter.settlements(),
         };
         Ok((sample, requests))
     }
-}
-
-fn clock() -> Arc<dyn Clock> {
-    Arc::new(SystemClock::new())
 }

@@ -20,12 +20,11 @@ use tonic::transport::Channel;
 
 use super::BATCH;
 use super::server::connect;
-use crate::measure::{Sample, Stopwatch};
+use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 
-const PATIENCE: Duration = Duration::from_secs(120);
 /// The deadline of a pull. The emulator uses it too: it answers an empty pull one second earlier.
 const WAIT: Duration = Duration::from_secs(2);
-const LARGEST_ANSWER: usize = 64 << 20;
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// Uses two connections like the product, so that acknowledgements never wait for the answer to a pull.
 #[derive(Clone)]
@@ -38,7 +37,7 @@ impl Client {
     pub(super) async fn connect(endpoint: &str) -> Result<Self> {
         let pulls = SubscriberClient::new(connect(endpoint).await?);
         Ok(Self {
-            pulls: pulls.max_decoding_message_size(LARGEST_ANSWER),
+            pulls: pulls.max_decoding_message_size(MAX_RESPONSE_BYTES),
             acknowledgements: SubscriberClient::new(connect(endpoint).await?),
         })
     }
@@ -54,7 +53,7 @@ pub(super) async fn consume(
     let consumer = Arc::new(Consumer {
         client: client.clone(),
         subscription: subscription.to_owned(),
-        left: AtomicUsize::new(messages),
+        remaining: AtomicUsize::new(messages),
         finished: Notify::new(),
     });
     let watch = Stopwatch::start();
@@ -63,20 +62,20 @@ pub(super) async fn consume(
         let consumer = consumer.clone();
         loops.spawn(async move { consumer.poll().await });
     }
-    let ended = async {
+    let result = async {
         tokio::select! {
             () = consumer.finished.notified() => Ok(()),
-            Some(ended) = loops.join_next() => ended?,
+            Some(result) = loops.join_next() => result?,
         }
     };
-    timeout(PATIENCE, ended).await.context("the plain consumer stands still")??;
+    timeout(ROUND_TIMEOUT, result).await.context("the plain consumer timed out")??;
     Ok(watch.stop(messages))
 }
 
 struct Consumer {
     client: Client,
     subscription: String,
-    left: AtomicUsize,
+    remaining: AtomicUsize,
     finished: Notify,
 }
 
@@ -88,11 +87,11 @@ impl Consumer {
             if messages.is_empty() {
                 continue;
             }
-            let handled = join_all(messages.iter().map(handle)).await;
-            ensure!(handled.iter().all(|outcome| *outcome == Outcome::Ack), "not acknowledged");
-            let many = messages.len();
+            let outcomes = join_all(messages.iter().map(handle)).await;
+            ensure!(outcomes.iter().all(|outcome| *outcome == Outcome::Ack), "not acknowledged");
+            let count = messages.len();
             self.acknowledge(messages).await?;
-            if self.left.fetch_sub(many, Ordering::AcqRel) == many {
+            if self.remaining.fetch_sub(count, Ordering::AcqRel) == count {
                 self.finished.notify_one();
             }
         }

@@ -20,7 +20,7 @@ use crate::message;
 
 const PROJECT: &str = "bench";
 const PUBLISHERS: usize = 4;
-const MOST_PUBLISHED: usize = 500;
+const PUBLISH_BATCH: usize = 500;
 
 pub(super) struct Server {
     emulator: PubsubEmulator,
@@ -29,7 +29,7 @@ pub(super) struct Server {
 }
 
 /// The full names of a topic and its subscription.
-pub(super) struct Filled {
+pub(super) struct ResourceNames {
     topic: String,
     pub(super) subscription: String,
 }
@@ -56,48 +56,48 @@ impl Server {
     }
 
     /// Creates a topic and a subscription with this number of messages.
-    pub(super) async fn filled(
+    pub(super) async fn create_filled(
         &self,
         name: &str,
         lease: Duration,
         messages: usize,
-    ) -> Result<Filled> {
-        let filled = Filled {
+    ) -> Result<ResourceNames> {
+        let names = ResourceNames {
             topic: format!("projects/{PROJECT}/topics/{name}"),
             subscription: format!("projects/{PROJECT}/subscriptions/{name}"),
         };
-        let topic = Topic { name: filled.topic.clone(), ..Topic::default() };
+        let topic = Topic { name: names.topic.clone(), ..Topic::default() };
         self.publisher.clone().create_topic(topic).await?;
         let subscription = Subscription {
-            name: filled.subscription.clone(),
-            topic: filled.topic.clone(),
+            name: names.subscription.clone(),
+            topic: names.topic.clone(),
             ack_deadline_seconds: i32::try_from(lease.as_secs())?,
             ..Subscription::default()
         };
         self.subscriber.clone().create_subscription(subscription).await?;
-        let batches = (0..messages).step_by(MOST_PUBLISHED);
-        let batches = batches.map(|from| MOST_PUBLISHED.min(messages - from));
-        let sent = stream::iter(batches).map(|many| self.publish(&filled.topic, many));
+        let batches = (0..messages).step_by(PUBLISH_BATCH);
+        let batches = batches.map(|from| PUBLISH_BATCH.min(messages - from));
+        let sent = stream::iter(batches).map(|count| self.publish(&names.topic, count));
         sent.buffer_unordered(PUBLISHERS).try_for_each(|()| async { Ok(()) }).await?;
-        Ok(filled)
+        Ok(names)
     }
 
-    async fn publish(&self, topic: &str, many: usize) -> Result<()> {
+    async fn publish(&self, topic: &str, count: usize) -> Result<()> {
         let (name, value) = message::HEADER;
         let message = PubsubMessage {
             data: message::text().into(),
             attributes: [(name.to_owned(), value.to_owned())].into(),
             ..PubsubMessage::default()
         };
-        let messages = vec![message; many];
+        let messages = vec![message; count];
         let request = PublishRequest { topic: topic.to_owned(), messages };
         self.publisher.clone().publish(request).await?;
         Ok(())
     }
 
     /// Deletes a topic and its subscription, because old messages slow the emulator down.
-    pub(super) async fn delete(&self, filled: Filled) -> Result<()> {
-        let Filled { topic, subscription } = filled;
+    pub(super) async fn delete(&self, names: ResourceNames) -> Result<()> {
+        let ResourceNames { topic, subscription } = names;
         let request = DeleteSubscriptionRequest { subscription };
         self.subscriber.clone().delete_subscription(request).await?;
         self.publisher.clone().delete_topic(DeleteTopicRequest { topic }).await?;

@@ -7,28 +7,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use pumphouse_contract::Clock;
-use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, RocketmqSettings, SourceSpec};
 
 use self::plain::{Client, Work};
 use self::server::{Server, Topic};
 use crate::cores::Cores;
-use crate::counted::Counted;
-use crate::io;
+use crate::counting_source::CountingSource;
 use crate::measure::Sample;
 use crate::native::Native;
 use crate::options::Options;
-use crate::pumping::Pumping;
+use crate::pump_run::PumpRun;
 use crate::report::Line;
+use crate::runtime::{self, clock};
 use crate::turns::{Side, turns};
 
 const LEASE: Duration = Duration::from_secs(60);
 
 /// The settings for one kind of topic, the same for both sides.
 #[derive(Clone, Copy)]
-struct Setting {
-    who: &'static str,
+struct Scenario {
+    name: &'static str,
     kind: Kind,
     rounds: usize,
     queues: u32,
@@ -41,8 +39,8 @@ struct Setting {
     concurrency: usize,
 }
 
-const NORMAL: Setting = Setting {
-    who: "rocketmq, normal",
+const NORMAL: Scenario = Scenario {
+    name: "rocketmq, normal",
     kind: Kind::Normal,
     rounds: 12,
     queues: 8,
@@ -54,8 +52,8 @@ const NORMAL: Setting = Setting {
 
 /// Pops one message at a time like the pump. With several messages of a queue in one answer, releasing the first would
 /// also increase the delivery counts of the others.
-const FIFO: Setting = Setting {
-    who: "rocketmq, fifo",
+const FIFO: Scenario = Scenario {
+    name: "rocketmq, fifo",
     kind: Kind::Fifo,
     // Adjacent rounds differ by a factor of up to three.
     rounds: 40,
@@ -67,18 +65,18 @@ const FIFO: Setting = Setting {
 };
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
-    let cores = Cores::part();
-    io::run(measure(options, cores.as_ref()))
+    let cores = Cores::split();
+    runtime::block_on(measure(options, cores.as_ref()))
 }
 
 async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> {
     let bench = Bench::start().await?;
     cores.inspect(|cores| cores.move_servers());
     let mut lines = Vec::new();
-    for setting in [NORMAL, FIFO] {
-        lines.extend(bench.compare(options, setting).await?);
+    for scenario in [NORMAL, FIFO] {
+        lines.extend(bench.compare(options, scenario).await?);
     }
-    bench.end().await;
+    bench.close().await;
     Ok(lines)
 }
 
@@ -97,47 +95,43 @@ impl Bench {
         Ok(Self { server, plain, rocketmq })
     }
 
-    async fn end(self) {
+    async fn close(self) {
         self.plain.close().await;
         self.rocketmq.close().await;
     }
 
-    async fn compare(&self, options: &Options, setting: Setting) -> Result<Vec<Line>> {
-        let messages = options.scaled(setting.messages);
+    async fn compare(&self, options: &Options, scenario: Scenario) -> Result<Vec<Line>> {
+        let messages = options.scaled(scenario.messages);
         let (mut plain, mut pumped) = (Side::default(), Side::default());
-        for turn in turns(options.scaled(setting.rounds)) {
-            let topic = Topic::new(format!("{:?}-{turn}", setting.kind), setting);
+        for turn in turns(options.scaled(scenario.rounds)) {
+            let topic = Topic::new(format!("{:?}-{turn}", scenario.kind), scenario);
             self.server.fill(&topic, messages).await?;
             let (side, (sample, requests)) = if turn.is_pump() {
                 (&mut pumped, self.pump(&topic, messages).await?)
             } else {
-                let work = Work { setting, topic: topic.name, group: topic.group, messages };
+                let work = Work { scenario, topic: topic.name, group: topic.group, messages };
                 (&mut plain, plain::consume(&self.plain, work).await?)
             };
             side.add(turn, sample, requests, messages);
         }
-        let mut lines = pumped.lines(setting.who, "plain", &plain);
-        lines.push(plain.asked(&format!("{}, plain", setting.who)));
+        let mut lines = pumped.compare_with(scenario.name, "plain", &plain);
+        lines.push(plain.requests_line(&format!("{}, plain", scenario.name)));
         Ok(lines)
     }
 
     /// Returns the cost per message and the total number of requests.
     async fn pump(&self, topic: &Topic, messages: usize) -> Result<(Sample, usize)> {
-        let Setting { kind, queues, concurrency, .. } = topic.setting;
+        let Scenario { kind, queues, concurrency, .. } = topic.scenario;
         let spec = SourceSpec {
             kind,
             queues,
             lease: LEASE,
             ..SourceSpec::new(topic.name.clone(), topic.group.clone(), Provision::Validate)
         };
-        let counted = Counted::new(self.rocketmq.source(spec).await?);
-        let (source, handler) = (counted.clone(), Arc::new(Native));
-        let pumping = Pumping { source, handler, clock: clock(), concurrency, messages };
-        let sample = pumping.run().await?;
-        Ok((sample, counted.single_requests()))
+        let counter = CountingSource::new(self.rocketmq.source(spec).await?);
+        let (source, handler) = (counter.clone(), Arc::new(Native));
+        let pump_run = PumpRun { source, handler, clock: clock(), concurrency, messages };
+        let sample = pump_run.run().await?;
+        Ok((sample, counter.unbatched_requests()))
     }
-}
-
-fn clock() -> Arc<dyn Clock> {
-    Arc::new(SystemClock::new())
 }

@@ -25,14 +25,13 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::{LEASE, Setting};
-use crate::measure::{Sample, Stopwatch};
+use super::{LEASE, Scenario};
+use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 
-const PATIENCE: Duration = Duration::from_secs(120);
 /// How long a pop waits for messages.
 const WAIT: Duration = Duration::from_secs(1);
-const REQUEST: Duration = Duration::from_secs(10);
-const CLOSE: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Number of threads of the client, the same as in the product.
 const THREADS: usize = 2;
 /// Separates this client from the product's client in the same process.
@@ -92,7 +91,7 @@ impl Client {
     }
 
     pub(super) async fn close(&self) {
-        let deadline = ShutdownDeadline::after(CLOSE);
+        let deadline = ShutdownDeadline::after(CLOSE_TIMEOUT);
         let idle = std::mem::take(&mut *self.idle());
         for handle in idle {
             handle.shutdown_owned().await;
@@ -125,7 +124,7 @@ impl Drop for Handle {
 }
 
 pub(super) struct Work {
-    pub(super) setting: Setting,
+    pub(super) scenario: Scenario,
     pub(super) topic: String,
     pub(super) group: String,
     pub(super) messages: usize,
@@ -133,34 +132,34 @@ pub(super) struct Work {
 
 /// Handles and acknowledges all messages. Returns the cost per message and the total number of requests.
 pub(super) async fn consume(client: &Client, work: Work) -> Result<(Sample, usize)> {
-    let Work { setting, topic, group, messages } = work;
+    let Work { scenario, topic, group, messages } = work;
     let watch = Stopwatch::start();
     let consumer = Arc::new(Consumer {
-        broker: Broker::of(client, &topic).await?,
+        broker: Broker::look_up(client, &topic).await?,
         client: client.clone(),
-        setting,
+        scenario,
         topic: topic.into(),
         group: group.into(),
-        free: Arc::new(Semaphore::new(setting.concurrency)),
-        left: AtomicUsize::new(messages),
+        slots: Arc::new(Semaphore::new(scenario.concurrency)),
+        remaining: AtomicUsize::new(messages),
         requests: AtomicUsize::new(0),
         finished: CancellationToken::new(),
     });
     let mut pollers = JoinSet::new();
-    for _ in 0..setting.pollers {
+    for _ in 0..scenario.pollers {
         pollers.spawn(consumer.clone().poll());
     }
-    let ended = async {
+    let result = async {
         tokio::select! {
             () = consumer.finished.cancelled() => Ok(()),
-            Some(ended) = pollers.join_next() => ended?,
+            Some(result) = pollers.join_next() => result?,
         }
     };
-    timeout(PATIENCE, ended).await.context("the plain consumer stands still")??;
+    timeout(ROUND_TIMEOUT, result).await.context("the plain consumer timed out")??;
     let (sample, requests) = (watch.stop(messages), consumer.requests.load(Ordering::Relaxed));
     // Wait for the last pops, which find nothing. They would disturb the next turn.
-    while let Some(ended) = pollers.join_next().await {
-        ended??;
+    while let Some(result) = pollers.join_next().await {
+        result??;
     }
     Ok((sample, requests))
 }
@@ -171,8 +170,8 @@ struct Broker {
 }
 
 impl Broker {
-    async fn of(client: &Client, topic: &str) -> Result<Self> {
-        let route = client.handle()?.topic_route(topic, millis(REQUEST)).await?;
+    async fn look_up(client: &Client, topic: &str) -> Result<Self> {
+        let route = client.handle()?.topic_route(topic, millis(REQUEST_TIMEOUT)).await?;
         let route = route.context("the topic has no route")?;
         let broker = route.broker_datas.first().context("the topic has no broker")?;
         let address = broker.broker_addrs().get(&0).context("the broker has no address")?;
@@ -183,12 +182,12 @@ impl Broker {
 struct Consumer {
     client: Client,
     broker: Broker,
-    setting: Setting,
+    scenario: Scenario,
     topic: CheetahString,
     group: CheetahString,
     /// Limits the messages in progress.
-    free: Arc<Semaphore>,
-    left: AtomicUsize,
+    slots: Arc<Semaphore>,
+    remaining: AtomicUsize,
     requests: AtomicUsize,
     finished: CancellationToken,
 }
@@ -198,14 +197,15 @@ impl Consumer {
     async fn poll(self: Arc<Self>) -> Result<()> {
         let mut acknowledging = JoinSet::new();
         while !self.finished.is_cancelled() {
-            let permits = self.free.clone().acquire_many_owned(u32::try_from(self.setting.batch)?);
+            let permits =
+                self.slots.clone().acquire_many_owned(u32::try_from(self.scenario.batch)?);
             let permits = permits.await?;
             let messages = self.pop().await?;
             if !messages.is_empty() {
                 acknowledging.spawn(self.clone().handle(messages, permits));
             }
-            while let Some(ended) = acknowledging.try_join_next() {
-                ended??;
+            while let Some(result) = acknowledging.try_join_next() {
+                result??;
             }
         }
         Ok(())
@@ -216,25 +216,25 @@ impl Consumer {
         messages: Vec<MessageExt>,
         permits: OwnedSemaphorePermit,
     ) -> Result<()> {
-        let handled = join_all(messages.iter().map(handle)).await;
-        ensure!(handled.iter().all(|outcome| *outcome == Outcome::Ack), "not acknowledged");
+        let outcomes = join_all(messages.iter().map(handle)).await;
+        ensure!(outcomes.iter().all(|outcome| *outcome == Outcome::Ack), "not acknowledged");
         try_join_all(messages.iter().map(|message| self.acknowledge(message))).await?;
         drop(permits);
-        let many = messages.len();
-        if self.left.fetch_sub(many, Ordering::AcqRel) == many {
+        let count = messages.len();
+        if self.remaining.fetch_sub(count, Ordering::AcqRel) == count {
             self.finished.cancel();
         }
         Ok(())
     }
 
     async fn pop(&self) -> Result<Vec<MessageExt>> {
-        let is_ordered = self.setting.kind == Kind::Fifo;
+        let is_ordered = self.scenario.kind == Kind::Fifo;
         let number = self.requests.fetch_add(1, Ordering::Relaxed);
         let request = PopMessageRequestHeader {
             consumer_group: self.group.clone(),
             topic: self.topic.clone(),
             queue_id: -1,
-            max_msg_nums: u32::try_from(self.setting.batch)?,
+            max_msg_nums: u32::try_from(self.scenario.batch)?,
             invisible_time: millis(LEASE),
             poll_time: millis(WAIT),
             born_time: u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?,
@@ -247,7 +247,7 @@ impl Consumer {
         };
         let Broker { name, address } = &self.broker;
         let handle = self.client.handle()?;
-        let popped = handle.pop_message(name, address, request, millis(REQUEST)).await?;
+        let popped = handle.pop_message(name, address, request, millis(REQUEST_TIMEOUT)).await?;
         Ok(popped.msg_found_list.unwrap_or_default())
     }
 
@@ -265,8 +265,8 @@ impl Consumer {
         };
         let address = &self.broker.address;
         let handle = self.client.handle()?;
-        let answer = handle.ack_message(address, request, millis(REQUEST)).await?;
-        ensure!(answer.status().to_i32() == 0, "not acknowledged");
+        let response = handle.ack_message(address, request, millis(REQUEST_TIMEOUT)).await?;
+        ensure!(response.status().to_i32() == 0, "not acknowledged");
         Ok(())
     }
 }

@@ -9,11 +9,11 @@ use pumphouse_rocketmq::Kind;
 use pumphouse_test_brokers::remoting::{call, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
 
-use super::Setting;
+use super::Scenario;
 use crate::message;
 
 const PUBLISHERS: usize = 2;
-const MOST_PUBLISHED: usize = 250;
+const PUBLISH_BATCH: usize = 250;
 /// Number of message groups in each queue of a FIFO topic.
 const GROUPS: usize = 8;
 
@@ -25,17 +25,17 @@ pub(super) struct Server {
 pub(super) struct Topic {
     pub(super) name: String,
     pub(super) group: String,
-    pub(super) setting: Setting,
+    pub(super) scenario: Scenario,
 }
 
 impl Topic {
-    pub(super) fn new(name: String, setting: Setting) -> Self {
+    pub(super) fn new(name: String, scenario: Scenario) -> Self {
         let name = name.to_lowercase();
-        Self { group: format!("{name}-work"), name, setting }
+        Self { group: format!("{name}-work"), name, scenario }
     }
 
     fn is_ordered(&self) -> bool {
-        self.setting.kind == Kind::Fifo
+        self.scenario.kind == Kind::Fifo
     }
 }
 
@@ -52,26 +52,26 @@ impl Server {
 
     /// Creates a topic and its group, and sends messages evenly to its queues.
     pub(super) async fn fill(&self, topic: &Topic, messages: usize) -> Result<()> {
-        let Topic { name, group, setting } = topic;
+        let Topic { name, group, scenario } = topic;
         let kind = if topic.is_ordered() { TopicKind::Fifo } else { TopicKind::Normal };
-        self.servers.create_topic(name, setting.queues, kind).await?;
+        self.servers.create_topic(name, scenario.queues, kind).await?;
         self.servers.create_group(group, topic.is_ordered()).await?;
-        let queues = usize::try_from(setting.queues)?;
+        let queues = usize::try_from(scenario.queues)?;
         let parts = (0..queues).flat_map(|queue| {
-            let many = messages / queues + usize::from(queue < messages % queues);
-            let batches = (0..many).step_by(MOST_PUBLISHED);
-            batches.map(move |from| (queue, MOST_PUBLISHED.min(many - from)))
+            let count = messages / queues + usize::from(queue < messages % queues);
+            let batches = (0..count).step_by(PUBLISH_BATCH);
+            batches.map(move |from| (queue, PUBLISH_BATCH.min(count - from)))
         });
-        let sent = stream::iter(parts).map(|(queue, many)| self.send(topic, queue, many));
+        let sent = stream::iter(parts).map(|(queue, count)| self.send(topic, queue, count));
         sent.buffer_unordered(PUBLISHERS).try_for_each(|()| async { Ok(()) }).await
     }
 
     /// Sends a batch to one queue. The broker stores it as separate messages.
-    async fn send(&self, topic: &Topic, queue: usize, many: usize) -> Result<()> {
+    async fn send(&self, topic: &Topic, queue: usize, count: usize) -> Result<()> {
         let since = SystemTime::now().duration_since(UNIX_EPOCH)?;
         let (born, queue_text) = (since.as_millis().to_string(), queue.to_string());
         let mut body = BytesMut::new();
-        for number in 0..many {
+        for number in 0..count {
             let id = format!("{:016X}{number:016X}", since.as_nanos());
             let group = topic.is_ordered().then(|| format!("{queue}-{}", number % GROUPS));
             append(&mut body, &id, group.as_deref());
@@ -90,8 +90,8 @@ impl Server {
             ("k", "false"),
             ("m", "true"),
         ];
-        let answer = call(&self.broker, code::SEND_BATCH_MESSAGE, &fields, &body).await?;
-        ensure!(answer.code == code::SUCCESS, "not sent: {:?}", answer.remark);
+        let response = call(&self.broker, code::SEND_BATCH_MESSAGE, &fields, &body).await?;
+        ensure!(response.code == code::SUCCESS, "not sent: {:?}", response.remark);
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! The baseline of the sandbox: the minimum work for a fresh instance per message with this engine.
 //!
-//! It has no limits, deadline, log or metering. The engine settings are copied from the sandbox
-//! (`host/sandbox/src/engine.rs`), so the difference is exactly the cost of what the product adds.
+//! It has no limits, deadline, log or metering. The engine settings are copied from the sandbox,
+//! so the difference is exactly the cost of what the product adds.
 
 use std::future::poll_fn;
 use std::hint::black_box;
@@ -45,7 +45,7 @@ const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Selects which of the product's limits the loop has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Switches {
+pub(crate) struct EnabledLimits {
     /// Interrupts the guest at every tick.
     pub(crate) epochs: bool,
     /// Limits memory and tables.
@@ -59,14 +59,14 @@ pub(crate) struct Switches {
 }
 
 /// The baseline for the product: a loop that can share its thread with others.
-const YIELDING: Switches =
-    Switches { epochs: true, memory: false, result: false, deadline: false, meter: false };
+const BASELINE: EnabledLimits =
+    EnabledLimits { epochs: true, memory: false, result: false, deadline: false, meter: false };
 
 /// An engine with a loaded component. The engine's epoch advances until this is dropped.
 pub(crate) struct Bare {
     pre: HandlerPre<State>,
-    switches: Switches,
-    _ticking: Ticking,
+    enabled: EnabledLimits,
+    _ticker: EpochTicker,
 }
 
 struct State {
@@ -83,44 +83,44 @@ impl WasiView for State {
 
 impl Bare {
     pub(crate) fn new(component: &Path) -> Result<Arc<Self>> {
-        Self::with(component, YIELDING)
+        Self::with_limits(component, BASELINE)
     }
 
     /// Loads a component with other limits than the baseline.
-    pub(crate) fn with(component: &Path, switches: Switches) -> Result<Arc<Self>> {
-        Self::load(component, switches).map_err(|error| anyhow!("{error:#}"))
+    pub(crate) fn with_limits(component: &Path, enabled: EnabledLimits) -> Result<Arc<Self>> {
+        Self::load(component, enabled).map_err(|error| anyhow!("{error:#}"))
     }
 
-    fn load(component: &Path, switches: Switches) -> wasmtime::Result<Arc<Self>> {
-        let engine = engine(switches.epochs)?;
+    fn load(component: &Path, enabled: EnabledLimits) -> wasmtime::Result<Arc<Self>> {
+        let engine = engine(enabled.epochs)?;
         let mut linker = Linker::new(&engine);
         wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
         let component = Component::from_file(&engine, component)?;
         let pre = HandlerPre::new(linker.instantiate_pre(&component)?)?;
-        Ok(Arc::new(Self { pre, switches, _ticking: Ticking::start(engine) }))
+        Ok(Arc::new(Self { pre, enabled, _ticker: EpochTicker::start(engine) }))
     }
 
     pub(crate) async fn call(&self, invocation: Invocation) -> Result<()> {
-        if self.switches.meter {
-            return metered(self.within(&invocation)).await;
+        if self.enabled.meter {
+            return metered(self.call_with_deadline(&invocation)).await;
         }
-        self.within(&invocation).await
+        self.call_with_deadline(&invocation).await
     }
 
-    async fn within(&self, invocation: &Invocation) -> Result<()> {
-        let call = async { self.reusable().await?.call(invocation).await };
-        if self.switches.deadline {
+    async fn call_with_deadline(&self, invocation: &Invocation) -> Result<()> {
+        let call = async { self.instantiate().await?.call(invocation).await };
+        if self.enabled.deadline {
             return tokio::time::timeout(DEADLINE, call).await?;
         }
         call.await
     }
 
     /// Creates an instance that can be called repeatedly.
-    pub(crate) async fn reusable(&self) -> Result<Reused> {
+    pub(crate) async fn instantiate(&self) -> Result<Instance> {
         let mut store = self.store();
         let instance = self.pre.instantiate_async(&mut store).await;
         let instance = instance.map_err(|error| anyhow!("{error:#}"))?;
-        Ok(Reused { store, instance })
+        Ok(Instance { store, instance })
     }
 
     fn store(&self) -> Store<State> {
@@ -131,28 +131,28 @@ impl Bare {
             limits: limits.build(),
         };
         let mut store = Store::new(self.pre.engine(), state);
-        if self.switches.epochs {
+        if self.enabled.epochs {
             store.set_epoch_deadline(1);
             store.epoch_deadline_callback(|_| {
                 Ok(UpdateDeadline::YieldCustom(1, Box::pin(tokio::task::yield_now())))
             });
         }
-        if self.switches.memory {
+        if self.enabled.memory {
             store.limiter(|state| &mut state.limits);
         }
-        if self.switches.result {
+        if self.enabled.result {
             store.set_hostcall_fuel(MIB);
         }
         store
     }
 }
 
-pub(crate) struct Reused {
+pub(crate) struct Instance {
     store: Store<State>,
     instance: bindings::Handler,
 }
 
-impl Reused {
+impl Instance {
     pub(crate) async fn call(&mut self, invocation: &Invocation) -> Result<()> {
         let headers = headers(invocation);
         let message = message(invocation, &headers);
@@ -189,15 +189,15 @@ fn message<'a>(invocation: &'a Invocation, headers: &'a [(&'a str, &'a str)]) ->
 /// Reads the clock before and after each poll, as metering does.
 async fn metered<T>(call: impl Future<Output = T>) -> T {
     let (mut call, mut used) = (pin!(call), Duration::ZERO);
-    let answer = poll_fn(|cx| {
-        let began = Instant::now();
+    let output = poll_fn(|cx| {
+        let start = Instant::now();
         let polled = call.as_mut().poll(cx);
-        used += began.elapsed();
+        used += start.elapsed();
         polled
     });
-    let answer = answer.await;
+    let output = output.await;
     black_box(used);
-    answer
+    output
 }
 
 fn engine(epochs: bool) -> wasmtime::Result<Engine> {
@@ -235,14 +235,14 @@ fn pool() -> PoolingAllocationConfig {
 }
 
 /// A thread that advances the engine's epoch.
-struct Ticking(Arc<AtomicBool>);
+struct EpochTicker(Arc<AtomicBool>);
 
-impl Ticking {
+impl EpochTicker {
     fn start(engine: Engine) -> Self {
         let stopped = Arc::new(AtomicBool::new(false));
-        let seen = stopped.clone();
+        let is_stopped = stopped.clone();
         thread::spawn(move || {
-            while !seen.load(Ordering::Relaxed) {
+            while !is_stopped.load(Ordering::Relaxed) {
                 thread::sleep(TICK);
                 engine.increment_epoch();
             }
@@ -251,7 +251,7 @@ impl Ticking {
     }
 }
 
-impl Drop for Ticking {
+impl Drop for EpochTicker {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

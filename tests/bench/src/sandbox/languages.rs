@@ -7,8 +7,7 @@ use anyhow::{Context, Result};
 use pumphouse_sandbox::{HandlerSpec, Instances, LoadedHandler, Sandbox, SandboxSettings};
 
 use super::Runtimes;
-use super::latency::acknowledged;
-use crate::measure::{Sample, Series, Stopwatch, WALL};
+use crate::measure::{Sample, Series, Stopwatch, WALL, ensure_ack};
 use crate::message;
 use crate::options::Options;
 use crate::report::Line;
@@ -26,7 +25,7 @@ const LANGUAGES: [&str; 5] = ["rust", "c", "go", "js", "python"];
 struct Loaded {
     _sandbox: Sandbox,
     fresh: Arc<LoadedHandler>,
-    kept: Arc<LoadedHandler>,
+    reused: Arc<LoadedHandler>,
 }
 
 pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
@@ -37,7 +36,7 @@ pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
             eprintln!("no handler in {language} is built: `cargo xtask guests --all` builds it");
             continue;
         }
-        lines.extend(one(runtimes, language, &component, options)?);
+        lines.extend(measure_language(runtimes, language, &component, options)?);
     }
     Ok(lines)
 }
@@ -50,22 +49,22 @@ fn component(language: &str) -> PathBuf {
     }
 }
 
-fn one(
+fn measure_language(
     runtimes: &Runtimes,
     language: &str,
     component: &Path,
     options: &Options,
 ) -> Result<Vec<Line>> {
     let loaded = runtimes.io.block_on(load(component))?;
-    let (mut fresh, mut kept) = (Series::default(), Series::default());
+    let (mut fresh, mut reused) = (Series::default(), Series::default());
     for _ in 0..options.scaled(ROUNDS) {
-        fresh.add(runtimes.io.block_on(runtimes.guests.spawn(round(loaded.fresh.clone())))??);
-        kept.add(runtimes.io.block_on(runtimes.guests.spawn(round(loaded.kept.clone())))??);
+        fresh.add(runtimes.on_guest_thread(round(loaded.fresh.clone()))?);
+        reused.add(runtimes.on_guest_thread(round(loaded.reused.clone()))?);
     }
-    let name = |what: &str| format!("sandbox, orders in {language}: {what}");
+    let name = |label: &str| format!("sandbox, orders in {language}: {label}");
     Ok(vec![
-        Line::alone(name("fresh instance"), "µs", &fresh, WALL),
-        Line::versus(name("kept instance vs fresh"), "µs", (&kept, &fresh), WALL),
+        Line::median(name("fresh instance"), "µs", &fresh, WALL),
+        Line::versus(name("kept instance vs fresh"), "µs", (&reused, &fresh), WALL),
     ])
 }
 
@@ -79,8 +78,8 @@ async fn load(component: &Path) -> Result<Loaded> {
         ..HandlerSpec::new(format!("bench/{name}"), component)
     };
     let fresh = sandbox.load(spec("fresh", Instances::Fresh)).await?;
-    let kept = sandbox.load(spec("kept", Instances::REUSED)).await?;
-    Ok(Loaded { _sandbox: sandbox, fresh, kept })
+    let reused = sandbox.load(spec("kept", Instances::REUSED)).await?;
+    Ok(Loaded { _sandbox: sandbox, fresh, reused })
 }
 
 async fn round(handler: Arc<LoadedHandler>) -> Result<Sample> {
@@ -88,7 +87,7 @@ async fn round(handler: Arc<LoadedHandler>) -> Result<Sample> {
     let invocation = message::with_body(ORDER);
     let watch = Stopwatch::start();
     for _ in 0..CALLS {
-        acknowledged(&version.call_here(invocation.clone()).await.result)?;
+        ensure_ack(&version.call_here(invocation.clone()).await.result)?;
     }
     Ok(watch.stop(CALLS))
 }

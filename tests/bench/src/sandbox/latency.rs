@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result, ensure};
-use pumphouse_contract::Outcome;
+use anyhow::Result;
 use pumphouse_contract::ports::{Invocation, Version};
 use tokio::runtime::Handle;
 
-use super::{Called, MOST_OVER_BARE, Runtimes};
-use crate::measure::{CPU, Series, Stopwatch, WALL};
+use super::{LoadedGuest, MAX_RATIO_TO_BARE, Runtimes};
+use crate::measure::{CPU, Series, Stopwatch, WALL, ensure_ack};
 use crate::message;
 use crate::native::Native;
 use crate::options::Options;
@@ -30,98 +29,92 @@ macro_rules! timed {
 }
 
 #[derive(Default)]
-struct Measured {
+struct Measurements {
     native: Series,
     reused: Series,
     bare: Series,
     product: Series,
-    bare_there: Series,
-    product_there: Series,
+    bare_spawned: Series,
+    product_spawned: Series,
 }
 
 pub(super) fn run(
     runtimes: &Runtimes,
-    called: &Arc<Called>,
+    loaded: &Arc<LoadedGuest>,
     options: &Options,
 ) -> Result<Vec<Line>> {
     let rounds = options.scaled(ROUNDS);
     let guests = runtimes.guests.handle().clone();
-    let here = runtimes.guests.spawn(in_place(called.clone(), rounds));
-    let measured = runtimes.io.block_on(here)??;
-    let there = runtimes.io.spawn(elsewhere(called.clone(), guests, rounds, measured));
-    let measured = runtimes.io.block_on(there)??;
-    Ok(lines(called, &measured))
+    let measured = runtimes.on_guest_thread(measure_inline(loaded.clone(), rounds))?;
+    let task = runtimes.io.spawn(measure_spawned(loaded.clone(), guests, rounds, measured));
+    let measured = runtimes.io.block_on(task)??;
+    Ok(lines(loaded, &measured))
 }
 
 /// Calls on the current task.
-async fn in_place(called: Arc<Called>, rounds: usize) -> Result<Measured> {
-    let (mut measured, invocation) = (Measured::default(), message::invocation());
-    let mut reused = called.bare.reusable().await?;
+async fn measure_inline(loaded: Arc<LoadedGuest>, rounds: usize) -> Result<Measurements> {
+    let (mut measured, invocation) = (Measurements::default(), message::invocation());
+    let mut reused = loaded.bare.instantiate().await?;
     for _ in 0..rounds {
-        measured.native.add(timed!(native(&invocation)));
+        measured.native.add(timed!(call_native(&invocation)));
         measured.reused.add(timed!(reused.call(&invocation)));
-        measured.bare.add(timed!(called.bare.call(invocation.clone())));
-        measured.product.add(timed!(product(&called, &invocation)));
+        measured.bare.add(timed!(loaded.bare.call(invocation.clone())));
+        measured.product.add(timed!(call_product(&loaded, &invocation)));
     }
     Ok(measured)
 }
 
 /// Calls on the guests' runtime, as a pump does. Each call moves between threads twice.
-async fn elsewhere(
-    called: Arc<Called>,
+async fn measure_spawned(
+    loaded: Arc<LoadedGuest>,
     guests: Handle,
     rounds: usize,
-    mut measured: Measured,
-) -> Result<Measured> {
+    mut measured: Measurements,
+) -> Result<Measurements> {
     let invocation = message::invocation();
     for _ in 0..rounds {
-        measured.bare_there.add(timed!(bare_there(&called, &guests, &invocation)));
-        measured.product_there.add(timed!(product_there(&called, &invocation)));
+        measured.bare_spawned.add(timed!(spawn_bare(&loaded, &guests, &invocation)));
+        measured.product_spawned.add(timed!(spawn_product(&loaded, &invocation)));
     }
     Ok(measured)
 }
 
-async fn native(invocation: &Invocation) -> Result<()> {
+async fn call_native(invocation: &Invocation) -> Result<()> {
     let native: &dyn Version = &Native;
-    acknowledged(&native.call(invocation.clone()).await.result)
+    ensure_ack(&native.call(invocation.clone()).await.result)
 }
 
-async fn product(called: &Called, invocation: &Invocation) -> Result<()> {
-    acknowledged(&called.version.call_here(invocation.clone()).await.result)
+async fn call_product(loaded: &LoadedGuest, invocation: &Invocation) -> Result<()> {
+    ensure_ack(&loaded.version.call_here(invocation.clone()).await.result)
 }
 
-pub(super) async fn bare_there(
-    called: &Arc<Called>,
+pub(super) async fn spawn_bare(
+    loaded: &Arc<LoadedGuest>,
     guests: &Handle,
     invocation: &Invocation,
 ) -> Result<()> {
-    let (called, invocation) = (called.clone(), invocation.clone());
-    guests.spawn(async move { called.bare.call(invocation).await }).await?
+    let (loaded, invocation) = (loaded.clone(), invocation.clone());
+    guests.spawn(async move { loaded.bare.call(invocation).await }).await?
 }
 
-pub(super) async fn product_there(called: &Called, invocation: &Invocation) -> Result<()> {
-    let version: &dyn Version = &*called.version;
-    acknowledged(&version.call(invocation.clone()).await.result)
+pub(super) async fn spawn_product(loaded: &LoadedGuest, invocation: &Invocation) -> Result<()> {
+    let version: &dyn Version = &*loaded.version;
+    ensure_ack(&version.call(invocation.clone()).await.result)
 }
 
-/// Fails if the handler didn't acknowledge, because the measurement would be wrong.
-pub(super) fn acknowledged(result: &Result<Outcome, pumphouse_contract::Fault>) -> Result<()> {
-    let outcome = result.as_ref().map_err(|fault| anyhow::anyhow!("{}", fault.detail));
-    ensure!(outcome.context("the handler gave no answer")? == &Outcome::Ack, "no acknowledgement");
-    Ok(())
-}
-
-fn lines(called: &Called, measured: &Measured) -> Vec<Line> {
-    let Measured { native, reused, bare, product, bare_there, product_there } = measured;
-    let versus = |what: &str, series, figure| Line::versus(called.name(what), "µs", series, figure);
+fn lines(loaded: &LoadedGuest, measured: &Measurements) -> Vec<Line> {
+    let Measurements { native, reused, bare, product, bare_spawned, product_spawned } = measured;
+    let versus =
+        |label: &str, series, metric| Line::versus(loaded.name(label), "µs", series, metric);
     vec![
-        Line::alone(called.name("native call"), "µs", native, WALL),
-        Line::alone(called.name("bare, reused instance"), "µs", reused, WALL),
-        versus("fresh vs bare", (product, bare), WALL).target(Target::RatioAtMost(MOST_OVER_BARE)),
+        Line::median(loaded.name("native call"), "µs", native, WALL),
+        Line::median(loaded.name("bare, reused instance"), "µs", reused, WALL),
+        versus("fresh vs bare", (product, bare), WALL)
+            .target(Target::RatioAtMost(MAX_RATIO_TO_BARE)),
         versus("fresh vs bare, CPU", (product, bare), CPU),
         versus("fresh vs native", (product, native), WALL)
-            .target(Target::AboutOver(called.over_native())),
-        versus("fresh, on guests' threads vs bare", (product_there, bare_there), WALL)
-            .target(Target::RatioAtMost(MOST_OVER_BARE)),
+            .target(Target::OverheadAbout(loaded.expected_overhead())),
+        versus("fresh, on guests' threads vs bare", (product_spawned, bare_spawned), WALL)
+            .target(Target::RatioAtMost(MAX_RATIO_TO_BARE)),
     ]
 }

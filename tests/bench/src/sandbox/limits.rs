@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Result;
 
 use super::Runtimes;
-use super::bare::{Bare, Switches};
+use super::bare::{Bare, EnabledLimits};
 use crate::guests::Guest;
 use crate::measure::{Sample, Series, Stopwatch, WALL};
 use crate::message;
@@ -16,47 +16,47 @@ use crate::report::Line;
 const ROUNDS: usize = 100;
 const CALLS: usize = 200;
 
-const NONE: Switches =
-    Switches { epochs: false, memory: false, result: false, deadline: false, meter: false };
+const NONE: EnabledLimits =
+    EnabledLimits { epochs: false, memory: false, result: false, deadline: false, meter: false };
 
-const EACH: [(&str, Switches); 6] = [
-    ("interruption (epochs)", Switches { epochs: true, ..NONE }),
-    ("memory and tables (limiter)", Switches { memory: true, ..NONE }),
-    ("size of answers (fuel of host calls)", Switches { result: true, ..NONE }),
-    ("deadline (a timer around the call)", Switches { deadline: true, ..NONE }),
-    ("metering (clocks around each turn)", Switches { meter: true, ..NONE }),
+const CASES: [(&str, EnabledLimits); 6] = [
+    ("interruption (epochs)", EnabledLimits { epochs: true, ..NONE }),
+    ("memory and tables (limiter)", EnabledLimits { memory: true, ..NONE }),
+    ("size of answers (fuel of host calls)", EnabledLimits { result: true, ..NONE }),
+    ("deadline (a timer around the call)", EnabledLimits { deadline: true, ..NONE }),
+    ("metering (clocks around each turn)", EnabledLimits { meter: true, ..NONE }),
     (
         "all of them",
-        Switches { epochs: true, memory: true, result: true, deadline: true, meter: true },
+        EnabledLimits { epochs: true, memory: true, result: true, deadline: true, meter: true },
     ),
 ];
 
 pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
     let component = Guest::Wasip2.component()?;
-    let none = Bare::with(&component, NONE)?;
+    let baseline = Bare::with_limits(&component, NONE)?;
     let mut lines = Vec::new();
-    for (what, switches) in EACH {
-        lines.push(one(runtimes, &none, &component, what, switches, options)?);
+    for (label, enabled) in CASES {
+        lines.push(measure_limit(runtimes, &baseline, &component, label, enabled, options)?);
     }
     Ok(lines)
 }
 
-fn one(
+fn measure_limit(
     runtimes: &Runtimes,
-    none: &Arc<Bare>,
+    baseline: &Arc<Bare>,
     component: &Path,
-    what: &str,
-    switches: Switches,
+    label: &str,
+    enabled: EnabledLimits,
     options: &Options,
 ) -> Result<Line> {
-    let with = Bare::with(component, switches)?;
-    let (mut limited, mut free) = (Series::default(), Series::default());
+    let bare = Bare::with_limits(component, enabled)?;
+    let (mut limited, mut unlimited) = (Series::default(), Series::default());
     for _ in 0..options.scaled(ROUNDS) {
-        limited.add(runtimes.io.block_on(runtimes.guests.spawn(round(with.clone())))??);
-        free.add(runtimes.io.block_on(runtimes.guests.spawn(round(none.clone())))??);
+        limited.add(runtimes.on_guest_thread(round(bare.clone()))?);
+        unlimited.add(runtimes.on_guest_thread(round(baseline.clone()))?);
     }
-    let name = format!("sandbox, a limit alone: {what}");
-    Ok(Line::versus(name, "µs", (&limited, &free), WALL))
+    let name = format!("sandbox, a limit alone: {label}");
+    Ok(Line::versus(name, "µs", (&limited, &unlimited), WALL))
 }
 
 async fn round(bare: Arc<Bare>) -> Result<Sample> {

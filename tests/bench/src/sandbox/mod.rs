@@ -20,9 +20,10 @@ use crate::options::Options;
 use crate::report::Line;
 
 /// The maximum ratio of the product's call to the bare loop's.
-const MOST_OVER_BARE: f64 = 1.25;
+const MAX_RATIO_TO_BARE: f64 = 1.25;
 
-struct Called {
+/// One guest, loaded in the sandbox and in the bare loop.
+struct LoadedGuest {
     guest: Guest,
     bare: Arc<Bare>,
     sandbox: Sandbox,
@@ -31,7 +32,7 @@ struct Called {
     version: Arc<LoadedVersion>,
 }
 
-impl Called {
+impl LoadedGuest {
     async fn load(guest: Guest) -> Result<Arc<Self>> {
         let component = guest.component()?;
         let sandbox = Sandbox::new(SandboxSettings::default())?;
@@ -44,15 +45,15 @@ impl Called {
     }
 
     /// The expected cost of a fresh instance over a native call, in microseconds.
-    fn over_native(&self) -> f64 {
+    fn expected_overhead(&self) -> f64 {
         match self.guest {
             Guest::Wasip2 => 13.0,
             Guest::WithoutWasi => 8.0,
         }
     }
 
-    fn name(&self, what: &str) -> String {
-        format!("sandbox, {}: {what}", self.guest.label())
+    fn name(&self, label: &str) -> String {
+        format!("sandbox, {}: {label}", self.guest.label())
     }
 }
 
@@ -65,9 +66,16 @@ struct Runtimes {
 
 impl Runtimes {
     fn new() -> Result<Self> {
-        let io = Builder::new_multi_thread().thread_name("bench-io").enable_all().build()?;
+        let io = crate::runtime::build()?;
         let guests = Builder::new_multi_thread().thread_name("bench-guest").enable_all().build()?;
         Ok(Self { io, guests })
+    }
+
+    fn on_guest_thread<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        self.io.block_on(self.guests.spawn(task))?
     }
 }
 
@@ -75,13 +83,13 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let runtimes = Runtimes::new()?;
     let mut lines = Vec::new();
     for guest in [Guest::Wasip2, Guest::WithoutWasi] {
-        let called = runtimes.io.block_on(Called::load(guest))?;
-        lines.extend(latency::run(&runtimes, &called, options)?);
-        lines.extend(throughput::run(&runtimes, &called, options)?);
+        let loaded = runtimes.io.block_on(LoadedGuest::load(guest))?;
+        lines.extend(latency::run(&runtimes, &loaded, options)?);
+        lines.extend(throughput::run(&runtimes, &loaded, options)?);
         if guest == Guest::Wasip2 {
-            lines.extend(peer::run(&runtimes, &called, options)?);
+            lines.extend(peer::run(&runtimes, &loaded, options)?);
         }
-        called.sandbox.shutdown();
+        loaded.sandbox.shutdown();
     }
     lines.extend(threads::run(&runtimes, options)?);
     lines.extend(limits::run(&runtimes, options)?);

@@ -7,9 +7,8 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
 
-use super::latency::acknowledged;
-use super::{Called, Runtimes};
-use crate::measure::{CPU, Sample, Series, Stopwatch, WALL};
+use super::{LoadedGuest, Runtimes};
+use crate::measure::{CPU, Sample, Series, Stopwatch, WALL, ensure_ack};
 use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
@@ -20,7 +19,7 @@ const PROGRAM: &str = "PUMPHOUSE_BENCH_PEER";
 const ROUNDS: usize = 60;
 const CALLS: usize = 100;
 /// The maximum ratio of the product's fresh call to the peer's.
-const MOST_OF_THE_PEERS: f64 = 1.0 / 8.0;
+const MAX_RATIO_TO_PEER: f64 = 1.0 / 8.0;
 
 /// The running program. It ends when its input closes.
 struct Peer {
@@ -54,15 +53,14 @@ impl Peer {
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a count of calls is far below 2^52")]
 fn micros(nanoseconds: &str) -> Result<f64> {
-    let all: f64 = nanoseconds.parse().map_err(|_| anyhow!("no number: {nanoseconds}"))?;
-    Ok(all / 1e3 / CALLS as f64)
+    let total: f64 = nanoseconds.parse().map_err(|_| anyhow!("invalid number: {nanoseconds}"))?;
+    Ok(total / 1e3 / CALLS as f64)
 }
 
 pub(super) fn run(
     runtimes: &Runtimes,
-    called: &Arc<Called>,
+    loaded: &Arc<LoadedGuest>,
     options: &Options,
 ) -> Result<Vec<Line>> {
     let Some(mut peer) = Peer::start()? else {
@@ -75,22 +73,22 @@ pub(super) fn run(
     for _ in 0..rounds {
         fresh.add(peer.round("fresh")?);
         reused.add(peer.round("reused")?);
-        product.add(runtimes.io.block_on(runtimes.guests.spawn(ours(called.clone())))??);
+        product.add(runtimes.on_guest_thread(product_round(loaded.clone()))?);
     }
-    let name = |what: &str| called.name(what);
+    let name = |label: &str| loaded.name(label);
     Ok(vec![
-        Line::alone(name("plug-in host (extism), reused instance"), "µs", &reused, WALL),
+        Line::median(name("plug-in host (extism), reused instance"), "µs", &reused, WALL),
         Line::versus(name("fresh vs the plug-in host's"), "µs", (&product, &fresh), WALL)
-            .target(Target::RatioAtMost(MOST_OF_THE_PEERS)),
+            .target(Target::RatioAtMost(MAX_RATIO_TO_PEER)),
         Line::versus(name("fresh vs the plug-in host's, CPU"), "µs", (&product, &fresh), CPU),
     ])
 }
 
-async fn ours(called: Arc<Called>) -> Result<Sample> {
+async fn product_round(loaded: Arc<LoadedGuest>) -> Result<Sample> {
     let invocation = message::invocation();
     let watch = Stopwatch::start();
     for _ in 0..CALLS {
-        acknowledged(&called.version.call_here(invocation.clone()).await.result)?;
+        ensure_ack(&loaded.version.call_here(invocation.clone()).await.result)?;
     }
     Ok(watch.stop(CALLS))
 }

@@ -6,12 +6,9 @@ use anyhow::Result;
 use pumphouse_contract::ports::Handler;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
-use futures_util::future::try_join_all;
-
 use super::Runtimes;
-use super::latency::acknowledged;
 use crate::guests::Guest;
-use crate::measure::{RATE, Sample, Series, Stopwatch};
+use crate::measure::{RATE, Sample, Series, ensure_ack, time_callers};
 use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
@@ -20,7 +17,7 @@ const ROUNDS: usize = 40;
 const CALLERS: usize = 32;
 const CALLS: usize = 100;
 /// The minimum ratio of the rates.
-const LEAST: f64 = 1.1;
+const MIN_RATE_RATIO: f64 = 1.1;
 
 pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
     let mut lines = Vec::new();
@@ -29,22 +26,22 @@ pub(super) fn run(runtimes: &Runtimes, options: &Options) -> Result<Vec<Line>> {
         let (two, one) = runtimes.io.block_on(rounds)??;
         let name = format!("sandbox, {}: two threads vs one", guest.label());
         let line = Line::versus(name, "/s", (&two, &one), RATE);
-        lines.push(line.target(Target::RatioAtLeast(LEAST)));
+        lines.push(line.target(Target::RatioAtLeast(MIN_RATE_RATIO)));
     }
     Ok(lines)
 }
 
 async fn measure(guest: Guest, rounds: usize) -> Result<(Series, Series)> {
-    let (sandbox_of_one, one) = load(guest, 1).await?;
-    let (sandbox_of_two, two) = load(guest, 2).await?;
-    let (mut of_two, mut of_one) = (Series::default(), Series::default());
+    let (single_sandbox, one) = load(guest, 1).await?;
+    let (dual_sandbox, two) = load(guest, 2).await?;
+    let (mut two_threads, mut one_thread) = (Series::default(), Series::default());
     for _ in 0..rounds {
-        of_one.add(round(&one).await?);
-        of_two.add(round(&two).await?);
+        one_thread.add(round(&one).await?);
+        two_threads.add(round(&two).await?);
     }
-    sandbox_of_one.shutdown();
-    sandbox_of_two.shutdown();
-    Ok((of_two, of_one))
+    single_sandbox.shutdown();
+    dual_sandbox.shutdown();
+    Ok((two_threads, one_thread))
 }
 
 async fn load(guest: Guest, threads: usize) -> Result<(Sandbox, Arc<LoadedHandler>)> {
@@ -57,17 +54,15 @@ async fn load(guest: Guest, threads: usize) -> Result<(Sandbox, Arc<LoadedHandle
 }
 
 async fn round(handler: &Arc<LoadedHandler>) -> Result<Sample> {
-    let watch = Stopwatch::start();
     let callers = (0..CALLERS).map(|_| {
         let version = handler.version();
-        tokio::spawn(async move {
+        async move {
             let invocation = message::invocation();
             for _ in 0..CALLS {
-                acknowledged(&version.call(invocation.clone()).await.result)?;
+                ensure_ack(&version.call(invocation.clone()).await.result)?;
             }
             anyhow::Ok(())
-        })
+        }
     });
-    try_join_all(callers).await?.into_iter().collect::<Result<()>>()?;
-    Ok(watch.stop(CALLERS * CALLS))
+    time_callers(callers, CALLERS * CALLS).await
 }

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use anyhow::Result;
-use futures_util::future::try_join_all;
 use tokio::runtime::Handle;
 
-use super::latency::{bare_there, product_there};
-use super::{Called, MOST_OVER_BARE, Runtimes};
-use crate::measure::{CPU, RATE, Sample, Series, Stopwatch};
+use super::latency::{spawn_bare, spawn_product};
+use super::{LoadedGuest, MAX_RATIO_TO_BARE, Runtimes};
+use crate::measure::{CPU, RATE, Sample, Series, time_callers};
 use crate::message;
 use crate::options::Options;
 use crate::report::{Line, Target};
@@ -19,58 +18,58 @@ const CALLS: usize = 100;
 
 pub(super) fn run(
     runtimes: &Runtimes,
-    called: &Arc<Called>,
+    loaded: &Arc<LoadedGuest>,
     options: &Options,
 ) -> Result<Vec<Line>> {
     let guests = runtimes.guests.handle().clone();
     let rounds = options.scaled(ROUNDS);
-    let measured = runtimes.io.spawn(measure(called.clone(), guests, rounds));
+    let measured = runtimes.io.spawn(measure(loaded.clone(), guests, rounds));
     let (bare, product) = runtimes.io.block_on(measured)??;
     let pair = (&product, &bare);
     Ok(vec![
-        Line::versus(called.name("saturated, CPU per message"), "µs", pair, CPU)
-            .target(Target::RatioAtMost(MOST_OVER_BARE)),
-        Line::versus(called.name("saturated, messages"), "/s", pair, RATE),
+        Line::versus(loaded.name("saturated, CPU per message"), "µs", pair, CPU)
+            .target(Target::RatioAtMost(MAX_RATIO_TO_BARE)),
+        Line::versus(loaded.name("saturated, messages"), "/s", pair, RATE),
     ])
 }
 
-async fn measure(called: Arc<Called>, guests: Handle, rounds: usize) -> Result<(Series, Series)> {
+async fn measure(
+    loaded: Arc<LoadedGuest>,
+    guests: Handle,
+    rounds: usize,
+) -> Result<(Series, Series)> {
     let (mut bare, mut product) = (Series::default(), Series::default());
     for _ in 0..rounds {
-        bare.add(bare_round(&called, &guests).await?);
-        product.add(product_round(&called).await?);
+        bare.add(bare_round(&loaded, &guests).await?);
+        product.add(product_round(&loaded).await?);
     }
     Ok((bare, product))
 }
 
-async fn bare_round(called: &Arc<Called>, guests: &Handle) -> Result<Sample> {
-    let watch = Stopwatch::start();
+async fn bare_round(loaded: &Arc<LoadedGuest>, guests: &Handle) -> Result<Sample> {
     let callers = (0..CALLERS).map(|_| {
-        let (called, guests) = (called.clone(), guests.clone());
-        tokio::spawn(async move {
+        let (loaded, guests) = (loaded.clone(), guests.clone());
+        async move {
             let invocation = message::invocation();
             for _ in 0..CALLS {
-                bare_there(&called, &guests, &invocation).await?;
+                spawn_bare(&loaded, &guests, &invocation).await?;
             }
             anyhow::Ok(())
-        })
+        }
     });
-    try_join_all(callers).await?.into_iter().collect::<Result<()>>()?;
-    Ok(watch.stop(CALLERS * CALLS))
+    time_callers(callers, CALLERS * CALLS).await
 }
 
-async fn product_round(called: &Arc<Called>) -> Result<Sample> {
-    let watch = Stopwatch::start();
+async fn product_round(loaded: &Arc<LoadedGuest>) -> Result<Sample> {
     let callers = (0..CALLERS).map(|_| {
-        let called = called.clone();
-        tokio::spawn(async move {
+        let loaded = loaded.clone();
+        async move {
             let invocation = message::invocation();
             for _ in 0..CALLS {
-                product_there(&called, &invocation).await?;
+                spawn_product(&loaded, &invocation).await?;
             }
             anyhow::Ok(())
-        })
+        }
     });
-    try_join_all(callers).await?.into_iter().collect::<Result<()>>()?;
-    Ok(watch.stop(CALLERS * CALLS))
+    time_callers(callers, CALLERS * CALLS).await
 }

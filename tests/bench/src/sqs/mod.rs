@@ -6,19 +6,17 @@ mod server;
 use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_contract::Clock;
-use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SourceSpec, Sqs};
 
 use self::server::Server;
 use crate::cores::Cores;
-use crate::counted::Counted;
-use crate::io;
+use crate::counting_source::CountingSource;
 use crate::measure::{CPU, RATE, Sample, Series};
 use crate::native::Native;
 use crate::options::Options;
-use crate::pumping::Pumping;
+use crate::pump_run::PumpRun;
 use crate::report::{Line, Target};
+use crate::runtime::{self, clock};
 
 const ROUNDS: usize = 20;
 const MESSAGES: usize = 10_000;
@@ -28,8 +26,8 @@ const POLLERS: usize = 8;
 const BATCH: usize = 10;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
-    let cores = Cores::part();
-    io::run(measure(options, cores.as_ref()))
+    let cores = Cores::split();
+    runtime::block_on(measure(options, cores.as_ref()))
 }
 
 async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> {
@@ -41,12 +39,12 @@ async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> 
     let [mut plain, mut pumped] = [(); 2].map(|()| Series::default());
     let (rounds, mut requests) = (options.scaled(ROUNDS), 0);
     for round in 0..rounds {
-        let queue = server.filled(&format!("plain-{round}"), messages).await?;
+        let queue = server.create_filled(&format!("plain-{round}"), messages).await?;
         plain.add(plain::consume(&client, &queue, messages).await?);
-        let queue = server.filled(&format!("pumped-{round}"), messages).await?;
-        let (sample, asked) = pump(&sqs, &queue, messages).await?;
+        let queue = server.create_filled(&format!("pumped-{round}"), messages).await?;
+        let (sample, round_requests) = pump(&sqs, &queue, messages).await?;
         pumped.add(sample);
-        requests += asked;
+        requests += round_requests;
     }
     let pair = (&pumped, &plain);
     Ok(vec![
@@ -54,20 +52,16 @@ async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> 
             .target(Target::RatioAtLeast(0.95)),
         Line::versus("sqs, native: CPU per message vs plain", "µs", pair, CPU)
             .target(Target::RatioAtMost(1.3)),
-        Line::counted("sqs, native: requests per message", requests, rounds * messages),
+        Line::per_message("sqs, native: requests per message", requests, rounds * messages),
     ])
 }
 
 /// Returns the cost per message and the total number of requests.
 async fn pump(sqs: &Sqs, queue: &str, messages: usize) -> Result<(Sample, usize)> {
     let source = sqs.source(SourceSpec::new(queue, Provision::Validate)).await?;
-    let counted = Counted::new(source);
-    let (source, handler) = (counted.clone(), Arc::new(Native));
+    let counter = CountingSource::new(source);
+    let (source, handler) = (counter.clone(), Arc::new(Native));
     let concurrency = POLLERS * BATCH;
-    let pumping = Pumping { source, handler, clock: clock(), concurrency, messages };
-    Ok((pumping.run().await?, counted.requests()))
-}
-
-fn clock() -> Arc<dyn Clock> {
-    Arc::new(SystemClock::new())
+    let pump_run = PumpRun { source, handler, clock: clock(), concurrency, messages };
+    Ok((pump_run.run().await?, counter.requests()))
 }

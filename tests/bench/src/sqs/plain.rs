@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use aws_sdk_sqs::Client;
@@ -15,9 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::{BATCH, POLLERS};
-use crate::measure::{Sample, Stopwatch};
+use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 
-const PATIENCE: Duration = Duration::from_secs(120);
 const WAIT_SECONDS: i32 = 1;
 const LEASE_SECONDS: i32 = 60;
 
@@ -26,7 +24,7 @@ pub(super) async fn consume(client: &Client, url: &str, messages: usize) -> Resu
     let consumer = Arc::new(Consumer {
         client: client.clone(),
         url: url.to_owned(),
-        left: AtomicUsize::new(messages),
+        remaining: AtomicUsize::new(messages),
         finished: Notify::new(),
     });
     let watch = Stopwatch::start();
@@ -35,20 +33,20 @@ pub(super) async fn consume(client: &Client, url: &str, messages: usize) -> Resu
         let consumer = consumer.clone();
         pollers.spawn(async move { consumer.poll().await });
     }
-    let ended = async {
+    let result = async {
         tokio::select! {
             () = consumer.finished.notified() => Ok(()),
-            Some(ended) = pollers.join_next() => ended?,
+            Some(result) = pollers.join_next() => result?,
         }
     };
-    timeout(PATIENCE, ended).await.context("the plain consumer stands still")??;
+    timeout(ROUND_TIMEOUT, result).await.context("the plain consumer timed out")??;
     Ok(watch.stop(messages))
 }
 
 struct Consumer {
     client: Client,
     url: String,
-    left: AtomicUsize,
+    remaining: AtomicUsize,
     finished: Notify,
 }
 
@@ -60,10 +58,10 @@ impl Consumer {
             if messages.is_empty() {
                 continue;
             }
-            let handled = join_all(messages.iter().map(handle)).await;
-            ensure!(handled.iter().all(|outcome| *outcome == Outcome::Ack), "not acknowledged");
+            let outcomes = join_all(messages.iter().map(handle)).await;
+            ensure!(outcomes.iter().all(|outcome| *outcome == Outcome::Ack), "not acknowledged");
             self.delete(&messages).await?;
-            let before = self.left.fetch_sub(messages.len(), Ordering::AcqRel);
+            let before = self.remaining.fetch_sub(messages.len(), Ordering::AcqRel);
             if before == messages.len() {
                 self.finished.notify_one();
             }
@@ -84,8 +82,8 @@ impl Consumer {
     }
 
     async fn delete(&self, messages: &[Message]) -> Result<()> {
-        let entries = messages.iter().enumerate().map(|(at, message)| {
-            let entry = DeleteMessageBatchRequestEntry::builder().id(at.to_string());
+        let entries = messages.iter().enumerate().map(|(index, message)| {
+            let entry = DeleteMessageBatchRequestEntry::builder().id(index.to_string());
             Ok(entry.set_receipt_handle(message.receipt_handle.clone()).build()?)
         });
         let entries = entries.collect::<Result<Vec<_>>>()?;

@@ -51,20 +51,20 @@ impl Server {
     }
 
     /// Creates a queue with this number of messages, and returns its URL.
-    pub(super) async fn filled(&self, name: &str, messages: usize) -> Result<String> {
+    pub(super) async fn create_filled(&self, name: &str, messages: usize) -> Result<String> {
         let created = self.client.create_queue().queue_name(name).send().await?;
         let url = created.queue_url.context("the server gave no URL")?;
         let batches = (0..messages).step_by(BATCH).map(|from| BATCH.min(messages - from));
-        let sent = stream::iter(batches).map(|many| self.send(&url, many));
+        let sent = stream::iter(batches).map(|count| self.send(&url, count));
         sent.buffer_unordered(SENDERS).try_for_each(|()| async { Ok(()) }).await?;
         Ok(url)
     }
 
-    async fn send(&self, url: &str, many: usize) -> Result<()> {
-        let entries = (0..many).map(entry).collect::<Result<Vec<_>>>()?;
+    async fn send(&self, url: &str, count: usize) -> Result<()> {
+        let entries = (0..count).map(entry).collect::<Result<Vec<_>>>()?;
         let request = self.client.send_message_batch().queue_url(url);
         let sent = request.set_entries(Some(entries)).send().await?;
-        ensure!(sent.failed.is_empty(), "the server took {} of {many}", sent.successful.len());
+        ensure!(sent.failed.is_empty(), "the server took {} of {count}", sent.successful.len());
         Ok(())
     }
 }

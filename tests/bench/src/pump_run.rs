@@ -12,11 +12,9 @@ use pumphouse_telemetry::Metrics;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use crate::measure::{Sample, Stopwatch};
+use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 
-/// Longer than any measurement takes.
-const PATIENCE: Duration = Duration::from_secs(120);
-const GRACE: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 const LEASE: LeaseBudget = LeaseBudget {
     deadline: Duration::from_secs(30),
@@ -26,7 +24,7 @@ const LEASE: LeaseBudget = LeaseBudget {
 };
 
 /// The source, handler and settings of a pump.
-pub(crate) struct Pumping {
+pub(crate) struct PumpRun {
     pub(crate) source: Arc<dyn Source>,
     pub(crate) handler: Arc<dyn Handler>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -36,23 +34,23 @@ pub(crate) struct Pumping {
     pub(crate) messages: usize,
 }
 
-impl Pumping {
+impl PumpRun {
     /// Handles and removes all messages. Returns the cost per message.
     pub(crate) async fn run(self) -> Result<Sample> {
-        let finish = Finish::after(self.messages, &*self.source);
+        let countdown = AckCountdown::new(self.messages, &*self.source);
         let messages = self.messages;
-        let subscription = self.subscription(finish.clone());
+        let subscription = self.subscription(countdown.clone());
         let watch = Stopwatch::start();
         let pump = Pump::start(subscription);
-        timeout(PATIENCE, finish.reached.notified()).await.context("the pump stands still")?;
+        timeout(ROUND_TIMEOUT, countdown.done.notified()).await.context("the pump timed out")?;
         let sample = watch.stop(messages);
-        ensure!(pump.stop(GRACE).await.clean, "the pump did not stop cleanly");
+        ensure!(pump.stop(SHUTDOWN_TIMEOUT).await.clean, "the pump did not stop cleanly");
         Ok(sample)
     }
 
     /// Prepares a subscription without messages. Each receive waits for `receive_wait`.
-    pub(crate) fn idle(self, receive_wait: Duration) -> Subscription {
-        let observer = Finish::after(1, &*self.source);
+    pub(crate) fn into_idle_subscription(self, receive_wait: Duration) -> Subscription {
+        let observer = AckCountdown::new(1, &*self.source);
         let mut subscription = self.subscription(observer);
         subscription.settings.receive_wait = receive_wait;
         subscription
@@ -84,14 +82,14 @@ impl Pumping {
 }
 
 /// Counts the removed messages, and passes all events to the host's metrics.
-struct Finish {
+struct AckCountdown {
     metrics: Arc<dyn Observer>,
-    left: AtomicUsize,
-    reached: Notify,
+    remaining: AtomicUsize,
+    done: Notify,
 }
 
-impl Finish {
-    fn after(messages: usize, source: &dyn Source) -> Arc<Self> {
+impl AckCountdown {
+    fn new(messages: usize, source: &dyn Source) -> Arc<Self> {
         let metrics = Metrics::new().subscription(pumphouse_telemetry::Subscription {
             name: "bench",
             tenant: "bench",
@@ -99,16 +97,16 @@ impl Finish {
             system: source.capabilities().system,
             source: "bench",
         });
-        Arc::new(Self { metrics, left: AtomicUsize::new(messages), reached: Notify::new() })
+        Arc::new(Self { metrics, remaining: AtomicUsize::new(messages), done: Notify::new() })
     }
 }
 
-impl Observer for Finish {
+impl Observer for AckCountdown {
     fn record(&self, event: Event<'_>) {
-        let removed = matches!(event, Event::Settled { action: "ack", failure: None, .. });
+        let is_ack = matches!(event, Event::Settled { action: "ack", failure: None, .. });
         self.metrics.record(event);
-        if removed && self.left.fetch_sub(1, Ordering::AcqRel) == 1 {
-            self.reached.notify_one();
+        if is_ack && self.remaining.fetch_sub(1, Ordering::AcqRel) == 1 {
+            self.done.notify_one();
         }
     }
 }

@@ -9,14 +9,14 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::{Delivery, Receipt};
 
-pub(crate) struct Counted {
+pub(crate) struct CountingSource {
     inner: Arc<dyn Source>,
     receives: AtomicUsize,
     settlements: AtomicUsize,
     settled: AtomicUsize,
 }
 
-impl Counted {
+impl CountingSource {
     pub(crate) fn new(inner: Arc<dyn Source>) -> Arc<Self> {
         let [receives, settlements, settled] = [(); 3].map(|()| AtomicUsize::new(0));
         Arc::new(Self { inner, receives, settlements, settled })
@@ -28,7 +28,7 @@ impl Counted {
     }
 
     /// The number of requests if the broker needs a request for each settled message.
-    pub(crate) fn single_requests(&self) -> usize {
+    pub(crate) fn unbatched_requests(&self) -> usize {
         self.receives() + self.settled.load(Ordering::Relaxed)
     }
 
@@ -42,14 +42,17 @@ impl Counted {
     }
 }
 
-impl Source for Counted {
+impl Source for CountingSource {
     fn capabilities(&self) -> &Capabilities {
         self.inner.capabilities()
     }
 
-    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         self.receives.fetch_add(1, Ordering::Relaxed);
-        self.inner.receive(ask)
+        self.inner.receive(request)
     }
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
