@@ -42,7 +42,8 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum size of the request line and headers together.
 const MAX_HEADER_BYTES: usize = 16 * 1024;
 
-/// Serves requests on `listener` until `shutdown` completes, and then finishes open ones for at most [`SHUTDOWN_TIMEOUT`].
+/// Serves requests on `listener` until `shutdown` completes. Then finishes open requests, for at most
+/// [`SHUTDOWN_TIMEOUT`].
 ///
 /// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`]. The client must send the request's
 /// headers within [`HEADER_TIMEOUT`]. The size of the body is limited. If too many connections are at the same stage
@@ -68,7 +69,8 @@ pub async fn serve(
             () = &mut shutdown => break,
             stream = accept(&listener), if connections.len() < MAX_CONNECTIONS => {
                 let tracker = Arc::new(StageTracker::new(stages.clone()));
-                connections.spawn(serve_connection(stream, router.clone(), tracker, stopping.clone()));
+                let (router, stopping) = (router.clone(), stopping.clone());
+                connections.spawn(serve_connection(stream, router, tracker, stopping));
             }
             Some(result) = connections.join_next() => log_panic(result),
         }

@@ -87,7 +87,7 @@ impl Store {
         !is_empty(&self.path) && read_file_id(&self.path) == self.file
     }
 
-    /// Removes the write-ahead log of a database that was deleted or replaced. The next start would apply it to the new file.
+    /// Removes the write-ahead log of a deleted or replaced database. The next start would apply it to the new file.
     pub(super) fn remove_wal(&self) {
         let wal = wal_path(&self.path);
         if read_file_id(&wal) == self.wal

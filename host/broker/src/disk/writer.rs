@@ -193,6 +193,7 @@ impl WriterThread {
         }
         self.close();
         drop(lock);
+        // Callers of `close` continue only now, so that they can open the directory again.
         drop(closing);
     }
 
