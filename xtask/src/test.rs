@@ -12,10 +12,11 @@ use crate::programs;
 use crate::run::{cargo, run, target};
 
 /// Packages whose tests need only Rust. They don't compile the cloud SDKs.
-const EMBEDDED: [&str; 9] = [
+const EMBEDDED: [&str; 10] = [
     "pumphouse-contract",
     "pumphouse-pump",
     "pumphouse-broker",
+    "pumphouse-http",
     "pumphouse-sandbox",
     "pumphouse-state",
     "pumphouse-config",

@@ -2,204 +2,133 @@
 
 use std::path::PathBuf;
 use std::time::Duration;
-
-use crate::fit::Misfits;
+use std::{fmt, io};
 
 /// The sandbox can't be created, so the host can't start.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     /// The machine can't provide the memory for the pool, or a setting exceeds what the engine supports.
     #[error(
-        "the sandbox can't reserve a pool of {slots} instances with {memory} bytes of memory each: {text}; \
-         lower `{key}` or the largest `limits.memory`, or raise the limit on address space (`ulimit -v`)"
+        "can't reserve a pool of {instances} instances with {memory} bytes of memory each: {reason}; \
+         lower `host.max_instances` or the largest `limits.memory`, or raise the limit on address space (`ulimit -v`)"
     )]
     Pool {
-        /// The configuration key for the number of instances.
-        key: &'static str,
         /// The requested number of instances.
-        slots: usize,
+        instances: usize,
         /// The memory of each instance, in bytes.
         memory: u64,
         /// The engine's error message.
-        text: String,
+        reason: String,
     },
     /// A setting is invalid.
-    #[error("setting `{key}`: {text}")]
-    Setting {
-        /// The setting's key.
-        key: &'static str,
-        /// Why it is invalid.
-        text: String,
-    },
+    #[error("invalid setting: {0}")]
+    Setting(&'static str),
     /// The folder for compiled components can't be trusted or used.
-    #[error("cache folder {}: {text}", path.display())]
-    Cache {
-        /// The path of the folder.
-        path: PathBuf,
-        /// The problem and its solution.
-        text: String,
-    },
+    #[error("can't use cache folder {path}: {1}", path = .0.display())]
+    Cache(PathBuf, io::Error),
     /// The operating system couldn't start a thread.
-    #[error("thread {0} could not be started: {1}")]
-    Thread(&'static str, std::io::Error),
-    /// The engine couldn't be set up.
-    #[error("the WebAssembly engine could not be set up: {0}")]
-    Engine(String),
+    #[error("can't start thread {0}: {1}")]
+    Thread(&'static str, io::Error),
 }
 
 /// A component can't be deployed. The previous version stays in use.
 #[derive(Debug, thiserror::Error)]
-pub enum DeployError {
-    /// The file can't be read.
-    #[error("component {} can't be read: {error}", path.display())]
-    Read {
-        /// The path of the file.
-        path: PathBuf,
-        /// The operating system's error.
-        error: std::io::Error,
-    },
-    /// The file changed while it was read.
-    #[error("component {} changed while it was read; it is read again when it rests", path.display())]
-    Unsettled {
-        /// The path of the file.
-        path: PathBuf,
-    },
-    /// The file exceeds the maximum size of a component.
-    #[error(
-        "component {} is too large: {size} bytes, limit {limit}; build it without debugging information",
-        path.display()
-    )]
-    TooLarge {
-        /// The path of the file.
-        path: PathBuf,
-        /// Its size in bytes.
-        size: u64,
-        /// The limit in bytes.
-        limit: u64,
-    },
-    /// The file is not a component.
-    #[error("{} is not a WebAssembly component: {text}", path.display())]
-    NotAComponent {
-        /// The path of the file.
-        path: PathBuf,
-        /// What the file contains instead, and how to fix it.
-        text: String,
-    },
-    /// The component does not compile because it is invalid or truncated.
-    #[error("component {} does not compile: {text}", path.display())]
-    Compile {
-        /// The path of the file.
-        path: PathBuf,
-        /// The compiler's error message.
-        text: String,
-    },
-    /// The component exceeded the compiler's limits. Other components aren't affected.
-    #[error("component {} was not compiled: {end}", path.display())]
-    CompilerEnded {
-        /// The path of the file.
-        path: PathBuf,
-        /// The exceeded limit.
-        end: CompilerEnd,
-    },
-    /// Too many components of the tenant are waiting for the compiler.
-    #[error(
-        "component {} was not compiled: {waiting} of tenant {tenant} wait for the compiler already; deploy it again \
-         when fewer do",
-        path.display()
-    )]
-    CompilerBusy {
-        /// The path of the file.
-        path: PathBuf,
-        /// The name of the tenant.
-        tenant: String,
-        /// How many are waiting.
-        waiting: usize,
-    },
-    /// The component is valid, but incompatible with this host or with its handler's settings.
-    #[error("component {} does not fit: {misfits}", path.display())]
-    Misfit {
-        /// The path of the file.
-        path: PathBuf,
-        /// All incompatibilities.
-        misfits: Misfits,
-    },
-    /// The pool for its instances can't be reserved. This can only happen for the heavy pool, which is reserved at its
-    /// first use.
-    #[error("component {} has no instances to be had: {error}", path.display())]
-    NoPool {
-        /// The path of the file.
-        path: PathBuf,
-        /// The resource that the machine couldn't provide, and the setting to lower.
-        error: SandboxError,
-    },
-    /// A limit exceeds the maximum that the host reserved at its start.
-    #[error(
-        "handler {handler}: `{key}` is {asked}, more than the {most} that the running host made room for; \
-         restart the host to raise it"
-    )]
-    Limit {
-        /// The name of the handler.
-        handler: String,
-        /// The limit's key.
-        key: &'static str,
-        /// The requested value.
-        asked: u64,
-        /// The maximum that the host reserved.
-        most: u64,
-    },
-    /// The sandbox was shut down during the deployment, or had an internal error.
-    #[error("component {} could not be loaded: {text}", path.display())]
-    Host {
-        /// The path of the file.
-        path: PathBuf,
-        /// The error message.
-        text: String,
-    },
+pub struct DeployError {
+    /// The component's file.
+    pub path: PathBuf,
+    /// What went wrong.
+    pub cause: ComponentError,
 }
 
-impl DeployError {
-    /// How long to wait before trying the same file again. `None` if only a different file can help.
-    pub(crate) fn retry_after(&self) -> Option<Duration> {
-        match self {
-            Self::NotAComponent { .. } | Self::Compile { .. } | Self::Misfit { .. } => None,
-            // Compiling is expensive. Another attempt helps only if the machine was overloaded.
-            Self::CompilerEnded { .. } => Some(Duration::from_secs(600)),
-            _ => Some(Duration::from_secs(5)),
+impl fmt::Display for DeployError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.cause {
+            cause @ ComponentError::NotAComponent(_) => {
+                write!(f, "{} {cause}", self.path.display())
+            }
+            cause => write!(f, "component {} {cause}", self.path.display()),
         }
     }
 }
 
-/// Why the compiler was ended.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum CompilerEnd {
-    /// It exceeded the limit on address space.
-    #[error(
-        "the compiler needed more than {limit} bytes of memory; make the component's functions smaller"
-    )]
-    Memory {
+/// Why a component can't be deployed. [`DeployError`] puts the component's path before the text.
+#[derive(Debug, thiserror::Error)]
+pub enum ComponentError {
+    /// The file can't be read.
+    #[error("can't be read: {0}")]
+    Read(io::Error),
+    /// The file changed while it was read.
+    #[error("changed while it was read; the host reads it again when it stops changing")]
+    FileChanged,
+    /// The file exceeds the maximum size of a component.
+    #[error("is too large: {size} bytes, limit {limit}; build it without debugging information")]
+    TooLarge {
+        /// The size in bytes.
+        size: u64,
         /// The limit in bytes.
         limit: u64,
     },
-    /// It exceeded the limit on processor time.
+    /// The file contains something else.
+    #[error("is not a WebAssembly component: {0}")]
+    NotAComponent(&'static str),
+    /// The component is invalid or truncated.
+    #[error("does not compile: {0}")]
+    Invalid(String),
+    /// The compiler exceeded its limits or crashed. Other components aren't affected.
+    #[error("was not compiled: {0}")]
+    Compiler(CompilerFailure),
+    /// Too many components of this tenant are waiting for the compiler.
+    #[error("was not compiled: too many components of tenant {0} are waiting for the compiler")]
+    CompilerBusy(String),
+    /// The component is valid, but incompatible with this host or with its handler's settings.
+    #[error("is incompatible: {0}")]
+    Incompatible(String),
+    /// The pool for components with an interpreter can't be reserved.
+    #[error("can't be loaded: {0}")]
+    NoPool(SandboxError),
+    /// The handler's memory limit exceeds this number of bytes, which the host reserved at its start.
     #[error(
-        "the compiler needed more than {limit:?} of processor time; make the component smaller"
+        "can't be loaded: `limits.memory` exceeds the {0} bytes that the host reserved for each instance; \
+         restart the host to raise it"
     )]
-    Time {
-        /// The maximum processor time.
-        limit: Duration,
-    },
-    /// It exceeded the limit on wall-clock time.
-    #[error(
-        "the compiler hadn't finished after {limit:?}; the machine is overloaded, or the component too large"
-    )]
-    Slow {
-        /// The maximum wall-clock time.
-        limit: Duration,
-    },
-    /// The compiler crashed.
-    #[error("the compiler failed on it ({text}); please report this")]
-    Crashed {
-        /// The signal or the error message.
-        text: String,
-    },
+    MemoryLimitTooHigh(u64),
+    /// The sandbox was shut down during the deployment.
+    #[error("can't be loaded: the sandbox was shut down")]
+    ShutDown,
+    /// The host failed for a reason that has nothing to do with the component.
+    #[error("can't be loaded: {0}")]
+    Host(String),
+}
+
+impl ComponentError {
+    /// How long to wait before trying the same file again. `None` if only a different file can help.
+    pub(crate) fn retry_after(&self) -> Option<Duration> {
+        match self {
+            Self::NotAComponent(_) | Self::Invalid(_) | Self::Incompatible(_) => None,
+            // Compiling is expensive. Another attempt helps only if the machine was overloaded.
+            Self::Compiler(_) => Some(Duration::from_secs(600)),
+            _ => Some(Duration::from_secs(5)),
+        }
+    }
+
+    pub(crate) fn with_path(self, path: impl Into<PathBuf>) -> DeployError {
+        DeployError { path: path.into(), cause: self }
+    }
+}
+
+/// Why the compiler gave no result.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum CompilerFailure {
+    /// It exceeded this limit on address space, in bytes.
+    #[error("the compiler needed more than {0} bytes of memory; make the functions smaller")]
+    MemoryLimit(u64),
+    /// It exceeded this limit on processor time.
+    #[error("the compiler needed more than {0:?} of processor time; make the component smaller")]
+    CpuLimit(Duration),
+    /// It exceeded this limit on wall-clock time.
+    #[error("the compiler timed out after {0:?}; the machine is overloaded, or the file too large")]
+    Timeout(Duration),
+    /// It crashed with this signal or error message.
+    #[error("the compiler crashed ({0}); please report this")]
+    Crashed(String),
 }

@@ -1,102 +1,170 @@
-//! Detects changes of a component's file, and reads it consistently.
+//! Reads components' files, and checks them for changes.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
 
-use crate::errors::DeployError;
+use crate::errors::{ComponentError, SandboxError};
+use crate::util::{spawn_thread, thread_cpu_time};
 
-/// A file's metadata. Follows links, so that replacing a link counts as a change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Look {
-    /// The file doesn't exist or can't be accessed.
-    Missing,
-    There {
-        device: u64,
-        inode: u64,
-        size: u64,
-        modified: (i64, i64),
-        changed: (i64, i64),
-    },
+/// Number of files to check without a pause.
+const BATCH_SIZE: usize = 128;
+
+/// A scan of all files takes at least this many times its processor time. Including wake-ups, the thread uses less than
+/// 1% of a core, however many files there are.
+const SCAN_TIME_FACTOR: u32 = 192;
+
+/// Metadata that changes whenever a file is written or replaced. All zeros if the file can't be accessed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Fingerprint {
+    device: u64,
+    inode: u64,
+    pub(crate) size: u64,
+    modified: (i64, i64),
+    changed: (i64, i64),
 }
 
-impl Look {
-    pub(crate) fn at(path: &Path) -> Self {
-        fs::metadata(path).as_ref().map_or(Self::Missing, Self::of)
+impl Fingerprint {
+    /// Follows links, so that replacing a link counts as a change.
+    pub(crate) fn read(path: &Path) -> Self {
+        fs::metadata(path).as_ref().map(Self::new).unwrap_or_default()
     }
 
-    pub(crate) fn is_larger_than(self, bytes: u64) -> bool {
-        matches!(self, Self::There { size, .. } if size > bytes)
-    }
-
-    fn of(found: &Metadata) -> Self {
-        Self::There {
-            device: found.dev(),
-            inode: found.ino(),
-            size: found.size(),
-            modified: (found.mtime(), found.mtime_nsec()),
-            changed: (found.ctime(), found.ctime_nsec()),
+    fn new(metadata: &Metadata) -> Self {
+        Self {
+            device: metadata.dev(),
+            inode: metadata.ino(),
+            size: metadata.size(),
+            modified: (metadata.mtime(), metadata.mtime_nsec()),
+            changed: (metadata.ctime(), metadata.ctime_nsec()),
         }
     }
 }
 
-/// Reads a whole file.
-///
-/// # Errors
-/// The file can't be read, is too large, or changed while it was read.
-pub(crate) fn read(path: &Path, most: u64) -> Result<(Vec<u8>, Look), DeployError> {
-    let failed = |error: io::Error| DeployError::Read { path: path.to_owned(), error };
+/// Reads a whole file. Fails if it has more than `limit` bytes, or changes while it is read.
+pub(crate) fn read(path: &Path, limit: u64) -> Result<(Vec<u8>, Fingerprint), ComponentError> {
+    let check = |metadata: io::Result<Metadata>| match metadata {
+        Ok(metadata) if metadata.is_file() => Ok(Fingerprint::new(&metadata)),
+        Ok(_) => Err(ComponentError::Read(io::Error::other("it is not a file"))),
+        Err(error) => Err(ComponentError::Read(error)),
+    };
     // Checked before opening, because opening a pipe blocks until its other end is opened.
-    if !fs::metadata(path).map_err(failed)?.is_file() {
-        return Err(failed(io::Error::other("it is not a file")));
+    check(fs::metadata(path))?;
+    let file = File::open(path).map_err(ComponentError::Read)?;
+    let before = check(file.metadata())?;
+    if before.size > limit {
+        return Err(ComponentError::TooLarge { size: before.size, limit });
     }
-    let mut file = File::open(path).map_err(failed)?;
-    let found = file.metadata().map_err(failed)?;
-    if !found.is_file() {
-        return Err(failed(io::Error::other("it is not a file")));
-    }
-    if found.len() > most {
-        let (path, size) = (path.to_owned(), found.len());
-        return Err(DeployError::TooLarge { path, size, limit: most });
-    }
-    let mut bytes = Vec::with_capacity(usize::try_from(found.len()).unwrap_or(0));
-    file.by_ref().take(most.saturating_add(1)).read_to_end(&mut bytes).map_err(failed)?;
-    let before = Look::of(&found);
-    if Look::of(&file.metadata().map_err(failed)?) != before || bytes.len() as u64 != found.len() {
-        return Err(DeployError::Unsettled { path: path.to_owned() });
+    let mut bytes = Vec::with_capacity(usize::try_from(before.size).unwrap_or(0));
+    (&file).take(limit.saturating_add(1)).read_to_end(&mut bytes).map_err(ComponentError::Read)?;
+    if check(file.metadata())? != before || bytes.len() as u64 != before.size {
+        return Err(ComponentError::FileChanged);
     }
     Ok((bytes, before))
+}
+
+/// The thread that scans the files of all handlers.
+#[derive(Debug)]
+pub(crate) struct Watcher {
+    /// Dropping this wakes the thread, which then ends.
+    _stop: SyncSender<()>,
+}
+
+impl Watcher {
+    /// Repeatedly calls `check` for everything that `list` returns, until `list` returns `None`. A scan takes
+    /// `interval`, or longer if there are many files.
+    pub(crate) fn start<T>(
+        interval: Duration,
+        list: impl Fn() -> Option<Vec<T>> + Send + 'static,
+        check: impl Fn(T) + Send + 'static,
+    ) -> Result<Self, SandboxError> {
+        let (stop, stopped) = sync_channel(0);
+        spawn_thread("pumphouse-watch", move || {
+            let (mut remaining, mut pause, mut cpu_time) = (Vec::new(), interval, Duration::ZERO);
+            while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
+                let start = thread_cpu_time();
+                if remaining.is_empty() {
+                    let Some(all) = list() else { return };
+                    remaining = all;
+                    pause = pause_between_batches(interval, cpu_time, remaining.len());
+                    cpu_time = Duration::ZERO;
+                }
+                remaining.drain(remaining.len().saturating_sub(BATCH_SIZE)..).for_each(&check);
+                cpu_time += thread_cpu_time().saturating_sub(start);
+            }
+        })?;
+        Ok(Self { _stop: stop })
+    }
+}
+
+fn pause_between_batches(interval: Duration, last_scan_cpu: Duration, files: usize) -> Duration {
+    let scan_time = interval.max(last_scan_cpu.saturating_mul(SCAN_TIME_FACTOR));
+    scan_time / u32::try_from(files.div_ceil(BATCH_SIZE).max(1)).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::mpsc::channel;
+
+    const TIMEOUT: Duration = Duration::from_secs(10);
 
     #[test]
-    fn every_way_to_replace_a_file_looks_different() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("a");
-        let mut looks = vec![Look::at(&path)];
-        fs::write(&path, "1").unwrap();
-        looks.push(Look::at(&path));
-        fs::write(home.path().join("b"), "2").unwrap();
-        fs::rename(home.path().join("b"), &path).unwrap();
-        looks.push(Look::at(&path));
-        fs::write(&path, "three").unwrap();
-        looks.push(Look::at(&path));
-        assert_eq!(looks[0], Look::Missing);
-        assert!(looks.windows(2).all(|pair| pair[0] != pair[1]), "{looks:?}");
-        assert_eq!(looks[3], Look::at(&path));
+    fn all_files_are_checked_repeatedly_until_the_watcher_is_dropped() {
+        let (sender, checked) = channel();
+        let list = || Some((0..300).collect());
+        let watcher = Watcher::start(Duration::from_millis(3), list, move |n: u32| {
+            let _ = sender.send(n);
+        });
+        for _ in 0..2 {
+            let mut round: Vec<u32> =
+                (0..300).map(|_| checked.recv_timeout(TIMEOUT).unwrap()).collect();
+            round.sort_unstable();
+            assert_eq!(round, (0..300).collect::<Vec<_>>());
+        }
+        drop(watcher);
+        while checked.recv_timeout(TIMEOUT).is_ok() {}
+        assert_eq!(checked.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
     }
 
     #[test]
-    fn a_file_that_is_too_large_or_no_file_is_not_read() {
-        let home = tempfile::tempdir().unwrap();
-        let path = home.path().join("a");
+    fn a_scan_of_many_files_takes_longer() {
+        let second = Duration::from_secs(1);
+        assert_eq!(pause_between_batches(second, Duration::ZERO, 0), second);
+        assert_eq!(pause_between_batches(second, Duration::from_millis(1), 128), second);
+        assert_eq!(pause_between_batches(second, Duration::from_millis(1), 1_280), second / 10);
+        // 10,000 files that take 20 ms to check: 3.84 s, in 79 steps.
+        let pause = pause_between_batches(second, Duration::from_millis(20), 10_000);
+        assert_eq!(pause, Duration::from_millis(3_840) / 79);
+    }
+
+    #[test]
+    fn every_way_to_replace_a_file_changes_its_fingerprint() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("a");
+        let mut fingerprints = vec![Fingerprint::read(&path)];
+        fs::write(&path, "1").unwrap();
+        fingerprints.push(Fingerprint::read(&path));
+        fs::write(dir.path().join("b"), "2").unwrap();
+        fs::rename(dir.path().join("b"), &path).unwrap();
+        fingerprints.push(Fingerprint::read(&path));
+        fs::write(&path, "three").unwrap();
+        fingerprints.push(Fingerprint::read(&path));
+        assert_eq!(fingerprints[0], Fingerprint::default());
+        assert!(fingerprints.windows(2).all(|pair| pair[0] != pair[1]), "{fingerprints:?}");
+        assert_eq!(fingerprints[3], Fingerprint::read(&path));
+    }
+
+    #[test]
+    fn large_files_and_folders_are_not_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("a");
         fs::write(&path, "12345").unwrap();
-        assert!(matches!(read(&path, 4), Err(DeployError::TooLarge { size: 5, limit: 4, .. })));
+        assert!(matches!(read(&path, 4), Err(ComponentError::TooLarge { size: 5, limit: 4, .. })));
         assert_eq!(read(&path, 5).unwrap().0, b"12345");
-        assert!(matches!(read(home.path(), 5), Err(DeployError::Read { .. })));
+        assert!(matches!(read(dir.path(), 5), Err(ComponentError::Read(_))));
     }
 }

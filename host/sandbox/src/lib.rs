@@ -9,70 +9,50 @@
 //! ends within its deadline, with an answer or with a fault that explains what happened. Guests run on separate
 //! threads.
 //!
-//! To follow a message, read `version` (moves the call to the guests' threads), `call` (gets an instance and runs it)
-//! and `faults` (explains failures). To follow a component's file, read `watch`, `handler` and `deploy`.
+//! To follow a message, read `handler/version.rs` and `handler/call.rs`. To follow a component's file, read
+//! `handler/mod.rs` and `handler/deploy.rs`.
+//!
+//! Each module uses only those in the rows below it:
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `sandbox`, `system` | Lists the handlers, and checks the operating system's limits. |
+//! | `handler` | Deploys and calls handlers. |
+//! | `resources` | Holds the threads, pools and caches that all handlers share. |
+//! | `pool` | Limits the number of instances, and keeps idle ones. |
+//! | `worlds` | Checks, links and calls the interfaces that components export. |
+//! | `guest` | Implements the interfaces that components import. |
+//! | `tenant` | Tracks the limits and the usage of tenants. |
+//! | `schedule` | Shares processors and instances fairly among tenants. |
+//! | `compile` | Compiles components in a separate process. |
+//! | `cache` | Keeps compiled components on disk and in memory. |
+//! | `engine`, `file` | Configures wasmtime; reads and watches files. |
+//! | `settings`, `errors`, `util` | Types and helpers for all of these. |
 
-mod bindings;
 mod cache;
-mod call;
-mod clocks;
-mod compiler;
-mod demand;
-mod deploy;
-mod digest;
+mod compile;
 mod engine;
-mod entry;
 mod errors;
-mod faults;
 mod file;
-mod fit;
-mod frame;
-mod graves;
 mod guest;
 mod handler;
-mod http;
-mod journal;
-mod ledger;
-mod limits;
-mod load;
-mod machine;
-mod meter;
-mod needs;
-mod pace;
 mod pool;
-mod process;
-mod proof;
-mod rate;
-mod resident;
-mod reuse;
-mod room;
+mod resources;
 mod sandbox;
-mod sched;
-mod seal;
-mod secrets;
-mod services;
+mod schedule;
 mod settings;
-mod shares;
-mod stock;
+mod system;
 mod tenant;
-mod text;
-mod ticker;
-mod turns;
-mod version;
-mod watch;
-mod window;
-mod worker;
+mod util;
 mod worlds;
 
-pub use crate::http::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
-pub use errors::{CompilerEnd, DeployError, SandboxError};
-pub use fit::{Misfit, Misfits, SPOKEN};
-pub use handler::{Fallback, LoadedHandler};
-pub use room::{Shortage, raise_open_files, shortages};
+pub use compile::compile_worker;
+pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
+pub use handler::{Fallback, LoadedHandler, LoadedVersion};
+pub use pumphouse_http::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
 pub use sandbox::Sandbox;
-pub use secrets::SecretText;
 pub use settings::{
-    CompileWorker, Compiling, Grants, HandlerSpec, Instances, Limits, SandboxSettings, TenantLimits,
+    CompileMode, CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings,
+    SecretText, TenantLimits,
 };
-pub use version::LoadedVersion;
-pub use worker::compile_worker;
+pub use system::{check_system_limits, raise_open_files};

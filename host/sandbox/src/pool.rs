@@ -1,129 +1,244 @@
-//! A pool of instances: its engine, ticker, slots and idle instances.
+//! Limits the number of instances, and reuses them if the handler's policy allows it.
+//!
+//! An instance belongs to one version of one handler. It is kept only after a successful call: faults, deadlines and
+//! cancellations drop it. An idle instance keeps its slot in the pool until another call needs the slot. See
+//! docs/adr/0014.
 
 use std::future::poll_fn;
-use std::sync::Arc;
-use std::time::Instant;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
-use wasmtime::Engine;
+use pumphouse_contract::Outcome;
+use pumphouse_contract::ports::Invocation;
+use wasmtime::{Engine, Store};
 
-use crate::engine::{self, Profile};
+use crate::engine::{self, Profile, Ticker};
 use crate::errors::SandboxError;
-use crate::reuse::{Live, Resting};
-use crate::sched::{self, Claim, Gate};
-use crate::settings::SandboxSettings;
-use crate::shares::Short;
-use crate::tenant::Owner;
-use crate::ticker::Ticker;
+use crate::guest::{Guest, Services};
+use crate::schedule::{FairSemaphore, LimitedBy, Permit};
+use crate::settings::{InstancePolicy, SandboxSettings};
+use crate::tenant::{Owner, TenantRegistry};
+use crate::util::lock;
+use crate::worlds::{Exports, LinkedComponent};
 
-/// The instances of one profile.
-#[derive(Debug)]
+/// The instances of one profile, for all handlers.
 pub(crate) struct Pool {
     pub(crate) profile: Profile,
     pub(crate) engine: Engine,
     pub(crate) ticker: Ticker,
     /// Maximum number of concurrent instances.
     pub(crate) size: usize,
-    /// There are `size` slots, so a call with a slot never finds the engine's pool exhausted.
-    pub(crate) slots: Arc<Gate>,
-    resting: Resting,
+    /// Has `size` permits, so a call with a permit never finds the engine's pool exhausted.
+    semaphore: Arc<FairSemaphore>,
+    /// The most recently used comes last. Release the lock before dropping an instance, because clearing its memory
+    /// takes the kernel some microseconds.
+    idle: Mutex<Vec<IdleInstance>>,
+}
+
+struct IdleInstance {
+    instance: Instance,
+    warm_pool_id: u64,
+    max_age: Duration,
+}
+
+impl IdleInstance {
+    fn is_expired(&self) -> bool {
+        self.instance.guest().created.elapsed() >= self.max_age
+    }
 }
 
 impl Pool {
     /// Reserves the pool and starts its ticker.
-    pub(crate) fn new(profile: Profile, settings: &SandboxSettings) -> Result<Self, SandboxError> {
-        let engine = engine::engine(profile, settings)?;
-        let size = profile.slots(settings);
-        Ok(Self {
-            profile,
-            ticker: Ticker::start(&engine)?,
-            engine,
-            size,
-            slots: Arc::new(sched::slots(size)),
-            resting: Resting::default(),
-        })
+    pub(crate) fn new(
+        profile: Profile,
+        settings: &SandboxSettings,
+        tenants: &TenantRegistry,
+    ) -> Result<Arc<Self>, SandboxError> {
+        let engine = engine::with_pool(profile, settings)?;
+        let ticker = Ticker::start(&engine)?;
+        let size = profile.pool_size(settings);
+        let semaphore = tenants.add_pool(size);
+        Ok(Arc::new(Self { profile, engine, ticker, size, semaphore, idle: Mutex::default() }))
     }
 
-    /// Returns a slot if the tenant can have one immediately.
-    pub(crate) fn try_slot(&self, owner: &Arc<Owner>) -> Option<Slot> {
-        let mut claim = self.claim(owner);
-        claim.try_take().then(|| Slot::new(claim, owner))
-    }
-
-    /// Waits for a slot. Drops idle instances if that helps.
-    ///
-    /// The future can be dropped at any time.
-    pub(crate) async fn slot(&self, owner: &Arc<Owner>) -> Slot {
-        let (mut claim, tenant) = (self.claim(owner), owner.tenant.id);
+    /// Waits until the tenant may create an instance. Drops idle instances if that helps.
+    async fn acquire(&self, owner: &Arc<Owner>) -> InstancePermit {
+        let mut permit = Permit::new(self.semaphore.clone(), owner.tenant.id);
         poll_fn(|cx| {
-            let mut polled = claim.poll_take(cx);
+            let mut acquired = permit.poll_acquire(cx);
             // Once this call is queued, instances whose slot it could use are dropped instead of becoming idle.
-            while polled.is_pending() && self.make_room(tenant) {
-                polled = claim.poll_take(cx);
+            while acquired.is_pending() && self.evict_for(owner.tenant.id).is_some() {
+                acquired = permit.poll_acquire(cx);
             }
-            polled
+            acquired
         })
         .await;
-        Slot::new(claim, owner)
+        owner.record(|usage| usage.add_instance());
+        InstancePermit { _permit: permit, owner: owner.clone() }
     }
 
-    fn claim(&self, owner: &Owner) -> Claim<Arc<Gate>> {
-        Claim::new(self.slots.clone(), owner.tenant.id)
+    /// Removes the instance that was idle longest. If the tenant has reached its own limit, only its instances help.
+    fn evict_for(&self, tenant: usize) -> Option<IdleInstance> {
+        let any_tenant = self.semaphore.limited_by(tenant) == LimitedBy::Host;
+        let mut idle = lock(&self.idle);
+        let index =
+            idle.iter().position(|entry| any_tenant || entry.instance.tenant() == tenant)?;
+        Some(idle.remove(index))
     }
 
-    /// Drops the instance that was idle longest. If the tenant has reached its own limit, drops one of its instances.
-    fn make_room(&self, tenant: usize) -> bool {
-        let short = self.slots.short(tenant);
-        self.resting.drop_oldest(|of| short == Short::All || of == tenant)
+    pub(crate) fn drop_expired(&self) {
+        self.drop_idle_if(IdleInstance::is_expired);
     }
 
-    /// Takes the most recently used idle instance of a version, unless it has expired.
-    pub(crate) fn wake(&self, shelf: u64) -> Option<Live> {
-        self.resting.take(shelf, Instant::now())
+    pub(crate) fn drop_all_idle(&self) {
+        self.drop_idle_if(|_| true);
     }
 
-    /// Keeps an instance for a later message, unless a call waits for its slot or the version has enough idle ones.
-    pub(crate) fn rest(&self, live: Live, shelf: u64, most: usize, until: Option<Instant>) {
-        let tenant = live.tenant();
-        self.resting.put(live, shelf, most, until, || self.slots.wanted(tenant));
-    }
-
-    /// Drops the idle instances of a version.
-    pub(crate) fn clear(&self, shelf: u64) {
-        self.resting.clear(|entry| entry == shelf);
-    }
-
-    /// Drops expired instances.
-    pub(crate) fn sweep(&self) {
-        self.resting.sweep(Instant::now());
-    }
-
-    /// Drops all idle instances.
-    pub(crate) fn empty(&self) {
-        self.resting.clear(|_| true);
+    fn drop_idle_if(&self, matches: impl Fn(&IdleInstance) -> bool) {
+        let removed: Vec<_> = lock(&self.idle).extract_if(.., |entry| matches(entry)).collect();
+        drop(removed);
     }
 }
 
-/// Reserves room for one instance in the pool. Dropping it releases the room.
-#[derive(Debug)]
-pub(crate) struct Slot {
-    claim: Claim<Arc<Gate>>,
+/// Allows one instance in the pool, and counts it until dropped.
+pub(crate) struct InstancePermit {
+    _permit: Permit<Arc<FairSemaphore>>,
     owner: Arc<Owner>,
 }
 
-impl Slot {
-    fn new(claim: Claim<Arc<Gate>>, owner: &Arc<Owner>) -> Self {
-        owner.ledgers().iter().for_each(|ledger| ledger.instance_made());
-        Self { claim, owner: owner.clone() }
-    }
-
-    /// The ID of the tenant.
-    pub(crate) fn tenant(&self) -> usize {
-        self.claim.tenant()
+impl Drop for InstancePermit {
+    fn drop(&mut self) {
+        self.owner.record(|usage| usage.remove_instance());
     }
 }
 
-impl Drop for Slot {
+/// A slot of the pool, reserved for one call.
+pub(crate) enum Slot {
+    /// The call must create an instance.
+    Empty(InstancePermit),
+    /// The call reuses this instance.
+    Warm(Instance),
+}
+
+/// Creates the instances of one version, and keeps the idle ones. Dropping this drops them.
+pub(crate) struct WarmPool {
+    pub(crate) pool: Arc<Pool>,
+    services: Arc<Services>,
+    id: u64,
+    policy: InstancePolicy,
+}
+
+impl WarmPool {
+    pub(crate) fn new(pool: Arc<Pool>, services: Arc<Services>) -> Self {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        let policy = services.spec.instances.unwrap_or(match pool.profile {
+            Profile::Lean => InstancePolicy::Fresh,
+            Profile::Heavy => InstancePolicy::REUSED,
+        });
+        Self { pool, services, id: NEXT_ID.fetch_add(1, Relaxed), policy }
+    }
+
+    /// Returns an idle instance, or waits for an empty slot. The future can be dropped at any time.
+    pub(crate) async fn acquire(&self) -> Slot {
+        if let Some(instance) = self.take_idle() {
+            return Slot::Warm(instance);
+        }
+        Slot::Empty(self.pool.acquire(&self.services.owner).await)
+    }
+
+    /// Takes the most recently used instance, so that the others can expire.
+    fn take_idle(&self) -> Option<Instance> {
+        if self.policy == InstancePolicy::Fresh {
+            return None;
+        }
+        let mut idle = lock(&self.pool.idle);
+        let is_usable = |entry: &IdleInstance| entry.warm_pool_id == self.id && !entry.is_expired();
+        let index = idle.iter().rposition(is_usable)?;
+        Some(idle.remove(index).instance)
+    }
+
+    /// Prepares the store for a message. Runs no guest code yet.
+    pub(crate) fn prepare(
+        &self,
+        slot: Slot,
+        invocation: &Invocation,
+        deadline: Instant,
+    ) -> Instance {
+        match slot {
+            Slot::Empty(permit) => {
+                let Pool { profile, engine, .. } = &*self.pool;
+                let guest = Guest::new(self.services.clone(), *profile, invocation, deadline);
+                Instance { store: guest.into_store(engine), exports: None, messages: 0, permit }
+            }
+            Slot::Warm(mut instance) => {
+                instance.store.data_mut().reset(invocation, deadline);
+                instance.store.set_epoch_deadline(1);
+                instance
+            }
+        }
+    }
+
+    /// Keeps an instance after a successful call, if the policy allows it and no other call needs its slot.
+    pub(crate) fn release(&self, instance: Instance) {
+        let InstancePolicy::Reused { max_messages, max_age, max_idle } = self.policy else {
+            return;
+        };
+        let entry = IdleInstance { instance, warm_pool_id: self.id, max_age };
+        if entry.instance.messages >= max_messages || entry.is_expired() {
+            return;
+        }
+        // Check for waiting calls under the lock, so that a call that starts waiting later finds the instance.
+        let mut idle = lock(&self.pool.idle);
+        let count = idle.iter().filter(|other| other.warm_pool_id == self.id).count();
+        if count < max_idle && !self.pool.semaphore.is_contended(entry.instance.tenant()) {
+            idle.push(entry);
+        }
+    }
+}
+
+impl Drop for WarmPool {
     fn drop(&mut self) {
-        self.owner.ledgers().iter().for_each(|ledger| ledger.instance_dropped());
+        self.pool.drop_idle_if(|entry| entry.warm_pool_id == self.id);
+    }
+}
+
+/// An instance with its store. Dropping it releases its slot.
+pub(crate) struct Instance {
+    store: Store<Guest>,
+    /// `None` before the first call.
+    exports: Option<Exports>,
+    /// Number of messages that it has handled.
+    messages: u32,
+    /// Declared after the store, so the slot is released after the instance is dropped.
+    permit: InstancePermit,
+}
+
+impl Instance {
+    /// Passes one message to the guest and returns its answer. The first call instantiates the component.
+    ///
+    /// Sets `instantiation_time` before the guest sees the message, so it is known even if the future is dropped.
+    pub(crate) async fn call(
+        &mut self,
+        component: &LinkedComponent,
+        invocation: &Invocation,
+        instantiation_time: &mut Option<Duration>,
+    ) -> wasmtime::Result<Outcome> {
+        let start = Instant::now();
+        let exports = match &mut self.exports {
+            Some(exports) => exports,
+            none => none.insert(component.instantiate(&mut self.store).await?),
+        };
+        *instantiation_time = Some(start.elapsed());
+        self.messages = self.messages.saturating_add(1);
+        exports.call(&mut self.store, invocation).await
+    }
+
+    pub(crate) fn guest(&self) -> &Guest {
+        self.store.data()
+    }
+
+    fn tenant(&self) -> usize {
+        self.permit.owner.tenant.id
     }
 }

@@ -1,15 +1,16 @@
 //! Loads handlers and lists them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use pumphouse_contract::ports::{HandlerStatus, Handlers, TenantStatus, Tenants};
 
 use crate::errors::{DeployError, SandboxError};
+use crate::file::Watcher;
 use crate::handler::{Fallback, LoadedHandler};
-use crate::machine::Machine;
+use crate::resources::Resources;
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
-use crate::watch::Watcher;
+use crate::util::lock;
 
 /// Loads and runs handlers. Clones share everything.
 ///
@@ -22,7 +23,7 @@ pub struct Sandbox {
 
 #[derive(Debug)]
 struct Shared {
-    machine: Arc<Machine>,
+    resources: Arc<Resources>,
     /// In the order in which they were loaded. The caller of `load` owns the handler.
     handlers: Mutex<Vec<Weak<LoadedHandler>>>,
     watcher: Mutex<Option<Watcher>>,
@@ -34,18 +35,20 @@ impl Sandbox {
     /// # Errors
     /// The machine can't provide the resources that the settings require, or the cache can't be trusted.
     pub fn new(settings: SandboxSettings) -> Result<Self, SandboxError> {
+        let scan_interval = settings.scan_interval;
         let shared = Arc::new(Shared {
-            machine: Arc::new(Machine::new(&settings)?),
+            resources: Arc::new(Resources::new(settings)?),
             handlers: Mutex::new(Vec::new()),
             watcher: Mutex::new(None),
         });
-        let watched = Arc::downgrade(&shared);
-        let watcher = Watcher::start(
-            settings.scan_interval,
-            move || files(&watched),
-            |handler| look(&handler),
-        )?;
-        *shared.watcher.lock().unwrap_or_else(PoisonError::into_inner) = Some(watcher);
+        let weak = Arc::downgrade(&shared);
+        let list = move || weak.upgrade().map(|shared| shared.start_scan());
+        let check = |handler: Weak<LoadedHandler>| {
+            if let Some(handler) = handler.upgrade() {
+                handler.check_file();
+            }
+        };
+        *lock(&shared.watcher) = Some(Watcher::start(scan_interval, list, check)?);
         Ok(Self { shared })
     }
 
@@ -61,7 +64,7 @@ impl Sandbox {
     /// # Errors
     /// The file can't be read, isn't a component, or is incompatible with this host; or a limit exceeds the host's own.
     pub async fn load(&self, spec: HandlerSpec) -> Result<Arc<LoadedHandler>, DeployError> {
-        self.load_with(spec, None).await
+        self.register(spec, None).await
     }
 
     /// Like [`Sandbox::load`], but succeeds even if the component can't be used yet. Until then the handler has no
@@ -69,96 +72,80 @@ impl Sandbox {
     ///
     /// # Errors
     /// A limit exceeds the host's own.
-    pub async fn load_or_wait(
+    pub async fn load_with_fallback(
         &self,
         spec: HandlerSpec,
         fallback: Fallback,
     ) -> Result<Arc<LoadedHandler>, DeployError> {
-        self.load_with(spec, Some(fallback)).await
+        self.register(spec, Some(fallback)).await
     }
 
-    async fn load_with(
+    async fn register(
         &self,
         spec: HandlerSpec,
         fallback: Option<Fallback>,
     ) -> Result<Arc<LoadedHandler>, DeployError> {
-        let handler = Arc::new(LoadedHandler::new(&self.shared.machine, spec)?);
-        handler.load(fallback).await?;
-        self.shared.handlers().push(Arc::downgrade(&handler));
+        let path = spec.component.clone();
+        let handler = LoadedHandler::load(self.shared.resources.clone(), spec, fallback).await;
+        let handler = handler.map_err(|error| error.with_path(path))?;
+        lock(&self.shared.handlers).push(Arc::downgrade(&handler));
         Ok(handler)
     }
 
     /// Sets the limits that all handlers of a tenant share. Applies immediately.
     pub fn set_tenant(&self, name: &str, limits: TenantLimits) {
-        self.shared.machine.tenants.set(name, limits);
+        self.shared.resources.tenants.set_limits(name, limits);
     }
 
     /// Returns the usage of every tenant that has limits or had handlers, by name.
     #[must_use]
     pub fn tenants(&self) -> Vec<TenantStatus> {
-        self.shared.machine.tenants.status()
+        self.shared.resources.tenants.status()
     }
 
     /// Returns the number of components in memory.
     #[must_use]
-    pub fn resident(&self) -> usize {
-        self.shared.machine.residents.count()
+    pub fn loaded_components(&self) -> usize {
+        self.shared.resources.memory_cache.len()
     }
 
     /// Stops listing and watching the handlers with this name. Callers that still have a reference can go on calling
     /// them.
     pub fn unload(&self, name: &str) {
-        let other = |handler: &Arc<LoadedHandler>| handler.name() != name;
-        self.shared.handlers().retain(|handler| handler.upgrade().as_ref().is_some_and(other));
+        let keep = |handler: &Arc<LoadedHandler>| handler.name() != name;
+        lock(&self.shared.handlers).retain(|handler| handler.upgrade().as_ref().is_some_and(keep));
     }
 
     /// Stops watching files and aborts all calls, which end with a fault of the kind `host`. Does not wait.
     pub fn shutdown(&self) {
-        drop(self.shared.watcher.lock().unwrap_or_else(PoisonError::into_inner).take());
-        self.shared.machine.stop();
+        drop(lock(&self.shared.watcher).take());
+        self.shared.resources.stop();
     }
 }
 
 impl Tenants for Sandbox {
     fn list(&self) -> Vec<TenantStatus> {
-        self.shared.machine.tenants.status()
+        self.shared.resources.tenants.status()
     }
 }
 
 impl Handlers for Sandbox {
     fn list(&self) -> Vec<HandlerStatus> {
-        let handlers = self.shared.held();
+        let handlers: Vec<_> =
+            lock(&self.shared.handlers).iter().filter_map(Weak::upgrade).collect();
         let by_name: BTreeMap<_, _> =
-            handlers.iter().map(|handler| (handler.name().to_owned(), handler)).collect();
+            handlers.iter().map(|handler| (handler.name(), handler)).collect();
         by_name.values().map(|handler| handler.status()).collect()
     }
 }
 
 impl Shared {
-    fn handlers(&self) -> MutexGuard<'_, Vec<Weak<LoadedHandler>>> {
-        self.handlers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns the handlers that are still referenced and forgets the others.
-    fn held(&self) -> Vec<Arc<LoadedHandler>> {
-        let mut handlers = self.handlers();
+    /// Does the periodic cleanup, and returns the handlers whose files to check.
+    fn start_scan(&self) -> Vec<Weak<LoadedHandler>> {
+        self.resources.tenants.report_dropped_logs();
+        self.resources.pools().for_each(|pool| pool.drop_expired());
+        let mut handlers = lock(&self.handlers);
         handlers.retain(|handler| handler.strong_count() > 0);
-        handlers.iter().filter_map(Weak::upgrade).collect()
-    }
-}
-
-/// Returns the handlers whose files to check next, and drops instances that were idle too long. Returns `None` after
-/// the sandbox was dropped.
-fn files(shared: &Weak<Shared>) -> Option<Vec<Weak<LoadedHandler>>> {
-    let shared = shared.upgrade()?;
-    shared.machine.sweep();
-    let mut handlers = shared.handlers();
-    handlers.retain(|handler| handler.strong_count() > 0);
-    Some(handlers.clone())
-}
-
-fn look(handler: &Weak<LoadedHandler>) {
-    if let Some(handler) = handler.upgrade() {
-        handler.scan();
+        handlers.clone()
     }
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::http::HttpGrant;
-use crate::secrets::SecretText;
+use pumphouse_http::HttpGrant;
 
 const MIB: u64 = 1024 * 1024;
 
@@ -17,61 +17,51 @@ pub struct SandboxSettings {
     /// The folder that keeps compiled components across restarts. Without it, the host compiles them at every start.
     /// The host creates a missing folder and rejects one that others can write to.
     pub cache: Option<PathBuf>,
-    /// The file with the key that authenticates compiled components. By default it is next to the folder, with the
-    /// extension `key`. The host creates a missing file and rejects one that others can read.
-    pub cache_key: Option<PathBuf>,
-    /// Maximum size of the compiled components that no handler uses, in bytes. The oldest are removed first.
-    pub cache_unused: u64,
     /// Where components are compiled.
-    pub compiling: Compiling,
+    pub compile_mode: CompileMode,
     /// Maximum number of components in memory. The others are loaded from the cache when a message arrives for them,
     /// and replace the least recently called ones. Without a cache, all stay in memory.
-    pub resident: usize,
+    pub max_loaded: usize,
     /// Number of threads that run guests. The default is one for each core, plus four.
     pub guest_threads: Option<usize>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
-    pub pool_slots: usize,
+    pub max_instances: usize,
     /// The same for handlers that include an interpreter. This pool is reserved when the first of them is deployed.
-    pub heavy_slots: usize,
+    pub max_heavy_instances: usize,
     /// Maximum linear memory of one instance, in bytes. [`Limits::memory`] can't exceed it.
     pub max_memory: u64,
-    /// Stack size of a guest, in bytes. The engine supports only one size for all handlers.
-    pub stack: usize,
     /// Maximum size of a component's file, in bytes.
-    pub max_component: u64,
+    pub max_component_bytes: u64,
     /// How often the host checks watched files for changes.
     pub scan_interval: Duration,
     /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the system's.
-    pub http_trust: Vec<PathBuf>,
+    pub http_ca_files: Vec<PathBuf>,
 }
 
 impl Default for SandboxSettings {
     fn default() -> Self {
         Self {
             cache: None,
-            cache_key: None,
-            cache_unused: 4 * 1024 * MIB,
-            compiling: Compiling::Here,
-            resident: 2_048,
+            compile_mode: CompileMode::InProcess,
+            max_loaded: 2_048,
             guest_threads: None,
-            pool_slots: 512,
-            heavy_slots: 64,
+            max_instances: 512,
+            max_heavy_instances: 64,
             max_memory: 64 * MIB,
-            stack: 512 * 1024,
-            max_component: 128 * MIB,
+            max_component_bytes: 128 * MIB,
             scan_interval: Duration::from_secs(1),
-            http_trust: Vec::new(),
+            http_ca_files: Vec::new(),
         }
     }
 }
 
 /// Where components are compiled. This happens one at a time, and at low priority once the host handles messages.
 #[derive(Debug, Clone, Default)]
-pub enum Compiling {
+pub enum CompileMode {
     /// On a thread of this process. A component that overloads the compiler can take the process down, so use this only
     /// for components you trust.
     #[default]
-    Here,
+    InProcess,
     /// Each in a separate process, which has limits and can be killed.
     Worker(CompileWorker),
 }
@@ -84,13 +74,13 @@ pub struct CompileWorker {
     pub program: PathBuf,
     /// The first arguments on its command line.
     pub arguments: Vec<OsString>,
-    /// `host.compile.memory`: maximum address space, in bytes.
-    pub memory: u64,
-    /// `host.compile.time`: maximum processor time, in whole seconds.
-    pub time: Duration,
-    /// Maximum wall-clock time, after which the worker is killed. It must be much longer than `time`, because a
+    /// Maximum address space, in bytes.
+    pub max_memory: u64,
+    /// Maximum processor time, in whole seconds.
+    pub max_cpu_time: Duration,
+    /// Maximum wall-clock time, after which the worker is killed. It must be much longer than `max_cpu_time`, because a
     /// low-priority process gets little processor time on a busy machine.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 impl CompileWorker {
@@ -100,16 +90,10 @@ impl CompileWorker {
         Self {
             program: "/proc/self/exe".into(),
             arguments: vec![argument.into()],
-            memory: 2 * 1024 * MIB,
-            time: Duration::from_secs(120),
-            patience: Duration::from_secs(1_200),
+            max_memory: 2 * 1024 * MIB,
+            max_cpu_time: Duration::from_secs(120),
+            timeout: Duration::from_secs(1_200),
         }
-    }
-
-    /// Sets the maximum processor time, and ten times as much for the wall-clock time.
-    #[must_use]
-    pub fn within(self, time: Duration) -> Self {
-        Self { time, patience: time.saturating_mul(10), ..self }
     }
 }
 
@@ -127,7 +111,7 @@ pub struct HandlerSpec {
     /// Whether to watch the file and replace the handler when it changes.
     pub watch: bool,
     /// Whether an instance handles more than one message. By default, only instances that include an interpreter do.
-    pub instances: Option<Instances>,
+    pub instances: Option<InstancePolicy>,
 }
 
 impl HandlerSpec {
@@ -146,25 +130,25 @@ impl HandlerSpec {
 
 /// Whether an instance handles several messages, and for how long. It never changes its handler or version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Instances {
+pub enum InstancePolicy {
     /// A new instance for every message, so no state is left from the previous one.
     Fresh,
     /// An instance is reused after a successful call, until it reaches one of these limits. It is dropped after a
     /// fault.
     Reused {
         /// Maximum number of messages.
-        messages: u32,
+        max_messages: u32,
         /// Maximum time since the instance was created.
-        age: Duration,
+        max_age: Duration,
         /// Maximum number of idle instances of the handler.
-        idle: usize,
+        max_idle: usize,
     },
 }
 
-impl Instances {
+impl InstancePolicy {
     /// The default for reuse: 1,000 messages or 60 seconds, and at most 8 idle instances.
     pub const REUSED: Self =
-        Self::Reused { messages: 1_000, age: Duration::from_secs(60), idle: 8 };
+        Self::Reused { max_messages: 1_000, max_age: Duration::from_secs(60), max_idle: 8 };
 }
 
 /// Limits for each call of a handler. Each one has its own kind of fault.
@@ -193,8 +177,8 @@ pub struct TenantLimits {
     pub weight: u32,
     /// `limits.max_running`: maximum number of calls that compute concurrently. At least 1. Further calls wait.
     pub max_running: usize,
-    /// `limits.instances`: maximum number of concurrent instances in each pool. At least 1; by default a quarter of the
-    /// pool. Further calls wait.
+    /// `limits.concurrency`: maximum number of concurrent instances in each pool. At least 1; by default a quarter of
+    /// the pool. Further calls wait.
     pub instances: Option<usize>,
     /// `limits.log_rate`: average log output per second, in bytes.
     pub log_bytes_per_second: u64,
@@ -232,6 +216,35 @@ impl fmt::Debug for Grants {
             .field("secrets", &self.secrets)
             .field("http", &self.http)
             .finish()
+    }
+}
+
+/// A text that neither `Debug` nor `Display` shows.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SecretText(Arc<str>);
+
+impl SecretText {
+    /// Wraps a secret value.
+    pub fn new(value: impl Into<Arc<str>>) -> Self {
+        Self(value.into())
+    }
+
+    /// Returns the secret value. Don't log it.
+    #[must_use]
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for SecretText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretText(…)")
+    }
+}
+
+impl fmt::Display for SecretText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[secret]")
     }
 }
 

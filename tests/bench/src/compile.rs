@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use pumphouse_contract::ports::Version;
 use pumphouse_sandbox::{
-    CompileWorker, Compiling, HandlerSpec, LoadedVersion, Sandbox, SandboxSettings,
+    CompileMode, CompileWorker, HandlerSpec, LoadedVersion, Sandbox, SandboxSettings,
 };
 use tokio::task::JoinSet;
 
@@ -28,11 +28,11 @@ pub(crate) const WORKER: &str = "compile-worker";
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let runtime = crate::runtime::build()?;
     let mut lines = Vec::new();
-    for (mode, compiling) in [
-        ("worker", Compiling::Worker(CompileWorker::this_program(WORKER))),
-        ("thread", Compiling::Here),
+    for (mode, compile_mode) in [
+        ("worker", CompileMode::Worker(CompileWorker::this_program(WORKER))),
+        ("thread", CompileMode::InProcess),
     ] {
-        let sandbox = Sandbox::new(SandboxSettings { compiling, ..SandboxSettings::default() })?;
+        let sandbox = Sandbox::new(SandboxSettings { compile_mode, ..SandboxSettings::default() })?;
         let measured = measure(sandbox.clone(), options.scaled(ROUNDS));
         let measured = runtime.block_on(async { tokio::spawn(measured).await })??;
         sandbox.shutdown();

@@ -45,7 +45,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) async fn new() -> Result<Arc<Self>> {
-        let settings = SandboxSettings { pool_slots: MAX_CALLS, ..SandboxSettings::default() };
+        let settings = SandboxSettings { max_instances: MAX_CALLS, ..SandboxSettings::default() };
         let sandbox = Sandbox::new(settings)?;
         let scripted = sandbox.load(spec("conformance", false)).await;
         let scripted = scripted.context("build the guests first: cargo xtask guests")?;

@@ -58,10 +58,6 @@ impl TestEnv {
             fs::set_permissions(folder, fs::Permissions::from_mode(0o700)).expect("permissions");
         }
         symlink(compiled, state.join("cache")).expect("a link");
-        // A host rejects artifacts that were compiled under another key.
-        let key = state.join("cache.key");
-        fs::write(&key, [7; 64]).expect("a key");
-        fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("permissions");
     }
 
     /// Replaces the configuration atomically.

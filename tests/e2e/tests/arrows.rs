@@ -7,11 +7,12 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The workspace crates on which each crate of the host may depend.
-const MAP: [(&str, &[&str]); 13] = [
+const MAP: [(&str, &[&str]); 14] = [
     ("pumphouse-contract", &[]),
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-broker", &["pumphouse-contract"]),
-    ("pumphouse-sandbox", &["pumphouse-contract"]),
+    ("pumphouse-http", &["pumphouse-contract"]),
+    ("pumphouse-sandbox", &["pumphouse-contract", "pumphouse-http"]),
     ("pumphouse-state", &["pumphouse-contract"]),
     ("pumphouse-transport", &["pumphouse-contract"]),
     ("pumphouse-config", &["pumphouse-contract", "pumphouse-transport"]),
@@ -41,7 +42,7 @@ const MAP: [(&str, &[&str]); 13] = [
 
 /// Dependencies that only some crates may have.
 const CONFINED: [(&str, &[&str]); 9] = [
-    ("wasmtime", &["pumphouse-sandbox"]),
+    ("wasmtime", &["pumphouse-http", "pumphouse-sandbox"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
     ("google-cloud-pubsub", &["pumphouse-pubsub"]),
     ("tonic", &["pumphouse-pubsub"]),
@@ -54,6 +55,7 @@ const CONFINED: [(&str, &[&str]); 9] = [
         &[
             "pumphouse-pump",
             "pumphouse-broker",
+            "pumphouse-http",
             "pumphouse-sandbox",
             "pumphouse-state",
             "pumphouse-admin",

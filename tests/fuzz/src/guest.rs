@@ -19,7 +19,7 @@ struct Fixture {
 
 static FIXTURE: LazyLock<Fixture> = LazyLock::new(|| {
     let runtime = runtime();
-    let settings = SandboxSettings { pool_slots: 4, ..SandboxSettings::default() };
+    let settings = SandboxSettings { max_instances: 4, ..SandboxSettings::default() };
     let sandbox = Sandbox::new(settings).unwrap();
     let file = write_temp_file(&assemble("answer-arbitrary"));
     let mut spec = HandlerSpec::new("fuzzed/guest", &*file);

@@ -13,7 +13,7 @@ use crate::guest::{assemble, runtime, write_temp_file};
 use crate::mutation::corrupt;
 
 static FIXTURE: LazyLock<(Runtime, Sandbox)> = LazyLock::new(|| {
-    let settings = SandboxSettings { pool_slots: 4, ..SandboxSettings::default() };
+    let settings = SandboxSettings { max_instances: 4, ..SandboxSettings::default() };
     (runtime(), Sandbox::new(settings).unwrap())
 });
 
@@ -64,7 +64,7 @@ pub fn artefact(data: &[u8]) {
 fn assert_acks(cache: &Path, component: &Path) {
     let settings = SandboxSettings {
         cache: Some(cache.to_owned()),
-        pool_slots: 1,
+        max_instances: 1,
         guest_threads: Some(1),
         ..SandboxSettings::default()
     };

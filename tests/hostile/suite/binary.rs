@@ -1,7 +1,7 @@
 //! Encodes components that the text format can't express.
 
 /// The header of every component.
-pub(crate) const HEAD: [u8; 8] = *b"\0asm\x0d\0\x01\0";
+pub(crate) const HEADER: [u8; 8] = *b"\0asm\x0d\0\x01\0";
 
 const CUSTOM: u8 = 0;
 const COMPONENT: u8 = 4;
@@ -25,7 +25,7 @@ pub(crate) fn custom(name: &str, content: &[u8]) -> Vec<u8> {
 /// Encodes components within components, `depth` levels deep.
 pub(crate) fn nested(depth: usize) -> Vec<u8> {
     (0..depth)
-        .fold(HEAD.to_vec(), |inner, _| [HEAD.as_slice(), &section(COMPONENT, &inner)].concat())
+        .fold(HEADER.to_vec(), |inner, _| [HEADER.as_slice(), &section(COMPONENT, &inner)].concat())
 }
 
 /// Encodes a number as unsigned LEB128.

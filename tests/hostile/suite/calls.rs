@@ -22,7 +22,7 @@ pub(crate) struct Call {
 pub(crate) struct Calls(Mutex<Vec<Call>>);
 
 impl Calls {
-    pub(crate) fn of(&self, id: &str) -> Vec<Call> {
+    pub(crate) fn for_message(&self, id: &str) -> Vec<Call> {
         self.lock().iter().filter(|call| call.id == id).cloned().collect()
     }
 
@@ -32,14 +32,14 @@ impl Calls {
 }
 
 /// A handler that records its calls.
-pub(crate) struct Noted {
+pub(crate) struct RecordingHandler {
     pub(crate) inner: Arc<dyn Handler>,
     pub(crate) calls: Arc<Calls>,
 }
 
-impl Handler for Noted {
+impl Handler for RecordingHandler {
     fn version(&self) -> Arc<dyn Version> {
-        Arc::new(NotedVersion { inner: self.inner.version(), calls: self.calls.clone() })
+        Arc::new(RecordingVersion { inner: self.inner.version(), calls: self.calls.clone() })
     }
 
     fn max_calls(&self) -> Option<usize> {
@@ -47,12 +47,12 @@ impl Handler for Noted {
     }
 }
 
-struct NotedVersion {
+struct RecordingVersion {
     inner: Arc<dyn Version>,
     calls: Arc<Calls>,
 }
 
-impl Version for NotedVersion {
+impl Version for RecordingVersion {
     fn name(&self) -> &str {
         self.inner.name()
     }
@@ -67,11 +67,11 @@ impl Version for NotedVersion {
             let inner = self.inner.ready().await?;
             let call = move |invocation: Invocation| async move {
                 let (id, count) = (invocation.message.id.clone(), invocation.count.0);
-                let began = Instant::now();
-                let ended = inner.run(invocation).await;
-                let result = ended.result.clone();
-                calls.lock().push(Call { id, count, took: began.elapsed(), result });
-                ended
+                let start = Instant::now();
+                let report = inner.run(invocation).await;
+                let result = report.result.clone();
+                calls.lock().push(Call { id, count, took: start.elapsed(), result });
+                report
             };
             Ok(Box::new(call) as Box<dyn ports::Call>)
         })

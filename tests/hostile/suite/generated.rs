@@ -6,21 +6,21 @@ use anyhow::{Context, Result};
 
 use crate::binary;
 use crate::row::Component;
-use crate::rows::{framed, made, text};
+use crate::rows::{from_wat, read_wat, wrap_in_handler};
 
 const IMPORTS: usize = 5_000;
-const CUTS: usize = 16;
+const TRUNCATIONS: usize = 16;
 const DAMAGES: u64 = 32;
 const NESTED: usize = 5_000;
 const CUSTOM_SECTIONS: usize = 64;
-const NAMED: usize = 2_048;
+const NAMES: usize = 2_048;
 const FUNCTIONS: usize = 20_000;
 const SEGMENTS: usize = 20_000;
 const BLOCKS: usize = 5_000;
 
 /// The honest handler that most of the generated components contain.
 pub(crate) fn honest() -> Result<Vec<u8>> {
-    Ok(wat::parse_str(framed(&text("handlers/ack")?)?)?)
+    Ok(wat::parse_str(wrap_in_handler(&read_wat("handlers/ack")?)?)?)
 }
 
 /// The honest handler with other bytes, so that no cache contains it.
@@ -33,37 +33,38 @@ pub(crate) fn imports() -> Result<Vec<Component>> {
     for n in 0..IMPORTS {
         write!(fields, r#"(import "part{n}" (func))"#)?;
     }
-    made(&framed(&(fields + &text("handlers/ack")?))?)
+    from_wat(&wrap_in_handler(&(fields + &read_wat("handlers/ack")?))?)
 }
 
 pub(crate) fn instances() -> Result<Vec<Component>> {
     let fields =
         "(core module $empty)".to_owned() + &"(core instance (instantiate $empty))".repeat(100);
-    made(&framed(&(fields + &text("handlers/ack")?))?)
+    from_wat(&wrap_in_handler(&(fields + &read_wat("handlers/ack")?))?)
 }
 
-pub(crate) fn cut_off() -> Result<Vec<Component>> {
-    let whole = honest()?;
-    let cuts = (0..CUTS).map(|n| whole.get(..whole.len() * n / CUTS).unwrap_or_default().to_vec());
-    Ok(cuts.map(Component::Made).collect())
+pub(crate) fn truncated() -> Result<Vec<Component>> {
+    let original = honest()?;
+    let prefixes = (0..TRUNCATIONS)
+        .map(|n| original.get(..original.len() * n / TRUNCATIONS).unwrap_or_default().to_vec());
+    Ok(prefixes.map(Component::Generated).collect())
 }
 
 pub(crate) fn damaged() -> Result<Vec<Component>> {
-    let whole = honest()?;
+    let original = honest()?;
     let damaged = (1..=DAMAGES).map(|seed| {
-        let mut bytes = whole.clone();
-        let roll = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let at = usize::try_from(roll >> 20).unwrap_or(0).checked_rem(bytes.len()).unwrap_or(0);
+        let mut bytes = original.clone();
+        let random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let at = usize::try_from(random >> 20).unwrap_or(0).checked_rem(bytes.len()).unwrap_or(0);
         if let Some(byte) = bytes.get_mut(at) {
-            *byte ^= u8::try_from(roll & 0xff).unwrap_or(0) | 1;
+            *byte ^= u8::try_from(random & 0xff).unwrap_or(0) | 1;
         }
-        Component::Made(bytes)
+        Component::Generated(bytes)
     });
     Ok(damaged.collect())
 }
 
 pub(crate) fn nested() -> Result<Vec<Component>> {
-    Ok(vec![Component::Made(binary::nested(NESTED))])
+    Ok(vec![Component::Generated(binary::nested(NESTED))])
 }
 
 /// Large sections of zeros around a working handler. They would compress to almost nothing, like a zip bomb.
@@ -73,24 +74,24 @@ pub(crate) fn custom_sections() -> Result<Vec<Component>> {
     for n in 0..CUSTOM_SECTIONS {
         bytes.extend(binary::custom(&format!("padding-{n}"), &zeros));
     }
-    Ok(vec![Component::Made(bytes)])
+    Ok(vec![Component::Generated(bytes)])
 }
 
 pub(crate) fn names() -> Result<Vec<Component>> {
-    let padding = "n".repeat(NAMED);
-    into_module(|fields| {
-        (0..NAMED).try_for_each(|n| write!(fields, "(func ${padding}{n})").map_err(Into::into))
+    let padding = "n".repeat(NAMES);
+    extend_module(|fields| {
+        (0..NAMES).try_for_each(|n| write!(fields, "(func ${padding}{n})").map_err(Into::into))
     })
 }
 
 pub(crate) fn functions() -> Result<Vec<Component>> {
-    into_module(|fields| {
+    extend_module(|fields| {
         (0..FUNCTIONS).try_for_each(|_| fields.write_str("(func)").map_err(Into::into))
     })
 }
 
 pub(crate) fn segments() -> Result<Vec<Component>> {
-    into_module(|fields| {
+    extend_module(|fields| {
         (0..SEGMENTS)
             .try_for_each(|_| fields.write_str("(data (i32.const 0) \"\")").map_err(Into::into))
     })
@@ -98,7 +99,7 @@ pub(crate) fn segments() -> Result<Vec<Component>> {
 
 /// One function with many calls and branches. One value is used throughout, which makes register allocation hard.
 pub(crate) fn blocks() -> Result<Vec<Component>> {
-    into_module(|fields| {
+    extend_module(|fields| {
         fields.write_str("(func $leaf (param i64) (result i64) (local.get 0))")?;
         fields.write_str("(func (param i64) (result i64)")?;
         for n in 0..BLOCKS {
@@ -114,11 +115,11 @@ pub(crate) fn blocks() -> Result<Vec<Component>> {
 }
 
 /// Adds fields to the module of the honest handler.
-fn into_module(add: impl FnOnce(&mut String) -> Result<()>) -> Result<Vec<Component>> {
-    let module = text("handlers/ack")?;
+fn extend_module(add: impl FnOnce(&mut String) -> Result<()>) -> Result<Vec<Component>> {
+    let module = read_wat("handlers/ack")?;
     let end = module.rfind(')').context("a module")?;
     let mut fields = module.get(..end).context("a module")?.to_owned();
     add(&mut fields)?;
     fields.push(')');
-    made(&framed(&fields)?)
+    from_wat(&wrap_in_handler(&fields)?)
 }

@@ -13,13 +13,13 @@
 mod binary;
 mod calls;
 mod generated;
+mod harness;
 mod measure;
 mod row;
 mod rows;
-mod scene;
+mod subscription;
 mod table;
 mod trial;
-mod world;
 
 use std::io::{Write, stderr};
 use std::process::ExitCode;
@@ -31,26 +31,26 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
+use crate::harness::Harness;
 use crate::row::Row;
 use crate::table::Measured;
-use crate::world::World;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Number of concurrent trials. They mostly wait for deadlines.
-const AT_ONCE: usize = 4;
+const CONCURRENT_TRIALS: usize = 4;
 
 /// A trial that takes longer is stuck.
-const LONGEST_TRIAL: Duration = Duration::from_secs(900);
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(900);
 
 fn main() -> ExitCode {
-    let mut own = std::env::args_os().skip(1);
-    if own.next().is_some_and(|first| first == world::WORKER) {
-        return pumphouse_sandbox::compile_worker(own);
+    let mut args = std::env::args_os().skip(1);
+    if args.next().is_some_and(|first| first == harness::WORKER) {
+        return pumphouse_sandbox::compile_worker(args);
     }
     let mut arguments = Arguments::from_args();
-    arguments.test_threads = arguments.test_threads.or(Some(AT_ONCE));
+    arguments.test_threads = arguments.test_threads.or(Some(CONCURRENT_TRIALS));
     match run(&arguments) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -64,33 +64,37 @@ fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> Result<bool> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let runtime = Arc::new(runtime);
-    let world = if arguments.list { None } else { Some(runtime.block_on(World::new())?) };
+    let harness = if arguments.list { None } else { Some(runtime.block_on(Harness::new())?) };
     let rows: Vec<Arc<Row>> = rows::all().into_iter().map(Arc::new).collect();
-    let trials = rows.iter().map(|row| trial(row, &runtime, world.as_ref())).collect();
+    let trials = rows.iter().map(|row| trial(row, &runtime, harness.as_ref())).collect();
     let conclusion = libtest_mimic::run(arguments, trials);
     if !conclusion.has_failed() && !arguments.list {
-        conclude(&rows, arguments, &runtime)?;
+        write_or_compare_table(&rows, arguments, &runtime)?;
     }
     Ok(!conclusion.has_failed())
 }
 
-fn trial(row: &Arc<Row>, runtime: &Arc<Runtime>, world: Option<&Arc<World>>) -> Trial {
-    let (row, runtime, world) = (row.clone(), runtime.clone(), world.cloned());
+fn trial(row: &Arc<Row>, runtime: &Arc<Runtime>, harness: Option<&Arc<Harness>>) -> Trial {
+    let (row, runtime, harness) = (row.clone(), runtime.clone(), harness.cloned());
     Trial::test(row.name, move || {
-        let world = world.ok_or_else(|| Failed::from("there is no sandbox"))?;
-        let what = async { timeout(LONGEST_TRIAL, trial::run(&world, &row)).await };
-        let outcome = runtime.block_on(what).unwrap_or_else(|_| bail!("it hangs"));
+        let harness = harness.ok_or_else(|| Failed::from("there is no sandbox"))?;
+        let trial = async { timeout(TRIAL_TIMEOUT, trial::run(&harness, &row)).await };
+        let outcome = runtime.block_on(trial).unwrap_or_else(|_| bail!("it hangs"));
         outcome.map_err(|error| format!("{}: {error:#}", row.name).into())
     })
 }
 
 /// Writes the table if requested. Otherwise a full run compares its results with the committed table.
-fn conclude(rows: &[Arc<Row>], arguments: &Arguments, runtime: &Runtime) -> Result<()> {
-    let whole = arguments.filter.is_none() && arguments.skip.is_empty();
+fn write_or_compare_table(
+    rows: &[Arc<Row>],
+    arguments: &Arguments,
+    runtime: &Runtime,
+) -> Result<()> {
+    let is_full_run = arguments.filter.is_none() && arguments.skip.is_empty();
     match std::env::var("PUMPHOUSE_WRITE_HOSTILE").as_deref() {
         Ok("figures") => write_figures(rows, arguments.filter.as_deref(), runtime),
         Ok("rows") => write(rows, &Measured::new()),
-        Ok("") | Err(_) if whole => table::compare(rows),
+        Ok("") | Err(_) if is_full_run => table::compare(rows),
         Ok("") | Err(_) => Ok(()),
         Ok(other) => {
             bail!("PUMPHOUSE_WRITE_HOSTILE is {other:?}; it can be \"rows\" or \"figures\"")
@@ -98,32 +102,36 @@ fn conclude(rows: &[Arc<Row>], arguments: &Arguments, runtime: &Runtime) -> Resu
     }
 }
 
-/// Measures the rows whose name contains `named`.
-fn write_figures(rows: &[Arc<Row>], named: Option<&str>, runtime: &Runtime) -> Result<()> {
+/// Measures the rows whose name contains `filter`.
+fn write_figures(rows: &[Arc<Row>], filter: Option<&str>, runtime: &Runtime) -> Result<()> {
     if cfg!(debug_assertions) {
-        bail!("figures of a debug build say nothing: run `cargo xtask hostile`");
+        bail!("measurements need a release build: run `cargo xtask hostile`");
     }
     let mut figures = Measured::new();
-    for row in rows.iter().filter(|row| named.is_none_or(|named| row.name.contains(named))) {
+    for row in rows.iter().filter(|row| filter.is_none_or(|filter| row.name.contains(filter))) {
         let measured = runtime.block_on(measure::measure(row));
         let measured = measured.with_context(|| format!("measuring {}", row.name))?;
         table::show(row, measured.as_ref());
         figures.insert(row.name, measured);
     }
     write(rows, &figures)?;
-    hold(&figures)
+    check_ratios(&figures)
 }
 
 fn write(rows: &[Arc<Row>], figures: &Measured) -> Result<()> {
-    std::fs::write(table::committed(), table::with(rows, figures)).context("writing the table")
+    std::fs::write(table::path(), table::render(rows, figures)).context("writing the table")
 }
 
 /// Checks that no row slows the neighbour's p99 down more than twice as much as equally busy honest handlers.
-fn hold(figures: &Measured) -> Result<()> {
-    let over = figures.iter().filter_map(|(name, figures)| {
+fn check_ratios(figures: &Measured) -> Result<()> {
+    let too_slow = figures.iter().filter_map(|(name, figures)| {
         let ratio = figures.as_ref()?.ratio;
-        (ratio > measure::MOST).then(|| format!("{name} {ratio:.2}"))
+        (ratio > measure::MAX_RATIO).then(|| format!("{name} {ratio:.2}"))
     });
-    let over: Vec<String> = over.collect();
-    if over.is_empty() { Ok(()) } else { bail!("beyond {}: {}", measure::MOST, over.join(", ")) }
+    let too_slow: Vec<String> = too_slow.collect();
+    if too_slow.is_empty() {
+        Ok(())
+    } else {
+        bail!("ratio above {}: {}", measure::MAX_RATIO, too_slow.join(", "))
+    }
 }

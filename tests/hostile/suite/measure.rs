@@ -17,99 +17,103 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::generated;
+use crate::harness::{guest, settings};
 use crate::row::{Component, Expected, Row};
-use crate::trial::spec_of;
-use crate::world::{guest, settings};
+use crate::trial::unwatched_spec;
 
 /// The maximum ratio.
-pub(crate) const MOST: f64 = 2.0;
+pub(crate) const MAX_RATIO: f64 = 2.0;
 
 /// Number of concurrent calls of the busy tenant.
-const CROWD: usize = 8;
+const CALLERS: usize = 8;
 /// Number of concurrent deployments of the busy tenant.
 const DEPLOYERS: usize = 2;
-const TURNS: usize = 5;
-const TURN: Duration = Duration::from_millis(800);
-/// Lets the busy tenant start before a turn is measured.
+const ROUNDS: usize = 5;
+const ROUND_TIME: Duration = Duration::from_millis(800);
+/// Lets the busy tenant start before a round is measured.
 const WARM_UP: Duration = Duration::from_millis(200);
 /// Minimum number of calls or deployments when the hostile handler runs alone, and the minimum time for calls.
 const SOLO_CALLS: usize = 5;
-const SOLO: Duration = Duration::from_millis(100);
+const SOLO_TIME: Duration = Duration::from_millis(100);
 /// The processor time of one call of the neighbour, and the pause between two calls.
 const NEIGHBOURS_WORK: Duration = Duration::from_millis(1);
 
 /// The resolution of Tokio's timer.
-const TIMER: Duration = Duration::from_millis(1);
+const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
 
 /// The measurements of one row.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Figures {
     /// The longest time from the start of a call or deployment to its end.
-    pub(crate) contained: Duration,
+    pub(crate) max_duration: Duration,
     /// The neighbour's p99 next to the hostile handlers, divided by its p99 next to the honest ones.
     pub(crate) ratio: f64,
 }
 
 /// Measures a row. Returns `None` if the row's test can't be repeated.
 pub(crate) async fn measure(row: &Row) -> Result<Option<Figures>> {
-    if matches!(row.expected, Expected::Own(..)) {
+    if matches!(row.expected, Expected::Recompiled) {
         return Ok(None);
     }
-    let stage = Stage::new(row).await?;
-    let crowds = stage.crowds(row).await?;
-    let neighbour = stage.busy("neighbour").await?;
-    let work = stage.turns(&neighbour, NEIGHBOURS_WORK).await?;
+    let setup = Setup::new(row).await?;
+    let workloads = setup.workloads(row).await?;
+    let neighbour = setup.busy("neighbour").await?;
+    let work = setup.iterations(&neighbour, NEIGHBOURS_WORK).await?;
     let (mut hostile, mut honest) = (Vec::new(), Vec::new());
-    for _ in 0..TURNS {
-        hostile.extend(turn(&crowds.hostile, &neighbour, work).await?);
-        honest.extend(turn(&crowds.honest, &neighbour, work).await?);
+    for _ in 0..ROUNDS {
+        hostile.extend(measure_round(&workloads.hostile, &neighbour, work).await?);
+        honest.extend(measure_round(&workloads.honest, &neighbour, work).await?);
     }
-    stage.sandbox.shutdown();
+    setup.sandbox.shutdown();
     let (hostile, honest) = (p99(hostile)?, p99(honest)?);
     let ratio = hostile.as_secs_f64() / honest.as_secs_f64();
-    Ok(Some(Figures { contained: crowds.contained, ratio }))
+    Ok(Some(Figures { max_duration: workloads.max_duration, ratio }))
 }
 
 /// Measures the neighbour's calls while the other tenant is busy.
-async fn turn(crowd: &Crowd, neighbour: &LoadedHandler, work: u64) -> Result<Vec<Duration>> {
+async fn measure_round(
+    workload: &Workload,
+    neighbour: &LoadedHandler,
+    work: u64,
+) -> Result<Vec<Duration>> {
     let stop = Arc::new(AtomicBool::new(false));
-    let mut members = crowd.start(&stop);
+    let mut tasks = workload.start(&stop);
     sleep(WARM_UP).await;
-    let (began, mut took) = (Instant::now(), Vec::new());
-    while began.elapsed() < TURN {
+    let (start, mut latencies) = (Instant::now(), Vec::new());
+    while start.elapsed() < ROUND_TIME {
         let call = Instant::now();
-        let ended = neighbour.version().call(busy_for(work)).await;
-        took.push(call.elapsed());
-        ended.result.ok().context("the neighbour's call failed")?;
+        let report = neighbour.version().call(busy_for(work)).await;
+        latencies.push(call.elapsed());
+        report.result.ok().context("the neighbour's call failed")?;
         sleep(NEIGHBOURS_WORK).await;
     }
     stop.store(true, Ordering::Relaxed);
-    while members.join_next().await.is_some() {}
-    Ok(took)
+    while tasks.join_next().await.is_some() {}
+    Ok(latencies)
 }
 
 /// The environment of one row: its own sandbox, and a folder with its components.
-struct Stage {
+struct Setup {
     sandbox: Sandbox,
     folder: tempfile::TempDir,
     files: Vec<std::path::PathBuf>,
 }
 
 /// The two loads to compare, and the longest time of a hostile call or deployment that ran alone.
-struct Crowds {
-    hostile: Crowd,
-    honest: Crowd,
-    contained: Duration,
+struct Workloads {
+    hostile: Workload,
+    honest: Workload,
+    max_duration: Duration,
 }
 
 /// The work that the busy tenant repeats.
-enum Crowd {
-    Calls { handler: Arc<LoadedHandler>, invocation: Invocation, rest: Duration },
+enum Workload {
+    Calls { handler: Arc<LoadedHandler>, invocation: Invocation, pause: Duration },
     Deploys { sandbox: Sandbox, specs: Vec<HandlerSpec> },
     FreshDeploys { sandbox: Sandbox, folder: std::path::PathBuf },
 }
 
-impl Stage {
+impl Setup {
     async fn new(row: &Row) -> Result<Self> {
         let sandbox = Sandbox::new(settings())?;
         let folder = tempfile::tempdir()?;
@@ -117,7 +121,7 @@ impl Stage {
         for (number, component) in (row.components)()?.into_iter().enumerate() {
             files.push(match component {
                 Component::Built(path) => path,
-                Component::Made(bytes) => {
+                Component::Generated(bytes) => {
                     let path = folder.path().join(format!("{number}.wasm"));
                     std::fs::write(&path, bytes)?;
                     path
@@ -127,54 +131,57 @@ impl Stage {
         Ok(Self { sandbox, folder, files })
     }
 
-    async fn crowds(&self, row: &Row) -> Result<Crowds> {
+    async fn workloads(&self, row: &Row) -> Result<Workloads> {
         match row.expected {
-            Expected::Fault(_) | Expected::Harmless(..) => self.calling(row).await,
-            Expected::Refused(_) | Expected::Either | Expected::Own(..) => {
-                self.deploying(row).await
+            Expected::Fault(_) | Expected::Harmless(..) => self.call_workloads(row).await,
+            Expected::Refused(_) | Expected::AcceptedOrRefused | Expected::Recompiled => {
+                self.deploy_workloads(row).await
             }
         }
     }
 
-    async fn calling(&self, row: &Row) -> Result<Crowds> {
+    async fn call_workloads(&self, row: &Row) -> Result<Workloads> {
         let path = self.files.first().context("a component")?;
-        let handler = self.sandbox.load(spec_of(row, path)).await?;
+        let handler = self.sandbox.load(unwatched_spec(row, path)).await?;
         let invocation = invocation((row.message)());
-        let mut contained = Duration::ZERO;
+        let mut max_duration = Duration::ZERO;
         let (solo, before) = (Instant::now(), processor_time());
         let mut calls = 0;
-        while calls < SOLO_CALLS || solo.elapsed() < SOLO {
-            let began = Instant::now();
+        while calls < SOLO_CALLS || solo.elapsed() < SOLO_TIME {
+            let start = Instant::now();
             handler.version().call(invocation.clone()).await;
-            contained = contained.max(began.elapsed());
+            max_duration = max_duration.max(start.elapsed());
             calls += 1;
         }
         // This includes the host's work for a call, which dominates if the guest traps immediately.
         let cpu = processor_time().saturating_sub(before);
         let calls = u32::try_from(calls)?;
-        let each = cpu / calls;
+        let cpu_per_call = cpu / calls;
         let busy = self.busy("honest").await?;
-        let turns = self.turns(&busy, each).await?;
+        let iterations = self.iterations(&busy, cpu_per_call).await?;
         // The timer would make shorter pauses much too long.
-        let rest = Some((solo.elapsed() / calls).saturating_sub(each));
-        let rest = rest.filter(|rest| *rest >= TIMER).unwrap_or_default();
-        let hostile = Crowd::Calls { handler, invocation, rest: Duration::ZERO };
-        let honest = Crowd::Calls { handler: busy, invocation: busy_for(turns), rest };
-        Ok(Crowds { hostile, honest, contained })
+        let pause = Some((solo.elapsed() / calls).saturating_sub(cpu_per_call));
+        let pause = pause.filter(|pause| *pause >= TIMER_RESOLUTION).unwrap_or_default();
+        let hostile = Workload::Calls { handler, invocation, pause: Duration::ZERO };
+        let honest = Workload::Calls { handler: busy, invocation: busy_for(iterations), pause };
+        Ok(Workloads { hostile, honest, max_duration })
     }
 
-    async fn deploying(&self, row: &Row) -> Result<Crowds> {
-        let specs: Vec<HandlerSpec> = self.files.iter().map(|path| spec_of(row, path)).collect();
-        let mut contained = Duration::ZERO;
+    async fn deploy_workloads(&self, row: &Row) -> Result<Workloads> {
+        let specs: Vec<HandlerSpec> =
+            self.files.iter().map(|path| unwatched_spec(row, path)).collect();
+        let mut max_duration = Duration::ZERO;
         for spec in specs.iter().take(SOLO_CALLS) {
-            let began = Instant::now();
+            let start = Instant::now();
             drop(self.sandbox.load(spec.clone()).await);
-            contained = contained.max(began.elapsed());
+            max_duration = max_duration.max(start.elapsed());
         }
         let sandbox = self.sandbox.clone();
-        let honest =
-            Crowd::FreshDeploys { sandbox: sandbox.clone(), folder: self.folder.path().to_owned() };
-        Ok(Crowds { hostile: Crowd::Deploys { sandbox, specs }, honest, contained })
+        let honest = Workload::FreshDeploys {
+            sandbox: sandbox.clone(),
+            folder: self.folder.path().to_owned(),
+        };
+        Ok(Workloads { hostile: Workload::Deploys { sandbox, specs }, honest, max_duration })
     }
 
     /// Loads an honest handler for its own tenant.
@@ -186,51 +193,54 @@ impl Stage {
         Ok(self.sandbox.load(spec).await?)
     }
 
-    /// Returns the number of turns for which the busy guest needs this much processor time.
-    async fn turns(&self, busy: &LoadedHandler, time: Duration) -> Result<u64> {
+    /// Returns the number of iterations for which the busy guest needs this much processor time.
+    async fn iterations(&self, busy: &LoadedHandler, time: Duration) -> Result<u64> {
         const PROBE: u64 = 20_000_000;
-        let ended: CallReport = busy.version().call(busy_for(PROBE)).await;
-        let cpu = ended.usage.cpu;
-        ensure!(ended.result.is_ok() && cpu > Duration::ZERO, "the busy guest ended as {ended:?}");
-        let turns = time.as_nanos().saturating_mul(PROBE.into()) / cpu.as_nanos().max(1);
-        Ok(u64::try_from(turns)?)
+        let report: CallReport = busy.version().call(busy_for(PROBE)).await;
+        let cpu = report.usage.cpu;
+        ensure!(
+            report.result.is_ok() && cpu > Duration::ZERO,
+            "the busy guest ended as {report:?}"
+        );
+        let iterations = time.as_nanos().saturating_mul(PROBE.into()) / cpu.as_nanos().max(1);
+        Ok(u64::try_from(iterations)?)
     }
 }
 
-impl Crowd {
+impl Workload {
     fn start(&self, stop: &Arc<AtomicBool>) -> JoinSet<()> {
-        let mut members = JoinSet::new();
+        let mut tasks = JoinSet::new();
         match self {
-            Self::Calls { handler, invocation, rest } => {
-                for _ in 0..CROWD {
-                    members.spawn(call(handler.clone(), invocation.clone(), *rest, stop.clone()));
+            Self::Calls { handler, invocation, pause } => {
+                for _ in 0..CALLERS {
+                    tasks.spawn(call(handler.clone(), invocation.clone(), *pause, stop.clone()));
                 }
             }
             Self::Deploys { sandbox, specs } => {
                 for _ in 0..DEPLOYERS {
-                    members.spawn(deploy(sandbox.clone(), specs.clone(), stop.clone()));
+                    tasks.spawn(deploy(sandbox.clone(), specs.clone(), stop.clone()));
                 }
             }
             Self::FreshDeploys { sandbox, folder } => {
                 for _ in 0..DEPLOYERS {
-                    members.spawn(deploy_fresh(sandbox.clone(), folder.clone(), stop.clone()));
+                    tasks.spawn(deploy_fresh(sandbox.clone(), folder.clone(), stop.clone()));
                 }
             }
         }
-        members
+        tasks
     }
 }
 
 async fn call(
     handler: Arc<LoadedHandler>,
     invocation: Invocation,
-    rest: Duration,
+    pause: Duration,
     stop: Arc<AtomicBool>,
 ) {
     while !stop.load(Ordering::Relaxed) {
         handler.version().call(invocation.clone()).await;
-        if rest > Duration::ZERO {
-            sleep(rest).await;
+        if pause > Duration::ZERO {
+            sleep(pause).await;
         }
     }
 }
@@ -260,8 +270,8 @@ async fn deploy_fresh(sandbox: Sandbox, folder: std::path::PathBuf, stop: Arc<At
     }
 }
 
-fn busy_for(turns: u64) -> Invocation {
-    invocation(Outgoing { body: turns.to_string().into(), ..Outgoing::default() })
+fn busy_for(iterations: u64) -> Invocation {
+    invocation(Outgoing { body: iterations.to_string().into(), ..Outgoing::default() })
 }
 
 fn invocation(message: Outgoing) -> Invocation {
@@ -280,8 +290,8 @@ fn processor_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
 
-fn p99(mut took: Vec<Duration>) -> Result<Duration> {
-    took.sort_unstable();
-    let at = took.len().saturating_sub(1) * 99 / 100;
-    took.get(at).copied().context("nothing was measured")
+fn p99(mut latencies: Vec<Duration>) -> Result<Duration> {
+    latencies.sort_unstable();
+    let at = latencies.len().saturating_sub(1) * 99 / 100;
+    latencies.get(at).copied().context("nothing was measured")
 }

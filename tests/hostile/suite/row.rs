@@ -8,13 +8,13 @@ use pumphouse_contract::{FaultKind, Outgoing};
 use pumphouse_sandbox::{Grants, Limits};
 
 /// The deadline of guests that are expected to exceed it.
-pub(crate) const SHORT: Duration = Duration::from_secs(1);
+pub(crate) const SHORT_DEADLINE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Row {
     /// The name of the row and of its trial.
     pub(crate) name: &'static str,
     /// A description for the table.
-    pub(crate) does: &'static str,
+    pub(crate) description: &'static str,
     /// All components must have the same result. Calls are measured with the first one.
     pub(crate) components: fn() -> Result<Vec<Component>>,
     pub(crate) limits: Limits,
@@ -22,15 +22,17 @@ pub(crate) struct Row {
     /// The message that makes the guest misbehave.
     pub(crate) message: Box<dyn Fn() -> Outgoing + Send + Sync>,
     pub(crate) expected: Expected,
-    /// How the handler gets to a message that succeeds.
-    pub(crate) next: Next,
+    /// A text that the fault's detail must contain.
+    pub(crate) detail: &'static str,
+    /// What it takes until a message succeeds again.
+    pub(crate) recovery: Recovery,
 }
 
 pub(crate) enum Component {
     /// The path of a component that `cargo xtask guests` built.
     Built(PathBuf),
     /// The bytes of a component that this suite generated.
-    Made(Vec<u8>),
+    Generated(Vec<u8>),
 }
 
 /// The expected result.
@@ -42,9 +44,9 @@ pub(crate) enum Expected {
     /// The guest answers without having gained anything. Contains the table's text and the expected answer.
     Harmless(&'static str, Answer),
     /// The host may deploy or refuse it.
-    Either,
-    /// The row has its own test. Contains the table's text and the test.
-    Own(&'static str, Own),
+    AcceptedOrRefused,
+    /// The host notices that its cache was changed. This row has a separate test.
+    Recompiled,
 }
 
 /// The expected answer of a harmless guest.
@@ -52,17 +54,11 @@ pub(crate) enum Expected {
 pub(crate) enum Answer {
     Ack,
     /// It rejects with a description that passes this check.
-    Says(fn(&str) -> bool),
-}
-
-/// A row with its own test.
-#[derive(Clone, Copy)]
-pub(crate) enum Own {
-    PoisonedCache,
+    Rejects(fn(&str) -> bool),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum Recovery {
     /// The guest behaves well on the next message.
     Message,
     /// The guest never behaves well, so the test replaces it with an honest version.
@@ -73,50 +69,59 @@ impl Row {
     /// Creates a row with default limits, no grants, and a deadline that the guest never reaches.
     pub(crate) fn new(
         name: &'static str,
-        does: &'static str,
+        description: &'static str,
         components: fn() -> Result<Vec<Component>>,
         expected: Expected,
     ) -> Self {
         let limits = Limits { deadline: Duration::from_secs(60), ..Limits::default() };
         Self {
             name,
-            does,
+            description,
             components,
             limits,
             grants: Grants::default(),
             message: Box::new(|| body("bad")),
             expected,
-            next: Next::Message,
+            detail: "",
+            recovery: Recovery::Message,
         }
     }
 
     /// Sets a short deadline, for guests that are expected to exceed it.
-    pub(crate) fn short(mut self) -> Self {
-        self.limits.deadline = SHORT;
+    pub(crate) fn with_short_deadline(mut self) -> Self {
+        self.limits.deadline = SHORT_DEADLINE;
         self
     }
 
-    pub(crate) fn limited(mut self, limits: impl FnOnce(&mut Limits)) -> Self {
+    pub(crate) fn with_limits(mut self, limits: impl FnOnce(&mut Limits)) -> Self {
         limits(&mut self.limits);
         self
     }
 
-    pub(crate) fn logging(mut self) -> Self {
+    pub(crate) fn with_detail(mut self, detail: &'static str) -> Self {
+        self.detail = detail;
+        self
+    }
+
+    pub(crate) fn with_logging(mut self) -> Self {
         self.grants.logging = true;
         self
     }
 
-    pub(crate) fn granted(mut self, grants: impl FnOnce(&mut Grants)) -> Self {
+    pub(crate) fn with_grants(mut self, grants: impl FnOnce(&mut Grants)) -> Self {
         grants(&mut self.grants);
         self
     }
 
-    pub(crate) fn swapped(mut self) -> Self {
-        self.next = Next::Swap;
+    pub(crate) fn needs_swap(mut self) -> Self {
+        self.recovery = Recovery::Swap;
         self
     }
 
-    pub(crate) fn with(mut self, message: impl Fn() -> Outgoing + Send + Sync + 'static) -> Self {
+    pub(crate) fn with_message(
+        mut self,
+        message: impl Fn() -> Outgoing + Send + Sync + 'static,
+    ) -> Self {
         self.message = Box::new(message);
         self
     }

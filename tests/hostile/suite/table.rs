@@ -14,32 +14,32 @@ use crate::measure::Figures;
 use crate::row::{Expected, Row};
 use crate::rows::root;
 
-const HEAD: &str = include_str!("texts/head.md");
+const HEADER: &str = include_str!("texts/head.md");
 
 /// Number of columns with measurements, at the end of each line. Runs don't compare them.
-const MEASURED: usize = 2;
+const MEASURED_COLUMNS: usize = 2;
 
 /// Measurements by the row's name. `None` means that the row can't be measured.
 pub(crate) type Measured = BTreeMap<&'static str, Option<Figures>>;
 
 /// The path of the committed table.
-pub(crate) fn committed() -> PathBuf {
+pub(crate) fn path() -> PathBuf {
     root().join("docs/hostile.md")
 }
 
 /// Formats the table. Rows without new measurements keep the committed ones.
-pub(crate) fn with(rows: &[Arc<Row>], figures: &Measured) -> String {
-    let known = std::fs::read_to_string(committed()).unwrap_or_default();
-    let mut text = HEAD.to_owned();
+pub(crate) fn render(rows: &[Arc<Row>], figures: &Measured) -> String {
+    let documented = std::fs::read_to_string(path()).unwrap_or_default();
+    let mut text = HEADER.to_owned();
     for row in rows {
-        let begin = format!("| {} |", row.name);
-        let line = known.lines().find(|line| line.starts_with(&begin));
+        let prefix = format!("| {} |", row.name);
+        let line = documented.lines().find(|line| line.starts_with(&prefix));
         let cells = match figures.get(row.name) {
-            Some(figures) => measured(figures.as_ref()),
-            None => line.map_or_else(|| measured(None), last_cells),
+            Some(figures) => format_figures(figures.as_ref()),
+            None => line.map_or_else(|| format_figures(None), last_cells),
         };
         // Writing to a string can't fail.
-        let _ = writeln!(text, "{} {cells}", shown(row));
+        let _ = writeln!(text, "{} {cells}", format_row(row));
     }
     text
 }
@@ -47,58 +47,63 @@ pub(crate) fn with(rows: &[Arc<Row>], figures: &Measured) -> String {
 /// The columns with measurements.
 fn last_cells(line: &str) -> String {
     let cells: Vec<&str> = line.trim_end_matches('|').split(" | ").collect();
-    let from = cells.len().saturating_sub(MEASURED);
+    let from = cells.len().saturating_sub(MEASURED_COLUMNS);
     format!("{} |", cells.get(from..).unwrap_or_default().join(" | ").trim_end())
 }
 
 /// Prints a row's measurements immediately, because a full run takes long.
 pub(crate) fn show(row: &Row, figures: Option<&Figures>) {
-    let _ = writeln!(std::io::stderr(), "{}: {}", row.name, measured(figures));
+    let _ = writeln!(std::io::stderr(), "{}: {}", row.name, format_figures(figures));
 }
 
 /// Compares the committed table with the results of this run.
 pub(crate) fn compare(rows: &[Arc<Row>]) -> Result<()> {
-    let path = committed();
+    let path = path();
     let text =
         std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
-    let known: Vec<String> =
-        text.lines().skip_while(|line| !line.starts_with("| ---")).skip(1).map(lasting).collect();
-    let seen: Vec<String> = rows.iter().map(|row| shown(row)).collect();
-    let differs = seen.iter().zip(&known).find(|(seen, known)| seen != known);
+    let documented: Vec<String> = text
+        .lines()
+        .skip_while(|line| !line.starts_with("| ---"))
+        .skip(1)
+        .map(without_measurements)
+        .collect();
+    let actual: Vec<String> = rows.iter().map(|row| format_row(row)).collect();
+    let differs = actual.iter().zip(&documented).find(|(actual, documented)| actual != documented);
     ensure!(
-        differs.is_none() && seen.len() == known.len() && text.starts_with(HEAD),
-        "docs/hostile.md differs from what this run showed; write it with `cargo xtask hostile`\n  \
+        differs.is_none() && actual.len() == documented.len() && text.starts_with(HEADER),
+        "docs/hostile.md differs from the results of this run; write it with `cargo xtask hostile`\n  \
          {differs:?}"
     );
     Ok(())
 }
 
 /// The line without its measurements.
-fn lasting(line: &str) -> String {
+fn without_measurements(line: &str) -> String {
     let cells: Vec<&str> = line.trim_end_matches('|').split(" | ").collect();
-    let kept = cells.len().saturating_sub(MEASURED);
-    let mut text = cells.into_iter().take(kept).collect::<Vec<_>>().join(" | ");
+    let count = cells.len().saturating_sub(MEASURED_COLUMNS);
+    let mut text = cells.into_iter().take(count).collect::<Vec<_>>().join(" | ");
     text.push_str(" |");
     text
 }
 
 /// The line of a row without its measurements.
-fn shown(row: &Row) -> String {
+fn format_row(row: &Row) -> String {
     let result = match &row.expected {
         Expected::Fault(kind) => format!("fault `{kind}`"),
         Expected::Refused(words) => format!("refused: “… {} …”", words.join(" … ")),
-        Expected::Harmless(says, _) | Expected::Own(says, _) => (*says).to_owned(),
-        Expected::Either => "runs, or is refused".to_owned(),
+        Expected::Recompiled => "the host notices and compiles it again".to_owned(),
+        Expected::Harmless(summary, _) => (*summary).to_owned(),
+        Expected::AcceptedOrRefused => "runs, or is refused".to_owned(),
     };
-    format!("| {} | {} | {result} |", row.name, row.does)
+    format!("| {} | {} | {result} |", row.name, row.description)
 }
 
-fn measured(figures: Option<&Figures>) -> String {
-    let Some(Figures { contained, ratio }) = figures else { return "– | – |".into() };
-    format!("{} | {ratio:.2} |", time(*contained))
+fn format_figures(figures: Option<&Figures>) -> String {
+    let Some(Figures { max_duration, ratio }) = figures else { return "– | – |".into() };
+    format!("{} | {ratio:.2} |", format_time(*max_duration))
 }
 
-fn time(time: Duration) -> String {
+fn format_time(time: Duration) -> String {
     let micros = time.as_micros();
     match micros {
         0..10_000 => format!("{:.1} ms", time.as_secs_f64() * 1e3),

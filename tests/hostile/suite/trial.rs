@@ -11,107 +11,116 @@ use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
 use crate::calls::Call;
 use crate::generated;
-use crate::row::{Answer, Component, Expected, Next, Own, Row};
-use crate::scene::{BUDGET, DEAD, INVALID, Scene, until};
-use crate::world::{World, guest, replace, spec};
+use crate::harness::{Harness, guest, replace, spec};
+use crate::row::{Answer, Component, Expected, Recovery, Row};
+use crate::subscription::{DEAD, INVALID, MAX_DELIVERIES, TestSubscription, wait_until};
 
 /// Time that a call may take beyond its deadline on a busy machine.
 const TOLERANCE: Duration = Duration::from_secs(1);
 
 /// Number of messages for the neighbour in each trial.
-const NEIGHBOURS: usize = 5;
+const NEIGHBOUR_MESSAGES: usize = 5;
 
-pub(crate) async fn run(world: &Arc<World>, row: &Row) -> Result<()> {
-    let neighbours = neighbours_in(world).await?;
+pub(crate) async fn run(harness: &Arc<Harness>, row: &Row) -> Result<()> {
+    let neighbour_ids = publish_for_neighbour(harness).await?;
     match &row.expected {
-        Expected::Fault(kind) => faults(world, row, *kind).await?,
-        Expected::Refused(words) => refused(world, row, words).await?,
-        Expected::Harmless(_, answer) => harmless(world, row, *answer).await?,
-        Expected::Either => either(world, row).await?,
-        Expected::Own(_, Own::PoisonedCache) => poisoned_cache().await?,
+        Expected::Fault(kind) => check_fault(harness, row, *kind).await?,
+        Expected::Refused(words) => check_refused(harness, row, words).await?,
+        Expected::Harmless(_, answer) => check_harmless(harness, row, *answer).await?,
+        Expected::AcceptedOrRefused => check_accepted_or_refused(harness, row).await?,
+        Expected::Recompiled => check_poisoned_cache().await?,
     }
-    went_on(world, &neighbours).await
+    check_neighbour(harness, &neighbour_ids).await
 }
 
 /// Publishes messages for the neighbour, which handles them while the guest misbehaves.
-async fn neighbours_in(world: &World) -> Result<Vec<String>> {
+async fn publish_for_neighbour(harness: &Harness) -> Result<Vec<String>> {
     let mut ids = Vec::new();
-    for _ in 0..NEIGHBOURS {
-        ids.push(world.neighbour.publish(good()).await?);
+    for _ in 0..NEIGHBOUR_MESSAGES {
+        ids.push(harness.neighbour.publish(good_message()).await?);
     }
     Ok(ids)
 }
 
 /// Checks that the neighbour handled each message with its first call.
-async fn went_on(world: &World, ids: &[String]) -> Result<()> {
+async fn check_neighbour(harness: &Harness, ids: &[String]) -> Result<()> {
     for id in ids {
-        acknowledged(&world.neighbour, id).await.context("the neighbour")?;
+        check_acknowledged(&harness.neighbour, id).await.context("the neighbour")?;
     }
     Ok(())
 }
 
-fn good() -> Outgoing {
+fn good_message() -> Outgoing {
     Outgoing { body: "good".into(), ..Outgoing::default() }
 }
 
-async fn faults(world: &World, row: &Row, kind: FaultKind) -> Result<()> {
+async fn check_fault(harness: &Harness, row: &Row, kind: FaultKind) -> Result<()> {
     for component in (row.components)()? {
-        let path = world.file(&component)?;
-        let handler = world.load(row, &path).await?;
-        let scene = Scene::start(handler.clone()).await?;
-        let id = scene.publish((row.message)()).await?;
-        dies_of(&scene, row, &id, kind).await?;
-        if row.next == Next::Swap {
+        let path = harness.file(&component)?;
+        let handler = harness.load(row, &path).await?;
+        let subscription = TestSubscription::start(handler.clone()).await?;
+        let id = subscription.publish((row.message)()).await?;
+        check_dead_lettered(&subscription, row, &id, kind).await?;
+        if row.recovery == Recovery::Swap {
             swap(&handler, &path).await?;
         }
-        next_succeeds(&scene).await?;
-        scene.stop().await?;
+        check_next_succeeds(&subscription).await?;
+        subscription.stop().await?;
     }
     Ok(())
 }
 
 /// Checks that the message gets all its deliveries, that each call ends with the fault, and that the copy names the
 /// fault.
-async fn dies_of(scene: &Scene, row: &Row, id: &str, kind: FaultKind) -> Result<()> {
-    scene.rests().await?;
-    let calls = scene.calls.of(id);
+async fn check_dead_lettered(
+    subscription: &TestSubscription,
+    row: &Row,
+    id: &str,
+    kind: FaultKind,
+) -> Result<()> {
+    subscription.wait_until_empty().await?;
+    let calls = subscription.calls.for_message(id);
     let counts: Vec<u32> = calls.iter().map(|call| call.count).collect();
-    ensure!(counts == (0..BUDGET).collect::<Vec<u32>>(), "called with the counts {counts:?}");
+    ensure!(
+        counts == (0..MAX_DELIVERIES).collect::<Vec<u32>>(),
+        "called with the counts {counts:?}"
+    );
     for call in &calls {
-        contained(call, row, kind)?;
+        check_call(call, row, kind)?;
     }
-    let copy = scene.copy(DEAD, id).await?.context("no copy of it is dead")?;
-    let told = copy.headers.text(names::REJECTION_MESSAGE).unwrap_or_default();
-    let named = |kind: FaultKind| told.contains(&format!("after the fault {kind}:"));
-    ensure!(accepted(kind).into_iter().any(named), "its copy says {told:?}");
+    let copy = subscription.find_copy(DEAD, id).await?.context("it was not dead-lettered")?;
+    let reason = copy.headers.text(names::REJECTION_MESSAGE).unwrap_or_default();
+    let is_named = |kind: FaultKind| reason.contains(&format!("after the fault {kind}:"));
+    ensure!(accepted_kinds(kind).into_iter().any(is_named), "its copy says {reason:?}");
     Ok(())
 }
 
-fn contained(call: &Call, row: &Row, kind: FaultKind) -> Result<()> {
+fn check_call(call: &Call, row: &Row, kind: FaultKind) -> Result<()> {
     let Err(fault) = &call.result else { bail!("it answered: {call:?}") };
-    ensure!(accepted(kind).contains(&fault.kind), "its fault is {fault:?}");
+    ensure!(accepted_kinds(kind).contains(&fault.kind), "its fault is {fault:?}");
+    ensure!(fault.detail.contains(row.detail), "its fault is {fault:?}");
     ensure!(call.took < row.limits.deadline + TOLERANCE, "it took {:?}", call.took);
     ensure!(!fault.detail.contains("cannot enter component instance"), "{fault:?}");
     Ok(())
 }
 
 /// On a busy machine, a guest may reach its deadline before it ever runs.
-fn accepted(kind: FaultKind) -> Vec<FaultKind> {
+fn accepted_kinds(kind: FaultKind) -> Vec<FaultKind> {
     match kind {
         FaultKind::Deadline | FaultKind::Cpu => vec![kind, FaultKind::Starved],
         _ => vec![kind],
     }
 }
 
-async fn next_succeeds(scene: &Scene) -> Result<()> {
-    let id = scene.publish(good()).await?;
-    acknowledged(scene, &id).await.context("the next message")
+async fn check_next_succeeds(subscription: &TestSubscription) -> Result<()> {
+    let id = subscription.publish(good_message()).await?;
+    check_acknowledged(subscription, &id).await.context("the next message")
 }
 
 /// Checks that the first call acknowledged the message. A starved call is accepted too, because the guest never ran.
-async fn acknowledged(scene: &Scene, id: &str) -> Result<()> {
-    until("it is called", || !scene.calls.of(id).is_empty()).await?;
-    let calls = scene.calls.of(id);
+async fn check_acknowledged(subscription: &TestSubscription, id: &str) -> Result<()> {
+    wait_until("it is called", || !subscription.calls.for_message(id).is_empty()).await?;
+    let calls = subscription.calls.for_message(id);
     let first = calls.first().context("a call")?;
     if matches!(&first.result, Err(fault) if fault.kind == FaultKind::Starved) {
         return Ok(());
@@ -123,98 +132,98 @@ async fn acknowledged(scene: &Scene, id: &str) -> Result<()> {
 async fn swap(handler: &LoadedHandler, path: &Path) -> Result<()> {
     let before = handler.status().digest;
     replace(path, &generated::honest()?)?;
-    until("the handler is swapped", || handler.status().digest != before).await
+    wait_until("the handler is swapped", || handler.status().digest != before).await
 }
 
-async fn harmless(world: &World, row: &Row, answer: Answer) -> Result<()> {
+async fn check_harmless(harness: &Harness, row: &Row, answer: Answer) -> Result<()> {
     let component = (row.components)()?.pop().context("a component")?;
-    let path = world.file(&component)?;
-    let handler = world.load(row, &path).await?;
-    let scene = Scene::start(handler.clone()).await?;
-    let id = scene.publish((row.message)()).await?;
-    scene.rests().await?;
-    let calls = scene.calls.of(&id);
+    let path = harness.file(&component)?;
+    let handler = harness.load(row, &path).await?;
+    let subscription = TestSubscription::start(handler.clone()).await?;
+    let id = subscription.publish((row.message)()).await?;
+    subscription.wait_until_empty().await?;
+    let calls = subscription.calls.for_message(&id);
     let [call] = calls.as_slice() else { bail!("called {} times: {calls:?}", calls.len()) };
     match (answer, &call.result) {
         (Answer::Ack, Ok(Outcome::Ack)) => {}
-        (Answer::Says(fits), Ok(Outcome::Reject(rejection))) => {
-            ensure!(fits(&rejection.description), "it says {:?}", rejection.description);
+        (Answer::Rejects(is_expected), Ok(Outcome::Reject(rejection))) => {
+            ensure!(is_expected(&rejection.description), "it says {:?}", rejection.description);
             let queue = if rejection.reason == Reason::Unacceptable { INVALID } else { DEAD };
-            ensure!(scene.copy(queue, &id).await?.is_some(), "no copy of it is there");
+            ensure!(subscription.find_copy(queue, &id).await?.is_some(), "its copy is missing");
         }
         (_, other) => bail!("it ended as {other:?}"),
     }
-    if row.next == Next::Swap {
+    if row.recovery == Recovery::Swap {
         swap(&handler, &path).await?;
     }
-    next_succeeds(&scene).await?;
-    scene.stop().await
+    check_next_succeeds(&subscription).await?;
+    subscription.stop().await
 }
 
 /// The host refuses the component both at the start and as a replacement. The running version continues.
-async fn refused(world: &World, row: &Row, words: &[&str]) -> Result<()> {
+async fn check_refused(harness: &Harness, row: &Row, words: &[&str]) -> Result<()> {
     let components = (row.components)()?;
     for component in &components {
-        let Err(error) = world.load(row, &world.file(component)?).await else {
-            bail!("it was taken")
+        let Err(error) = harness.load(row, &harness.file(component)?).await else {
+            bail!("it was accepted")
         };
         let text = format!("{error:#}");
-        ensure!(words.iter().all(|word| text.contains(word)), "it was refused by {text}");
+        ensure!(words.iter().all(|word| text.contains(word)), "unexpected error: {text}");
         ensure!(text.len() < 4_096, "the refusal is {} bytes long", text.len());
     }
-    let path = world.file(&Component::Made(generated::honest()?))?;
-    let handler = world.load(row, &path).await?;
-    let scene = Scene::start(handler.clone()).await?;
+    let path = harness.file(&Component::Generated(generated::honest()?))?;
+    let handler = harness.load(row, &path).await?;
+    let subscription = TestSubscription::start(handler.clone()).await?;
     replace(&path, &bytes_of(components.first().context("a component")?)?)?;
-    until("it is refused", || handler.status().problem.is_some()).await?;
-    next_succeeds(&scene).await?;
-    scene.stop().await
+    wait_until("it is refused", || handler.status().problem.is_some()).await?;
+    check_next_succeeds(&subscription).await?;
+    subscription.stop().await
 }
 
 fn bytes_of(component: &Component) -> Result<Vec<u8>> {
     match component {
         Component::Built(path) => Ok(std::fs::read(path)?),
-        Component::Made(bytes) => Ok(bytes.clone()),
+        Component::Generated(bytes) => Ok(bytes.clone()),
     }
 }
 
 /// The host may accept the component. In any case its calls end, and an honest component still loads and runs.
-async fn either(world: &World, row: &Row) -> Result<()> {
+async fn check_accepted_or_refused(harness: &Harness, row: &Row) -> Result<()> {
     for component in (row.components)()? {
-        let Ok(handler) = world.load(row, &world.file(&component)?).await else { continue };
-        let scene = Scene::start(handler).await?;
-        scene.publish(good()).await?;
-        scene.rests().await?;
-        scene.stop().await?;
+        let Ok(handler) = harness.load(row, &harness.file(&component)?).await else { continue };
+        let subscription = TestSubscription::start(handler).await?;
+        subscription.publish(good_message()).await?;
+        subscription.wait_until_empty().await?;
+        subscription.stop().await?;
     }
-    let sound = world.file(&Component::Made(generated::salted(1)?))?;
-    let scene = Scene::start(world.load(row, &sound).await?).await?;
-    next_succeeds(&scene).await?;
-    scene.stop().await
+    let honest = harness.file(&Component::Generated(generated::salted(1)?))?;
+    let subscription = TestSubscription::start(harness.load(row, &honest).await?).await?;
+    check_next_succeeds(&subscription).await?;
+    subscription.stop().await
 }
 
 /// The host must never run changed files from its cache. It detects them and compiles the component again.
-async fn poisoned_cache() -> Result<()> {
-    let home = tempfile::tempdir()?;
-    let folder = home.path().join("compiled");
+async fn check_poisoned_cache() -> Result<()> {
+    let dir = tempfile::tempdir()?;
+    let folder = dir.path().join("compiled");
     let start = || {
         let cache = Some(folder.clone());
-        Sandbox::new(SandboxSettings { cache, pool_slots: 4, ..SandboxSettings::default() })
+        Sandbox::new(SandboxSettings { cache, max_instances: 4, ..SandboxSettings::default() })
     };
-    answers(&start()?).await?;
+    check_handler_runs(&start()?).await?;
     for poison in [
         (|bytes| flip(bytes)) as fn(&mut Vec<u8>),
         |bytes| bytes.truncate(bytes.len() / 2),
         Vec::clear,
     ] {
         let files = files_of(&folder)?;
-        ensure!(!files.is_empty(), "nothing was kept in {}", folder.display());
+        ensure!(!files.is_empty(), "nothing was cached in {}", folder.display());
         for file in files {
             let mut bytes = std::fs::read(&file)?;
             poison(&mut bytes);
             replace(&file, &bytes)?;
         }
-        answers(&start()?).await?;
+        check_handler_runs(&start()?).await?;
     }
     Ok(())
 }
@@ -226,12 +235,12 @@ fn flip(bytes: &mut [u8]) {
     }
 }
 
-async fn answers(sandbox: &Sandbox) -> Result<()> {
+async fn check_handler_runs(sandbox: &Sandbox) -> Result<()> {
     let mut spec = HandlerSpec::new("acme/cached", guest("hostile")?);
     spec.grants.logging = true;
-    let scene = Scene::start(sandbox.load(spec).await?).await?;
-    next_succeeds(&scene).await?;
-    scene.stop().await?;
+    let subscription = TestSubscription::start(sandbox.load(spec).await?).await?;
+    check_next_succeeds(&subscription).await?;
+    subscription.stop().await?;
     sandbox.shutdown();
     Ok(())
 }
@@ -246,6 +255,6 @@ fn files_of(folder: &Path) -> Result<Vec<std::path::PathBuf>> {
 }
 
 /// The row's handler without watching its file, for measurements.
-pub(crate) fn spec_of(row: &Row, path: &Path) -> HandlerSpec {
+pub(crate) fn unwatched_spec(row: &Row, path: &Path) -> HandlerSpec {
     HandlerSpec { watch: false, ..spec(row, path) }
 }

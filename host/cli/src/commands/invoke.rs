@@ -12,7 +12,7 @@ use pumphouse_config::Secret;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{CallReport, Count, Message, Outcome, Timestamp};
 use pumphouse_sandbox::{
-    Compiling, Grants, HandlerSpec, HttpGrant, Limits, Sandbox, SandboxSettings, SecretText,
+    CompileMode, Grants, HandlerSpec, HttpGrant, Limits, Sandbox, SandboxSettings, SecretText,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -106,9 +106,9 @@ async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport,
         ..HandlerSpec::new("invoke/handler", arguments.component.clone())
     };
     let sandbox = Sandbox::new(SandboxSettings {
-        pool_slots: 2,
+        max_instances: 2,
         max_memory: memory,
-        compiling: Compiling::Worker(host::compile_worker()),
+        compile_mode: CompileMode::Worker(host::compile_worker()),
         ..SandboxSettings::default()
     })?;
     let version = sandbox.load(spec).await?.version();

@@ -9,8 +9,8 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use pumphouse_config::{Config, HandlerConfig, Tenant};
 use pumphouse_sandbox::{
-    CompileWorker, Compiling, Fallback, HandlerSpec, Instances, Limits, LoadedHandler, Sandbox,
-    SandboxSettings, TenantLimits,
+    CompileMode, CompileWorker, Fallback, HandlerSpec, InstancePolicy, Limits, LoadedHandler,
+    Sandbox, SandboxSettings, TenantLimits,
 };
 
 use crate::host::grants;
@@ -26,10 +26,10 @@ pub(crate) type Loaded = BTreeMap<String, Arc<LoadedHandler>>;
 pub(crate) fn settings(config: &Config) -> SandboxSettings {
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
-        compiling: Compiling::Worker(compile_worker()),
-        http_trust: config.host.http_ca_file.iter().cloned().collect(),
-        pool_slots: config.host.max_instances as usize,
-        heavy_slots: (config.host.max_instances as usize / 8).max(1),
+        compile_mode: CompileMode::Worker(compile_worker()),
+        http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
+        max_instances: config.host.max_instances as usize,
+        max_heavy_instances: (config.host.max_instances as usize / 8).max(1),
         max_memory: config.largest_memory_bytes(),
         ..SandboxSettings::default()
     }
@@ -101,7 +101,7 @@ async fn load_one(
 ) -> Result<Arc<LoadedHandler>> {
     // This may read secrets from files.
     let spec = tokio::task::spawn_blocking(move || spec(&handler, slots)).await??;
-    Ok(sandbox.load_or_wait(spec, fallback).await?)
+    Ok(sandbox.load_with_fallback(spec, fallback).await?)
 }
 
 fn spec(handler: &HandlerConfig, slots: u32) -> Result<HandlerSpec> {
@@ -119,6 +119,6 @@ fn spec(handler: &HandlerConfig, slots: u32) -> Result<HandlerSpec> {
         watch: true,
         instances: handler
             .reuse_instances
-            .map(|reuse| if reuse { Instances::REUSED } else { Instances::Fresh }),
+            .map(|reuse| if reuse { InstancePolicy::REUSED } else { InstancePolicy::Fresh }),
     })
 }

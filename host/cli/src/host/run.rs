@@ -97,9 +97,9 @@ async fn start(config: Config) -> Result<(Services, Arc<Registry>)> {
 fn create_sandbox(config: &Config) -> Result<Sandbox> {
     pumphouse_sandbox::raise_open_files();
     let sandbox = Sandbox::new(handlers::settings(config)).context("the sandbox can't start")?;
-    let loaded = config.handlers.len().min(SandboxSettings::default().resident);
-    for shortage in pumphouse_sandbox::shortages(loaded) {
-        tracing::warn!(finding = %shortage, "system limit too low");
+    let loaded = config.handlers.len().min(SandboxSettings::default().max_loaded);
+    for warning in pumphouse_sandbox::check_system_limits(loaded) {
+        tracing::warn!(finding = %warning, "system limit too low");
     }
     Ok(sandbox)
 }

@@ -1,16 +1,18 @@
 //! Runs components that export the handler of `wasi:messaging`.
 
-use std::fmt;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Outcome};
 use wasmtime::Store;
-use wasmtime::component::Resource;
+use wasmtime::component::{InstancePre, Resource};
 
+use super::compat::{World, check_signature};
 use crate::guest::Guest;
+
+type Handle = Resource<MessageResource>;
+type Metadata = Vec<(String, String)>;
 
 pub(crate) use bindings::wasi::messaging::types;
 pub(crate) use bindings::{Messaging, MessagingPre};
@@ -21,7 +23,7 @@ mod bindings {
         path: "../../wit/worlds/messaging",
         world: "messaging",
         with: {
-            "wasi:messaging/types.message": super::Letter,
+            "wasi:messaging/types.message": super::MessageResource,
             "wasi:messaging/types.client": super::Client,
         },
         imports: { default: trappable },
@@ -30,131 +32,127 @@ mod bindings {
 }
 
 /// Maximum total size of the messages that a guest creates, in bytes.
-const MOST_HELD: usize = 16 * 1024 * 1024;
+const MAX_TOTAL_BYTES: usize = 16 * 1024 * 1024;
 
-const NO_CLIENT: &str =
-    "this host gives no connection to a broker: a handler answers, and does not send";
+const NO_CLIENT: &str = "handlers can't connect to a broker";
 
 /// Metadata that the host adds. It replaces a sender's metadata of the same name.
 const ID: &str = "pumphouse-id";
 const DELIVERY_COUNT: &str = "pumphouse-delivery-count";
 const ORDERING_KEY: &str = "pumphouse-ordering-key";
 const PUBLISHED_AT: &str = "pumphouse-published-at";
-const OWN: [&str; 4] = [ID, DELIVERY_COUNT, ORDERING_KEY, PUBLISHED_AT];
+const HOST_METADATA: [&str; 4] = [ID, DELIVERY_COUNT, ORDERING_KEY, PUBLISHED_AT];
 
 /// The guest's messages exceed the maximum size.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the handler held messages of more than 16MiB")]
-pub(crate) struct TooMuchHeld;
+pub(crate) struct MessagesTooLarge;
 
 /// A message that the guest holds.
 #[derive(Debug, Default)]
-#[allow(unreachable_pub, reason = "the bindings name it outwards")]
-pub struct Letter {
+#[allow(unreachable_pub, reason = "the bindings re-export it")]
+pub struct MessageResource {
     topic: Option<String>,
     content_type: Option<String>,
     data: Bytes,
-    metadata: Vec<(String, String)>,
+    metadata: Metadata,
     /// The size of the data from the host, which doesn't count towards the guest's limit.
-    given: usize,
+    initial_bytes: usize,
 }
 
-impl Letter {
-    fn of(invocation: &Invocation) -> Self {
-        let letter = Self {
+impl MessageResource {
+    fn from_invocation(invocation: &Invocation) -> Self {
+        let message = Self {
             topic: Some(invocation.source.to_string()),
             content_type: invocation.message.content_type.clone(),
             data: invocation.message.body.clone(),
             metadata: metadata(invocation),
-            given: 0,
+            initial_bytes: 0,
         };
-        Self { given: letter.weight(), ..letter }
+        Self { initial_bytes: message.added_bytes(), ..message }
     }
 
     /// The size of the data that the guest added, in bytes.
-    fn weight(&self) -> usize {
+    fn added_bytes(&self) -> usize {
         let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
         let content_type = self.content_type.as_ref().map_or(0, String::len);
-        (self.data.len() + pairs.sum::<usize>() + content_type).saturating_sub(self.given)
+        (self.data.len() + pairs.sum::<usize>() + content_type).saturating_sub(self.initial_bytes)
     }
 }
 
 /// A connection to a broker. Handlers can't open any, so this type has no values.
 #[derive(Debug)]
-#[allow(unreachable_pub, reason = "the bindings name it outwards")]
+#[allow(unreachable_pub, reason = "the bindings re-export it")]
 pub enum Client {}
 
-fn metadata(invocation: &Invocation) -> Vec<(String, String)> {
+fn metadata(invocation: &Invocation) -> Metadata {
     let message = &*invocation.message;
-    let senders = message.headers.iter().filter(|(name, _)| !OWN.contains(name));
-    let senders = senders.map(|(name, value)| (name.to_owned(), text(value)));
-    let own = [
+    let from_sender = message.headers.iter().filter(|(name, _)| !HOST_METADATA.contains(name));
+    let from_sender = from_sender.map(|(name, value)| (name.to_owned(), header_text(value)));
+    let from_host = [
         (ID, Some(message.id.clone())),
         (DELIVERY_COUNT, Some(invocation.count.0.to_string())),
         (ORDERING_KEY, message.ordering_key.clone()),
         (PUBLISHED_AT, message.published_at.map(|time| time.0.to_string())),
     ];
-    let own = own.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    senders.chain(own).collect()
+    let from_host =
+        from_host.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
+    from_sender.chain(from_host).collect()
 }
 
-fn text(value: &HeaderValue) -> String {
+fn header_text(value: &HeaderValue) -> String {
     match value {
         HeaderValue::Binary(bytes) => BASE64.encode(bytes),
         HeaderValue::Text(text) | HeaderValue::Number(text) => text.clone(),
     }
 }
 
-/// Passes one message to the guest and returns its answer.
+/// Checks the type of the exported function, and attaches the generated bindings.
+pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<MessagingPre<Guest>> {
+    check_signature::<Handle, Result<(), types::Error>>(&pre, World::Messaging)?;
+    MessagingPre::new(pre)
+}
+
+/// Passes one message to the guest and returns its answer, or the text of its error.
 pub(crate) async fn call(
-    instance: &Messaging,
+    exports: &Messaging,
     store: &mut Store<Guest>,
     invocation: &Invocation,
-) -> wasmtime::Result<Outcome> {
-    let letter = store.data_mut().hold(Letter::of(invocation))?;
-    let handler = instance.wasi_messaging_incoming_handler();
-    let answer = handler.call_handle(&mut *store, letter).await?;
+) -> wasmtime::Result<Result<Outcome, String>> {
+    let message = store.data_mut().add_message(MessageResource::from_invocation(invocation))?;
+    let handler = exports.wasi_messaging_incoming_handler();
+    let answer = handler.call_handle(&mut *store, message).await?;
     Ok(match answer {
-        Ok(()) => Outcome::Ack,
-        Err(error) => super::failed(store.data(), &Shown(&error)),
+        Ok(()) => Ok(Outcome::Ack),
+        Err(types::Error::Timeout) => Err("timeout".to_owned()),
+        Err(types::Error::Connection(text)) => Err(format!("connection: {text}")),
+        Err(types::Error::PermissionDenied(text)) => Err(format!("permission denied: {text}")),
+        Err(types::Error::Other(text)) => Err(text),
     })
 }
 
-struct Shown<'a>(&'a types::Error);
-
-impl fmt::Display for Shown<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            types::Error::Timeout => f.write_str("timeout"),
-            types::Error::Connection(text) => write!(f, "connection: {text}"),
-            types::Error::PermissionDenied(text) => write!(f, "permission denied: {text}"),
-            types::Error::Other(text) => f.write_str(text),
-        }
-    }
-}
-
 impl Guest {
-    fn hold(&mut self, letter: Letter) -> wasmtime::Result<Resource<Letter>> {
-        self.weigh(0, letter.weight())?;
-        Ok(self.table.push(letter)?)
+    fn add_message(&mut self, message: MessageResource) -> wasmtime::Result<Handle> {
+        self.update_total_size(0, message.added_bytes())?;
+        Ok(self.table.push(message)?)
     }
 
     /// Changes a message and updates the total size.
-    fn change(
+    fn update_message(
         &mut self,
-        letter: &Resource<Letter>,
-        change: impl FnOnce(&mut Letter),
+        handle: &Handle,
+        change: impl FnOnce(&mut MessageResource),
     ) -> wasmtime::Result<()> {
-        let letter = self.table.get_mut(letter)?;
-        let before = letter.weight();
-        change(letter);
-        let after = letter.weight();
-        self.weigh(before, after)
+        let message = self.table.get_mut(handle)?;
+        let before = message.added_bytes();
+        change(message);
+        let after = message.added_bytes();
+        self.update_total_size(before, after)
     }
 
-    fn weigh(&mut self, before: usize, after: usize) -> wasmtime::Result<()> {
-        self.held = self.held.saturating_sub(before).saturating_add(after);
-        if self.held > MOST_HELD { Err(TooMuchHeld.into()) } else { Ok(()) }
+    fn update_total_size(&mut self, before: usize, after: usize) -> wasmtime::Result<()> {
+        self.message_bytes = self.message_bytes.saturating_sub(before).saturating_add(after);
+        if self.message_bytes > MAX_TOTAL_BYTES { Err(MessagesTooLarge.into()) } else { Ok(()) }
     }
 }
 
@@ -179,65 +177,58 @@ impl types::HostClient for Guest {
 }
 
 impl types::HostMessage for Guest {
-    fn new(&mut self, data: Vec<u8>) -> wasmtime::Result<Resource<Letter>> {
-        self.hold(Letter { data: data.into(), ..Letter::default() })
+    fn new(&mut self, data: Vec<u8>) -> wasmtime::Result<Handle> {
+        self.add_message(MessageResource { data: data.into(), ..MessageResource::default() })
     }
 
-    fn topic(&mut self, letter: Resource<Letter>) -> wasmtime::Result<Option<String>> {
-        Ok(self.table.get(&letter)?.topic.clone())
+    fn topic(&mut self, handle: Handle) -> wasmtime::Result<Option<String>> {
+        Ok(self.table.get(&handle)?.topic.clone())
     }
 
-    fn content_type(&mut self, letter: Resource<Letter>) -> wasmtime::Result<Option<String>> {
-        Ok(self.table.get(&letter)?.content_type.clone())
+    fn content_type(&mut self, handle: Handle) -> wasmtime::Result<Option<String>> {
+        Ok(self.table.get(&handle)?.content_type.clone())
     }
 
-    fn set_content_type(&mut self, letter: Resource<Letter>, text: String) -> wasmtime::Result<()> {
-        self.change(&letter, |letter| letter.content_type = Some(text))
+    fn set_content_type(&mut self, handle: Handle, text: String) -> wasmtime::Result<()> {
+        self.update_message(&handle, |message| message.content_type = Some(text))
     }
 
-    fn data(&mut self, letter: Resource<Letter>) -> wasmtime::Result<Vec<u8>> {
-        Ok(self.table.get(&letter)?.data.to_vec())
+    fn data(&mut self, handle: Handle) -> wasmtime::Result<Vec<u8>> {
+        Ok(self.table.get(&handle)?.data.to_vec())
     }
 
-    fn set_data(&mut self, letter: Resource<Letter>, data: Vec<u8>) -> wasmtime::Result<()> {
-        self.change(&letter, |letter| letter.data = data.into())
+    fn set_data(&mut self, handle: Handle, data: Vec<u8>) -> wasmtime::Result<()> {
+        self.update_message(&handle, |message| message.data = data.into())
     }
 
-    fn metadata(
-        &mut self,
-        letter: Resource<Letter>,
-    ) -> wasmtime::Result<Option<Vec<(String, String)>>> {
-        let pairs = &self.table.get(&letter)?.metadata;
+    fn metadata(&mut self, handle: Handle) -> wasmtime::Result<Option<Metadata>> {
+        let pairs = &self.table.get(&handle)?.metadata;
         Ok((!pairs.is_empty()).then(|| pairs.clone()))
     }
 
     fn add_metadata(
         &mut self,
-        letter: Resource<Letter>,
+        handle: Handle,
         name: String,
         value: String,
     ) -> wasmtime::Result<()> {
-        self.change(&letter, |letter| {
-            letter.metadata.retain(|(other, _)| *other != name);
-            letter.metadata.push((name, value));
+        self.update_message(&handle, |message| {
+            message.metadata.retain(|(other, _)| *other != name);
+            message.metadata.push((name, value));
         })
     }
 
-    fn set_metadata(
-        &mut self,
-        letter: Resource<Letter>,
-        pairs: Vec<(String, String)>,
-    ) -> wasmtime::Result<()> {
-        self.change(&letter, |letter| letter.metadata = pairs)
+    fn set_metadata(&mut self, handle: Handle, pairs: Metadata) -> wasmtime::Result<()> {
+        self.update_message(&handle, |message| message.metadata = pairs)
     }
 
-    fn remove_metadata(&mut self, letter: Resource<Letter>, name: String) -> wasmtime::Result<()> {
-        self.change(&letter, |letter| letter.metadata.retain(|(other, _)| *other != name))
+    fn remove_metadata(&mut self, handle: Handle, name: String) -> wasmtime::Result<()> {
+        self.update_message(&handle, |message| message.metadata.retain(|(other, _)| *other != name))
     }
 
-    fn drop(&mut self, letter: Resource<Letter>) -> wasmtime::Result<()> {
-        let letter = self.table.delete(letter)?;
-        self.weigh(letter.weight(), 0)
+    fn drop(&mut self, handle: Handle) -> wasmtime::Result<()> {
+        let message = self.table.delete(handle)?;
+        self.update_total_size(message.added_bytes(), 0)
     }
 }
 

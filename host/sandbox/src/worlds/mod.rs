@@ -1,63 +1,118 @@
-//! Adapters that run components built for other hosts.
+//! Links and calls components. A component implements one of three WIT worlds: Pumphouse's own, `wasi:messaging`, or
+//! that of Spin's SQS trigger.
 
+pub(crate) mod compat;
+mod handler;
 pub(crate) mod messaging;
-pub(crate) mod spin_sqs;
+mod spin_sqs;
 
-use std::fmt;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
 
 use pumphouse_contract::Outcome;
+use pumphouse_contract::ports::Invocation;
+use wasmtime::component::{Component, HasSelf, InstancePre, Linker};
+use wasmtime::{Engine, Store};
 
-use crate::guest::Guest;
-use crate::journal::Stream;
+use crate::engine::Profile;
+use crate::errors::ComponentError;
+use crate::guest::bindings::{Handler, HandlerPre};
+use crate::guest::{GrantedInterfaces, Guest, Stream};
+use crate::settings::HandlerSpec;
+use crate::util::lock;
+use compat::{Incompatibility, World};
+use messaging::{Messaging, MessagingPre};
+use spin_sqs::{SpinSqs, SpinSqsPre};
 
-/// A supported world, identified by its exports.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum World {
-    /// `pumphouse:handler`.
-    Handler,
-    /// `wasi:messaging`.
-    Messaging,
-    /// Spin's SQS trigger.
-    SpinSqs,
+type LinkerKey = (Profile, World, GrantedInterfaces);
+
+/// Linkers, shared by all handlers that use the same interfaces.
+#[derive(Default)]
+pub(crate) struct Linkers(Mutex<HashMap<LinkerKey, Arc<Linker<Guest>>>>);
+
+impl Linkers {
+    /// Checks that a component is compatible with its handler, and links the interfaces that the handler may use.
+    pub(crate) fn link(
+        &self,
+        component: &Component,
+        profile: Profile,
+        spec: &HandlerSpec,
+    ) -> Result<LinkedComponent, ComponentError> {
+        let granted = GrantedInterfaces::new(&spec.grants);
+        let world = compat::check(component, spec.limits.memory, granted)?;
+        self.get(component.engine(), (profile, world, granted))
+            .map_err(|error| ComponentError::Host(format!("{error:#}")))?
+            .instantiate_pre(component)
+            .and_then(|pre| LinkedComponent::new(pre, world))
+            .map_err(|error| Incompatibility::TypeMismatch(format!("{error:#}")).into())
+    }
+
+    fn get(&self, engine: &Engine, key: LinkerKey) -> wasmtime::Result<Arc<Linker<Guest>>> {
+        let mut linkers = lock(&self.0);
+        if let Some(linker) = linkers.get(&key) {
+            return Ok(linker.clone());
+        }
+        let (_, world, granted) = key;
+        let mut linker = Linker::new(engine);
+        granted.add_to_linker(&mut linker)?;
+        if world == World::Messaging {
+            messaging::types::add_to_linker::<_, HasSelf<_>>(&mut linker, Guest::count_host_call)?;
+        }
+        Ok(linkers.entry(key).or_insert(Arc::new(linker)).clone())
+    }
 }
 
-impl World {
-    pub(crate) const ALL: [Self; 3] = [Self::Handler, Self::Messaging, Self::SpinSqs];
+/// A component that can be instantiated.
+pub(crate) enum LinkedComponent {
+    Handler(HandlerPre<Guest>),
+    Messaging(MessagingPre<Guest>),
+    SpinSqs(SpinSqsPre<Guest>),
+}
 
-    /// The name of the world's export, without the version.
-    pub(crate) fn export(self) -> &'static str {
-        match self {
-            Self::Handler => "pumphouse:handler/incoming-handler",
-            Self::Messaging => "wasi:messaging/incoming-handler",
-            Self::SpinSqs => "handle-queue-message",
+/// The functions of an instance.
+pub(crate) enum Exports {
+    Handler(Handler),
+    Messaging(Messaging),
+    SpinSqs(SpinSqs),
+}
+
+impl LinkedComponent {
+    /// Fails if the component's exports differ from the host's definition of the world.
+    fn new(pre: InstancePre<Guest>, world: World) -> wasmtime::Result<Self> {
+        match world {
+            World::Handler => handler::bind(pre).map(Self::Handler),
+            World::Messaging => messaging::bind(pre).map(Self::Messaging),
+            World::SpinSqs => spin_sqs::bind(pre).map(Self::SpinSqs),
         }
     }
 
-    /// The supported version of the export. Empty if the export has none.
-    pub(crate) fn version(self) -> &'static str {
+    pub(crate) async fn instantiate(&self, store: &mut Store<Guest>) -> wasmtime::Result<Exports> {
         match self {
-            Self::Handler => crate::fit::SPOKEN,
-            Self::Messaging => "0.2.0-draft",
-            Self::SpinSqs => "",
+            Self::Handler(pre) => Ok(Exports::Handler(pre.instantiate_async(store).await?)),
+            Self::Messaging(pre) => Ok(Exports::Messaging(pre.instantiate_async(store).await?)),
+            Self::SpinSqs(pre) => Ok(Exports::SpinSqs(pre.instantiate_async(store).await?)),
         }
     }
 }
 
-impl fmt::Display for World {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Handler => "pumphouse:handler",
-            Self::Messaging => "wasi:messaging",
-            Self::SpinSqs => "fermyon:spin-sqs",
-        })
+impl Exports {
+    /// Passes one message to the guest and returns its answer.
+    pub(crate) async fn call(
+        &self,
+        store: &mut Store<Guest>,
+        invocation: &Invocation,
+    ) -> wasmtime::Result<Outcome> {
+        let answer = match self {
+            Self::Handler(exports) => Ok(handler::call(exports, store, invocation).await?),
+            Self::Messaging(exports) => messaging::call(exports, store, invocation).await?,
+            Self::SpinSqs(exports) => spin_sqs::call(exports, store, invocation).await?,
+        };
+        // A guest's error doesn't say whether a later attempt can succeed, so the message is deferred until the
+        // subscription's limits end that.
+        Ok(answer.unwrap_or_else(|error| {
+            let line = format!("the handler answered with an error: {error}\n");
+            store.data().log.print(Stream::Err, line.as_bytes());
+            Outcome::Defer(None)
+        }))
     }
-}
-
-/// Handles an error that a guest returned. It doesn't say whether a later attempt can succeed, so the message is
-/// deferred until the subscription's limits end that. The text is added to the guest's output.
-fn failed(guest: &Guest, error: &dyn fmt::Display) -> Outcome {
-    guest
-        .journal
-        .print(Stream::Err, format!("the handler answered with an error: {error}\n").as_bytes());
-    Outcome::Defer(None)
 }

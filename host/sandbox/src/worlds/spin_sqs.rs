@@ -3,7 +3,9 @@
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Outcome, Reason, Rejection};
 use wasmtime::Store;
+use wasmtime::component::InstancePre;
 
+use super::compat::{World, check_signature};
 use crate::guest::Guest;
 
 pub(crate) use bindings::fermyon::spin_sqs::sqs_types as types;
@@ -21,49 +23,51 @@ mod bindings {
 
 impl types::Host for Guest {}
 
-/// Passes one message to the guest and returns its answer. Rejects bodies that aren't UTF-8: the interface can only
-/// pass text, and a guest could take a missing body for an empty one and delete the message.
+/// Checks the type of the exported function, and attaches the generated bindings.
+pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<SpinSqsPre<Guest>> {
+    type Answer = Result<types::MessageAction, types::Error>;
+    check_signature::<types::Message, Answer>(&pre, World::SpinSqs)?;
+    SpinSqsPre::new(pre)
+}
+
+/// Passes one message to the guest and returns its answer, or the text of its error.
 pub(crate) async fn call(
-    instance: &SpinSqs,
+    exports: &SpinSqs,
     store: &mut Store<Guest>,
     invocation: &Invocation,
-) -> wasmtime::Result<Outcome> {
-    let Ok(body) = str::from_utf8(&invocation.message.body) else { return Ok(not_text()) };
+) -> wasmtime::Result<Result<Outcome, String>> {
+    let Ok(body) = str::from_utf8(&invocation.message.body) else {
+        // Don't pass the message without its body: the guest could take it for an empty one and delete it.
+        let description = "the body is not UTF-8, but the handler accepts only text".to_owned();
+        return Ok(Ok(Outcome::Reject(Rejection { reason: Reason::Unacceptable, description })));
+    };
     let message = types::Message {
         id: Some(invocation.message.id.clone()),
         message_attributes: attributes(invocation),
         body: Some(body.to_owned()),
     };
-    let answer = instance.call_handle_queue_message(&mut *store, &message).await?;
+    let answer = exports.call_handle_queue_message(&mut *store, &message).await?;
     Ok(match answer {
-        Ok(types::MessageAction::Delete) => Outcome::Ack,
-        Ok(types::MessageAction::Leave) => Outcome::Defer(None),
-        Err(types::Error::Other(text)) => super::failed(store.data(), &text),
-    })
-}
-
-fn not_text() -> Outcome {
-    Outcome::Reject(Rejection {
-        reason: Reason::Unacceptable,
-        description: "the body is not UTF-8, and the handler's interface takes text alone"
-            .to_owned(),
+        Ok(types::MessageAction::Delete) => Ok(Outcome::Ack),
+        Ok(types::MessageAction::Leave) => Ok(Outcome::Defer(None)),
+        Err(types::Error::Other(text)) => Err(text),
     })
 }
 
 /// The queue's attributes, named as in Spin, followed by the sender's.
 fn attributes(invocation: &Invocation) -> Vec<types::MessageAttribute> {
     let message = &*invocation.message;
-    let queues = [
+    let system = [
         ("ApproximateReceiveCount", Some(u64::from(invocation.count.0) + 1)),
         ("SentTimestamp", message.published_at.map(|time| time.0)),
     ];
-    let queues = queues.into_iter().filter_map(|(name, value)| Some((name, value?.to_string())));
+    let system = system.into_iter().filter_map(|(name, value)| Some((name, value?.to_string())));
     let group = message.ordering_key.clone().map(|key| ("MessageGroupId", key));
-    let queues = queues
+    let system = system
         .chain(group)
         .map(|(name, text)| (name.to_owned(), types::MessageAttributeValue::Str(text)));
-    let senders = message.headers.iter().map(|(name, value)| (name.to_owned(), attribute(value)));
-    let all = queues.chain(senders);
+    let custom = message.headers.iter().map(|(name, value)| (name.to_owned(), attribute(value)));
+    let all = system.chain(custom);
     all.map(|(name, value)| types::MessageAttribute { name, data_type: None, value }).collect()
 }
 

@@ -4,29 +4,17 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{Count, FaultKind, HeaderValue, Message, Outcome, Timestamp};
-use pumphouse_sandbox::{HandlerSpec, Limits, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{Grants, HandlerSpec, Limits, Sandbox, SandboxSettings};
 use tokio::task::JoinSet;
 
 use crate::common::{
-    self, call, component, description, fault, guest, handler_with, invocation, within,
+    self, call, component, deadline_ms, description, fault, guest, handler_with, invocation,
 };
-
-/// Alternates between messages that fail and messages that succeed.
-#[tokio::test]
-async fn no_fault_fails_the_next_message() {
-    let handler = common::load("turns", &guest("conformance"), within(1_000)).await.unwrap();
-    for turn in 0..50 {
-        let bad = if turn % 10 == 9 { r#"{"do":"loop"}"# } else { r#"{"do":"trap"}"# };
-        let fault = fault(&handler, bad).await;
-        assert!(!fault.detail.contains("cannot enter component instance"), "{fault:?}");
-        assert_eq!(call(&handler, "good").await.result, Ok(Outcome::Ack), "turn {turn}");
-    }
-}
 
 /// Sends 200 messages, 64 at a time, to a pool of 4 instances.
 #[tokio::test(flavor = "multi_thread")]
-async fn more_work_than_slots_waits() {
-    let sandbox = Sandbox::new(SandboxSettings { pool_slots: 4, ..common::settings() }).unwrap();
+async fn calls_wait_when_the_pool_is_full() {
+    let sandbox = Sandbox::new(SandboxSettings { max_instances: 4, ..common::settings() }).unwrap();
     let limits = Limits { concurrency: 64, ..Limits::default() };
     let spec = HandlerSpec { limits, ..common::spec("pool", &guest("conformance")) };
     let handler = sandbox.load(spec).await.unwrap();
@@ -49,47 +37,47 @@ async fn more_work_than_slots_waits() {
 
 /// Calls above a handler's own limit must not occupy the pool while they wait.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_handler_has_places_of_its_own() {
-    let sandbox = Sandbox::new(SandboxSettings { pool_slots: 4, ..common::settings() }).unwrap();
-    let limits = Limits { concurrency: 1, ..within(5_000) };
-    let narrow = HandlerSpec { limits, ..common::spec("narrow", &guest("conformance")) };
-    let narrow = sandbox.load(narrow).await.unwrap();
+async fn a_handlers_concurrency_limit_does_not_block_other_handlers() {
+    let sandbox = Sandbox::new(SandboxSettings { max_instances: 4, ..common::settings() }).unwrap();
+    let limits = Limits { concurrency: 1, ..deadline_ms(5_000) };
+    let limited = HandlerSpec { limits, ..common::spec("narrow", &guest("conformance")) };
+    let limited = sandbox.load(limited).await.unwrap();
     let other = sandbox.load(common::spec("other", &guest("bench"))).await.unwrap();
-    assert_eq!(narrow.max_calls(), Some(1));
-    let began = Instant::now();
+    assert_eq!(limited.max_calls(), Some(1));
+    let start = Instant::now();
     let mut calls = JoinSet::new();
     for _ in 0..3 {
-        let handler = narrow.clone();
+        let handler = limited.clone();
         calls.spawn(async move { call(&handler, r#"{"do":"sleep","ms":1000}"#).await.result });
     }
     assert_eq!(call(&other, "").await.result, Ok(Outcome::Ack));
-    assert!(began.elapsed() < Duration::from_millis(2_500), "{:?}", began.elapsed());
+    assert!(start.elapsed() < Duration::from_millis(2_500), "{:?}", start.elapsed());
     for result in calls.join_all().await {
         assert_eq!(result, Ok(Outcome::Ack));
     }
-    assert!(began.elapsed() >= Duration::from_secs(3), "{:?}", began.elapsed());
+    assert!(start.elapsed() >= Duration::from_secs(3), "{:?}", start.elapsed());
 }
 
 /// A call that waited for the handler's only instance still has its whole deadline.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_wait_for_an_instance_is_not_part_of_the_deadline() {
-    let limits = Limits { concurrency: 1, ..within(1_000) };
+    let limits = Limits { concurrency: 1, ..deadline_ms(1_000) };
     let handler = common::load("full", &guest("conformance"), limits).await.unwrap();
-    let nap = r#"{"do":"sleep","ms":600}"#;
-    let (first, second) = tokio::join!(call(&handler, nap), call(&handler, nap));
+    let sleep = r#"{"do":"sleep","ms":600}"#;
+    let (first, second) = tokio::join!(call(&handler, sleep), call(&handler, sleep));
     assert_eq!((first.result, second.result), (Ok(Outcome::Ack), Ok(Outcome::Ack)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dropped_call_ends_and_frees_its_place() {
-    let limits = Limits { concurrency: 1, ..within(60_000) };
+async fn a_dropped_call_ends_and_frees_its_slot() {
+    let limits = Limits { concurrency: 1, ..deadline_ms(60_000) };
     let handler = common::load("dropped", &guest("conformance"), limits).await.unwrap();
     for body in [r#"{"do":"loop"}"#, r#"{"do":"sleep","ms":60000}"#] {
-        let cut = tokio::time::timeout(Duration::from_millis(50), call(&handler, body)).await;
-        assert!(cut.is_err());
-        let began = Instant::now();
+        let aborted = tokio::time::timeout(Duration::from_millis(50), call(&handler, body)).await;
+        assert!(aborted.is_err());
+        let start = Instant::now();
         assert_eq!(call(&handler, "good").await.result, Ok(Outcome::Ack));
-        assert!(began.elapsed() < Duration::from_secs(2), "{body}: {:?}", began.elapsed());
+        assert!(start.elapsed() < Duration::from_secs(2), "{body}: {:?}", start.elapsed());
     }
 }
 
@@ -110,10 +98,10 @@ async fn a_guest_sees_the_whole_message() {
         published_at: Some(Timestamp(1_001)),
         body: r#"{"do":"report"}"#.into(),
     };
-    let mut whole = invocation("", "");
-    whole.message = message.into();
-    whole.count = Count(2);
-    assert_eq!(handler.version().call(whole).await.result, Ok(Outcome::Ack));
+    let mut invocation = invocation("", "");
+    invocation.message = message.into();
+    invocation.count = Count(2);
+    assert_eq!(handler.version().call(invocation).await.result, Ok(Outcome::Ack));
     let lines = log.lines_with("whole-message");
     let report =
         lines.iter().find(|line| line.contains(r#""context":"report""#)).expect("a report");
@@ -153,23 +141,60 @@ async fn nothing_is_remembered_from_one_message_to_the_next() {
 /// The guest's deadline doesn't depend on the clock of the caller's runtime.
 #[tokio::test(start_paused = true)]
 async fn a_paused_clock_around_the_call_changes_nothing() {
-    let handler = common::load("paused", &guest("conformance"), within(5_000)).await.unwrap();
-    let ended = call(&handler, r#"{"do":"reject","reason":"unacceptable","text":"no"}"#).await;
-    assert_eq!(description(&ended), "no");
+    let handler = common::load("paused", &guest("conformance"), deadline_ms(5_000)).await.unwrap();
+    let report = call(&handler, r#"{"do":"reject","reason":"unacceptable","text":"no"}"#).await;
+    assert_eq!(description(&report), "no");
 }
 
 /// The calls must end immediately, with a fault that names the reason.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shutdown_cuts_the_calls() {
-    let sandbox = Sandbox::new(SandboxSettings { pool_slots: 4, ..common::settings() }).unwrap();
-    let spec = HandlerSpec { limits: within(60_000), ..common::spec("cut", &guest("conformance")) };
+async fn a_shutdown_aborts_running_calls() {
+    let sandbox = Sandbox::new(SandboxSettings { max_instances: 4, ..common::settings() }).unwrap();
+    let spec =
+        HandlerSpec { limits: deadline_ms(60_000), ..common::spec("cut", &guest("conformance")) };
     let handler = sandbox.load(spec).await.unwrap();
     let running = handler.clone();
     let call = tokio::spawn(async move { fault(&running, r#"{"do":"loop"}"#).await });
     tokio::time::sleep(Duration::from_millis(50)).await;
     sandbox.shutdown();
-    let cut = tokio::time::timeout(Duration::from_secs(5), call).await.unwrap().unwrap();
-    assert_eq!(cut.kind, FaultKind::Host);
-    assert!(cut.detail.contains("shut down"), "{}", cut.detail);
+    let aborted = tokio::time::timeout(Duration::from_secs(5), call).await.unwrap().unwrap();
+    assert_eq!(aborted.kind, FaultKind::Host);
+    assert!(aborted.detail.contains("shut down"), "{}", aborted.detail);
     assert_eq!(fault(&handler, "good").await.kind, FaultKind::Host);
+}
+
+/// Two tenants with the same component must not see each other's settings.
+#[tokio::test]
+async fn tenants_cannot_read_each_others_settings() {
+    let log = common::log();
+    let granted = |tenant: &str, greeting: Option<&str>| HandlerSpec {
+        name: format!("{tenant}/greeter"),
+        grants: Grants {
+            logging: true,
+            config: Some(
+                greeting.map(|text| ("greeting".into(), text.into())).into_iter().collect(),
+            ),
+            ..Grants::default()
+        },
+        ..common::spec("greeter", &guest("greeter"))
+    };
+    let sandbox = common::shared();
+    let one = sandbox.load(granted("secret-one", Some("Secret of one"))).await.unwrap();
+    let other = sandbox.load(granted("secret-other", None)).await.unwrap();
+    for handler in [&one, &other, &one, &other] {
+        assert_eq!(call(handler, "Ada").await.result, Ok(Outcome::Ack));
+    }
+    assert!(!log.lines_with("secret-one/greeter").is_empty());
+    let others = log.lines_with("secret-other/greeter");
+    assert!(others.iter().any(|line| line.contains("Hello, Ada!")), "{others:?}");
+    assert!(!others.iter().any(|line| line.contains("Secret of one")), "{others:?}");
+}
+
+#[tokio::test]
+async fn handles_are_closed_with_their_instance() {
+    let handler = common::load("handler", &guest("hostile"), deadline_ms(20_000)).await.unwrap();
+    // One instance may not hold the handles of all these calls.
+    for _ in 0..10 {
+        assert_eq!(call(&handler, "leaked-timers").await.result, Ok(Outcome::Ack));
+    }
 }

@@ -43,7 +43,7 @@ pub(crate) fn component(text: &str) -> TempPath {
 /// Creates a file that is removed at the end of the test.
 pub(crate) fn file(bytes: &[u8]) -> TempPath {
     let mut file = NamedTempFile::with_suffix(".wasm").expect("a temporary file");
-    file.write_all(bytes).expect("room for a component");
+    file.write_all(bytes).expect("a written file");
     file.into_temp_path()
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn handler_with(fields: &str) -> String {
 }
 
 /// Reads a file in `guests/hostile/wat`.
-pub(crate) fn text_of(name: &str) -> String {
+pub(crate) fn read_wat(name: &str) -> String {
     let text = std::fs::read_to_string(root().join("guests/hostile/wat").join(name));
     text.unwrap_or_else(|error| panic!("{name}: {error}"))
 }
@@ -77,7 +77,7 @@ pub(crate) fn shared() -> &'static Sandbox {
 
 /// Creates a separate sandbox, for tests that keep it busy.
 pub(crate) fn small() -> Sandbox {
-    let settings = SandboxSettings { pool_slots: 32, ..settings() };
+    let settings = SandboxSettings { max_instances: 32, ..settings() };
     Sandbox::new(settings).expect("a sandbox")
 }
 
@@ -122,27 +122,27 @@ pub(crate) async fn call(handler: &LoadedHandler, body: &str) -> CallReport {
 
 /// Calls the handler and expects a fault.
 pub(crate) async fn fault(handler: &LoadedHandler, body: &str) -> Fault {
-    let ended = call(handler, body).await;
-    ended.result.expect_err("a fault")
+    let report = call(handler, body).await;
+    report.result.expect_err("a fault")
 }
 
 /// The default limits with a deadline of `millis` milliseconds.
-pub(crate) fn within(millis: u64) -> Limits {
+pub(crate) fn deadline_ms(millis: u64) -> Limits {
     Limits { deadline: Duration::from_millis(millis), ..Limits::default() }
 }
 
 /// Returns the description of a rejection.
-pub(crate) fn description(ended: &CallReport) -> &str {
-    match &ended.result {
+pub(crate) fn description(report: &CallReport) -> &str {
+    match &report.result {
         Ok(Outcome::Reject(rejection)) => &rejection.description,
         other => panic!("no rejection: {other:?}"),
     }
 }
 
 /// Waits up to ten seconds until a condition is true.
-pub(crate) async fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..1_000 {
-        if holds() {
+        if condition() {
             return;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;

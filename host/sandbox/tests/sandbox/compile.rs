@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{
-    CompileWorker, CompilerEnd, Compiling, DeployError, Sandbox, SandboxSettings,
+    CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, Sandbox,
+    SandboxSettings,
 };
 use tempfile::TempPath;
 
@@ -37,19 +38,20 @@ fn shell(line: &str) -> CompileWorker {
 
 /// Creates a sandbox without a cache, so that it compiles every component.
 fn sandbox(worker: CompileWorker) -> Sandbox {
-    let compiling = Compiling::Worker(worker);
-    let settings = SandboxSettings { pool_slots: 8, cache: None, compiling, ..common::settings() };
+    let compile_mode = CompileMode::Worker(worker);
+    let settings =
+        SandboxSettings { max_instances: 8, cache: None, compile_mode, ..common::settings() };
     Sandbox::new(settings).unwrap()
 }
 
 fn ack() -> TempPath {
-    component(&handler_with(&common::text_of("handlers/ack.wat")))
+    component(&handler_with(&common::read_wat("handlers/ack.wat")))
 }
 
 /// Creates a component with one large function. Compiling needs memory for a whole function.
 fn heavy(additions: usize) -> TempPath {
     let body = "(local.set 1 (i32.add (i32.mul (local.get 1) (local.get 0)) (i32.const 7)))";
-    let fields = common::text_of("handlers/ack.wat");
+    let fields = common::read_wat("handlers/ack.wat");
     let (head, tail) = fields.split_once("(memory").expect("a memory in the guest");
     let function = format!(
         "(func (param i32) (result i32) (local i32) {} (local.get 1))",
@@ -58,11 +60,11 @@ fn heavy(additions: usize) -> TempPath {
     component(&handler_with(&format!("{head}{function} (memory{tail}")))
 }
 
-async fn end(sandbox: &Sandbox, path: &Path) -> CompilerEnd {
+async fn compiler_failure(sandbox: &Sandbox, path: &Path) -> CompilerFailure {
     match sandbox.load(common::spec("ended", path)).await {
-        Err(DeployError::CompilerEnded { end, path: named }) => {
-            assert_eq!(named, path);
-            end
+        Err(DeployError { cause: ComponentError::Compiler(failure), path: reported }) => {
+            assert_eq!(reported, path);
+            failure
         }
         other => panic!("{other:?}"),
     }
@@ -70,7 +72,7 @@ async fn end(sandbox: &Sandbox, path: &Path) -> CompilerEnd {
 
 /// The worker's engine has no pool, but its artifacts must run in an engine with one.
 #[tokio::test]
-async fn what_the_worker_compiles_runs_in_the_pool() {
+async fn the_workers_artifacts_run_in_the_pool() {
     let sandbox = sandbox(worker());
     let (bench, ack) = (guest("bench"), ack());
     for component in [&*bench, &*ack] {
@@ -80,30 +82,30 @@ async fn what_the_worker_compiles_runs_in_the_pool() {
 }
 
 #[tokio::test]
-async fn the_worker_says_what_is_wrong_with_a_component() {
+async fn the_worker_reports_an_invalid_component() {
     let whole = fs::read(guest("bench")).unwrap();
-    let cut = file(&whole[..whole.len() / 2]);
-    let refused = sandbox(worker()).load(common::spec("cut", &cut)).await.unwrap_err();
-    assert!(matches!(refused, DeployError::Compile { .. }), "{refused}");
+    let truncated = file(&whole[..whole.len() / 2]);
+    let error = sandbox(worker()).load(common::spec("cut", &truncated)).await.unwrap_err();
+    assert!(matches!(error.cause, ComponentError::Invalid(_)), "{error}");
 }
 
 /// If a component needs too much memory, only its own deployment fails.
 #[tokio::test]
-async fn what_is_too_large_for_the_compilers_memory_is_refused() {
-    let sandbox = sandbox(CompileWorker { memory: 128 * MIB, ..worker() });
+async fn the_workers_memory_is_limited() {
+    let sandbox = sandbox(CompileWorker { max_memory: 128 * MIB, ..worker() });
     let heavy = heavy(50_000);
-    assert_eq!(end(&sandbox, &heavy).await, CompilerEnd::Memory { limit: 128 * MIB });
+    assert_eq!(compiler_failure(&sandbox, &heavy).await, CompilerFailure::MemoryLimit(128 * MIB));
     let next = ack();
     let handler = sandbox.load(common::spec("next", &next)).await.unwrap();
     assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
 }
 
 #[tokio::test]
-async fn what_takes_the_compiler_too_long_is_refused() {
+async fn the_workers_processor_time_is_limited() {
     let second = Duration::from_secs(1);
-    let sandbox = sandbox(CompileWorker { time: second, ..worker() });
+    let sandbox = sandbox(CompileWorker { max_cpu_time: second, ..worker() });
     let heavy = heavy(150_000);
-    assert_eq!(end(&sandbox, &heavy).await, CompilerEnd::Time { limit: second });
+    assert_eq!(compiler_failure(&sandbox, &heavy).await, CompilerFailure::CpuLimit(second));
     let next = ack();
     let handler = sandbox.load(common::spec("next", &next)).await.unwrap();
     assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
@@ -112,23 +114,23 @@ async fn what_takes_the_compiler_too_long_is_refused() {
 /// A worker that waits forever uses no processor time, so only the wall-clock limit can end it.
 #[tokio::test]
 async fn a_worker_that_never_answers_is_killed() {
-    let home = tempfile::tempdir().unwrap();
-    let pid = home.path().join("pid");
+    let dir = tempfile::tempdir().unwrap();
+    let pid = dir.path().join("pid");
     let limit = Duration::from_secs(1);
     let worker = shell(&format!("echo $$ > {}; exec sleep 600", pid.display()));
-    let sandbox = sandbox(CompileWorker { patience: limit, ..worker });
+    let sandbox = sandbox(CompileWorker { timeout: limit, ..worker });
     let component = ack();
-    assert_eq!(end(&sandbox, &component).await, CompilerEnd::Slow { limit });
+    assert_eq!(compiler_failure(&sandbox, &component).await, CompilerFailure::Timeout(limit));
     let pid = fs::read_to_string(pid).unwrap();
     assert!(is_gone(pid.trim()), "it was left behind");
 }
 
 #[tokio::test]
-async fn what_a_broken_worker_says_is_not_believed() {
+async fn a_broken_worker_fails_the_deployment() {
     for (line, part) in [
         ("kill -SEGV $$", "signal 11"),
-        ("cat > /dev/null; echo garbage of some length", "no worker says"),
-        ("cat > /dev/null", "failed on it"),
+        ("cat > /dev/null; echo garbage of some length", "malformed response"),
+        ("cat > /dev/null", "the compiler crashed"),
         ("echo 'thread panicked' >&2; exit 101", "thread panicked"),
         (
             "echo 'memory allocation of 8 bytes failed' >&2; kill -ABRT $$",
@@ -136,29 +138,31 @@ async fn what_a_broken_worker_says_is_not_believed() {
         ),
     ] {
         let component = ack();
-        let ended = end(&sandbox(shell(line)), &component).await.to_string();
-        assert!(ended.contains(part), "{line}: {ended}");
+        let failure = compiler_failure(&sandbox(shell(line)), &component).await.to_string();
+        assert!(failure.contains(part), "{line}: {failure}");
     }
     let none = CompileWorker { program: "/nowhere/worker".into(), ..worker() };
     let component = ack();
-    let refused = sandbox(none).load(common::spec("none", &component)).await.unwrap_err();
-    assert!(refused.to_string().contains("no compile worker could be started"), "{refused}");
+    let error = sandbox(none).load(common::spec("none", &component)).await.unwrap_err();
+    assert!(error.to_string().contains("can't start a compile worker"), "{error}");
 }
 
 /// The worker must not see the host's environment variables or open files.
 #[tokio::test]
 async fn a_worker_inherits_nothing() {
-    let home = tempfile::tempdir().unwrap();
-    let secret = home.path().join("secret");
+    let dir = tempfile::tempdir().unwrap();
+    let secret = dir.path().join("secret");
     let _open = fs::File::create(&secret).unwrap();
-    let seen = home.path().join("seen");
-    let line =
-        format!("cat /proc/$$/environ > {0}; ls -l /proc/$$/fd >> {0}; exit 1", seen.display());
+    let inherited = dir.path().join("seen");
+    let line = format!(
+        "cat /proc/$$/environ > {0}; ls -l /proc/$$/fd >> {0}; exit 1",
+        inherited.display()
+    );
     let component = ack();
-    end(&sandbox(shell(&line)), &component).await;
-    let seen = fs::read_to_string(seen).unwrap();
-    assert!(!seen.contains("secret") && !seen.contains('='), "{seen}");
-    assert!(seen.contains("pipe:"), "{seen}");
+    compiler_failure(&sandbox(shell(&line)), &component).await;
+    let inherited = fs::read_to_string(inherited).unwrap();
+    assert!(!inherited.contains("secret") && !inherited.contains('='), "{inherited}");
+    assert!(inherited.contains("pipe:"), "{inherited}");
 }
 
 /// The worker must end when its host dies, and do nothing if the host is already dead.
@@ -167,8 +171,8 @@ async fn a_worker_does_not_outlive_its_host() {
     let program = env!("CARGO_BIN_EXE_pumphouse-compile-worker");
     let orphan = Command::new(program).args(["1", "4294967296", "60", "9", "1"]).output().unwrap();
     assert_eq!(orphan.status.code(), Some(64));
-    let said = String::from_utf8(orphan.stderr).unwrap();
-    assert!(said.contains("is gone"), "{said}");
+    let stderr = String::from_utf8(orphan.stderr).unwrap();
+    assert!(stderr.contains("is gone"), "{stderr}");
 
     // A shell gives background commands an empty input, unless it is redirected explicitly.
     let line = format!("exec 3<&0; {program} $$ 4294967296 60 9 1 <&3 & echo $!; wait");
@@ -196,12 +200,12 @@ fn is_gone(pid: &str) -> bool {
 }
 
 #[tokio::test]
-async fn a_tenant_with_many_components_holds_up_nobody() {
-    const MANY: usize = 12;
+async fn a_tenant_with_many_components_does_not_delay_others() {
+    const COMPONENTS: usize = 12;
     let sandbox = sandbox(worker());
     let done = Arc::new(AtomicUsize::new(0));
     let mut loads = tokio::task::JoinSet::new();
-    for n in 0..MANY {
+    for n in 0..COMPONENTS {
         let (sandbox, done, component) = (sandbox.clone(), done.clone(), heavy(500 + n));
         loads.spawn(async move {
             let mut spec = common::spec("many", &component);
@@ -216,12 +220,15 @@ async fn a_tenant_with_many_components_holds_up_nobody() {
     let mut spec = common::spec("one", &component);
     spec.name = "one/handler".to_owned();
     sandbox.load(spec).await.unwrap();
-    assert!(done.load(Ordering::SeqCst) < MANY - 1, "it waited for all of the other tenant's");
-    assert_eq!(loads.join_all().await.len(), MANY);
+    assert!(
+        done.load(Ordering::SeqCst) < COMPONENTS - 1,
+        "it waited for all of the other tenant's"
+    );
+    assert_eq!(loads.join_all().await.len(), COMPONENTS);
 }
 
 #[tokio::test]
-async fn calls_go_on_while_components_are_compiled() {
+async fn calls_continue_while_components_are_compiled() {
     let sandbox = sandbox(worker());
     let honest = ack();
     let handler = sandbox.load(common::spec("calls", &honest)).await.unwrap();
@@ -238,9 +245,9 @@ async fn calls_go_on_while_components_are_compiled() {
 }
 
 #[tokio::test]
-async fn a_worker_goes_with_its_sandbox() {
-    let home = tempfile::tempdir().unwrap();
-    let pid = home.path().join("pid");
+async fn a_shutdown_kills_the_worker() {
+    let dir = tempfile::tempdir().unwrap();
+    let pid = dir.path().join("pid");
     let worker = shell(&format!("echo $$ > {}; exec sleep 600", pid.display()));
     let sandbox = sandbox(worker);
     let component = ack();
@@ -248,8 +255,8 @@ async fn a_worker_goes_with_its_sandbox() {
     let load = tokio::spawn(async move { loading.load(spec).await.map(drop) });
     eventually("it runs", || fs::read_to_string(&pid).is_ok_and(|pid| pid.ends_with('\n'))).await;
     sandbox.shutdown();
-    let refused = load.await.unwrap().unwrap_err();
-    assert!(refused.to_string().contains("shut down"), "{refused}");
+    let error = load.await.unwrap().unwrap_err();
+    assert!(error.to_string().contains("shut down"), "{error}");
     let pid = fs::read_to_string(pid).unwrap();
     eventually("it is gone", || is_gone(pid.trim())).await;
 }

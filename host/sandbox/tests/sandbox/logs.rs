@@ -8,11 +8,11 @@ use pumphouse_contract::ports::Handler;
 
 /// Each line must have the fields that operators search for.
 #[tokio::test]
-async fn a_line_carries_who_said_it_about_which_message() {
+async fn a_line_names_its_handler_and_message() {
     let log = common::log();
     let handler = common::load("greeter", &guest("greeter"), Limits::default()).await.unwrap();
-    let ended = handler.version().call(invocation("greet-1", "Ada")).await;
-    assert_eq!(ended.result, Ok(Outcome::Ack));
+    let report = handler.version().call(invocation("greet-1", "Ada")).await;
+    assert_eq!(report.result, Ok(Outcome::Ack));
     let lines = log.lines_with("greet-1");
     let line = lines.first().expect("a line");
     for part in [
@@ -31,14 +31,14 @@ async fn a_line_carries_who_said_it_about_which_message() {
 async fn no_line_can_be_forged() {
     let log = common::log();
     let handler = common::load("forge", &guest("hostile"), Limits::default()).await.unwrap();
-    let ended = handler.version().call(invocation("forge-1", "forge")).await;
-    assert!(matches!(ended.result, Ok(Outcome::Reject(_))), "{ended:?}");
+    let report = handler.version().call(invocation("forge-1", "forge")).await;
+    assert!(matches!(report.result, Ok(Outcome::Reject(_))), "{report:?}");
     let lines = log.lines_with("FORGED");
     assert!(lines.len() >= 12, "{}", lines.len());
     for line in lines {
         assert!(line.starts_with('{') && line.contains("guest log"), "{line}");
-        let active = |c: char| c.is_control() || "\u{85}\u{2028}\u{202e}".contains(c);
-        assert!(!line.contains(active), "{line}");
+        let is_control = |c: char| c.is_control() || "\u{85}\u{2028}\u{202e}".contains(c);
+        assert!(!line.contains(is_control), "{line}");
         // JSON escapes control characters too, but a reader of the fields would get them back. So they must be escaped
         // before.
         assert!(!line.contains(r"\u001b") && !line.contains(r"\u0000"), "{line}");
@@ -47,7 +47,7 @@ async fn no_line_can_be_forged() {
 
 /// Printed lines are always part of the fault, but appear in the log only if logging is granted.
 #[tokio::test]
-async fn what_is_printed_is_for_the_fault() {
+async fn printed_lines_are_in_the_fault_and_logged_only_with_a_grant() {
     let log = common::log();
     let quiet = HandlerSpec {
         grants: Grants::default(),
@@ -60,13 +60,13 @@ async fn what_is_printed_is_for_the_fault() {
         let fault = fault(handler, "panic").await;
         assert!(fault.last_logs.iter().any(|line| line.contains("as told")), "{fault:?}");
     }
-    let shown = |name| log.lines_with(name).iter().any(|line| line.contains("as told"));
-    assert!(shown("test/loud-panic"));
-    assert!(!shown("test/quiet-panic"));
+    let is_logged = |name| log.lines_with(name).iter().any(|line| line.contains("as told"));
+    assert!(is_logged("test/loud-panic"));
+    assert!(!is_logged("test/quiet-panic"));
 }
 
 #[tokio::test]
-async fn the_callers_span_is_around_the_guests_lines() {
+async fn a_guests_lines_are_logged_in_the_callers_span() {
     use tracing::Instrument;
     let log = common::log();
     let handler = common::load("spans", &guest("greeter"), Limits::default()).await.unwrap();

@@ -5,18 +5,17 @@
     clippy::indexing_slicing,
     clippy::panic,
     clippy::unwrap_used,
-    reason = "what helpers find wrong fails the test"
+    reason = "a panic in a helper fails the test"
 )]
 
 mod calls;
 mod common;
 mod compile;
 mod deploy;
+mod eviction;
 mod fairness;
-mod hostile;
+mod faults;
 mod logs;
-mod reports;
-mod resident;
 mod tenancy;
 mod tenants;
 mod watch;

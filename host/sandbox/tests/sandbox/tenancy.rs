@@ -8,8 +8,8 @@ use pumphouse_sandbox::{HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSett
 use crate::common::{self, guest};
 
 /// Creates a sandbox with two guest threads, whatever the machine has.
-pub(crate) fn two_threads(pool_slots: usize) -> Sandbox {
-    let settings = SandboxSettings { guest_threads: Some(2), pool_slots, ..common::settings() };
+pub(crate) fn two_threads(max_instances: usize) -> Sandbox {
+    let settings = SandboxSettings { guest_threads: Some(2), max_instances, ..common::settings() };
     Sandbox::new(settings).expect("a sandbox")
 }
 

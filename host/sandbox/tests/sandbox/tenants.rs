@@ -14,10 +14,10 @@ use pumphouse_sandbox::{Limits, LoadedHandler, TenantLimits};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::common::{self, call, guest, within};
+use crate::common::{self, call, deadline_ms, guest};
 use crate::tenancy::{load, tenant, two_threads};
 
-fn sleeping(handler: &Arc<LoadedHandler>, calls: usize) -> JoinSet<()> {
+fn start_sleeping_calls(handler: &Arc<LoadedHandler>, calls: usize) -> JoinSet<()> {
     let mut asleep = JoinSet::new();
     for _ in 0..calls {
         let handler = handler.clone();
@@ -30,62 +30,62 @@ fn sleeping(handler: &Arc<LoadedHandler>, calls: usize) -> JoinSet<()> {
 
 /// A tenant whose calls all wait in host calls may use only a quarter of the pool.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_tenant_drains_the_pool() {
+async fn one_tenant_cannot_fill_the_pool() {
     let sandbox = two_threads(8);
-    let greedy = load(&sandbox, "x/sleep", "conformance", within(60_000)).await;
-    let _asleep = sleeping(&greedy, 32);
+    let greedy = load(&sandbox, "x/sleep", "conformance", deadline_ms(60_000)).await;
+    let _asleep = start_sleeping_calls(&greedy, 32);
     let full = || {
         let x = tenant(&sandbox, "x");
         (x.usage.instances, x.waiting) == (2, 30)
     };
     common::eventually("a quarter is taken", full).await;
-    let other = load(&sandbox, "y/ack", "bench", within(5_000)).await;
+    let other = load(&sandbox, "y/ack", "bench", deadline_ms(5_000)).await;
     for _ in 0..20 {
         assert_eq!(call(&other, "").await.result, Ok(Outcome::Ack));
     }
     // The tenant's own next call must wait.
-    let own = load(&sandbox, "x/ack", "bench", within(5_000)).await;
-    let waiting = timeout(Duration::from_millis(200), call(&own, "")).await;
+    let same_tenant = load(&sandbox, "x/ack", "bench", deadline_ms(5_000)).await;
+    let waiting = timeout(Duration::from_millis(200), call(&same_tenant, "")).await;
     assert!(waiting.is_err(), "{waiting:?}");
     // A higher limit must also apply to calls that already wait.
     let limits = TenantLimits { instances: Some(6), ..TenantLimits::default() };
     sandbox.set_tenant("x", limits);
     let more = || tenant(&sandbox, "x").usage.instances == 6;
-    common::eventually("more may live", more).await;
+    common::eventually("the higher limit applies", more).await;
     assert_eq!(tenant(&sandbox, "x").usage.instances_peak, 6);
 }
 
 /// Lines above the rate limit must be dropped, counted and reported, but no call may fail.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tenants_log_has_a_rate() {
+async fn a_tenants_log_is_rate_limited() {
     let log = common::log();
     let sandbox = two_threads(32);
     let limits = TenantLimits { log_bytes_per_second: 450, ..TenantLimits::default() };
     sandbox.set_tenant("talker", limits);
-    let handler = load(&sandbox, "talker/log", "conformance", within(10_000)).await;
+    let handler = load(&sandbox, "talker/log", "conformance", deadline_ms(10_000)).await;
     for n in 0..100 {
         let body = format!(r#"{{"do":"log","text":"line {n} of the talker"}}"#);
         assert_eq!(call(&handler, &body).await.result, Ok(Outcome::Ack));
     }
-    let told = || !log.lines_with("log lines dropped").is_empty();
-    common::eventually("the drop is told", told).await;
-    let account = tenant(&sandbox, "talker").usage;
+    let reported = || !log.lines_with("log lines dropped").is_empty();
+    common::eventually("the drop is reported", reported).await;
+    let usage = tenant(&sandbox, "talker").usage;
     // Each call logs two lines.
-    assert_eq!(account.log_lines + account.log_dropped, 200, "{account:?}");
-    assert!((30..60).contains(&account.log_lines), "{account:?}");
-    let shown = log.lines_with("talker/log").iter().filter(|l| l.contains("guest log")).count();
-    assert_eq!(shown as u64, account.log_lines);
+    assert_eq!(usage.log_lines + usage.log_dropped, 200, "{usage:?}");
+    assert!((30..60).contains(&usage.log_lines), "{usage:?}");
+    let logged = log.lines_with("talker/log").iter().filter(|l| l.contains("guest log")).count();
+    assert_eq!(logged as u64, usage.log_lines);
     let dropped = || {
-        let told = log.lines_with("log lines dropped");
-        let told = told.iter().filter(|line| line.contains(r#""tenant":"talker""#));
-        let lines = told.map(|line| {
+        let reported = log.lines_with("log lines dropped");
+        let reported = reported.iter().filter(|line| line.contains(r#""tenant":"talker""#));
+        let lines = reported.map(|line| {
             assert!(!line.contains("of the talker"), "{line}");
             let number = line.split(r#""lines":"#).nth(1).unwrap();
             number.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse::<u64>().unwrap()
         });
         lines.sum::<u64>()
     };
-    common::eventually("all drops are told", || dropped() == account.log_dropped).await;
+    common::eventually("all drops are reported", || dropped() == usage.log_dropped).await;
 }
 
 /// Tests a tenant without configured limits, whose handler logs endlessly.
@@ -93,16 +93,16 @@ async fn a_tenants_log_has_a_rate() {
 async fn a_flood_of_log_lines_is_limited_by_default() {
     let log = common::log();
     let sandbox = two_threads(32);
-    let handler = load(&sandbox, "flooder/flood", "hostile", within(60_000)).await;
-    let began = Instant::now();
+    let handler = load(&sandbox, "flooder/flood", "hostile", deadline_ms(60_000)).await;
+    let start = Instant::now();
     assert_eq!(call(&handler, "log").await.result, Ok(Outcome::Ack));
-    let allowed = (30 + began.elapsed().as_secs() + 1) * 256 * 1024;
+    let allowed = (30 + start.elapsed().as_secs() + 1) * 256 * 1024;
     let lines = log.lines_with("flooder/flood");
     let lines = lines.iter().filter(|line| line.contains("guest log")).count() as u64;
-    let account = tenant(&sandbox, "flooder").usage;
-    assert_eq!((account.log_lines, account.log_dropped), (lines, 100_000 - lines));
+    let usage = tenant(&sandbox, "flooder").usage;
+    assert_eq!((usage.log_lines, usage.log_dropped), (lines, 100_000 - lines));
     assert!(lines > 10_000, "a burst passes: {lines} lines");
-    assert!(account.log_bytes + lines * 400 <= allowed, "{account:?}");
+    assert!(usage.log_bytes + lines * 400 <= allowed, "{usage:?}");
 }
 
 /// The handler's own lines have used up the tenant's limit before its calls fail.
@@ -111,7 +111,7 @@ async fn the_first_fault_of_each_kind_is_always_logged() {
     let sandbox = two_threads(32);
     let limits = TenantLimits { log_bytes_per_second: 450, ..TenantLimits::default() };
     sandbox.set_tenant("failing", limits);
-    let handler = load(&sandbox, "failing/flood", "hostile", within(60_000)).await;
+    let handler = load(&sandbox, "failing/flood", "hostile", deadline_ms(60_000)).await;
     assert_eq!(call(&handler, "log").await.result, Ok(Outcome::Ack));
     let version = handler.version();
     let logged = |kind| (0..100).filter(|_| version.may_log_fault(kind, 10)).count();
@@ -122,9 +122,9 @@ async fn the_first_fault_of_each_kind_is_always_logged() {
 
 /// A tenant's usage must be the sum of its handlers' usage.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_accounts_add_up() {
+async fn a_tenants_usage_is_the_sum_of_its_handlers() {
     let sandbox = two_threads(32);
-    let any = load(&sandbox, "acme/any", "conformance", within(1_000)).await;
+    let any = load(&sandbox, "acme/any", "conformance", deadline_ms(1_000)).await;
     let ack = load(&sandbox, "acme/ack", "bench", Limits::default()).await;
     for body in [
         r#"{"do":"ack"}"#,
@@ -138,15 +138,15 @@ async fn the_accounts_add_up() {
     for _ in 0..7 {
         call(&ack, "").await;
     }
-    let cut = tokio::time::timeout(Duration::from_millis(50), call(&any, r#"{"do":"loop"}"#));
-    assert!(cut.await.is_err());
-    let entered = || tenant(&sandbox, "acme").usage.dropped == 1;
-    common::eventually("the dropped call is entered", entered).await;
+    let aborted = tokio::time::timeout(Duration::from_millis(50), call(&any, r#"{"do":"loop"}"#));
+    assert!(aborted.await.is_err());
+    let is_recorded = || tenant(&sandbox, "acme").usage.dropped == 1;
+    common::eventually("the dropped call is recorded", is_recorded).await;
     let acme = tenant(&sandbox, "acme");
-    let of = |name: &str| -> Usage {
+    let usage_of = |name: &str| -> Usage {
         acme.handlers.iter().find(|handler| handler.name == name).expect(name).usage
     };
-    let (any, ack, all) = (of("acme/any"), of("acme/ack"), acme.usage);
+    let (any, ack, all) = (usage_of("acme/any"), usage_of("acme/ack"), acme.usage);
     assert_eq!((any.calls, any.acks, any.defers, any.rejects), (5, 1, 1, 1));
     let faults: Vec<_> = any.fault_kinds().collect();
     assert_eq!(faults, [(FaultKind::Trap, 1), (FaultKind::Deadline, 1)]);
@@ -169,8 +169,8 @@ async fn the_accounts_add_up() {
         ("bytes out", |a| a.bytes_out),
         ("log bytes", |a| a.log_bytes),
     ];
-    for (name, figure) in sums {
-        assert_eq!(figure(&all), figure(&any) + figure(&ack), "{name}");
+    for (name, field) in sums {
+        assert_eq!(field(&all), field(&any) + field(&ack), "{name}");
     }
 }
 
@@ -187,18 +187,18 @@ async fn usage_counts_the_whole_message_and_the_answer() {
         body: r#"{"do":"reject","text":"0123456789"}"#.into(),
         ..Message::default()
     };
-    let given = 3 + "orders".len() + 4 + 5 + 1 + 2 + 10 + 3 + message.body.len();
-    let mut whole = common::invocation("", "");
-    whole.message = message.into();
-    let usage = handler.version().call(whole).await.usage;
-    assert_eq!(usage.bytes_in, given as u64);
+    let input_bytes = 3 + "orders".len() + 4 + 5 + 1 + 2 + 10 + 3 + message.body.len();
+    let mut invocation = common::invocation("", "");
+    invocation.message = message.into();
+    let usage = handler.version().call(invocation).await.usage;
+    assert_eq!(usage.bytes_in, input_bytes as u64);
     assert!(usage.bytes_out > 10, "{usage:?}");
     assert!(usage.host_calls >= 1, "{usage:?}");
 }
 
 /// A handler's usage continues with its next version, and the tenant's continues without any handler.
 #[tokio::test]
-async fn an_account_outlives_versions() {
+async fn usage_outlives_versions() {
     let sandbox = two_threads(32);
     let first = load(&sandbox, "acme/ack", "bench", Limits::default()).await;
     call(&first, "").await;
@@ -213,12 +213,12 @@ async fn an_account_outlives_versions() {
 
 /// Counts received and acknowledged messages.
 #[derive(Default)]
-struct Counted {
+struct Counters {
     received: AtomicUsize,
     removed: AtomicUsize,
 }
 
-impl Observer for Counted {
+impl Observer for Counters {
     fn record(&self, event: Event<'_>) {
         match event {
             Event::Received { messages, .. } => {
@@ -232,8 +232,8 @@ impl Observer for Counted {
     }
 }
 
-async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pump, Arc<Counted>) {
-    let counted = Arc::<Counted>::default();
+async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pump, Arc<Counters>) {
+    let counters = Arc::<Counters>::default();
     let subscription = Subscription {
         name: queue.into(),
         source_name: queue.into(),
@@ -244,7 +244,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         crash_guard: None,
         limits: Vec::new(),
         rate_limiter: None,
-        observer: counted.clone(),
+        observer: counters.clone(),
         clock: clock(),
         settings: Settings {
             concurrency: 32,
@@ -260,7 +260,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
             receive_margin: Duration::from_secs(10),
         },
     };
-    (Pump::start(subscription), counted)
+    (Pump::start(subscription), counters)
 }
 
 fn clock() -> Arc<dyn Clock> {
@@ -270,7 +270,7 @@ fn clock() -> Arc<dyn Clock> {
 /// C-18: a tenant with endless calls and a long queue receives few messages that can't start yet. Other tenants' pumps
 /// continue, and draining doesn't wait for free capacity.
 #[tokio::test(flavor = "multi_thread")]
-async fn c_18_a_tenant_that_burns_its_share_receives_more_slowly() {
+async fn c_18_a_tenant_that_uses_up_its_share_receives_more_slowly() {
     let sandbox = two_threads(128);
     let broker = Broker::memory(clock());
     for (queue, body) in [("deep", "loop"), ("honest", "400000")] {
@@ -278,25 +278,25 @@ async fn c_18_a_tenant_that_burns_its_share_receives_more_slowly() {
         let sink = broker.sink(queue).expect("a queue");
         for _ in 0..300 {
             let message = Outgoing { body: body.into(), ..Outgoing::default() };
-            sink.publish(message).await.expect("room");
+            sink.publish(message).await.expect("a published message");
         }
     }
-    let endless = load(&sandbox, "x/loop", "hostile", within(60_000)).await;
+    let endless = load(&sandbox, "x/loop", "hostile", deadline_ms(60_000)).await;
     let honest = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
-    let (burning, burnt) = pump(&broker, "deep", endless).await;
-    let full = || burnt.received.load(Ordering::SeqCst) >= 8;
-    common::eventually("what may run is received", full).await;
-    let (working, worked) = pump(&broker, "honest", honest).await;
-    let all = || worked.removed.load(Ordering::SeqCst) == 300;
+    let (endless_pump, endless_counts) = pump(&broker, "deep", endless).await;
+    let full = || endless_counts.received.load(Ordering::SeqCst) >= 8;
+    common::eventually("eight messages are received", full).await;
+    let (honest_pump, honest_counts) = pump(&broker, "honest", honest).await;
+    let all = || honest_counts.removed.load(Ordering::SeqCst) == 300;
     common::eventually("the other tenant's messages are handled", all).await;
     tokio::time::sleep(Duration::from_millis(500)).await;
     // Four calls compute and four wait. A receive call that was already running may have returned a few more.
-    let received = burnt.received.load(Ordering::SeqCst);
+    let received = endless_counts.received.load(Ordering::SeqCst);
     assert!(received <= 16, "{received} messages were received");
-    assert!(working.stop(Duration::from_secs(10)).await.clean);
-    let began = Instant::now();
-    burning.abort();
-    assert!(burning.stop(Duration::from_secs(10)).await.clean);
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(honest_pump.stop(Duration::from_secs(10)).await.clean);
+    let start = Instant::now();
+    endless_pump.abort();
+    assert!(endless_pump.stop(Duration::from_secs(10)).await.clean);
+    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
     broker.close().await;
 }

@@ -57,7 +57,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let mut lines = idle::run(&runtime, options)?;
     for (guest, count) in [(Guest::Wasip2, WASIP2_HANDLERS), (Guest::WithoutWasi, HANDLERS)] {
         let count = options.scaled(count);
-        let resident = options.scaled(SandboxSettings::default().resident);
+        let resident = options.scaled(SandboxSettings::default().max_loaded);
         let directory = tempfile::Builder::new().prefix("bench-many-").tempdir_in(disk);
         let directory = directory.context("creating a folder")?;
         let fleet = Fleet { guest, count, resident, directory: directory.path().to_owned() };
@@ -94,7 +94,7 @@ impl Fleet {
         };
         let guest = Guest::ALL.into_iter().find(|known| known.label() == guest);
         let guest = guest.context("no such guest")?;
-        let resident = SandboxSettings::default().resident;
+        let resident = SandboxSettings::default().max_loaded;
         Ok(Self { guest, count: count.parse()?, resident, directory: directory.into() })
     }
 
@@ -123,7 +123,7 @@ impl Fleet {
         let count = (self.count - first) as f64;
         let per_second = count / start.elapsed().as_secs_f64();
         let cost_each = ProcessStats::now()?.memory_growth(&before) / count;
-        ensure!(sandbox.resident() <= 1, "{} were loaded", sandbox.resident());
+        ensure!(sandbox.loaded_components() <= 1, "{} were loaded", sandbox.loaded_components());
         println!("{per_second} {cost_each}");
         drop(handlers);
         sandbox.shutdown();
@@ -141,7 +141,11 @@ impl Fleet {
     fn sandbox(&self) -> Result<Sandbox> {
         let cache = Some(self.directory.join("cache"));
         let resident = self.resident;
-        Ok(Sandbox::new(SandboxSettings { cache, resident, ..SandboxSettings::default() })?)
+        Ok(Sandbox::new(SandboxSettings {
+            cache,
+            max_loaded: resident,
+            ..SandboxSettings::default()
+        })?)
     }
 
     async fn register(
@@ -221,7 +225,7 @@ impl Fleet {
         before: &ProcessStats,
         loaded: &ProcessStats,
     ) -> Result<Vec<Line>> {
-        let (called, resident) = (ProcessStats::now()?, sandbox.resident());
+        let (called, resident) = (ProcessStats::now()?, sandbox.loaded_components());
         ensure!(resident == self.resident.min(self.count), "{resident} are resident");
         let per_handler = |growth: f64| growth / added as f64;
         Ok(vec![

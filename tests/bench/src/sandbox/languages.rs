@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use pumphouse_sandbox::{HandlerSpec, Instances, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{HandlerSpec, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings};
 
 use super::Runtimes;
 use crate::measure::{Sample, Series, Stopwatch, WALL, ensure_ack};
@@ -77,8 +77,8 @@ async fn load(component: &Path) -> Result<Loaded> {
         instances: Some(instances),
         ..HandlerSpec::new(format!("bench/{name}"), component)
     };
-    let fresh = sandbox.load(spec("fresh", Instances::Fresh)).await?;
-    let reused = sandbox.load(spec("kept", Instances::REUSED)).await?;
+    let fresh = sandbox.load(spec("fresh", InstancePolicy::Fresh)).await?;
+    let reused = sandbox.load(spec("kept", InstancePolicy::REUSED)).await?;
     Ok(Loaded { _sandbox: sandbox, fresh, reused })
 }
 
@@ -87,7 +87,7 @@ async fn round(handler: Arc<LoadedHandler>) -> Result<Sample> {
     let invocation = message::with_body(ORDER);
     let watch = Stopwatch::start();
     for _ in 0..CALLS {
-        ensure_ack(&version.call_here(invocation.clone()).await.result)?;
+        ensure_ack(&version.call_inline(invocation.clone()).await.result)?;
     }
     Ok(watch.stop(CALLS))
 }

@@ -88,7 +88,7 @@ async fn product_round(loaded: Arc<LoadedGuest>) -> Result<Sample> {
     let invocation = message::invocation();
     let watch = Stopwatch::start();
     for _ in 0..CALLS {
-        ensure_ack(&loaded.version.call_here(invocation.clone()).await.result)?;
+        ensure_ack(&loaded.version.call_inline(invocation.clone()).await.result)?;
     }
     Ok(watch.stop(CALLS))
 }

@@ -3,17 +3,17 @@
 use anyhow::Result;
 use pumphouse_contract::FaultKind;
 
-use super::{handler, hostile, whole};
+use super::{component, handler, hostile};
 use crate::row::{Component, Expected, Row};
 
 pub(crate) fn rows() -> Vec<Row> {
-    let mut rows = ending();
-    rows.extend(large());
-    rows.extend(lying());
+    let mut rows = missing_answers();
+    rows.extend(oversized_values());
+    rows.extend(invalid_values());
     rows
 }
 
-fn ending() -> Vec<Row> {
+fn missing_answers() -> Vec<Row> {
     let trap = || Expected::Fault(FaultKind::Trap);
     vec![
         hostile("panic", "panics", "panic", trap()),
@@ -24,11 +24,12 @@ fn ending() -> Vec<Row> {
             || handler("post-trap"),
             trap(),
         ),
-        hostile("exit", "exits with status 0", "exit", Expected::Fault(FaultKind::Exit)),
+        hostile("exit", "exits with status 0", "exit", Expected::Fault(FaultKind::Exit))
+            .with_detail("exit status 0"),
     ]
 }
 
-fn large() -> Vec<Row> {
+fn oversized_values() -> Vec<Row> {
     let size = || Expected::Fault(FaultKind::ResultSize);
     vec![
         Row::new(
@@ -41,7 +42,7 @@ fn large() -> Vec<Row> {
     ]
 }
 
-fn lying() -> Vec<Row> {
+fn invalid_values() -> Vec<Row> {
     let invalid = || Expected::Fault(FaultKind::InvalidResult);
     vec![
         Row::new(
@@ -53,17 +54,17 @@ fn lying() -> Vec<Row> {
         Row::new(
             "false length of a log line",
             "logs a text that ends beyond its memory",
-            || whole("whole/log-out-of-bounds"),
+            || component("whole/log-out-of-bounds"),
             invalid(),
         )
-        .logging(),
+        .with_logging(),
         Row::new(
             "false address for the message",
             "asks for the message beyond the end of its memory",
             || handler("realloc-out-of-bounds"),
             invalid(),
         )
-        .swapped(),
+        .needs_swap(),
         Row::new(
             "broken text",
             "answers with a text that isn't UTF-8",
@@ -73,19 +74,19 @@ fn lying() -> Vec<Row> {
         Row::new(
             "invalid answer",
             "answers with an unknown outcome, reason or address",
-            unknown,
+            invalid_outcomes,
             invalid(),
         ),
         Row::new(
             "forged handle",
             "waits for a handle that it never received",
-            || whole("whole/handle-forged"),
+            || component("whole/handle-forged"),
             invalid(),
         ),
     ]
 }
 
-fn unknown() -> Result<Vec<Component>> {
+fn invalid_outcomes() -> Result<Vec<Component>> {
     let names =
         ["outcome-unknown", "outcome-misaligned", "outcome-out-of-bounds", "reason-unknown"];
     let all: Result<Vec<_>> = names.into_iter().map(handler).collect();

@@ -1,6 +1,6 @@
 //! Components that attack the host while it compiles or loads them.
 
-use super::{handler, whole};
+use super::{component, handler};
 use crate::generated;
 use crate::row::{Expected, Row};
 
@@ -28,7 +28,7 @@ fn refused() -> Vec<Row> {
             "many instances",
             "consists of a hundred core instances",
             generated::instances,
-            Expected::Refused(&["than an instance of this host has"]),
+            Expected::Refused(&["exceeds the limits of an instance"]),
         ),
         Row::new(
             "unknown import",
@@ -45,25 +45,25 @@ fn refused() -> Vec<Row> {
         Row::new(
             "missing grant",
             "imports logging without a grant",
-            || whole("whole/log-out-of-bounds"),
+            || component("whole/log-out-of-bounds"),
             Expected::Refused(&["grants.logging = true"]),
         ),
         Row::new(
             "another interface",
             "exports a handler with other types",
-            || whole("misfits/shape"),
-            Expected::Refused(&["another shape"]),
+            || component("incompatible/shape"),
+            Expected::Refused(&["type mismatch"]),
         ),
         Row::new(
             "core module",
             "isn't a component",
-            || whole("misfits/core-module"),
+            || component("incompatible/core-module"),
             Expected::Refused(&["is not a WebAssembly component"]),
         ),
         Row::new(
             "truncated file",
             "a component that ends too early, at 16 places",
-            generated::cut_off,
+            generated::truncated,
             Expected::Refused(&["component"]),
         ),
         Row::new(
@@ -81,37 +81,37 @@ fn bombs() -> Vec<Row> {
             "damaged",
             "a component with one byte changed, 32 times",
             generated::damaged,
-            Expected::Either,
+            Expected::AcceptedOrRefused,
         ),
         Row::new(
             "custom section bomb",
             "64 MiB of custom sections around a handler",
             generated::custom_sections,
-            Expected::Either,
+            Expected::AcceptedOrRefused,
         ),
         Row::new(
             "name bomb",
             "2,048 functions with names of 2 KiB",
             generated::names,
-            Expected::Either,
+            Expected::AcceptedOrRefused,
         ),
         Row::new(
             "many functions",
             "20,000 empty functions",
             generated::functions,
-            Expected::Either,
+            Expected::AcceptedOrRefused,
         ),
         Row::new(
             "many data segments",
             "20,000 data segments",
             generated::segments,
-            Expected::Either,
+            Expected::AcceptedOrRefused,
         ),
         Row::new(
             "long function",
             "one function with 5,000 calls and branches",
             generated::blocks,
-            Expected::Either,
+            Expected::AcceptedOrRefused,
         ),
     ]
 }

@@ -2,8 +2,8 @@
 
 mod answers;
 mod deploy;
-mod seeing;
-mod time;
+mod isolation;
+mod resources;
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,10 @@ use crate::row::{Component, Expected, Row, body};
 
 /// All rows, in the order of the table.
 pub(crate) fn all() -> Vec<Row> {
-    [time::rows(), answers::rows(), seeing::rows(), deploy::rows()].into_iter().flatten().collect()
+    [resources::rows(), answers::rows(), isolation::rows(), deploy::rows()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 pub(crate) fn root() -> PathBuf {
@@ -23,40 +26,42 @@ pub(crate) fn root() -> PathBuf {
 /// A row for the guest in `guests/hostile`. The message's body tells it how to misbehave.
 pub(crate) fn hostile(
     name: &'static str,
-    does: &'static str,
+    description: &'static str,
     command: &'static str,
     expected: Expected,
 ) -> Row {
-    Row::new(name, does, || built("hostile"), expected).logging().with(move || body(command))
+    Row::new(name, description, || built("hostile"), expected)
+        .with_logging()
+        .with_message(move || body(command))
 }
 
 /// A component that `cargo xtask guests` built.
 pub(crate) fn built(name: &str) -> Result<Vec<Component>> {
     let path = root().join("guests/target/wasm32-wasip2/release").join(format!("{name}.wasm"));
-    ensure!(path.exists(), "{} is not there; build the guests: cargo xtask guests", path.display());
+    ensure!(path.exists(), "{} is missing; build the guests: cargo xtask guests", path.display());
     Ok(vec![Component::Built(path)])
 }
 
 /// A handler from `guests/hostile/wat/handlers`, inserted into `handler.wat`.
 pub(crate) fn handler(name: &str) -> Result<Vec<Component>> {
-    made(&framed(&text(&format!("handlers/{name}"))?)?)
+    from_wat(&wrap_in_handler(&read_wat(&format!("handlers/{name}"))?)?)
 }
 
 /// A complete component from `guests/hostile/wat`.
-pub(crate) fn whole(name: &str) -> Result<Vec<Component>> {
-    made(&text(name)?)
+pub(crate) fn component(name: &str) -> Result<Vec<Component>> {
+    from_wat(&read_wat(name)?)
 }
 
-pub(crate) fn text(name: &str) -> Result<String> {
+pub(crate) fn read_wat(name: &str) -> Result<String> {
     let path = root().join("guests/hostile/wat").join(name).with_extension("wat");
     std::fs::read_to_string(&path).with_context(|| path.display().to_string())
 }
 
 /// Inserts fields into the component that all handlers share.
-pub(crate) fn framed(fields: &str) -> Result<String> {
-    Ok(text("handler")?.replace(";; FIELDS", fields))
+pub(crate) fn wrap_in_handler(fields: &str) -> Result<String> {
+    Ok(read_wat("handler")?.replace(";; FIELDS", fields))
 }
 
-pub(crate) fn made(text: &str) -> Result<Vec<Component>> {
-    Ok(vec![Component::Made(wat::parse_str(text)?)])
+pub(crate) fn from_wat(text: &str) -> Result<Vec<Component>> {
+    Ok(vec![Component::Generated(wat::parse_str(text)?)])
 }

@@ -1,0 +1,21 @@
+//! Outgoing HTTP for handlers. The host checks every request against the handler's grant.
+//!
+//! Guests use `wasi:http`. For each request, the host finds the matching rule (`target`), looks up the server's
+//! addresses (`dns`), checks all of them (`address`) and connects to one of them (`connect`). There is no second
+//! lookup that could return another address. The host doesn't follow redirects: a guest that follows one sends a new
+//! request, which is checked again. Size and time are limited (`body`), and all requests end with the call.
+
+mod address;
+mod body;
+mod client;
+mod connect;
+mod dns;
+mod errors;
+mod exchange;
+mod grant;
+mod target;
+mod wasi;
+
+pub use client::{HttpClient, HttpClients};
+pub use grant::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
+pub use wasi::{HttpState, add_to_linker};

@@ -1,0 +1,316 @@
+//! Keeps compiled components ("artifacts") on disk across restarts.
+//!
+//! Loading an artifact means running it as machine code in this process. The cache therefore trusts an artifact only if
+//! no other user can have written it, and if its digest is the one in its manifest. See docs/adr/0019.
+
+use std::collections::HashMap;
+use std::fs::{self, File};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{self, Read, Seek};
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+use wasmtime::Engine;
+use wasmtime::component::Component;
+
+use super::files;
+use crate::errors::SandboxError;
+use crate::util::{lock, sha256};
+
+/// Change this whenever the format of the files changes.
+const FORMAT: u32 = 3;
+const ARTIFACT: &str = ".cwasm";
+const MANIFEST: &str = ".json";
+const MAX_ARTIFACT_BYTES: u64 = 1024 * 1024 * 1024;
+const MAX_MANIFEST_BYTES: u64 = 64 * 1024;
+/// Maximum total size of the artifacts that no handler uses. The oldest are removed first.
+const MAX_UNUSED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
+/// Maximum number of compatibility results in a manifest. The oldest is dropped and must be checked again.
+const MAX_RESULTS: usize = 32;
+
+/// The folder of artifacts. Its functions identify a component by its digest.
+pub(crate) struct DiskCache {
+    folder: PathBuf,
+    /// A hash of the engine's settings that affect the compiled code.
+    engine: u64,
+    /// The artifacts by key.
+    index: Mutex<HashMap<String, IndexEntry>>,
+    /// Held while a manifest is changed, so that concurrent changes aren't lost.
+    write_lock: Mutex<()>,
+    /// False if the file system is mounted `noexec`.
+    can_map: AtomicBool,
+}
+
+#[derive(Default)]
+struct IndexEntry {
+    size: u64,
+    /// `None` if the artifact is pinned, but not stored yet.
+    stored_at: Option<SystemTime>,
+    pin: ArtifactPin,
+}
+
+/// Keeps an artifact in the cache until dropped.
+#[derive(Clone, Default)]
+pub(crate) struct ArtifactPin(Arc<()>);
+
+/// The metadata of an artifact, stored next to it.
+#[derive(Serialize, Deserialize)]
+struct Manifest {
+    /// Prevents renamed files from being used for another component.
+    key: String,
+    /// SHA-256 of the artifact.
+    digest: String,
+    size: u64,
+    /// The oldest result comes first.
+    compatible: Vec<Compatibility>,
+}
+
+/// Records that a component is compatible with a handler, so that the next start needn't load it to find out.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Compatibility {
+    /// A digest of the handler's relevant settings.
+    pub(crate) settings: String,
+    pub(crate) imports_sockets: bool,
+}
+
+impl DiskCache {
+    /// Creates the folder if it is missing. Fails if other users can write to it.
+    pub(crate) fn open(folder: &Path, engine: &Engine) -> Result<Self, SandboxError> {
+        let index = files::create_folder(folder).and_then(|()| build_index(folder));
+        let index = index.map_err(|error| SandboxError::Cache(folder.to_owned(), error))?;
+        let mut hasher = DefaultHasher::new();
+        engine.precompile_compatibility_hash().hash(&mut hasher);
+        Ok(Self {
+            folder: folder.to_owned(),
+            engine: hasher.finish(),
+            index: Mutex::new(index),
+            write_lock: Mutex::new(()),
+            can_map: AtomicBool::new(true),
+        })
+    }
+
+    /// Marks a component as used by a handler, even if it isn't in the cache yet.
+    pub(crate) fn pin(&self, component: &str) -> ArtifactPin {
+        let mut index = lock(&self.index);
+        // Forget components that never compiled. Doing it at powers of two keeps the average cost constant.
+        if index.len().is_power_of_two() {
+            index.retain(|_, entry| entry.stored_at.is_some() || entry.is_pinned());
+        }
+        index.entry(self.key(component)).or_default().pin.clone()
+    }
+
+    /// Whether the cache has an artifact of the component. Doesn't read or verify it.
+    pub(crate) fn contains(&self, component: &str) -> bool {
+        self.read_manifest(component).is_some_and(|manifest| self.has_artifact(&manifest))
+    }
+
+    /// Returns the result of an earlier check with the same settings, if the artifact still exists.
+    pub(crate) fn compatibility(&self, component: &str, settings: &str) -> Option<Compatibility> {
+        let manifest = self.read_manifest(component).filter(|found| self.has_artifact(found))?;
+        manifest.compatible.into_iter().find(|result| result.settings == settings)
+    }
+
+    pub(crate) fn add_compatibility(&self, component: &str, result: Compatibility) {
+        let _guard = lock(&self.write_lock);
+        let Some(mut manifest) = self.read_manifest(component) else { return };
+        if !manifest.compatible.contains(&result) {
+            if manifest.compatible.len() >= MAX_RESULTS {
+                manifest.compatible.remove(0);
+            }
+            manifest.compatible.push(result);
+            self.write_manifest(&manifest);
+        }
+    }
+
+    /// Stores an artifact. Returns false if that failed, which only makes the next start slower.
+    pub(crate) fn insert(&self, component: &str, artifact: &[u8]) -> bool {
+        let (key, size) = (self.key(component), artifact.len() as u64);
+        let manifest = Manifest { key, digest: sha256(artifact), size, compatible: Vec::new() };
+        let _guard = lock(&self.write_lock);
+        if !self.write(&manifest.artifact_name(), artifact) || !self.write_manifest(&manifest) {
+            return false;
+        }
+        let mut index = lock(&self.index);
+        let entry = index.entry(manifest.key).or_default();
+        (entry.size, entry.stored_at) = (size, Some(SystemTime::now()));
+        drop(index);
+        self.prune(MAX_UNUSED_BYTES);
+        true
+    }
+
+    /// Loads a component if its artifact exists and is unchanged. Blocks for less than a millisecond, or for a few if
+    /// the component is large.
+    pub(crate) fn load(&self, engine: &Engine, component: &str) -> Option<Component> {
+        let result = self.deserialize(engine, self.verified_copy(component)?);
+        if let Err(error) = &result {
+            tracing::warn!(%error, "cached component not usable: compiling it again");
+        }
+        result.ok()
+    }
+
+    /// Copies an artifact, so that nobody can change or truncate it after the check or while its code runs.
+    fn verified_copy(&self, component: &str) -> Option<CachedArtifact> {
+        let manifest = self.read_manifest(component)?;
+        self.read(&manifest.artifact_name(), |file| {
+            let (copy, digest) =
+                files::copy_privately(file.take(MAX_ARTIFACT_BYTES), &self.folder)?;
+            if digest != manifest.digest {
+                return Err(io::Error::other("digest mismatch"));
+            }
+            Ok(CachedArtifact(copy))
+        })
+    }
+
+    /// Maps the artifact if possible. Mapped pages belong to the page cache, so they don't add to this process's
+    /// memory.
+    #[expect(unsafe_code, reason = "loads machine code")]
+    fn deserialize(
+        &self,
+        engine: &Engine,
+        artifact: CachedArtifact,
+    ) -> wasmtime::Result<Component> {
+        if self.can_map.load(Relaxed) {
+            // SAFETY: only the host's user can have written the artifact and its manifest, and this copy has the digest
+            // of the compiler's output. It has no name, so nobody else can open it, and the host no longer writes to
+            // it.
+            let error = match unsafe { Component::deserialize_file(engine, artifact.path()) } {
+                Ok(component) => return Ok(component),
+                Err(error) => error,
+            };
+            let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
+            let is_denied = causes.any(|cause| cause.kind() == io::ErrorKind::PermissionDenied);
+            if is_denied && self.can_map.swap(false, Relaxed) {
+                tracing::warn!(
+                    "compiled code can't be mapped from the cache (mounted noexec?): handlers need more memory"
+                );
+            }
+        }
+        // SAFETY: as above.
+        unsafe { Component::deserialize(engine, artifact.bytes()?) }
+    }
+
+    /// The name of a component's files, without the suffix.
+    fn key(&self, component: &str) -> String {
+        sha256(format!("{FORMAT}/{}/{component}", self.engine))
+    }
+
+    fn has_artifact(&self, manifest: &Manifest) -> bool {
+        let metadata = fs::symlink_metadata(self.folder.join(manifest.artifact_name()));
+        metadata.is_ok_and(|metadata| metadata.is_file() && metadata.len() == manifest.size)
+    }
+
+    fn read_manifest(&self, component: &str) -> Option<Manifest> {
+        let key = self.key(component);
+        self.read(&format!("{key}{MANIFEST}"), |file| {
+            let text = io::read_to_string(file.take(MAX_MANIFEST_BYTES))?;
+            let manifest: Manifest = serde_json::from_str(&text)?;
+            if manifest.key != key {
+                return Err(io::Error::other("it belongs to another component"));
+            }
+            Ok(manifest)
+        })
+    }
+
+    fn write_manifest(&self, manifest: &Manifest) -> bool {
+        let name = format!("{}{MANIFEST}", manifest.key);
+        serde_json::to_vec(manifest).is_ok_and(|json| self.write(&name, &json))
+    }
+
+    /// Opens a trusted file and passes it to `parse`. Logs all failures, except that the file is missing.
+    fn read<T>(&self, name: &str, parse: impl FnOnce(File) -> io::Result<T>) -> Option<T> {
+        let result = files::open_trusted(&self.folder, name).and_then(parse);
+        if let Err(error) = &result
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            let path = self.folder.join(name);
+            tracing::warn!(path = %path.display(), %error, "cached component not usable: compiling it again");
+        }
+        result.ok()
+    }
+
+    /// Logs a failure and returns false.
+    fn write(&self, name: &str, bytes: &[u8]) -> bool {
+        let result = files::replace(&self.folder, name, bytes);
+        if let Err(error) = &result {
+            let path = self.folder.join(name);
+            tracing::warn!(path = %path.display(), %error, "compiled component not cached");
+        }
+        result.is_ok()
+    }
+
+    /// Removes the oldest unused artifacts until the remaining unused ones have at most `max_bytes`.
+    fn prune(&self, max_bytes: u64) {
+        let mut index = lock(&self.index);
+        let unused = || index.iter().filter(|(_, entry)| !entry.is_pinned());
+        let mut total: u64 = unused().map(|(_, entry)| entry.size).sum();
+        if total <= max_bytes {
+            return;
+        }
+        let mut keys: Vec<_> =
+            unused().map(|(key, entry)| (entry.stored_at, key.clone())).collect();
+        keys.sort_unstable();
+        for (_, key) in keys {
+            if total <= max_bytes {
+                break;
+            }
+            total = total.saturating_sub(index.remove(&key).map_or(0, |entry| entry.size));
+            let _ = fs::remove_file(self.folder.join(format!("{key}{MANIFEST}")));
+            let _ = fs::remove_file(self.folder.join(format!("{key}{ARTIFACT}")));
+        }
+    }
+}
+
+impl IndexEntry {
+    fn is_pinned(&self) -> bool {
+        Arc::strong_count(&self.pin.0) > 1
+    }
+}
+
+impl Manifest {
+    fn artifact_name(&self) -> String {
+        format!("{}{ARTIFACT}", self.key)
+    }
+}
+
+/// A private, verified copy of an artifact.
+struct CachedArtifact(File);
+
+impl CachedArtifact {
+    fn path(&self) -> String {
+        format!("/proc/self/fd/{}", self.0.as_raw_fd())
+    }
+
+    fn bytes(&self) -> io::Result<Vec<u8>> {
+        let (mut file, mut bytes) = (&self.0, Vec::new());
+        file.rewind()?;
+        file.read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+}
+
+/// Lists the artifacts in the folder, and removes unfinished files. Another host that is storing an artifact right now
+/// may lose it, and stores it again at its next start.
+fn build_index(folder: &Path) -> io::Result<HashMap<String, IndexEntry>> {
+    let mut index = HashMap::new();
+    for file in fs::read_dir(folder)? {
+        let file = file?;
+        let name = file.file_name().to_string_lossy().into_owned();
+        if name.ends_with(files::TEMPORARY) {
+            let _ = fs::remove_file(file.path());
+        } else if let Some(key) = name.strip_suffix(ARTIFACT)
+            && let Ok(metadata) = file.metadata()
+        {
+            let (size, stored_at) = (metadata.len(), metadata.modified().ok());
+            index.insert(key.to_owned(), IndexEntry { size, stored_at, pin: Default::default() });
+        }
+    }
+    Ok(index)
+}
+
+#[cfg(test)]
+#[path = "disk_tests.rs"]
+mod tests;

@@ -1,0 +1,213 @@
+use super::*;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
+use std::time::Duration;
+
+struct Fixture {
+    dir: tempfile::TempDir,
+    cache: Arc<DiskCache>,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let cache = open(&dir);
+        Self { dir, cache }
+    }
+
+    fn get(&self, component: &str) -> Option<Vec<u8>> {
+        self.cache.verified_copy(component).map(|copy| copy.bytes().unwrap())
+    }
+
+    fn path(&self, component: &str, suffix: &str) -> PathBuf {
+        self.cache.folder.join(self.cache.key(component) + suffix)
+    }
+
+    /// Opens the cache again, as the next start does.
+    fn reopen(&self) -> Arc<DiskCache> {
+        open(&self.dir)
+    }
+}
+
+fn open(dir: &tempfile::TempDir) -> Arc<DiskCache> {
+    Arc::new(DiskCache::open(&dir.path().join("cache"), &Engine::default()).unwrap())
+}
+
+fn compatibility(settings: &str) -> Compatibility {
+    Compatibility { settings: settings.to_owned(), imports_sockets: false }
+}
+
+#[test]
+fn an_artifact_survives_a_restart_and_only_its_owner_can_read_it() {
+    let fixture = Fixture::new();
+    assert_eq!(fixture.get("a"), None);
+    assert!(fixture.cache.insert("a", b"machine code"));
+    assert!(fixture.cache.insert("a", b"machine code"));
+    assert_eq!(fixture.get("a").as_deref(), Some(&b"machine code"[..]));
+    assert_eq!(fixture.reopen().verified_copy("a").unwrap().bytes().unwrap(), b"machine code");
+    assert_eq!(fixture.get("b"), None);
+    let folder = fixture.dir.path().join("cache");
+    assert_eq!(fs::metadata(&folder).unwrap().mode() & 0o777, 0o700);
+    let files: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap()).collect();
+    assert_eq!(files.len(), 2);
+    assert!(files.iter().all(|file| file.metadata().unwrap().mode() & 0o777 == 0o400));
+}
+
+#[test]
+fn compatibility_is_remembered_while_the_artifact_exists() {
+    let fixture = Fixture::new();
+    fixture.cache.add_compatibility("a", compatibility("f"));
+    assert_eq!(fixture.cache.compatibility("a", "f"), None, "there is no artifact");
+    fixture.cache.insert("a", b"machine code");
+    fixture.cache.add_compatibility("a", compatibility("f"));
+    assert_eq!(fixture.reopen().compatibility("a", "f"), Some(compatibility("f")));
+    assert_eq!(fixture.cache.compatibility("a", "g"), None);
+    fs::remove_file(fixture.path("a", ARTIFACT)).unwrap();
+    assert_eq!(fixture.cache.compatibility("a", "f"), None);
+}
+
+/// Changes the files in various ways. The cache must ignore them each time, and be able to store the artifact again.
+#[test]
+fn changed_files_are_ignored() {
+    let changes: [(&str, fn(&Path, &Path)); 8] = [
+        ("a byte", |artifact, _| write(artifact, b"machine c0de")),
+        ("truncated", |artifact, _| write(artifact, b"machine")),
+        ("longer", |artifact, _| write(artifact, b"machine code and more")),
+        ("a link", |artifact, _| {
+            fs::rename(artifact, artifact.with_extension("moved")).unwrap();
+            symlink(artifact.with_extension("moved"), artifact).unwrap();
+        }),
+        ("a folder", |artifact, _| {
+            fs::remove_file(artifact).unwrap();
+            fs::create_dir_all(artifact.join("deep")).unwrap();
+        }),
+        ("writable by others", |artifact, _| {
+            fs::set_permissions(artifact, fs::Permissions::from_mode(0o666)).unwrap();
+        }),
+        ("empty manifest", |_, manifest| write(manifest, b"")),
+        ("a folder as the manifest", |_, manifest| {
+            fs::remove_file(manifest).unwrap();
+            fs::create_dir(manifest).unwrap();
+        }),
+    ];
+    for (name, change) in changes {
+        let fixture = Fixture::new();
+        fixture.cache.insert("a", b"machine code");
+        change(&fixture.path("a", ARTIFACT), &fixture.path("a", MANIFEST));
+        assert_eq!(fixture.get("a"), None, "{name}");
+        assert!(fixture.cache.insert("a", b"machine code"), "{name}");
+        assert_eq!(fixture.get("a").as_deref(), Some(&b"machine code"[..]), "{name}");
+    }
+}
+
+fn write(path: &Path, bytes: &[u8]) {
+    fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
+    fs::write(path, bytes).unwrap();
+}
+
+#[test]
+fn files_that_were_swapped_between_components_are_ignored() {
+    let fixture = Fixture::new();
+    fixture.cache.insert("a", b"machine code");
+    fixture.cache.insert("b", b"other code");
+    for suffix in [ARTIFACT, MANIFEST] {
+        let (a, b) = (fixture.path("a", suffix), fixture.path("b", suffix));
+        fs::rename(&a, a.with_extension("aside")).unwrap();
+        fs::rename(&b, &a).unwrap();
+        fs::rename(a.with_extension("aside"), &b).unwrap();
+        assert_eq!((fixture.get("a"), fixture.get("b")), (None, None), "{suffix}");
+    }
+}
+
+#[test]
+fn unfinished_files_are_removed() {
+    let fixture = Fixture::new();
+    fixture.cache.insert("a", b"machine code");
+    let folder = fixture.dir.path().join("cache");
+    fs::write(folder.join("0123.7-0.tmp"), b"half").unwrap();
+    assert!(fixture.reopen().verified_copy("a").is_some());
+    assert_eq!(fs::read_dir(folder).unwrap().count(), 2);
+}
+
+#[test]
+fn an_engine_with_other_settings_has_separate_artifacts() {
+    let fixture = Fixture::new();
+    fixture.cache.insert("a", b"machine code");
+    let other = Engine::new(wasmtime::Config::new().epoch_interruption(true)).unwrap();
+    let cache = DiskCache::open(&fixture.dir.path().join("cache"), &other).unwrap();
+    assert!(cache.verified_copy("a").is_none());
+}
+
+#[test]
+fn a_folder_that_others_can_write_to_is_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    for mode in [0o777, 0o770, 0o720] {
+        fs::set_permissions(dir.path(), fs::Permissions::from_mode(mode)).unwrap();
+        let error = DiskCache::open(dir.path(), &Engine::default()).err().unwrap();
+        assert!(error.to_string().contains("chmod 700"), "{error}");
+    }
+}
+
+#[test]
+fn the_oldest_unused_artifacts_are_removed() {
+    let dir = tempfile::tempdir().unwrap();
+    let cache = open(&dir);
+    let pin = cache.pin("used");
+    for component in ["used", "old", "new", "newest"] {
+        cache.insert(component, b"ten bytes.");
+        cache.prune(25);
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    let is_cached = |component| cache.verified_copy(component).is_some();
+    assert_eq!(["used", "old", "new", "newest"].map(is_cached), [true, false, true, true]);
+    drop(pin);
+    cache.insert("last", b"ten bytes.");
+    cache.prune(25);
+    assert!(!is_cached("used"), "nobody uses it any more, and it is the oldest");
+    assert_eq!(fs::read_dir(dir.path().join("cache")).unwrap().count(), 4);
+}
+
+/// Running code is mapped from a file. Changing or truncating the stored artifact must not change that code or crash
+/// the process.
+#[test]
+fn changing_the_file_does_not_affect_a_loaded_artifact() {
+    let fixture = Fixture::new();
+    fixture.cache.insert("a", b"machine code");
+    let copy = fixture.cache.verified_copy("a").unwrap();
+    for bytes in [&b"evil machine"[..], b""] {
+        write(&fixture.path("a", ARTIFACT), bytes);
+        assert_eq!(copy.bytes().unwrap(), b"machine code");
+        assert_eq!(fs::read(copy.path()).unwrap(), b"machine code");
+    }
+    assert_eq!(
+        fs::read_dir(fixture.dir.path().join("cache")).unwrap().count(),
+        2,
+        "the copy has a name"
+    );
+}
+
+#[test]
+fn files_that_another_user_could_have_written_are_ignored() {
+    for suffix in [Some(ARTIFACT), Some(MANIFEST), None] {
+        let fixture = Fixture::new();
+        fixture.cache.insert("a", b"machine code");
+        let path = suffix.map_or(fixture.cache.folder.clone(), |suffix| fixture.path("a", suffix));
+        for (mode, is_trusted) in [(0o720, false), (0o702, false), (0o700, true)] {
+            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+            assert_eq!(fixture.get("a").is_some(), is_trusted, "{path:?} with mode {mode:o}");
+        }
+        // Only root can give a file to another user.
+        if chown(&path, Some(12_345), None).is_ok() {
+            assert_eq!(fixture.get("a"), None, "{path:?}");
+        }
+    }
+}
+
+#[test]
+fn only_the_newest_compatibility_results_are_kept() {
+    let fixture = Fixture::new();
+    fixture.cache.insert("a", b"machine code");
+    (0..=MAX_RESULTS)
+        .for_each(|n| fixture.cache.add_compatibility("a", compatibility(&n.to_string())));
+    assert_eq!(fixture.cache.compatibility("a", "0"), None);
+    assert_eq!(fixture.cache.compatibility("a", "1"), Some(compatibility("1")));
+}

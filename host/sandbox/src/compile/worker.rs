@@ -1,0 +1,81 @@
+//! The compile worker: the process that compiles one component.
+//!
+//! It limits itself before it reads anything, because the component is untrusted and a compiler is a large program.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Read, Write};
+use std::process::ExitCode;
+
+use rustix::process::{
+    Pid, Resource, Rlimit, Signal, getppid, set_parent_process_death_signal, setpriority_process,
+    setrlimit, setsid,
+};
+
+use super::protocol::{WorkerArgs, write_response};
+use crate::engine;
+use crate::util::LOW_PRIORITY;
+
+/// Standard input, output and error, and the files in `/proc` and `/sys` that the engine reads.
+const MAX_OPEN_FILES: u64 = 16;
+
+/// The exit status if the worker was started wrongly or its host is gone.
+const EXIT_USAGE: u8 = 64;
+
+/// Compiles one component: the main function of a process that [`CompileWorker`](crate::CompileWorker) started. Expects
+/// the arguments that the sandbox added.
+///
+/// The process must have only one thread and do nothing else, because this lowers its priority and most of its limits
+/// and starts a new session.
+#[must_use]
+pub fn compile_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let result = WorkerArgs::parse(arguments)
+        .ok_or_else(|| io::Error::other("invalid arguments; only the host starts this command"))
+        .and_then(|args| restrict_process(args).and_then(|()| compile(args)));
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            // The host reads this, and so does anyone who starts the worker by hand.
+            let _ = writeln!(io::stderr(), "compile worker: {error}");
+            ExitCode::from(EXIT_USAGE)
+        }
+    }
+}
+
+fn restrict_process(args: WorkerArgs) -> io::Result<()> {
+    set_parent_process_death_signal(Some(Signal::KILL))?;
+    // The host may have died before the signal was set.
+    if getppid() != Pid::from_raw(args.host_pid.try_into().map_err(io::Error::other)?) {
+        return Err(io::Error::other("the host that started this is gone"));
+    }
+    // A new session receives no signals from a terminal. This fails only if the process already leads a group.
+    let _ = setsid();
+    if args.is_low_priority {
+        setpriority_process(None, LOW_PRIORITY)?;
+        // If the kernel schedules each session as a group, a priority counts only within the session. This sets the
+        // session's own priority.
+        let _ = fs::write("/proc/self/autogroup", LOW_PRIORITY.to_string());
+    }
+    set_limit(Resource::As, args.max_memory, args.max_memory)?;
+    // The soft limit sends a distinct signal, so the host knows which limit was exceeded.
+    set_limit(Resource::Cpu, args.max_cpu_seconds, args.max_cpu_seconds.saturating_add(1))?;
+    set_limit(Resource::Nofile, MAX_OPEN_FILES, MAX_OPEN_FILES)?;
+    set_limit(Resource::Fsize, 0, 0)?;
+    set_limit(Resource::Core, 0, 0)
+}
+
+fn set_limit(resource: Resource, soft: u64, hard: u64) -> io::Result<()> {
+    // A process can't raise a limit above the one it inherited.
+    let inherited = rustix::process::getrlimit(resource).maximum.unwrap_or(u64::MAX);
+    let limits = Rlimit { current: Some(soft.min(inherited)), maximum: Some(hard.min(inherited)) };
+    Ok(setrlimit(resource, limits)?)
+}
+
+fn compile(args: WorkerArgs) -> io::Result<()> {
+    let mut component = vec![0; args.component_bytes.try_into().map_err(io::Error::other)?];
+    io::stdin().read_exact(&mut component)?;
+    let response = engine::without_pool()
+        .and_then(|engine| engine.precompile_component(&component))
+        .map_err(|error| format!("{error:#}"));
+    write_response(io::stdout().lock(), &response)
+}

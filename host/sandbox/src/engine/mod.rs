@@ -1,0 +1,129 @@
+//! Configures the engines and their instance pools. The values were measured; docs/adr/0003 and 0014 say which ones
+//! matter.
+
+mod profile;
+mod ticker;
+
+use std::num::NonZeroUsize;
+
+use wasmtime::{
+    Config, Enabled, Engine, InstanceAllocationStrategy, OptLevel, PoolingAllocationConfig,
+    WasmBacktraceDetails,
+};
+
+use crate::errors::SandboxError;
+use crate::settings::SandboxSettings;
+
+pub(crate) use profile::{HEAVY, Profile};
+pub(crate) use ticker::{TICK, Ticker};
+
+pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
+pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
+/// Stack that host functions need in addition to the guest's.
+const HOST_STACK_BYTES: usize = 1024 * 1024;
+
+/// Creates an engine that only compiles. It has no pool, because a pool's address space would exceed the limits of the
+/// compile worker.
+pub(crate) fn without_pool() -> wasmtime::Result<Engine> {
+    Engine::new(&compiler_config())
+}
+
+/// The settings that affect the compiled code.
+fn compiler_config() -> Config {
+    let mut config = Config::new();
+    config
+        .cranelift_opt_level(OptLevel::Speed)
+        .epoch_interruption(true)
+        .concurrency_support(false)
+        .memory_init_cow(true)
+        // Compile on one core only and leave the others to guests.
+        .parallel_compilation(false)
+        .wasm_memory64(false)
+        // With line numbers, the host would have to parse a guest's debugging information.
+        .wasm_backtrace_details(WasmBacktraceDetails::Disable)
+        // Only debuggers of the host need this. Guests' backtraces work without it, and loading and unloading are
+        // faster.
+        .native_unwind_info(false);
+    config
+}
+
+/// Creates an engine with an instance pool.
+pub(crate) fn with_pool(
+    profile: Profile,
+    settings: &SandboxSettings,
+) -> Result<Engine, SandboxError> {
+    let (instances, memory) = (profile.pool_size(settings), settings.max_memory);
+    let mut config = compiler_config();
+    config
+        .max_wasm_stack(GUEST_STACK_BYTES)
+        .async_stack_size(GUEST_STACK_BYTES + HOST_STACK_BYTES)
+        .wasm_backtrace_max_frames(NonZeroUsize::new(MAX_BACKTRACE_FRAMES));
+    pool_config(profile, instances, memory)
+        .map(InstanceAllocationStrategy::Pooling)
+        .and_then(|pool| Engine::new(config.allocation_strategy(pool)))
+        .map_err(|error| SandboxError::Pool { instances, memory, reason: format!("{error:#}") })
+}
+
+fn pool_config(
+    profile: Profile,
+    size: usize,
+    max_memory: u64,
+) -> wasmtime::Result<PoolingAllocationConfig> {
+    let (size, limits) = (u32::try_from(size)?, profile.limits());
+    let can_scan = PoolingAllocationConfig::is_pagemap_scan_available();
+    if !can_scan {
+        tracing::info!(
+            "kernel has no pagemap scan: each call costs about three times as much (Linux 6.7 has it)"
+        );
+    }
+    // Without pagemap scan, keeping much memory resident is slower than keeping none.
+    let resident = if can_scan { limits.keep_resident_bytes } else { 0 };
+    let mut pool = PoolingAllocationConfig::new();
+    pool.pagemap_scan(if can_scan { Enabled::Yes } else { Enabled::No })
+        .linear_memory_keep_resident(resident)
+        .table_keep_resident(resident)
+        .max_memory_size(max_memory.try_into()?)
+        .table_elements(limits.table_elements.try_into()?)
+        .max_memories_per_component(limits.memories)
+        .max_tables_per_component(limits.tables)
+        .max_core_instances_per_component(limits.core_instances)
+        .total_component_instances(size)
+        .total_stacks(size)
+        .total_memories(size.saturating_mul(limits.memories))
+        .total_tables(size.saturating_mul(limits.tables))
+        .total_core_instances(size.saturating_mul(limits.core_instances));
+    Ok(pool)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::hash::{DefaultHasher, Hash, Hasher};
+
+    #[test]
+    fn a_pool_that_is_too_large_names_the_setting_to_lower() {
+        let settings = SandboxSettings {
+            max_instances: 60_000,
+            max_heavy_instances: 60_000,
+            ..SandboxSettings::default()
+        };
+        for profile in [Profile::Lean, Profile::Heavy] {
+            let error = with_pool(profile, &settings).unwrap_err();
+            assert!(matches!(error, SandboxError::Pool { instances: 60_000, .. }), "{error}");
+            assert!(error.to_string().contains("lower `host.max_instances`"), "{error}");
+        }
+    }
+
+    #[test]
+    fn all_engines_can_share_artifacts() {
+        let hash = |engine: Engine| {
+            let mut hasher = DefaultHasher::new();
+            engine.precompile_compatibility_hash().hash(&mut hasher);
+            hasher.finish()
+        };
+        let pooled = |profile| with_pool(profile, &SandboxSettings::default()).unwrap();
+        let compiler = hash(without_pool().unwrap());
+        assert_eq!(hash(pooled(Profile::Lean)), compiler);
+        assert_eq!(hash(pooled(Profile::Heavy)), compiler);
+    }
+}

@@ -1,0 +1,167 @@
+//! The two kinds of instance pools, and how to choose one for a component.
+
+use wasmparser::{Instance, Parser, Payload};
+
+use crate::settings::SandboxSettings;
+
+const MIB: usize = 1024 * 1024;
+
+/// Compiled guests have less code and data than this, interpreters have more.
+const MAX_LEAN_BYTES: usize = MIB;
+
+/// The kind of guest that an engine's pool is made for. Both engines compile the same code, so they can share
+/// artifacts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Profile {
+    /// Compiled guests: many small instances.
+    Lean,
+    /// Guests that include an interpreter: few large instances.
+    Heavy,
+}
+
+/// Maximum resources of one component. The pool of its profile is sized for them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ProfileLimits {
+    pub(crate) memories: u32,
+    pub(crate) tables: u32,
+    pub(crate) core_instances: u32,
+    /// Maximum number of elements in one table.
+    pub(crate) table_elements: u64,
+    /// Memory that stays resident for the next instance: three to four times what a typical guest touches.
+    pub(crate) keep_resident_bytes: usize,
+}
+
+const LEAN: ProfileLimits = ProfileLimits {
+    memories: 2,
+    tables: 8,
+    core_instances: 16,
+    table_elements: 20_000,
+    keep_resident_bytes: 2 * MIB,
+};
+
+/// A guest that consists of many linked libraries, such as Python, has a core instance for each.
+pub(crate) const HEAVY: ProfileLimits = ProfileLimits {
+    memories: 2,
+    tables: 16,
+    core_instances: 64,
+    table_elements: 100_000,
+    keep_resident_bytes: 32 * MIB,
+};
+
+impl Profile {
+    /// Returns the smallest profile that the component fits into.
+    pub(crate) fn choose(component: &[u8]) -> Self {
+        if Requirements::parse(component).is_lean() { Self::Lean } else { Self::Heavy }
+    }
+
+    pub(crate) fn limits(self) -> ProfileLimits {
+        match self {
+            Self::Lean => LEAN,
+            Self::Heavy => HEAVY,
+        }
+    }
+
+    pub(crate) fn pool_size(self, settings: &SandboxSettings) -> usize {
+        match self {
+            Self::Lean => settings.max_instances,
+            Self::Heavy => settings.max_heavy_instances,
+        }
+    }
+}
+
+/// The resources that all modules of a component need, including nested ones.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Requirements {
+    /// Size of code and data in bytes, without names and debugging information.
+    bytes: usize,
+    core_instances: u64,
+    tables: u64,
+    table_elements: u64,
+}
+
+impl Requirements {
+    /// Stops at the first invalid part. The compiler reports the error later.
+    fn parse(component: &[u8]) -> Self {
+        let mut requirements = Self::default();
+        let payloads = Parser::new(0).parse_all(component);
+        payloads.map_while(Result::ok).for_each(|payload| requirements.add(payload));
+        requirements
+    }
+
+    fn add(&mut self, payload: Payload<'_>) {
+        match payload {
+            Payload::CodeSectionStart { range, .. } => self.bytes += range.len(),
+            Payload::DataSection(section) => self.bytes += section.range().len(),
+            Payload::TableSection(section) => {
+                for table in section.into_iter().map_while(Result::ok) {
+                    self.tables += 1;
+                    self.table_elements = self.table_elements.max(table.ty.initial);
+                }
+            }
+            Payload::InstanceSection(section) => {
+                let instances = section.into_iter().map_while(Result::ok);
+                let created = instances.filter(|item| matches!(item, Instance::Instantiate { .. }));
+                self.core_instances += created.count() as u64;
+            }
+            _ => {}
+        }
+    }
+
+    fn is_lean(&self) -> bool {
+        self.bytes <= MAX_LEAN_BYTES
+            && self.core_instances <= u64::from(LEAN.core_instances)
+            && self.tables <= u64::from(LEAN.tables)
+            && self.table_elements <= LEAN.table_elements
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn requirements(text: &str) -> Requirements {
+        Requirements::parse(&wat::parse_str(text).unwrap())
+    }
+
+    #[test]
+    fn a_small_component_is_lean_and_its_names_do_not_count() {
+        let requirements = requirements(
+            r#"(component
+                (core module $m (table 7 funcref) (func) (@custom "debug" "0123456789"))
+                (core instance (instantiate $m))
+                (core instance (instantiate $m)))"#,
+        );
+        assert_eq!(
+            requirements,
+            Requirements {
+                bytes: requirements.bytes,
+                core_instances: 2,
+                tables: 1,
+                table_elements: 7
+            }
+        );
+        assert!(requirements.bytes < 10 && requirements.is_lean(), "{requirements:?}");
+    }
+
+    #[test]
+    fn a_component_that_exceeds_a_lean_limit_is_heavy() {
+        let instances = "(core instance (instantiate $m))".repeat(17);
+        let data = "x".repeat(1024 * 1024 + 1);
+        for text in [
+            format!("(component (core module $m) {instances})"),
+            "(component (core module $m (table 20001 funcref)))".to_owned(),
+            format!("(component (core module (memory 17) (data (i32.const 0) \"{data}\")))"),
+            "(component (component (core module $m (table 20001 funcref))))".to_owned(),
+        ] {
+            let bytes = wat::parse_str(&text).unwrap();
+            assert_eq!(Profile::choose(&bytes), Profile::Heavy);
+        }
+    }
+
+    #[test]
+    fn an_invalid_component_is_lean() {
+        let mut bytes = wat::parse_str("(component (core module $m (func)))").unwrap();
+        bytes.truncate(bytes.len() - 2);
+        assert_eq!(Profile::choose(&bytes), Profile::Lean);
+    }
+}

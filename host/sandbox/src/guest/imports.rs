@@ -1,0 +1,205 @@
+//! The functions that guests import.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use pumphouse_http::HttpState;
+use wasmtime::component::{HasSelf, Linker};
+use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
+use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
+use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
+use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
+
+use super::bindings::pumphouse::handler::secrets;
+use super::bindings::wasi::config::store;
+use super::bindings::wasi::logging::logging::{self, Level};
+use super::log::{GuestLog, Stream};
+use super::state::Guest;
+use crate::settings::Grants;
+use crate::util::{as_nanos, truncate_to_millis};
+
+const MAX_RANDOM_BYTES: u64 = 64 * 1024;
+const WRITE_CHUNK: usize = 64 * 1024;
+/// A finer clock would let a guest time the processor's caches and spy on other guests.
+const CLOCK_RESOLUTION: Duration = Duration::from_millis(1);
+
+/// The interfaces that a handler's grants allow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub(crate) struct GrantedInterfaces {
+    pub(crate) logging: bool,
+    pub(crate) config: bool,
+    pub(crate) secrets: bool,
+    pub(crate) http: bool,
+}
+
+impl GrantedInterfaces {
+    pub(crate) fn new(grants: &Grants) -> Self {
+        Self {
+            logging: grants.logging,
+            config: grants.config.is_some(),
+            secrets: !grants.secrets.is_empty(),
+            http: grants.http.is_some(),
+        }
+    }
+
+    /// Links these interfaces. WASI is always linked, because compilers add it to most guests.
+    pub(crate) fn add_to_linker(self, linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+        wasmtime_wasi::p2::add_to_linker_async(linker)?;
+        if self.logging {
+            logging::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+        }
+        if self.config {
+            store::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+        }
+        if self.secrets {
+            secrets::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+        }
+        if self.http {
+            pumphouse_http::add_to_linker(linker)?;
+        }
+        Ok(())
+    }
+}
+
+impl WasiView for Guest {
+    fn ctx(&mut self) -> WasiCtxView<'_> {
+        self.count_host_call();
+        let clocks = CoarseClocks { started: self.created };
+        let ctx = self.wasi.get_or_insert_with(|| Box::new(empty_wasi_context(&self.log, clocks)));
+        WasiCtxView { ctx, table: &mut self.table }
+    }
+}
+
+impl WasiHttpView for Guest {
+    fn http(&mut self) -> WasiHttpCtxView<'_> {
+        self.count_host_call();
+        let http = self.http.get_or_insert_with(|| {
+            let (client, context) = (self.log.services.http.clone(), self.log.context());
+            Box::new(HttpState::new(client, &context.message, context.span(), self.deadline))
+        });
+        http.view(&mut self.table)
+    }
+}
+
+/// Gives access to nothing: no variables, arguments, folders or network.
+fn empty_wasi_context(log: &Arc<GuestLog>, clocks: CoarseClocks) -> WasiCtx {
+    WasiCtx::builder()
+        .monotonic_clock(clocks)
+        .wall_clock(clocks)
+        .stdout(StdioStream { log: log.clone(), stream: Stream::Out })
+        .stderr(StdioStream { log: log.clone(), stream: Stream::Err })
+        .max_random_size(MAX_RANDOM_BYTES)
+        .allow_tcp(false)
+        .allow_udp(false)
+        .allow_ip_name_lookup(false)
+        .build()
+}
+
+impl logging::Host for Guest {
+    fn log(&mut self, level: Level, context: String, message: String) -> wasmtime::Result<()> {
+        self.log.log(level, &context, &message);
+        Ok(())
+    }
+}
+
+impl store::Host for Guest {
+    fn get(&mut self, key: String) -> wasmtime::Result<Result<Option<String>, store::Error>> {
+        let config = &self.services().spec.grants.config;
+        let value = config.as_ref().and_then(|config| config.get(&key).cloned());
+        self.bytes_read += value.as_ref().map_or(0, String::len);
+        Ok(Ok(value))
+    }
+
+    fn get_all(&mut self) -> wasmtime::Result<Result<Vec<(String, String)>, store::Error>> {
+        let all = self.services().spec.grants.config.iter().flatten();
+        let all: Vec<_> = all.map(|(name, value)| (name.clone(), value.clone())).collect();
+        let bytes = all.iter().map(|(name, value)| name.len() + value.len());
+        self.bytes_read += bytes.sum::<usize>();
+        Ok(Ok(all))
+    }
+}
+
+impl secrets::Host for Guest {
+    fn get(&mut self, name: String) -> wasmtime::Result<Option<String>> {
+        let secret = self.services().spec.grants.secrets.get(&name);
+        let secret = secret.map(|secret| secret.expose().to_owned());
+        self.bytes_read += secret.as_ref().map_or(0, String::len);
+        Ok(secret)
+    }
+}
+
+/// Standard output or error. Writing never blocks, and only the last lines are kept.
+#[derive(Clone)]
+struct StdioStream {
+    log: Arc<GuestLog>,
+    stream: Stream,
+}
+
+impl IsTerminal for StdioStream {
+    fn is_terminal(&self) -> bool {
+        false
+    }
+}
+
+impl StdoutStream for StdioStream {
+    fn async_stream(&self) -> Box<dyn tokio::io::AsyncWrite + Send + Sync> {
+        // Only used by later versions of WASI, which aren't linked.
+        Box::new(tokio::io::sink())
+    }
+
+    fn p2_stream(&self) -> Box<dyn OutputStream> {
+        Box::new(self.clone())
+    }
+}
+
+impl OutputStream for StdioStream {
+    fn write(&mut self, bytes: bytes::Bytes) -> StreamResult<()> {
+        self.log.print(self.stream, &bytes);
+        Ok(())
+    }
+
+    fn flush(&mut self) -> StreamResult<()> {
+        Ok(())
+    }
+
+    fn check_write(&mut self) -> StreamResult<usize> {
+        Ok(WRITE_CHUNK)
+    }
+}
+
+/// `Pollable` is declared with `async_trait`. This is the expanded form of `async fn ready`.
+impl Pollable for StdioStream {
+    fn ready<'a, 'b>(&'a mut self) -> std::pin::Pin<Box<dyn Future<Output = ()> + Send + 'b>>
+    where
+        'a: 'b,
+        Self: 'b,
+    {
+        Box::pin(std::future::ready(()))
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct CoarseClocks {
+    started: Instant,
+}
+
+impl HostMonotonicClock for CoarseClocks {
+    fn resolution(&self) -> u64 {
+        as_nanos(CLOCK_RESOLUTION)
+    }
+
+    /// Starts at 1 ms: Go's runtime exits if the clock reads zero.
+    fn now(&self) -> u64 {
+        as_nanos(truncate_to_millis(self.started.elapsed()) + CLOCK_RESOLUTION)
+    }
+}
+
+impl HostWallClock for CoarseClocks {
+    fn resolution(&self) -> Duration {
+        CLOCK_RESOLUTION
+    }
+
+    fn now(&self) -> Duration {
+        truncate_to_millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+    }
+}

@@ -1,0 +1,284 @@
+//! The log and output of a guest during one call.
+//!
+//! If logging is granted, log lines go to the operator's log, within the tenant's rate limit. Printing needs no grant.
+//! The last printed lines become part of a fault, and are also logged at debug level if logging is granted.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::trace::TraceContext;
+use pumphouse_contract::{Count, Message};
+
+use super::bindings::wasi::logging::logging::Level;
+use super::services::Services;
+use crate::tenant::{Author, LogUsage};
+use crate::util::{escape, lock};
+
+const TARGET: &str = "pumphouse::guest";
+const MAX_LINE_BYTES: usize = 4 * 1024;
+
+// Limits for the last lines, which become part of a fault.
+const MAX_TAIL_LINES: usize = 20;
+const MAX_TAIL_BYTES: usize = 4 * 1024;
+const MAX_TAIL_LINE_BYTES: usize = 1024;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stream {
+    Out,
+    Err,
+}
+
+/// The message that log lines belong to.
+#[derive(Clone)]
+pub(super) struct LogContext {
+    subscription: Arc<str>,
+    pub(super) message: Arc<Message>,
+    count: Count,
+}
+
+impl LogContext {
+    /// Creates the span for everything logged about the message.
+    pub(super) fn span(&self) -> tracing::Span {
+        let trace = TraceContext::of(&self.message.headers);
+        tracing::error_span!(
+            target: TARGET,
+            "process",
+            subscription = &*self.subscription,
+            message_id = escape(&self.message.id, MAX_TAIL_LINE_BYTES),
+            attempt = self.count.deliveries(),
+            trace_id = trace.map(|trace| display(trace.trace())),
+            parent_id = trace.map(|trace| display(trace.parent())),
+        )
+    }
+}
+
+pub(crate) struct GuestLog {
+    pub(super) services: Arc<Services>,
+    state: Mutex<State>,
+}
+
+struct State {
+    context: LogContext,
+    tail: VecDeque<String>,
+    tail_bytes: usize,
+    /// The unfinished lines of standard output and standard error.
+    partial_lines: [Vec<u8>; 2],
+    usage: LogUsage,
+}
+
+impl GuestLog {
+    pub(super) fn new(services: Arc<Services>, invocation: &Invocation) -> Self {
+        Self { services, state: Mutex::new(State::new(invocation)) }
+    }
+
+    /// Starts the log of the next call. The instance's streams keep writing to it.
+    pub(super) fn reset(&self, invocation: &Invocation) {
+        *lock(&self.state) = State::new(invocation);
+    }
+
+    /// Handles a line that the guest logs.
+    pub(super) fn log(&self, level: Level, context: &str, text: &str) {
+        let mut state = lock(&self.state);
+        state.usage.written_bytes += (context.len() + text.len()) as u64;
+        let context = escape(&self.services.redactor.redact(context), MAX_TAIL_LINE_BYTES);
+        let text = escape(&self.services.redactor.redact(text), MAX_LINE_BYTES);
+        let separator = if context.is_empty() { "" } else { " " };
+        state.push_tail(&format!("{}{separator}{context}: {text}", level_name(level)));
+        if self.admit(&mut state.usage, level, context.len() + text.len()) {
+            self.emit(&state.context, level, &context, &text);
+        }
+    }
+
+    /// Handles bytes that the guest prints.
+    pub(crate) fn print(&self, stream: Stream, bytes: &[u8]) {
+        let mut state = lock(&self.state);
+        state.usage.written_bytes += bytes.len() as u64;
+        for (index, part) in bytes.split(|byte| *byte == b'\n').enumerate() {
+            if index > 0 {
+                self.finish_line(&mut state, stream);
+            }
+            let line = state.partial_line(stream);
+            let free = self.line_capacity().saturating_sub(line.len());
+            line.extend_from_slice(part.get(..free).unwrap_or(part));
+        }
+    }
+
+    /// Returns the last lines, oldest first. Includes unfinished lines.
+    pub(crate) fn tail(&self) -> Vec<String> {
+        let mut state = lock(&self.state);
+        self.finish_line(&mut state, Stream::Out);
+        self.finish_line(&mut state, Stream::Err);
+        state.tail.iter().cloned().collect()
+    }
+
+    pub(crate) fn usage(&self) -> LogUsage {
+        lock(&self.state).usage
+    }
+
+    pub(super) fn context(&self) -> LogContext {
+        lock(&self.state).context.clone()
+    }
+
+    /// How many bytes of a printed line are kept: enough for the visible part and a whole secret that starts in it.
+    fn line_capacity(&self) -> usize {
+        MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len()
+    }
+
+    fn finish_line(&self, state: &mut State, stream: Stream) {
+        let line = std::mem::take(state.partial_line(stream));
+        if line.is_empty() {
+            return;
+        }
+        let redactor = &self.services.redactor;
+        let mut text = redactor.redact(&String::from_utf8_lossy(&line)).into_owned();
+        if line.len() >= self.line_capacity() {
+            // The line was truncated, so it may end with the beginning of a secret.
+            let end = text.len().saturating_sub(redactor.max_secret_len().saturating_sub(1));
+            text.truncate(text.floor_char_boundary(end));
+        }
+        let text = escape(&text, MAX_TAIL_LINE_BYTES);
+        state.push_tail(&text);
+        // Most hosts don't log at debug level. Lines that aren't logged don't count.
+        let is_logged = self.services.spec.grants.logging && is_enabled(Level::Debug);
+        if is_logged && self.admit(&mut state.usage, Level::Debug, text.len()) {
+            let context = if stream == Stream::Out { "stdout" } else { "stderr" };
+            self.emit(&state.context, Level::Debug, context, &text);
+        }
+    }
+
+    /// Counts a line, and returns whether the tenant's rate limit allows it. Lines below the log's level are exempt.
+    fn admit(&self, usage: &mut LogUsage, level: Level, bytes: usize) -> bool {
+        if is_enabled(level) && !self.services.owner.tenant.may_log(Author::Handler, bytes) {
+            usage.dropped += 1;
+            return false;
+        }
+        usage.lines += 1;
+        usage.bytes += bytes as u64;
+        true
+    }
+
+    fn emit(&self, call: &LogContext, level: Level, context: &str, text: &str) {
+        let (handler, version) = (&*self.services.spec.name, &*self.services.digest);
+        let message_id = escape(&call.message.id, MAX_TAIL_LINE_BYTES);
+        let _span = call.span().entered();
+        macro_rules! line {
+            ($severity:ident, $level:literal) => {
+                tracing::event!(
+                    target: TARGET,
+                    tracing::Level::$severity,
+                    handler, version, message_id, level = $level, context, text,
+                    "guest log"
+                )
+            };
+        }
+        match level {
+            Level::Trace => line!(TRACE, "trace"),
+            Level::Debug => line!(DEBUG, "debug"),
+            Level::Info => line!(INFO, "info"),
+            Level::Warn => line!(WARN, "warn"),
+            Level::Error => line!(ERROR, "error"),
+            Level::Critical => line!(ERROR, "critical"),
+        }
+    }
+}
+
+impl State {
+    fn new(Invocation { subscription, message, count, .. }: &Invocation) -> Self {
+        let (subscription, message) = (subscription.clone(), message.clone());
+        Self {
+            context: LogContext { subscription, message, count: *count },
+            tail: VecDeque::new(),
+            tail_bytes: 0,
+            partial_lines: Default::default(),
+            usage: LogUsage::default(),
+        }
+    }
+
+    fn partial_line(&mut self, stream: Stream) -> &mut Vec<u8> {
+        let [out, err] = &mut self.partial_lines;
+        if stream == Stream::Out { out } else { err }
+    }
+
+    fn push_tail(&mut self, line: &str) {
+        let line = shorten(line, MAX_TAIL_LINE_BYTES);
+        self.tail_bytes += line.len();
+        self.tail.push_back(line);
+        while self.tail.len() > MAX_TAIL_LINES || self.tail_bytes > MAX_TAIL_BYTES {
+            let Some(oldest) = self.tail.pop_front() else { break };
+            self.tail_bytes -= oldest.len();
+        }
+    }
+}
+
+/// Whether the operator's log includes this level.
+fn is_enabled(level: Level) -> bool {
+    match level {
+        Level::Trace => tracing::enabled!(target: TARGET, tracing::Level::TRACE),
+        Level::Debug => tracing::enabled!(target: TARGET, tracing::Level::DEBUG),
+        Level::Info => tracing::enabled!(target: TARGET, tracing::Level::INFO),
+        Level::Warn => tracing::enabled!(target: TARGET, tracing::Level::WARN),
+        Level::Error | Level::Critical => tracing::enabled!(target: TARGET, tracing::Level::ERROR),
+    }
+}
+
+fn level_name(level: Level) -> &'static str {
+    match level {
+        Level::Trace => "Trace",
+        Level::Debug => "Debug",
+        Level::Info => "Info",
+        Level::Warn => "Warn",
+        Level::Error => "Error",
+        Level::Critical => "Critical",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::HandlerSpec;
+    use crate::tenant::TenantRegistry;
+    use pumphouse_http::HttpClients;
+
+    fn log() -> GuestLog {
+        let invocation = Invocation {
+            source: "orders".into(),
+            subscription: "orders".into(),
+            message: Arc::new(Message::default()),
+            count: Count(0),
+        };
+        let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
+        let owner = TenantRegistry::new(1).owner(&spec.name);
+        let services = Services::new(spec, "abc".into(), owner, &HttpClients::new(Vec::new()));
+        GuestLog::new(Arc::new(services.unwrap()), &invocation)
+    }
+
+    #[test]
+    fn the_tail_keeps_a_limited_number_of_last_lines() {
+        let log = log();
+        for n in 0..100 {
+            log.print(Stream::Err, format!("line {n}\n").as_bytes());
+        }
+        log.print(Stream::Out, b"not ended");
+        let tail = log.tail();
+        assert_eq!(tail.len(), MAX_TAIL_LINES);
+        assert_eq!(tail.last().unwrap(), "not ended");
+        assert_eq!(tail[MAX_TAIL_LINES - 2], "line 99");
+        for _ in 0..100 {
+            log.print(Stream::Out, &[b'x'; 10_000]);
+            log.print(Stream::Out, b"\n");
+        }
+        let tail = log.tail();
+        assert!(tail.iter().map(String::len).sum::<usize>() <= MAX_TAIL_BYTES, "{tail:?}");
+    }
+
+    #[test]
+    fn a_line_may_arrive_in_pieces_and_with_invalid_utf8() {
+        let log = log();
+        log.print(Stream::Out, b"one ");
+        log.print(Stream::Err, b"other\n");
+        log.print(Stream::Out, b"line\xff\n\nnext");
+        assert_eq!(log.tail(), ["other", "one line\u{fffd}", "next"]);
+    }
+}

@@ -1,0 +1,177 @@
+//! The HTTP client of a handler, and the removal of its secrets from logs and answers.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use pumphouse_contract::{Fault, Outcome};
+use pumphouse_http::{HttpClient, HttpClients};
+
+use crate::settings::{Grants, HandlerSpec, SecretText};
+use crate::tenant::Owner;
+
+/// Shorter secrets aren't redacted, because they would match unrelated text.
+const MIN_SECRET_BYTES: usize = 8;
+
+/// What host functions need to know about a version of a handler. All its calls share this.
+#[derive(Debug)]
+pub(crate) struct Services {
+    pub(crate) spec: Arc<HandlerSpec>,
+    pub(crate) digest: Arc<str>,
+    pub(crate) owner: Arc<Owner>,
+    pub(super) http: Option<Arc<HttpClient>>,
+    pub(crate) redactor: Redactor,
+}
+
+impl Services {
+    /// May read files with trusted certificates. Fails if HTTPS is granted, but no certificate authority is trusted.
+    pub(crate) fn new(
+        spec: Arc<HandlerSpec>,
+        digest: Arc<str>,
+        owner: Arc<Owner>,
+        clients: &HttpClients,
+    ) -> Result<Self, String> {
+        let http = spec.grants.http.as_ref().map(|grant| clients.create(&spec.name, grant));
+        let http = http.transpose()?.map(Arc::new);
+        let redactor = Redactor::from_grants(&spec.grants);
+        if !redactor.too_short.is_empty() {
+            tracing::warn!(
+                handler = spec.name,
+                secrets = redactor.too_short.join(", "),
+                "secrets too short to be removed from logs: use at least 8 bytes"
+            );
+        }
+        Ok(Self { spec, digest, owner, http, redactor })
+    }
+}
+
+/// Removes secrets from the texts that the host writes for a guest.
+///
+/// It finds only exact copies. Secrets with several lines are matched line by line, because logs are written that way.
+#[derive(Debug, Default)]
+pub(crate) struct Redactor {
+    /// The values with their replacements, the longest first.
+    replacements: Vec<(SecretText, String)>,
+    /// The names of secrets that are too short to redact.
+    too_short: Vec<String>,
+}
+
+impl Redactor {
+    /// Redacts secrets, and settings whose values came from references.
+    fn from_grants(grants: &Grants) -> Self {
+        let secrets = grants.secrets.iter().map(|(name, value)| (name.as_str(), value.expose()));
+        let config = grants.config.iter().flatten();
+        let references = config.filter(|(name, _)| grants.config_references.contains(*name));
+        let references = references.map(|(name, value)| (name.as_str(), value.as_str()));
+        Self::new(secrets.chain(references))
+    }
+
+    /// Takes pairs of names and values.
+    fn new<'a>(values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        let mut redactor = Self::default();
+        for (name, value) in values {
+            let lines = value.lines().map(str::trim).filter(|line| !line.is_empty());
+            let (long, short): (Vec<_>, Vec<_>) =
+                lines.partition(|line| line.len() >= MIN_SECRET_BYTES);
+            if !short.is_empty() && long.is_empty() {
+                redactor.too_short.push(name.to_owned());
+            }
+            let placeholder = format!("[secret {name}]");
+            let pairs = long.into_iter().map(|line| (SecretText::new(line), placeholder.clone()));
+            redactor.replacements.extend(pairs);
+        }
+        redactor.replacements.sort_by_key(|(value, _)| std::cmp::Reverse(value.expose().len()));
+        redactor
+    }
+
+    /// The length of the longest value in bytes, or 0 if there is none.
+    pub(crate) fn max_secret_len(&self) -> usize {
+        self.replacements.first().map_or(0, |(value, _)| value.expose().len())
+    }
+
+    /// Replaces all secrets in a text.
+    pub(crate) fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        let mut text = Cow::Borrowed(text);
+        for (value, placeholder) in &self.replacements {
+            if text.contains(value.expose()) {
+                text = Cow::Owned(text.replace(value.expose(), placeholder));
+            }
+        }
+        text
+    }
+
+    /// Redacts the text of a rejection or a fault, because it ends up in logs and dead letters. A fault's log lines
+    /// were already redacted when they were written.
+    pub(crate) fn redact_result(&self, result: &mut Result<Outcome, Fault>) {
+        let text = match result {
+            Ok(Outcome::Reject(rejection)) => &mut rejection.description,
+            Err(fault) => &mut fault.detail,
+            Ok(Outcome::Ack | Outcome::Defer(_)) => return,
+        };
+        if let Cow::Owned(redacted) = self.redact(text) {
+            *text = redacted;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pumphouse_contract::{Reason, Rejection};
+
+    #[test]
+    fn a_secret_is_replaced_by_its_name() {
+        let redactor = Redactor::new([("token", "abcdefgh-1234"), ("key", "abcdefgh")]);
+        for (text, expected) in [
+            ("nothing here", "nothing here"),
+            ("Bearer abcdefgh-1234!", "Bearer [secret token]!"),
+            ("abcdefgh-1234abcdefgh", "[secret token][secret key]"),
+            ("abcdefg", "abcdefg"),
+        ] {
+            assert_eq!(redactor.redact(text), expected);
+        }
+        assert_eq!(redactor.max_secret_len(), 13);
+        assert!(!format!("{redactor:?}").contains("abcdefgh"));
+    }
+
+    #[test]
+    fn each_line_of_a_secret_is_redacted() {
+        let redactor = Redactor::new([("pem", "-----BEGIN KEY-----\r\nMIIEvQIBADAN\r\nx\r\n")]);
+        assert_eq!(redactor.redact("read MIIEvQIBADAN and x"), "read [secret pem] and x");
+        assert!(redactor.too_short.is_empty());
+    }
+
+    #[test]
+    fn short_secrets_are_reported_instead_of_redacted() {
+        let redactor = Redactor::new([("pin", "1234\n"), ("none", ""), ("long", "12345678")]);
+        assert_eq!(redactor.redact("1234 12345678"), "1234 [secret long]");
+        assert_eq!(redactor.too_short, ["pin"]);
+    }
+
+    #[test]
+    fn the_description_of_a_rejection_is_redacted() {
+        let redactor = Redactor::new([("token", "abcdefgh-1234")]);
+        let rejection = |description: &str| {
+            let description = description.to_owned();
+            Outcome::Reject(Rejection { reason: Reason::None, description })
+        };
+        let mut results = [Ok(rejection("no: abcdefgh-1234")), Ok(Outcome::Ack)];
+        results.iter_mut().for_each(|result| redactor.redact_result(result));
+        assert_eq!(results, [Ok(rejection("no: [secret token]")), Ok(Outcome::Ack)]);
+    }
+
+    #[test]
+    fn only_settings_from_references_are_redacted() {
+        let grants = Grants {
+            config: Some(
+                [("url".into(), "postgres://secret".into()), ("mode".into(), "production".into())]
+                    .into(),
+            ),
+            config_references: ["url".into()].into(),
+            ..Grants::default()
+        };
+        let redactor = Redactor::from_grants(&grants);
+        let text = redactor.redact("postgres://secret in production");
+        assert_eq!(text, "[secret url] in production");
+        assert!(Redactor::from_grants(&Grants::default()).replacements.is_empty());
+    }
+}

@@ -1,0 +1,117 @@
+//! The host's data in an instance's store.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use pumphouse_contract::CallUsage;
+use pumphouse_contract::ports::Invocation;
+use pumphouse_http::HttpState;
+use wasmtime::component::ResourceTable;
+use wasmtime::{Engine, Store, UpdateDeadline};
+use wasmtime_wasi::WasiCtx;
+
+use super::limiter::Limiter;
+use super::log::GuestLog;
+use super::services::Services;
+use crate::engine::Profile;
+use crate::schedule::record_yield;
+
+/// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
+const MAX_HANDLES: usize = 1_024;
+/// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host in one call.
+pub(crate) const MAX_RESULT_BYTES: usize = 1024 * 1024;
+
+/// The deadline passed while the guest was computing.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the deadline passed")]
+pub(crate) struct DeadlinePassed;
+
+pub(crate) struct Guest {
+    /// Created at the first use, because many handlers never need it.
+    pub(super) wasi: Option<Box<WasiCtx>>,
+    /// Created at the first request of each call.
+    pub(super) http: Option<Box<HttpState>>,
+    pub(crate) table: ResourceTable,
+    /// The total size of the `wasi:messaging` messages that the guest holds.
+    pub(crate) message_bytes: usize,
+    pub(crate) created: Instant,
+    pub(super) deadline: Instant,
+    pub(crate) limiter: Limiter,
+    pub(crate) log: Arc<GuestLog>,
+    host_calls: u64,
+    /// The size of the settings and secrets that the guest read in this call.
+    pub(super) bytes_read: usize,
+}
+
+impl Guest {
+    pub(crate) fn new(
+        services: Arc<Services>,
+        profile: Profile,
+        invocation: &Invocation,
+        deadline: Instant,
+    ) -> Self {
+        let mut table = ResourceTable::new();
+        table.set_max_capacity(MAX_HANDLES);
+        Self {
+            wasi: None,
+            http: None,
+            table,
+            message_bytes: 0,
+            created: Instant::now(),
+            deadline,
+            limiter: Limiter::new(services.spec.limits.memory, profile.limits().table_elements),
+            log: Arc::new(GuestLog::new(services, invocation)),
+            host_calls: 0,
+            bytes_read: 0,
+        }
+    }
+
+    /// Prepares a reused instance for its next message. The guest keeps its memory and handles.
+    pub(crate) fn reset(&mut self, invocation: &Invocation, deadline: Instant) {
+        self.deadline = deadline;
+        self.host_calls = 0;
+        self.bytes_read = 0;
+        self.http = None;
+        self.limiter.reset();
+        self.log.reset(invocation);
+    }
+
+    /// Returns `self`, so that the generated bindings can use it to reach the host's state.
+    pub(crate) fn count_host_call(&mut self) -> &mut Self {
+        self.host_calls += 1;
+        self
+    }
+
+    pub(super) fn services(&self) -> &Services {
+        &self.log.services
+    }
+
+    /// The memory that the current call used, and the data that it exchanged in host calls.
+    pub(crate) fn usage(&self) -> CallUsage {
+        let (sent, received) = self.http.as_ref().map_or((0, 0), |http| http.traffic());
+        CallUsage {
+            memory_peak: self.limiter.peak,
+            host_calls: self.host_calls,
+            bytes_in: self.bytes_read as u64 + received,
+            bytes_out: self.log.usage().written_bytes + sent,
+            ..CallUsage::default()
+        }
+    }
+
+    /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.
+    pub(crate) fn into_store(self, engine: &Engine) -> Store<Self> {
+        let mut store = Store::new(engine, self);
+        store.limiter(|guest| &mut guest.limiter);
+        store.set_hostcall_fuel(MAX_RESULT_BYTES);
+        store.set_epoch_deadline(1);
+        store.epoch_deadline_callback(|store| {
+            if Instant::now() >= store.data().deadline {
+                return Err(DeadlinePassed.into());
+            }
+            record_yield();
+            // Not the engine's own yield, which wakes the task immediately, before timers and I/O are checked.
+            Ok(UpdateDeadline::YieldCustom(1, Box::pin(tokio::task::yield_now())))
+        });
+        store
+    }
+}

@@ -1,0 +1,146 @@
+//! A version's component: in memory while it is used, otherwise in the disk cache.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use pumphouse_contract::{Fault, FaultKind};
+use tokio::sync::{Mutex, Semaphore};
+use wasmtime::component::Component;
+
+use crate::cache::{ArtifactPin, CacheEntry};
+use crate::compile::CompileOutput;
+use crate::errors::ComponentError;
+use crate::pool::Pool;
+use crate::resources::{LoadedComponent, Resources};
+use crate::settings::HandlerSpec;
+use crate::tenant::Owner;
+use crate::worlds::compat::Incompatibility;
+
+/// How long to wait before retrying a failed load. Until then, calls fail with the same error.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+type LoadResult = Result<Arc<LoadedComponent>, ComponentError>;
+
+/// Everything that the versions of one handler share.
+#[derive(Debug)]
+pub(super) struct HandlerContext {
+    pub(super) resources: Arc<Resources>,
+    pub(super) spec: Arc<HandlerSpec>,
+    pub(super) owner: Arc<Owner>,
+    /// Limits the handler's concurrent calls.
+    pub(super) call_limit: Arc<Semaphore>,
+}
+
+/// Loads a version's component when it is needed.
+pub(super) struct LazyComponent {
+    pub(super) handler: Arc<HandlerContext>,
+    pub(super) digest: Arc<str>,
+    pub(super) pool: Arc<Pool>,
+    entry: Arc<CacheEntry<LoadedComponent>>,
+    /// The time and text of the last failure. Locked during a load, which prevents concurrent loads.
+    last_failure: Arc<Mutex<Option<(Instant, String)>>>,
+    _pin: Option<ArtifactPin>,
+}
+
+impl LazyComponent {
+    pub(super) fn new(handler: &Arc<HandlerContext>, digest: &str, pool: Arc<Pool>) -> Arc<Self> {
+        Arc::new(Self {
+            handler: handler.clone(),
+            digest: digest.into(),
+            pool,
+            entry: CacheEntry::empty(),
+            last_failure: Arc::default(),
+            _pin: handler.resources.disk_cache.as_ref().map(|cache| cache.pin(digest)),
+        })
+    }
+
+    /// Returns the component, and loads it first if necessary. Concurrent callers wait for the same load. Dropping the
+    /// future doesn't abort the load.
+    pub(super) async fn get(self: &Arc<Self>) -> Result<Arc<LoadedComponent>, Fault> {
+        if let Some(loaded) = self.handler.resources.memory_cache.get(&self.entry) {
+            return Ok(loaded);
+        }
+        // Boxed, so that this rare path doesn't enlarge every call's future.
+        Box::pin(self.load_once()).await.map_err(|reason| {
+            let detail = format!("the handler's component could not be loaded again: {reason}");
+            Fault::new(FaultKind::Host, detail)
+        })
+    }
+
+    async fn load_once(self: &Arc<Self>) -> Result<Arc<LoadedComponent>, String> {
+        let mut last_failure = self.last_failure.clone().lock_owned().await;
+        if let Some(loaded) = self.handler.resources.memory_cache.get(&self.entry) {
+            return Ok(loaded);
+        }
+        if let Some((time, reason)) = &*last_failure
+            && time.elapsed() < RETRY_DELAY
+        {
+            return Err(reason.clone());
+        }
+        let this = self.clone();
+        let task = self.handler.resources.guest_runtime.spawn(async move {
+            let HandlerSpec { name: handler, component: path, .. } = &*this.handler.spec;
+            let version = &*this.digest;
+            let result = this.load().await.map_err(|error| error.with_path(path).to_string());
+            match &result {
+                Ok(_) => tracing::debug!(handler, version, "component loaded"),
+                Err(problem) => tracing::error!(handler, version, problem, "component not loaded"),
+            }
+            *last_failure = result.as_ref().err().map(|reason| (Instant::now(), reason.clone()));
+            result
+        });
+        task.await.map_err(|error| error.to_string())?
+    }
+
+    async fn load(self: &Arc<Self>) -> LoadResult {
+        let this = self.clone();
+        match self.handler.resources.run_blocking(move || this.load_cached().transpose()).await? {
+            Some(loaded) => Ok(loaded),
+            None => self.compile().await,
+        }
+    }
+
+    /// Loads the component from the disk cache. Returns `None` if there is no usable artifact. Blocks.
+    pub(super) fn load_cached(&self) -> Option<LoadResult> {
+        let cache = self.handler.resources.disk_cache.as_ref()?;
+        Some(self.link(cache.load(&self.pool.engine, &self.digest)?, true))
+    }
+
+    /// Compiles the component and loads it.
+    pub(super) async fn compile(self: &Arc<Self>) -> LoadResult {
+        let HandlerContext { resources, spec, owner, .. } = &*self.handler;
+        let tenant = &owner.tenant.name;
+        let output = resources.compiler.compile(tenant, &spec.component, &self.digest).await?;
+        let this = self.clone();
+        resources.run_blocking(move || this.load_compiled(output)).await
+    }
+
+    #[expect(unsafe_code, reason = "loads machine code")]
+    fn load_compiled(&self, output: CompileOutput) -> LoadResult {
+        // Prefer the cache, because a mapped file needs less memory.
+        if output.is_cached
+            && let Some(result) = self.load_cached()
+        {
+            return result;
+        }
+        let Some(artifact) = output.artifact else {
+            return Err(ComponentError::Host("it was just removed from the cache".to_owned()));
+        };
+        // SAFETY: this host's compiler has just created the bytes, and they have never been in a file.
+        match unsafe { Component::deserialize(&self.pool.engine, artifact) } {
+            Ok(component) => self.link(component, false),
+            // The engine rejects a valid artifact only if it doesn't fit into the pool.
+            Err(error) => Err(Incompatibility::ExceedsPool(format!("{error:#}")).into()),
+        }
+    }
+
+    /// Checks and links the component, and keeps it in memory.
+    pub(super) fn link(&self, component: Component, is_cached: bool) -> LoadResult {
+        let HandlerContext { resources, spec, .. } = &*self.handler;
+        let linked = resources.linkers.link(&component, self.pool.profile, spec)?;
+        let drop_queue = resources.drop_queue.clone();
+        let loaded = Arc::new(LoadedComponent { linked, component, is_cached, drop_queue });
+        resources.memory_cache.insert(&self.entry, loaded.clone(), is_cached);
+        Ok(loaded)
+    }
+}

@@ -1,0 +1,155 @@
+//! Turns a file into a version: reads, compiles, checks and links it.
+
+use std::panic::resume_unwind;
+use std::sync::Arc;
+use std::thread;
+
+use super::component::{HandlerContext, LazyComponent};
+use super::version::LoadedVersion;
+use crate::cache::Compatibility;
+use crate::engine::Profile;
+use crate::errors::ComponentError;
+use crate::file::{self, Fingerprint};
+use crate::guest::GrantedInterfaces;
+use crate::resources::LoadedComponent;
+use crate::util::{lower_thread_priority, sha256};
+use crate::worlds::compat;
+
+/// Larger files are read at low priority. Hashing one takes as much processor time as thousands of calls, and a tenant
+/// may deploy any number of them.
+const LARGE_FILE_BYTES: u64 = 1 << 20;
+
+/// What a handler's file contains.
+enum Content {
+    /// The version in use.
+    Unchanged,
+    /// A compatible component that the disk cache has.
+    Cached(Arc<LazyComponent>),
+    NotCompiled(Arc<LazyComponent>),
+}
+
+/// Creates a version from the handler's file. Returns no version if the file still has the current digest.
+pub(super) async fn from_file(
+    handler: &Arc<HandlerContext>,
+    current_digest: Option<String>,
+) -> Result<(Option<Arc<LoadedVersion>>, Fingerprint), ComponentError> {
+    let (resources, handler) = (&handler.resources, handler.clone());
+    let permit = resources.deploy_limit.acquire().await;
+    let inspection = resources.run_blocking(move || {
+        let work = || inspect(&handler, current_digest.as_deref());
+        let is_large = Fingerprint::read(&handler.spec.component).size > LARGE_FILE_BYTES;
+        if is_large { run_at_low_priority(work) } else { work() }
+    });
+    let (content, fingerprint) = inspection.await?;
+    drop(permit);
+    let component = match content {
+        Content::Unchanged => return Ok((None, fingerprint)),
+        Content::Cached(component) => component,
+        Content::NotCompiled(component) => {
+            let loaded = component.compile().await?;
+            let record = move || {
+                record_compatibility(&component, &loaded);
+                Ok(component)
+            };
+            resources.run_blocking(record).await?
+        }
+    };
+    Ok((Some(LoadedVersion::new(component)?), fingerprint))
+}
+
+/// Creates a version from an earlier version's component, with the handler's current limits and grants.
+pub(super) async fn from_previous(
+    handler: &Arc<HandlerContext>,
+    previous: &LoadedVersion,
+) -> Result<Arc<LoadedVersion>, ComponentError> {
+    let previous = previous.component();
+    let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
+    let component = LazyComponent::new(handler, &previous.digest, previous.pool.clone());
+    let link = move || {
+        component.link(loaded.component.clone(), loaded.is_cached)?;
+        LoadedVersion::new(component)
+    };
+    handler.resources.run_blocking(link).await
+}
+
+/// Reads the handler's file, and looks for its component in the disk cache. Blocks.
+fn inspect(
+    handler: &Arc<HandlerContext>,
+    current_digest: Option<&str>,
+) -> Result<(Content, Fingerprint), ComponentError> {
+    let HandlerContext { resources, spec, .. } = &**handler;
+    let (bytes, fingerprint) = file::read(&spec.component, resources.settings.max_component_bytes)?;
+    let digest = sha256(&bytes);
+    if current_digest == Some(&digest) {
+        return Ok((Content::Unchanged, fingerprint));
+    }
+    check_header(&bytes).map_err(ComponentError::NotAComponent)?;
+    let pool = resources.pool(Profile::choose(&bytes)).map_err(ComponentError::NoPool)?;
+    drop(bytes);
+    let component = LazyComponent::new(handler, &digest, pool);
+    // If the memory cache is full, leave loading to the first call. Otherwise load now, because the file may have
+    // changed by the time of that call.
+    if resources.memory_cache.is_full()
+        && let Some(cache) = &resources.disk_cache
+        && let Some(result) = cache.compatibility(&digest, &settings_digest(&component))
+    {
+        warn_about_sockets(&spec.name, &result);
+    } else if let Some(loaded) = component.load_cached().transpose()? {
+        record_compatibility(&component, &loaded);
+    } else {
+        return Ok((Content::NotCompiled(component), fingerprint));
+    }
+    Ok((Content::Cached(component), fingerprint))
+}
+
+/// A WebAssembly file starts with four magic bytes. The next four tell components from core modules.
+fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
+    match bytes.strip_prefix(b"\0asm").and_then(|rest| rest.get(..4)) {
+        Some([0x0d, 0, 1, 0]) => Ok(()),
+        Some([1, 0, 0, 0]) => Err(
+            "it is a core module; build it for the target wasm32-wasip2, or wrap it with `wasm-tools component new`",
+        ),
+        Some(_) => Err("it has an unknown version of the binary format"),
+        None if bytes.is_empty() => Err("the file is empty"),
+        None => Err("the file has no WebAssembly header"),
+    }
+}
+
+fn record_compatibility(component: &LazyComponent, loaded: &LoadedComponent) {
+    let imports_sockets = compat::imports_sockets(&loaded.component);
+    let result = Compatibility { settings: settings_digest(component), imports_sockets };
+    warn_about_sockets(&component.handler.spec.name, &result);
+    if let (true, Some(cache)) = (loaded.is_cached, &component.handler.resources.disk_cache) {
+        cache.add_compatibility(&component.digest, result);
+    }
+}
+
+/// Hashes everything about a handler that decides whether a component is compatible. Includes the build of the host,
+/// because another build may decide differently.
+fn settings_digest(component: &LazyComponent) -> String {
+    let HandlerContext { resources, spec, .. } = &*component.handler;
+    let (profile, granted) = (component.pool.profile, GrantedInterfaces::new(&spec.grants));
+    sha256(format!("{}/{profile:?}/{granted:?}/{}", resources.build_id, spec.limits.memory))
+}
+
+fn warn_about_sockets(handler: &str, result: &Compatibility) {
+    if result.imports_sockets {
+        tracing::warn!(handler, "component imports sockets, which handlers can't use");
+    }
+}
+
+/// Uses a new thread, because a thread can't raise its priority again.
+fn run_at_low_priority<T: Send>(work: impl Fn() -> T + Sync) -> T {
+    thread::scope(|scope| {
+        let thread =
+            thread::Builder::new().name("pumphouse-read".into()).spawn_scoped(scope, || {
+                lower_thread_priority();
+                work()
+            });
+        match thread {
+            Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+            // The thread couldn't be started, so use this one.
+            Err(_) => work(),
+        }
+    })
+}

@@ -1,0 +1,297 @@
+//! Explains to the handler's author why a call gave no answer.
+
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::{Fault, FaultKind};
+use wasmtime::component::ResourceTableError;
+use wasmtime::{Error, Trap, WasmBacktrace};
+use wasmtime_wasi::I32Exit;
+use wasmtime_wasi_http::FieldMapError;
+
+use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
+use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES};
+use crate::schedule::{LimitedBy, Meter};
+use crate::settings::Limits;
+use crate::util::{escape, truncate_to_millis};
+use crate::worlds::messaging::MessagesTooLarge;
+
+const MAX_NAME_BYTES: usize = 200;
+const MAX_DETAIL_BYTES: usize = 600;
+
+/// A backtrace of maximum length with at most this many different functions indicates a recursion.
+const MAX_RECURSION_FUNCTIONS: usize = MAX_BACKTRACE_FRAMES / 4;
+
+/// The state of a call when it failed.
+pub(super) struct FaultContext<'a> {
+    pub(super) is_instantiated: bool,
+    pub(super) limits: &'a Limits,
+    pub(super) denied: Option<DeniedGrowth>,
+    pub(super) meter: &'a Meter,
+    /// The last lines that the guest logged or printed.
+    pub(super) last_logs: Vec<String>,
+}
+
+impl FaultContext<'_> {
+    /// Creates the fault for an error that ended a call.
+    pub(super) fn guest_fault(self, error: &Error) -> Fault {
+        let backtrace = backtrace(error);
+        let (kind, detail) = match error.downcast_ref::<Trap>() {
+            Some(trap) => self.explain_trap(*trap, &backtrace),
+            None => self.explain_error(error),
+        };
+        Fault { kind, detail, backtrace, last_logs: self.last_logs }
+    }
+
+    /// Creates the fault for a call that reached its deadline while it wasn't computing.
+    pub(super) fn timeout_fault(self) -> Fault {
+        let (kind, detail) = self.explain_deadline("waiting in a host call or for a processor");
+        Fault { kind, detail, backtrace: Vec::new(), last_logs: self.last_logs }
+    }
+
+    /// Creates the fault for a call that exceeded its processor time.
+    pub(super) fn cpu_fault(self) -> Fault {
+        let detail = format!(
+            "CPU limit exceeded: used {:?}, limit {:?}; raise `limits.cpu` if the handler needs more",
+            truncate_to_millis(self.meter.cpu),
+            self.limits.cpu.unwrap_or_default()
+        );
+        Fault { kind: FaultKind::Cpu, detail, backtrace: Vec::new(), last_logs: self.last_logs }
+    }
+
+    fn explain_trap(&self, trap: Trap, backtrace: &[String]) -> (FaultKind, String) {
+        match trap {
+            Trap::StackOverflow => {
+                let limit = format_size(GUEST_STACK_BYTES as u64);
+                (FaultKind::Stack, format!("stack overflow: recursion too deep, limit {limit}"))
+            }
+            Trap::StringOutOfBounds
+            | Trap::ListOutOfBounds
+            | Trap::InvalidDiscriminant
+            | Trap::InvalidChar
+            | Trap::UnalignedPointer => explain_invalid_value(&trap.to_string()),
+            _ => match (panic_text(&self.last_logs), self.denied) {
+                (Some(text), _) => (FaultKind::Trap, format!("the handler panicked: {text}")),
+                (None, Some(denied)) => self.explain_denied_growth(denied),
+                (None, None) if trap == Trap::MemoryOutOfBounds && is_recursion(backtrace) => {
+                    let name = backtrace.first().map_or("a function", String::as_str);
+                    let detail = format!(
+                        "stack overflow in linear memory: recursion through {name}; \
+                         set the stack's size with `-C link-arg=-zstack-size=…`"
+                    );
+                    (FaultKind::Stack, detail)
+                }
+                (None, None) => {
+                    let text = trap.to_string().replace("wasm trap: ", "");
+                    (FaultKind::Trap, format!("the handler trapped: {text}"))
+                }
+            },
+        }
+    }
+
+    /// Explains errors other than traps: errors from host functions, and invalid values from the guest.
+    fn explain_error(&self, error: &Error) -> (FaultKind, String) {
+        use FieldMapError::{TooManyFields, TotalSizeTooBig};
+        let text = escape(&error.root_cause().to_string(), MAX_DETAIL_BYTES);
+        if error.is::<DeadlinePassed>() {
+            self.explain_deadline("computing")
+        } else if let Some(I32Exit(status)) = error.downcast_ref() {
+            let detail =
+                format!("the handler ended with exit status {status} instead of an outcome");
+            (FaultKind::Exit, detail)
+        } else if let Some(ResourceTableError::Full) = error.downcast_ref() {
+            let detail = "too many open handles, such as streams and timers; drop unused ones";
+            (FaultKind::Table, detail.to_owned())
+        } else if let Some(TotalSizeTooBig | TooManyFields) = error.downcast_ref() {
+            let detail = "a request has too many headers, or they are larger than 32KiB";
+            (FaultKind::ResultSize, detail.to_owned())
+        } else if error.is::<MessagesTooLarge>() {
+            (FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
+        } else if text.contains("fuel allocated for hostcalls") {
+            let limit = format_size(MAX_RESULT_BYTES as u64);
+            (FaultKind::ResultSize, format!("the handler passed more than {limit} to the host"))
+        } else if text.contains("requested len") {
+            (FaultKind::ResultSize, format!("the handler requested too much data: {text}"))
+        } else if self.is_instantiated {
+            explain_invalid_value(&text)
+        } else if let Some(denied) = self.denied {
+            self.explain_denied_growth(denied)
+        } else {
+            (FaultKind::Instantiation, format!("the component could not be instantiated: {text}"))
+        }
+    }
+
+    fn explain_deadline(&self, activity: &str) -> (FaultKind, String) {
+        let (deadline, waited) = (self.limits.deadline, self.meter.waited_since_start());
+        // The guest isn't to blame if it mostly waited for a processor and hardly ran.
+        let is_starved = waited > deadline / 2 && self.meter.cpu < deadline / 10;
+        let (waited, cpu) = (truncate_to_millis(waited), truncate_to_millis(self.meter.cpu));
+        if !is_starved {
+            let detail = format!(
+                "the handler did not answer within its deadline of {deadline:?}: it was {activity}, and had run for \
+                 {cpu:?}; raise `limits.deadline` if it needs longer"
+            );
+            return (FaultKind::Deadline, detail);
+        }
+        let remedy = match self.meter.limited_by {
+            Some(LimitedBy::Tenant) => "raise the tenant's `limits.max_running`",
+            Some(LimitedBy::Host) | None => "add processors, raise the tenant's `limits.weight`",
+        };
+        let detail = format!(
+            "the deadline of {deadline:?} passed while the handler waited for a processor: it waited for {waited:?} \
+             and ran for {cpu:?}; {remedy}, or lower the concurrency of its handlers"
+        );
+        (FaultKind::Starved, detail)
+    }
+
+    fn explain_denied_growth(&self, denied: DeniedGrowth) -> (FaultKind, String) {
+        match denied {
+            DeniedGrowth::Memory { requested } => {
+                let (requested, limit) = (format_size(requested), format_size(self.limits.memory));
+                let detail = format!(
+                    "memory limit exceeded: requested {requested}, limit {limit}; \
+                     raise `limits.memory` if the handler needs more"
+                );
+                (FaultKind::Memory, detail)
+            }
+            DeniedGrowth::Table { requested } => {
+                (FaultKind::Table, format!("table limit exceeded: requested {requested} elements"))
+            }
+        }
+    }
+}
+
+fn explain_invalid_value(text: &str) -> (FaultKind, String) {
+    (FaultKind::InvalidResult, format!("the handler passed an invalid value to the host: {text}"))
+}
+
+/// Finds the message of a Rust panic: `thread … panicked at FILE:LINE:COLUMN:`, then the message, then a note.
+fn panic_text(tail: &[String]) -> Option<String> {
+    let index = tail.iter().rposition(|line| line.contains("panicked at "))?;
+    let location = tail.get(index)?.split_once("panicked at ")?.1.trim_end_matches(':');
+    let message = tail.get(index + 1..)?.iter().take_while(|line| !line.starts_with("note: "));
+    let message = message.cloned().collect::<Vec<_>>().join(" ");
+    let message = shorten(&message, MAX_DETAIL_BYTES);
+    Some(if message.is_empty() {
+        format!("at {location}")
+    } else {
+        format!("{message} (at {location})")
+    })
+}
+
+fn backtrace(error: &Error) -> Vec<String> {
+    let frames = error.downcast_ref::<WasmBacktrace>().map_or(&[][..], WasmBacktrace::frames);
+    frames.iter().map(|frame| function_name(frame.func_name(), frame.func_index())).collect()
+}
+
+fn function_name(name: Option<&str>, index: u32) -> String {
+    match name {
+        Some(name) => {
+            // In a hostile component, demangling a name may produce a very long one.
+            let name = shorten(name, MAX_NAME_BYTES * 4);
+            escape(&format!("{:#}", rustc_demangle::demangle(&name)), MAX_NAME_BYTES)
+        }
+        None => format!("function {index}"),
+    }
+}
+
+fn is_recursion(trace: &[String]) -> bool {
+    let mut functions: Vec<&String> = trace.iter().collect();
+    functions.sort_unstable();
+    functions.dedup();
+    trace.len() == MAX_BACKTRACE_FRAMES && functions.len() <= MAX_RECURSION_FUNCTIONS
+}
+
+/// Formats a size as in the configuration.
+fn format_size(bytes: u64) -> String {
+    const KIB: u64 = 1024;
+    const MIB: u64 = 1024 * KIB;
+    match bytes {
+        _ if bytes >= MIB && bytes.is_multiple_of(MIB) => format!("{}MiB", bytes / MIB),
+        _ if bytes >= KIB && bytes.is_multiple_of(KIB) => format!("{}KiB", bytes / KIB),
+        _ => format!("{bytes} bytes"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    fn lines(lines: &[&str]) -> Vec<String> {
+        lines.iter().map(|line| (*line).to_owned()).collect()
+    }
+
+    fn explain(
+        error: Error,
+        limits: &Limits,
+        meter: &Meter,
+        denied: Option<DeniedGrowth>,
+    ) -> Fault {
+        FaultContext { is_instantiated: true, limits, denied, meter, last_logs: Vec::new() }
+            .guest_fault(&error)
+    }
+
+    #[test]
+    fn a_panic_is_reported_with_its_message_and_location() {
+        let tail = lines(&[
+            "Info: before",
+            "thread '<unnamed>' (1) panicked at src/lib.rs:23:5:",
+            "order of 4 bytes",
+            "has no customer",
+            "note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace",
+        ]);
+        assert_eq!(
+            panic_text(&tail).unwrap(),
+            "order of 4 bytes has no customer (at src/lib.rs:23:5)"
+        );
+        assert_eq!(panic_text(&tail[..1]), None);
+    }
+
+    #[test]
+    fn names_are_demangled_and_escaped() {
+        let mangled = "_ZN8handlers4read17h0123456789abcdefE";
+        assert_eq!(function_name(Some(mangled), 7), "handlers::read");
+        assert_eq!(function_name(Some("a\nFORGED"), 7), "a\\nFORGED");
+        assert_eq!(function_name(None, 7), "function 7");
+    }
+
+    #[test]
+    fn a_denied_growth_explains_the_trap_that_follows_it() {
+        let limits = Limits { memory: 16 << 20, ..Limits::default() };
+        let error = || Error::from(Trap::UnreachableCodeReached);
+        let meter = Meter::default();
+        let denied = Some(DeniedGrowth::Memory { requested: 17 << 20 });
+        let fault = explain(error(), &limits, &meter, denied);
+        assert_eq!(fault.kind, FaultKind::Memory);
+        assert!(fault.detail.contains("17MiB") && fault.detail.contains("16MiB"), "{fault:?}");
+        assert!(fault.detail.contains("`limits.memory`"), "{fault:?}");
+        assert_eq!(explain(error(), &limits, &meter, None).kind, FaultKind::Trap);
+    }
+
+    #[test]
+    fn a_guest_that_waited_and_hardly_ran_is_starved() {
+        let limits = Limits { deadline: Duration::from_secs(1), ..Limits::default() };
+        for (waited, cpu, kind) in [
+            (0, 0, FaultKind::Deadline),
+            (900, 50, FaultKind::Starved),
+            (870, 130, FaultKind::Deadline),
+            (400, 50, FaultKind::Deadline),
+        ] {
+            let mut meter = Meter::default();
+            meter.waited = Duration::from_millis(waited);
+            meter.cpu = Duration::from_millis(cpu);
+            assert_eq!(
+                explain(DeadlinePassed.into(), &limits, &meter, None).kind,
+                kind,
+                "{meter:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn sizes_are_formatted_as_in_the_configuration() {
+        assert_eq!(format_size(64 << 20), "64MiB");
+        assert_eq!(format_size(1536), "1536 bytes");
+        assert_eq!(format_size(4096), "4KiB");
+        assert_eq!(format_size(0), "0 bytes");
+    }
+}

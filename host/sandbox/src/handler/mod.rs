@@ -1,0 +1,242 @@
+//! A handler: the version in use, and the file for the next one.
+
+mod call;
+mod component;
+mod deploy;
+mod faults;
+mod version;
+
+use std::num::NonZeroUsize;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwapOption;
+use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::errors::ComponentError;
+use crate::file::Fingerprint;
+use crate::resources::Resources;
+use crate::settings::HandlerSpec;
+use crate::util::lock;
+use component::HandlerContext;
+use version::NoVersion;
+
+pub use version::LoadedVersion;
+
+/// A handler in the sandbox. [`Handler::version`] is cheap, and replacing a version never waits for calls.
+#[derive(Debug)]
+pub struct LoadedHandler {
+    context: Arc<HandlerContext>,
+    /// `None` until there is a usable component.
+    current: ArcSwapOption<LoadedVersion>,
+    /// Whether the file is being loaded.
+    is_loading: AtomicBool,
+    file: Mutex<FileState>,
+}
+
+#[derive(Debug, Default)]
+struct FileState {
+    /// The state of the file at the last scan.
+    last_seen: Fingerprint,
+    /// The state of the file when it was last loaded or rejected.
+    last_tried: Option<Fingerprint>,
+    /// When to try the same file again.
+    retry_at: Option<Instant>,
+    /// Why the current file is not in use.
+    problem: Option<String>,
+}
+
+/// What a handler does while its component can't be used.
+#[derive(Debug, Clone)]
+pub struct Fallback {
+    /// How long loading waits for the component. After that, compilation continues in the background.
+    pub timeout: Duration,
+    /// The version whose component the handler uses meanwhile, with its own limits and grants.
+    pub version: Option<Arc<LoadedVersion>>,
+}
+
+impl LoadedHandler {
+    /// Creates a handler and loads its first version. With a fallback, an unusable component is not an error.
+    pub(crate) async fn load(
+        resources: Arc<Resources>,
+        spec: HandlerSpec,
+        fallback: Option<Fallback>,
+    ) -> Result<Arc<Self>, ComponentError> {
+        if spec.limits.memory > resources.settings.max_memory {
+            return Err(ComponentError::MemoryLimitTooHigh(resources.settings.max_memory));
+        }
+        let fingerprint = Fingerprint::read(&spec.component);
+        let owner = resources.tenants.owner(&spec.name);
+        let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
+        let handler = Arc::new(Self {
+            context: Arc::new(HandlerContext { resources, spec: spec.into(), owner, call_limit }),
+            current: ArcSwapOption::empty(),
+            is_loading: AtomicBool::new(true),
+            file: Mutex::new(FileState { last_seen: fingerprint, ..FileState::default() }),
+        });
+        let first_load = handler.clone().load_first(fingerprint, fallback.clone());
+        let task = handler.context.resources.guest_runtime.spawn(first_load);
+        let max_wait = fallback.as_ref().map_or(Duration::MAX, |fallback| fallback.timeout);
+        if let Ok(result) = timeout(max_wait, task).await {
+            result.unwrap_or(Err(ComponentError::ShutDown))?;
+        } else if let Some(fallback) = fallback {
+            tracing::debug!(handler = handler.name(), "handler still loading");
+            handler.use_fallback(fallback).await;
+        }
+        Ok(handler)
+    }
+
+    async fn load_first(
+        self: Arc<Self>,
+        fingerprint: Fingerprint,
+        fallback: Option<Fallback>,
+    ) -> Result<(), ComponentError> {
+        let _guard = LoadingGuard(&self.is_loading);
+        let Err(error) = self.deploy(None).await else { return Ok(()) };
+        let Some(fallback) = fallback else { return Err(error) };
+        self.use_fallback(fallback).await;
+        self.reject(fingerprint, error);
+        Ok(())
+    }
+
+    /// The name, as `tenant/name`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.context.spec.name
+    }
+
+    /// The version in use. `None` if there was no usable component yet.
+    #[must_use]
+    pub fn current(&self) -> Option<Arc<LoadedVersion>> {
+        self.current.load_full()
+    }
+
+    /// The handler's status for reports.
+    #[must_use]
+    pub fn status(&self) -> HandlerStatus {
+        let current = self.current();
+        HandlerStatus {
+            name: self.context.spec.name.clone(),
+            digest: current.as_ref().map(|version| version.digest().to_owned()).unwrap_or_default(),
+            component: self.context.spec.component.display().to_string(),
+            problem: lock(&self.file).problem.clone(),
+        }
+    }
+
+    /// Checks the file. Loads it in the background if it is new and didn't change since the last scan, or if another
+    /// attempt is due.
+    pub(crate) fn check_file(self: &Arc<Self>) {
+        if !self.context.spec.watch || self.is_loading.load(Ordering::Acquire) {
+            return;
+        }
+        let fingerprint = Fingerprint::read(&self.context.spec.component);
+        let mut file = lock(&self.file);
+        let is_stable = std::mem::replace(&mut file.last_seen, fingerprint) == fingerprint;
+        let is_due = file.retry_at.is_some_and(|at| at <= Instant::now());
+        if !is_stable || (file.last_tried == Some(fingerprint) && !is_due) {
+            return;
+        }
+        drop(file);
+        self.is_loading.store(true, Ordering::Release);
+        let handler = self.clone();
+        self.context.resources.guest_runtime.spawn(async move {
+            let _guard = LoadingGuard(&handler.is_loading);
+            let current_digest = handler.current().map(|version| version.digest().to_owned());
+            if let Err(error) = handler.deploy(current_digest).await {
+                handler.reject(fingerprint, error);
+            }
+        });
+    }
+
+    /// Loads the file, and replaces the current version if the content is new.
+    async fn deploy(&self, current_digest: Option<String>) -> Result<(), ComponentError> {
+        let (version, fingerprint) = deploy::from_file(&self.context, current_digest).await?;
+        if let Some(new) = version {
+            let (handler, to) = (self.name(), new.digest());
+            match self.current.swap(Some(new.clone())) {
+                Some(old) => tracing::info!(handler, from = old.digest(), to, "handler replaced"),
+                None => tracing::info!(handler, version = to, "handler loaded"),
+            }
+        }
+        let mut file = lock(&self.file);
+        (file.last_tried, file.retry_at, file.problem) = (Some(fingerprint), None, None);
+        Ok(())
+    }
+
+    /// Uses the component of an earlier version with the new limits and grants, unless there is already a new version.
+    async fn use_fallback(&self, fallback: Fallback) {
+        let Some(previous) = fallback.version.filter(|_| self.current().is_none()) else { return };
+        match deploy::from_previous(&self.context, &previous).await {
+            Ok(version) => {
+                self.current.compare_and_swap(&None::<Arc<LoadedVersion>>, Some(version));
+            }
+            Err(error) => {
+                tracing::debug!(handler = self.name(), %error, "earlier handler version not usable");
+            }
+        }
+    }
+
+    fn reject(&self, fingerprint: Fingerprint, error: ComponentError) {
+        // Record nothing: the next scans notice the change and load the file when it no longer changes.
+        if matches!(error, ComponentError::FileChanged) {
+            return;
+        }
+        let mut file = lock(&self.file);
+        file.last_tried = Some(fingerprint);
+        file.retry_at = error.retry_after().map(|after| Instant::now() + after);
+        let problem = error.with_path(&self.context.spec.component).to_string();
+        let previous = file.problem.replace(problem.clone());
+        drop(file);
+        if previous.as_ref() != Some(&problem) {
+            self.log_rejection(&problem, previous.is_none());
+        }
+    }
+
+    /// Warns only about the first of several problems in a row. A file that is written slowly would cause many
+    /// warnings.
+    fn log_rejection(&self, problem: &str, is_first: bool) {
+        let (handler, current) = (self.name(), self.current());
+        let version = current.as_ref().map(|version| version.digest());
+        if !is_first {
+            tracing::info!(handler, version, problem, "new handler version still rejected");
+        } else if version.is_some() {
+            tracing::warn!(handler, version, problem, "new handler version rejected");
+        } else {
+            tracing::warn!(handler, problem, "handler not available: its messages wait");
+        }
+    }
+}
+
+/// Resets the flag when dropped, even after a panic.
+struct LoadingGuard<'a>(&'a AtomicBool);
+
+impl Drop for LoadingGuard<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::Release);
+    }
+}
+
+fn max_concurrency(spec: &HandlerSpec) -> usize {
+    spec.limits.concurrency.clamp(1, Semaphore::MAX_PERMITS)
+}
+
+impl Handler for LoadedHandler {
+    fn version(&self) -> Arc<dyn Version> {
+        match self.current() {
+            Some(version) => version,
+            None => Arc::new(NoVersion(self.context.spec.name.clone())),
+        }
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        let pool = self.current().map_or(usize::MAX, |version| version.component().pool.size);
+        Some(max_concurrency(&self.context.spec).min(pool))
+    }
+
+    fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
+        Box::pin(self.context.owner.tenant.concurrency.wait_for_capacity())
+    }
+}

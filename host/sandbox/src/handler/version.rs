@@ -1,0 +1,99 @@
+//! One version of a handler: a compiled and linked component.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::future::ready;
+use std::sync::{Arc, Mutex};
+
+use pumphouse_contract::ports::{self, BoxFuture, Invocation, Version};
+use pumphouse_contract::{CallReport, Fault, FaultKind};
+
+use super::call::{Call, VersionContext};
+use super::component::{HandlerContext, LazyComponent};
+use crate::errors::ComponentError;
+use crate::guest::Services;
+use crate::pool::WarmPool;
+use crate::tenant::Author;
+use crate::util::lock;
+
+/// A version that runs in the sandbox.
+pub struct LoadedVersion {
+    context: Arc<VersionContext>,
+    logged_faults: Mutex<BTreeSet<FaultKind>>,
+}
+
+impl fmt::Debug for LoadedVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("LoadedVersion").field(&self.name()).field(&self.digest()).finish()
+    }
+}
+
+impl LoadedVersion {
+    pub(super) fn new(component: Arc<LazyComponent>) -> Result<Arc<Self>, ComponentError> {
+        let HandlerContext { resources, spec, owner, .. } = &*component.handler;
+        let digest = component.digest.clone();
+        let services = Services::new(spec.clone(), digest, owner.clone(), &resources.http_clients);
+        let services = Arc::new(services.map_err(ComponentError::Host)?);
+        let instances = WarmPool::new(component.pool.clone(), services.clone());
+        let context = Arc::new(VersionContext { instances, component, services });
+        Ok(Arc::new(Self { context, logged_faults: Mutex::default() }))
+    }
+
+    pub(super) fn component(&self) -> &Arc<LazyComponent> {
+        &self.context.component
+    }
+
+    /// Calls the handler on the caller's own task, instead of moving the call to the guests' runtime as
+    /// [`Version::call`] does. Call it on that runtime, or on one without urgent tasks.
+    pub async fn call_inline(&self, invocation: Invocation) -> CallReport {
+        match Call::new(self.context.clone()).reserve().await {
+            Ok(call) => call.run_inline(invocation).await,
+            Err(fault) => CallReport::fault(fault),
+        }
+    }
+}
+
+impl Version for LoadedVersion {
+    fn name(&self) -> &str {
+        &self.context.services.spec.name
+    }
+
+    fn digest(&self) -> &str {
+        &self.context.services.digest
+    }
+
+    fn may_log_fault(&self, kind: FaultKind, text_bytes: usize) -> bool {
+        let owner = &self.context.services.owner;
+        let is_first = lock(&self.logged_faults).insert(kind);
+        let allowed = is_first || owner.tenant.may_log(Author::Host, text_bytes);
+        if !allowed {
+            owner.record(|usage| usage.record_dropped_line());
+        }
+        allowed
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        // Outside the future, so that the call counts before the first poll: receives take all pending calls into
+        // account.
+        let call = Call::new(self.context.clone());
+        Box::pin(async { Ok(Box::new(call.reserve().await?) as Box<dyn ports::Call>) })
+    }
+}
+
+/// The version of a handler that has no usable component yet. It is never called, because its subscriptions wait.
+pub(super) struct NoVersion(pub(super) String);
+
+impl Version for NoVersion {
+    fn name(&self) -> &str {
+        &self.0
+    }
+
+    fn digest(&self) -> &str {
+        ""
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        let fault = Fault::new(FaultKind::Host, "the handler has no usable component");
+        Box::pin(ready(Err(fault)))
+    }
+}

@@ -1,0 +1,251 @@
+//! The threads, pools and caches that all handlers of a sandbox share.
+
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Arc, Mutex};
+use std::{fmt, fs};
+
+use pumphouse_http::HttpClients;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::Semaphore;
+use wasmtime::component::Component;
+
+use crate::cache::{DiskCache, DropQueue, MemoryCache};
+use crate::compile::Compiler;
+use crate::engine::Profile;
+use crate::errors::{ComponentError, SandboxError};
+use crate::pool::Pool;
+use crate::settings::SandboxSettings;
+use crate::tenant::TenantRegistry;
+use crate::util::lock;
+use crate::worlds::{LinkedComponent, Linkers};
+
+/// Threads that load components: they read, hash and link. The compiler has a separate thread.
+const LOADING_THREADS: usize = 4;
+
+/// Maximum number of threads that read new deployments. The others load components for waiting messages.
+const MAX_CONCURRENT_DEPLOYS: usize = LOADING_THREADS / 2;
+
+/// Guest threads in addition to one per core: as many as the calls that one tenant runs concurrently by default. The
+/// host does some work for guests that a tick can't interrupt, such as filling or releasing memory. While all calls of
+/// one tenant do that, other tenants' calls still get a thread, and the kernel shares the processors.
+const SPARE_THREADS: usize = 4;
+
+/// Number of tasks that a thread polls before it checks timers, I/O and guests that yielded at a tick. With Tokio's
+/// default of 61, those would wait behind about two hundred short calls.
+const EVENT_INTERVAL: u32 = 4;
+
+const THREAD_NAME: &str = "pumphouse-guest";
+
+pub(crate) struct Resources {
+    pub(crate) settings: SandboxSettings,
+    pub(crate) tenants: TenantRegistry,
+    lean_pool: Arc<Pool>,
+    /// Created for the first handler that needs it, so other hosts don't pay for it.
+    heavy_pool: Mutex<Option<Arc<Pool>>>,
+    pub(crate) compiler: Compiler,
+    /// One cache serves both pools, because their engines compile the same code.
+    pub(crate) disk_cache: Option<Arc<DiskCache>>,
+    pub(crate) memory_cache: MemoryCache<LoadedComponent>,
+    pub(crate) drop_queue: DropQueue,
+    pub(crate) linkers: Linkers,
+    pub(crate) http_clients: HttpClients,
+    /// Identifies this build of the host.
+    pub(crate) build_id: String,
+    /// Limits how many deployments read their files concurrently.
+    pub(crate) deploy_limit: Semaphore,
+    /// Guests have a separate runtime, so that they never delay brokers' connections and timers.
+    pub(crate) guest_runtime: Handle,
+    /// Keeps the guests' runtime alive until the shutdown.
+    runtime: Mutex<Option<Runtime>>,
+}
+
+impl Resources {
+    pub(crate) fn new(settings: SandboxSettings) -> Result<Self, SandboxError> {
+        validate(&settings).map_err(SandboxError::Setting)?;
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let tenants = TenantRegistry::new(settings.guest_threads.unwrap_or(cores));
+        let lean_pool = Pool::new(Profile::Lean, &settings, &tenants)?;
+        let open_cache = |folder| DiskCache::open(folder, &lean_pool.engine).map(Arc::new);
+        let disk_cache = settings.cache.as_deref().map(open_cache).transpose()?;
+        let compiler = Compiler::start(&lean_pool.engine, &settings, disk_cache.clone())?;
+        let drop_queue = DropQueue::spawn()?;
+        // Keep this last: nothing may fail after it, because a runtime can't be dropped in async code.
+        let runtime = build_runtime(settings.guest_threads.unwrap_or(cores + SPARE_THREADS))?;
+        Ok(Self {
+            tenants,
+            lean_pool,
+            heavy_pool: Mutex::new(None),
+            compiler,
+            disk_cache,
+            memory_cache: MemoryCache::new(settings.max_loaded),
+            drop_queue,
+            linkers: Linkers::default(),
+            http_clients: HttpClients::new(settings.http_ca_files.clone()),
+            build_id: build_id(),
+            deploy_limit: Semaphore::new(MAX_CONCURRENT_DEPLOYS),
+            guest_runtime: runtime.handle().clone(),
+            runtime: Mutex::new(Some(runtime)),
+            settings,
+        })
+    }
+
+    /// Returns the pool for a profile. Reserves the heavy pool at its first use; if that fails, the next use tries
+    /// again.
+    pub(crate) fn pool(&self, profile: Profile) -> Result<Arc<Pool>, SandboxError> {
+        if profile == Profile::Lean {
+            return Ok(self.lean_pool.clone());
+        }
+        let mut heavy_pool = lock(&self.heavy_pool);
+        if let Some(pool) = &*heavy_pool {
+            return Ok(pool.clone());
+        }
+        let pool = Pool::new(profile, &self.settings, &self.tenants)?;
+        tracing::info!(slots = pool.size, "pool for interpreters reserved");
+        Ok(heavy_pool.insert(pool).clone())
+    }
+
+    /// The pools that were reserved so far.
+    pub(crate) fn pools(&self) -> impl Iterator<Item = Arc<Pool>> {
+        let heavy_pool = lock(&self.heavy_pool).clone();
+        heavy_pool.into_iter().chain([self.lean_pool.clone()])
+    }
+
+    /// Runs work on one of the loading threads.
+    pub(crate) async fn run_blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, ComponentError> + Send + 'static,
+    ) -> Result<T, ComponentError> {
+        let result = self.guest_runtime.spawn_blocking(work).await;
+        result.map_err(|error| ComponentError::Host(error.to_string()))?
+    }
+
+    /// Aborts all calls. Does not wait: a guest releases its thread within a tick.
+    pub(crate) fn stop(&self) {
+        self.compiler.stop();
+        if let Some(runtime) = lock(&self.runtime).take() {
+            runtime.shutdown_background();
+        }
+        self.pools().for_each(|pool| pool.drop_all_idle());
+    }
+}
+
+impl Drop for Resources {
+    /// The last reference may be dropped on one of the runtime's own threads, where a plain drop would panic.
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+impl fmt::Debug for Resources {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Resources").finish_non_exhaustive()
+    }
+}
+
+/// A component in memory. Running calls keep it alive after it is evicted.
+pub(crate) struct LoadedComponent {
+    pub(crate) linked: LinkedComponent,
+    pub(crate) component: Component,
+    /// Whether the disk cache has its artifact. Otherwise it must stay in memory.
+    pub(crate) is_cached: bool,
+    pub(crate) drop_queue: DropQueue,
+}
+
+impl Drop for LoadedComponent {
+    fn drop(&mut self) {
+        self.drop_queue.push(self.component.clone());
+    }
+}
+
+fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
+    if settings.max_instances == 0 || settings.max_heavy_instances == 0 {
+        Err("`host.max_instances` must be at least 1")
+    } else if !(1..=4 << 30).contains(&settings.max_memory) {
+        Err("`limits.memory` must be between 1 byte and 4 GiB")
+    } else if settings.guest_threads == Some(0) {
+        Err("`guest_threads` must be at least 1")
+    } else if settings.scan_interval.is_zero() {
+        Err("`scan_interval` must not be zero")
+    } else {
+        Ok(())
+    }
+}
+
+fn build_id() -> String {
+    let version = env!("CARGO_PKG_VERSION");
+    match fs::metadata("/proc/self/exe") {
+        Ok(file) => format!("{version}/{}/{}.{}", file.size(), file.mtime(), file.mtime_nsec()),
+        // Unique for each start: checking again is safer than trusting the result of another build.
+        Err(_) => format!("{version}/{}", std::process::id()),
+    }
+}
+
+fn build_runtime(threads: usize) -> Result<Runtime, SandboxError> {
+    Builder::new_multi_thread()
+        .worker_threads(threads)
+        .max_blocking_threads(LOADING_THREADS)
+        .event_interval(EVENT_INTERVAL)
+        .thread_name(THREAD_NAME)
+        .enable_all()
+        .build()
+        .map_err(|error| SandboxError::Thread(THREAD_NAME, error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+    use tokio::task::yield_now;
+
+    #[derive(Default)]
+    struct ShortCalls {
+        count: AtomicUsize,
+        stopped: AtomicBool,
+    }
+
+    /// Starts the next call as soon as it has run once.
+    fn call(short_calls: Arc<ShortCalls>) {
+        tokio::spawn(async move {
+            short_calls.count.fetch_add(1, SeqCst);
+            if !short_calls.stopped.load(SeqCst) {
+                call(short_calls);
+            }
+        });
+    }
+
+    #[test]
+    fn a_guest_that_yields_does_not_wait_behind_many_short_calls() {
+        const YIELDS: usize = 100;
+        let (runtime, short_calls) = (build_runtime(1).unwrap(), Arc::new(ShortCalls::default()));
+        let calls = short_calls.clone();
+        let guest = runtime.spawn(async move {
+            (0..4).for_each(|_| call(calls.clone()));
+            for _ in 0..YIELDS {
+                yield_now().await;
+            }
+            calls.stopped.store(true, SeqCst);
+            calls.count.load(SeqCst)
+        });
+        let between = runtime.block_on(guest).unwrap() / YIELDS;
+        // A thread may run up to three more tasks in each turn, the most recently spawned ones.
+        assert!(
+            between <= EVENT_INTERVAL as usize * 4,
+            "{between} other tasks ran between two yields"
+        );
+    }
+
+    #[test]
+    fn invalid_settings_are_rejected_by_name() {
+        let ok = SandboxSettings::default();
+        for (settings, key) in [
+            (SandboxSettings { max_instances: 0, ..ok.clone() }, "host.max_instances"),
+            (SandboxSettings { max_heavy_instances: 0, ..ok.clone() }, "host.max_instances"),
+            (SandboxSettings { max_memory: 0, ..ok.clone() }, "limits.memory"),
+            (SandboxSettings { max_memory: 5 << 30, ..ok.clone() }, "limits.memory"),
+            (SandboxSettings { guest_threads: Some(0), ..ok.clone() }, "guest_threads"),
+        ] {
+            let error = Resources::new(settings).unwrap_err();
+            assert!(error.to_string().contains(key), "{key}");
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Shares processors and instances fairly among tenants. See docs/adr/0010.
+
+mod concurrency;
+mod queue;
+mod semaphore;
+mod time_slicer;
+
+pub(crate) use concurrency::ConcurrencyLimiter;
+pub(crate) use queue::LimitedBy;
+pub(crate) use semaphore::{FairSemaphore, Permit};
+pub(crate) use time_slicer::{CpuLimitExceeded, Meter, TimeSlicer, record_yield};

@@ -1,0 +1,205 @@
+//! The tenants of a sandbox, with their limits and usage.
+
+mod log_limiter;
+mod usage;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Weak};
+
+use arc_swap::ArcSwap;
+use pumphouse_contract::{HandlerUsage, TenantStatus};
+
+use crate::schedule::{ConcurrencyLimiter, FairSemaphore};
+use crate::settings::TenantLimits;
+use crate::util::lock;
+use log_limiter::LogLimiter;
+use usage::UsageRecorder;
+
+pub(crate) use log_limiter::Author;
+pub(crate) use usage::LogUsage;
+
+/// One tenant, shared by its handlers.
+#[derive(Debug)]
+pub(crate) struct Tenant {
+    /// Identifies the tenant in each [`FairSemaphore`].
+    pub(crate) id: usize,
+    pub(crate) name: Arc<str>,
+    pub(crate) concurrency: ConcurrencyLimiter,
+    limits: ArcSwap<TenantLimits>,
+    usage: UsageRecorder,
+    log_limiter: LogLimiter,
+    /// Its handlers by name.
+    handlers: Mutex<BTreeMap<String, Weak<Owner>>>,
+}
+
+impl Tenant {
+    /// Whether a line with this much text may be logged now.
+    pub(crate) fn may_log(&self, author: Author, text_bytes: usize) -> bool {
+        let rate = self.limits.load().log_bytes_per_second;
+        self.log_limiter.allows(&self.name, rate, author, text_bytes)
+    }
+
+    fn handler_usage(&self) -> Vec<HandlerUsage> {
+        let handlers = lock(&self.handlers).clone().into_iter();
+        let usage = handlers.filter_map(|(name, owner)| {
+            Some(HandlerUsage { name, usage: owner.upgrade()?.handler_usage.snapshot() })
+        });
+        usage.collect()
+    }
+}
+
+/// The tenant and the handler that a call or an instance belongs to. All versions of a handler share it.
+#[derive(Debug)]
+pub(crate) struct Owner {
+    pub(crate) tenant: Arc<Tenant>,
+    handler_usage: UsageRecorder,
+}
+
+impl Owner {
+    /// Records usage for the handler and for the tenant.
+    pub(crate) fn record(&self, record: impl Fn(&UsageRecorder)) {
+        record(&self.handler_usage);
+        record(&self.tenant.usage);
+    }
+}
+
+/// All tenants that have limits or had handlers.
+#[derive(Debug)]
+pub(crate) struct TenantRegistry {
+    /// Limits the calls that compute.
+    pub(crate) cpu: FairSemaphore,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default, Clone)]
+struct State {
+    tenants: BTreeMap<Arc<str>, Arc<Tenant>>,
+    /// The semaphore of each instance pool.
+    pools: Vec<Arc<FairSemaphore>>,
+}
+
+impl TenantRegistry {
+    pub(crate) fn new(cores: usize) -> Self {
+        Self { cpu: FairSemaphore::for_cpu(cores), state: Mutex::default() }
+    }
+
+    /// Creates the semaphore for an instance pool that all current and future tenants share.
+    pub(crate) fn add_pool(&self, size: usize) -> Arc<FairSemaphore> {
+        let pool = Arc::new(FairSemaphore::for_instances(size));
+        let mut state = lock(&self.state);
+        state.tenants.values().for_each(|tenant| pool.set_tenant(tenant.id, &tenant.limits.load()));
+        state.pools.push(pool.clone());
+        pool
+    }
+
+    /// Returns the owner for a handler's full name, `tenant/name`. It is kept as long as a handler of that name exists.
+    pub(crate) fn owner(&self, handler: &str) -> Arc<Owner> {
+        let tenant = self.get_or_create(handler.split_once('/').map_or("", |(tenant, _)| tenant));
+        let mut handlers = lock(&tenant.handlers);
+        if let Some(owner) = handlers.get(handler).and_then(Weak::upgrade) {
+            return owner;
+        }
+        // Cleaning up only at powers of two keeps the average cost per handler constant.
+        if handlers.len().is_power_of_two() {
+            handlers.retain(|_, owner| owner.strong_count() > 0);
+        }
+        let owner = Arc::new(Owner { tenant: tenant.clone(), handler_usage: UsageRecorder::new() });
+        handlers.insert(handler.to_owned(), Arc::downgrade(&owner));
+        owner
+    }
+
+    pub(crate) fn set_limits(&self, name: &str, limits: TenantLimits) {
+        let tenant = self.get_or_create(name);
+        let state = lock(&self.state);
+        tenant.limits.store(Arc::new(limits));
+        tenant.concurrency.set_max_running(limits.max_running);
+        self.update_semaphores(&state, tenant.id, &limits);
+    }
+
+    pub(crate) fn status(&self) -> Vec<TenantStatus> {
+        let State { tenants, pools } = lock(&self.state).clone();
+        let status = tenants.values().map(|tenant| {
+            let (running, waiting_for_cpu) = self.cpu.held_and_waiting(tenant.id);
+            let waiting_for_pools = pools.iter().map(|pool| pool.held_and_waiting(tenant.id).1);
+            TenantStatus {
+                name: tenant.name.to_string(),
+                usage: tenant.usage.snapshot(),
+                handlers: tenant.handler_usage(),
+                weight: tenant.limits.load().weight,
+                running,
+                waiting: waiting_for_cpu + waiting_for_pools.sum::<usize>(),
+                throttled: tenant.concurrency.is_throttled(),
+            }
+        });
+        status.collect()
+    }
+
+    /// Logs how many log lines were dropped since the last report.
+    pub(crate) fn report_dropped_logs(&self) {
+        let tenants: Vec<_> = lock(&self.state).tenants.values().cloned().collect();
+        tenants.iter().for_each(|tenant| tenant.log_limiter.report(&tenant.name));
+    }
+
+    /// A new tenant gets the default limits.
+    fn get_or_create(&self, name: &str) -> Arc<Tenant> {
+        let mut state = lock(&self.state);
+        if let Some(tenant) = state.tenants.get(name) {
+            return tenant.clone();
+        }
+        let limits = TenantLimits::default();
+        let tenant = Arc::new(Tenant {
+            id: state.tenants.len(),
+            name: name.into(),
+            concurrency: ConcurrencyLimiter::new(limits.max_running),
+            limits: ArcSwap::from_pointee(limits),
+            usage: UsageRecorder::new(),
+            log_limiter: LogLimiter::default(),
+            handlers: Mutex::default(),
+        });
+        state.tenants.insert(tenant.name.clone(), tenant.clone());
+        self.update_semaphores(&state, tenant.id, &limits);
+        tenant
+    }
+
+    fn update_semaphores(&self, state: &State, tenant: usize, limits: &TenantLimits) {
+        self.cpu.set_tenant(tenant, limits);
+        state.pools.iter().for_each(|pool| pool.set_tenant(tenant, limits));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::Permit;
+
+    #[test]
+    fn a_handlers_usage_is_kept_as_long_as_the_handler_exists() {
+        let tenants = TenantRegistry::new(2);
+        let first = tenants.owner("acme/orders");
+        first.record(UsageRecorder::record_dropped_call);
+        assert_eq!(tenants.owner("acme/orders").handler_usage.snapshot().dropped, 1);
+        assert_eq!(tenants.status()[0].handlers.len(), 1);
+        drop(first);
+        assert_eq!(tenants.status()[0].handlers, []);
+        assert_eq!(tenants.owner("acme/orders").handler_usage.snapshot().dropped, 0);
+    }
+
+    #[test]
+    fn limits_apply_to_pools_that_were_added_before_or_after_the_tenant() {
+        let tenants = TenantRegistry::new(2);
+        let early = tenants.get_or_create("early");
+        let pool = tenants.add_pool(8);
+        let late = tenants.get_or_create("late");
+        for tenant in [&early, &late] {
+            let available = || {
+                let permits = (0..8).map(|_| Permit::new(pool.clone(), tenant.id));
+                let mut permits: Vec<_> = permits.collect();
+                permits.iter_mut().map(Permit::try_acquire).filter(|acquired| *acquired).count()
+            };
+            assert_eq!(available(), 2, "a quarter of the pool");
+            let limits = TenantLimits { instances: Some(5), ..TenantLimits::default() };
+            tenants.set_limits(&tenant.name, limits);
+            assert_eq!(available(), 5);
+        }
+    }
+}

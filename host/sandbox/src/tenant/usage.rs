@@ -1,0 +1,165 @@
+//! Sums up the usage of calls, for each tenant and for each handler.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+use pumphouse_contract::{CallReport, Usage};
+
+use crate::util::lock;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// The log output of one call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct LogUsage {
+    /// Lines in the operator's log, and their size.
+    pub(crate) lines: u64,
+    pub(crate) bytes: u64,
+    /// Lines dropped by the tenant's rate limit.
+    pub(crate) dropped: u64,
+    /// All bytes that the guest logged or printed, including dropped ones.
+    pub(crate) written_bytes: u64,
+}
+
+/// The usage of one tenant or handler.
+#[derive(Debug)]
+pub(crate) struct UsageRecorder {
+    state: Mutex<State>,
+    instances: AtomicU64,
+    instances_peak: AtomicU64,
+}
+
+#[derive(Debug)]
+struct State {
+    usage: Usage,
+    minute_start: Instant,
+    /// The peak memory of the current minute and of the previous one.
+    memory_peaks: (u64, u64),
+}
+
+impl UsageRecorder {
+    pub(crate) fn new() -> Self {
+        let state =
+            State { usage: Usage::default(), minute_start: Instant::now(), memory_peaks: (0, 0) };
+        Self {
+            state: Mutex::new(state),
+            instances: AtomicU64::new(0),
+            instances_peak: AtomicU64::new(0),
+        }
+    }
+
+    /// Records a call that ended.
+    pub(crate) fn record_call(
+        &self,
+        report: &CallReport,
+        waited: Duration,
+        log: LogUsage,
+        now: Instant,
+    ) {
+        let mut state = lock(&self.state);
+        state.rotate(now);
+        state.memory_peaks.0 = state.memory_peaks.0.max(report.usage.memory_peak);
+        let usage = &mut state.usage;
+        usage.add(report);
+        usage.waited += waited;
+        usage.log_lines += log.lines;
+        usage.log_bytes += log.bytes;
+        usage.log_dropped += log.dropped;
+    }
+
+    /// Counts a log line about a fault that exceeded the tenant's rate limit.
+    pub(crate) fn record_dropped_line(&self) {
+        lock(&self.state).usage.log_dropped += 1;
+    }
+
+    /// Records a call that was dropped before it ended.
+    pub(crate) fn record_dropped_call(&self) {
+        lock(&self.state).usage.dropped += 1;
+    }
+
+    pub(crate) fn add_instance(&self) {
+        let count = self.instances.fetch_add(1, Relaxed) + 1;
+        if count > self.instances_peak.load(Relaxed) {
+            self.instances_peak.fetch_max(count, Relaxed);
+        }
+    }
+
+    pub(crate) fn remove_instance(&self) {
+        self.instances.fetch_sub(1, Relaxed);
+    }
+
+    /// Returns the current totals.
+    pub(crate) fn snapshot(&self) -> Usage {
+        let mut state = lock(&self.state);
+        state.rotate(Instant::now());
+        Usage {
+            memory_recent_peak: state.memory_peaks.0.max(state.memory_peaks.1),
+            instances: self.instances.load(Relaxed),
+            instances_peak: self.instances_peak.load(Relaxed),
+            ..state.usage
+        }
+    }
+}
+
+impl State {
+    /// Starts a new minute if the current one is over.
+    fn rotate(&mut self, now: Instant) {
+        let elapsed = now.saturating_duration_since(self.minute_start);
+        if elapsed < MINUTE {
+            return;
+        }
+        self.memory_peaks = (0, if elapsed < MINUTE * 2 { self.memory_peaks.0 } else { 0 });
+        self.minute_start = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pumphouse_contract::{CallUsage, Outcome};
+
+    fn report(memory_peak: u64) -> CallReport {
+        CallReport {
+            result: Ok(Outcome::Ack),
+            usage: CallUsage { memory_peak, ..CallUsage::default() },
+        }
+    }
+
+    #[test]
+    fn the_recent_memory_peak_expires_after_two_minutes() {
+        let mut state =
+            State { usage: Usage::default(), minute_start: Instant::now(), memory_peaks: (9, 0) };
+        let start = state.minute_start;
+        state.rotate(start + MINUTE);
+        assert_eq!(state.memory_peaks, (0, 9));
+        state.rotate(start + MINUTE * 2);
+        assert_eq!(state.memory_peaks, (0, 0));
+        state.memory_peaks.0 = 5;
+        state.rotate(start + MINUTE * 9);
+        assert_eq!(state.memory_peaks, (0, 0));
+        let recorder = UsageRecorder::new();
+        for peak in [3, 7, 5] {
+            recorder.record_call(
+                &report(peak),
+                Duration::ZERO,
+                LogUsage::default(),
+                Instant::now(),
+            );
+        }
+        assert_eq!(
+            (recorder.snapshot().memory_peak, recorder.snapshot().memory_recent_peak),
+            (7, 7)
+        );
+    }
+
+    #[test]
+    fn the_peak_of_instances_outlasts_them() {
+        let recorder = UsageRecorder::new();
+        (0..3).for_each(|_| recorder.add_instance());
+        (0..2).for_each(|_| recorder.remove_instance());
+        recorder.add_instance();
+        let usage = recorder.snapshot();
+        assert_eq!((usage.instances, usage.instances_peak), (2, 3));
+    }
+}

@@ -1,0 +1,388 @@
+//! Checks at deployment whether a component is compatible with this host, instead of failing at its first message.
+
+use std::fmt;
+
+use wasmtime::component::types::ComponentItem;
+use wasmtime::component::{Component, InstancePre, Lift, Lower};
+use wasmtime::{Engine, error::Context};
+
+use crate::engine::HEAVY;
+use crate::errors::ComponentError;
+use crate::guest::{GrantedInterfaces, Guest};
+use crate::util::escape;
+
+/// The supported version of the package `pumphouse:handler`.
+const WIT_VERSION: &str = "1.0.0";
+
+const LOGGING: Interface<'_> = Interface { name: "wasi:logging/logging", version: "0.1.0-draft" };
+const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0.2.0-rc.1" };
+const SECRETS: Interface<'_> =
+    Interface { name: "pumphouse:handler/secrets", version: WIT_VERSION };
+const HTTP: Interface<'_> = Interface { name: "wasi:http/outgoing-handler", version: "0.2.0" };
+const HTTP_TYPES: Interface<'_> = Interface { name: "wasi:http/types", version: "0.2.0" };
+const MESSAGING_TYPES: Interface<'_> =
+    Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
+
+/// Packages that this host will support later, and the configuration keys that are reserved for them.
+const RESERVED: [(&str, &str); 2] =
+    [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
+
+/// Packages that compilers add to most guests. They are always linked, but give access to nothing.
+const WASI_PACKAGES: [&str; 6] =
+    ["wasi:cli", "wasi:clocks", "wasi:filesystem", "wasi:io", "wasi:random", "wasi:sockets"];
+const WASI_VERSION: &str = "0.2.0";
+
+const PAGE_BYTES: u64 = 64 * 1024;
+/// Maximum number of exports or incompatibilities that an error lists.
+const MAX_LISTED: usize = 8;
+const MAX_NAME_BYTES: usize = 200;
+const MAX_ERROR_BYTES: usize = 600;
+
+/// A supported world, identified by its exports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum World {
+    /// `pumphouse:handler`.
+    Handler,
+    /// `wasi:messaging`.
+    Messaging,
+    /// Spin's SQS trigger.
+    SpinSqs,
+}
+
+impl World {
+    const ALL: [Self; 3] = [Self::Handler, Self::Messaging, Self::SpinSqs];
+
+    /// The interface or function that a component of this world exports.
+    fn export(self) -> Interface<'static> {
+        let (name, version) = match self {
+            Self::Handler => ("pumphouse:handler/incoming-handler", WIT_VERSION),
+            Self::Messaging => ("wasi:messaging/incoming-handler", "0.2.0-draft"),
+            Self::SpinSqs => ("handle-queue-message", ""),
+        };
+        Interface { name, version }
+    }
+}
+
+/// Why this host can't run a valid component as a handler.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Incompatibility {
+    #[error("it imports {import}, which is not granted; grant it with `{grant}`")]
+    NotGranted { import: String, grant: &'static str },
+    #[error(
+        "it imports {import}, which this host does not offer yet; `{grant}` is reserved for it"
+    )]
+    Reserved { import: String, grant: &'static str },
+    #[error("it imports {0}, which this host does not offer")]
+    UnknownImport(String),
+    #[error("it was built for {found}, but this host supports {supported}")]
+    UnsupportedVersion { found: String, supported: String },
+    #[error("it exports {}; it must export only one of them", .0.join(" and "))]
+    SeveralWorlds(Vec<String>),
+    #[error("it does not export {expected}; it exports {0}", expected = World::Handler.export())]
+    MissingExport(String),
+    #[error("type mismatch in an interface: {}", escape(.0, MAX_ERROR_BYTES))]
+    TypeMismatch(String),
+    #[error("it exceeds the limits of an instance; see `limits.memory`: {}", escape(.0, MAX_ERROR_BYTES))]
+    ExceedsPool(String),
+    #[error("it starts with {needed} bytes of memory, more than the {limit} of `limits.memory`")]
+    Memory { needed: u64, limit: u64 },
+    #[error("it has a table of {needed} elements, and the limit is {limit}")]
+    Table { needed: u64, limit: u64 },
+}
+
+impl From<Incompatibility> for ComponentError {
+    fn from(incompatibility: Incompatibility) -> Self {
+        Self::Incompatible(incompatibility.to_string())
+    }
+}
+
+/// Checks a component's imports, exports and sizes. Returns the world that it exports, or lists the incompatibilities.
+pub(super) fn check(
+    component: &Component,
+    max_memory: u64,
+    granted: GrantedInterfaces,
+) -> Result<World, ComponentError> {
+    let (engine, ty) = (component.engine(), component.component_type());
+    let exports: Vec<&str> = ty.exports(engine).map(|(name, _)| name).collect();
+    let mut problems = Vec::new();
+    let world = detect_world(&exports).map_err(|problem| problems.push(problem)).ok();
+    let imports = ty.imports(engine).filter(|(_, item)| needs_linking(engine, &item.ty));
+    problems.extend(imports.filter_map(|(name, _)| check_import(name, granted, world).err()));
+    problems.extend(check_sizes(component, max_memory));
+    world.filter(|_| problems.is_empty()).ok_or_else(|| {
+        let mut texts: Vec<_> = problems.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+        if problems.len() > MAX_LISTED {
+            texts.push(format!("and {} more", problems.len() - MAX_LISTED));
+        }
+        ComponentError::Incompatible(texts.join("; "))
+    })
+}
+
+/// Checks that the exported function takes a `P` and returns an `R`. The generated bindings do that only at the first
+/// instantiation.
+pub(super) fn check_signature<P: Lower, R: Lift>(
+    pre: &InstancePre<Guest>,
+    world: World,
+) -> wasmtime::Result<()> {
+    let (component, export) = (pre.component(), world.export());
+    let (package, interface, name) = match world {
+        World::SpinSqs => ("fermyon:spin-sqs", None, export.name),
+        World::Handler | World::Messaging => {
+            let index = component.get_export_index(None, export.to_string().as_str());
+            (export.package(), Some(index.context("the export is missing")?), "handle")
+        }
+    };
+    match component.get_export(interface.as_ref(), name) {
+        Some((ComponentItem::ComponentFunc(function), _)) => function
+            .typecheck::<(P,), (R,)>(&pre.instance_type())
+            .with_context(|| format!("the function `{name}` of {package}")),
+        _ => Err(wasmtime::Error::msg(format!("{export} has no function `{name}`"))),
+    }
+}
+
+pub(crate) fn imports_sockets(component: &Component) -> bool {
+    let ty = component.component_type();
+    ty.imports(component.engine()).any(|(name, _)| name.starts_with("wasi:sockets/"))
+}
+
+fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
+    let find_export = |world: World| {
+        let mut exports = exports.iter().map(|name| Interface::parse(name));
+        Some((world, exports.find(|export| export.name == world.export().name)?))
+    };
+    let found: Vec<_> = World::ALL.into_iter().filter_map(find_export).collect();
+    match found.as_slice() {
+        [(world, export)] => export.check_version(world.export().version).map(|()| *world),
+        [] if exports.is_empty() => Err(Incompatibility::MissingExport("nothing".to_owned())),
+        [] => {
+            let names = exports.iter().take(MAX_LISTED).map(|name| escape(name, MAX_NAME_BYTES));
+            Err(Incompatibility::MissingExport(names.collect::<Vec<_>>().join(", ")))
+        }
+        several => {
+            let names = several.iter().map(|(_, export)| export.to_string());
+            Err(Incompatibility::SeveralWorlds(names.collect()))
+        }
+    }
+}
+
+fn check_import(
+    name: &str,
+    granted: GrantedInterfaces,
+    world: Option<World>,
+) -> Result<(), Incompatibility> {
+    const GRANT_HTTP: &str = "grants.http = [{ host = \"api.example.com\", methods = [\"GET\"] }]";
+    let import = Interface::parse(name);
+    for (supported, is_granted, grant) in [
+        (LOGGING, granted.logging, "grants.logging = true"),
+        (CONFIG, granted.config, "grants.config = { name = \"value\" }"),
+        (SECRETS, granted.secrets, "grants.secrets.NAME = { env = \"VARIABLE\" }"),
+        (HTTP, granted.http, GRANT_HTTP),
+        (HTTP_TYPES, granted.http, GRANT_HTTP),
+    ] {
+        if import.name == supported.name {
+            import.check_version(supported.version)?;
+            let not_granted = Incompatibility::NotGranted { import: import.to_string(), grant };
+            return if is_granted { Ok(()) } else { Err(not_granted) };
+        }
+    }
+    if WASI_PACKAGES.contains(&import.package()) {
+        return import.check_version(WASI_VERSION);
+    }
+    if import.name == MESSAGING_TYPES.name && world == Some(World::Messaging) {
+        return import.check_version(MESSAGING_TYPES.version);
+    }
+    if import.package() == "pumphouse:handler" {
+        import.check_version(WIT_VERSION)?;
+    }
+    match RESERVED.iter().find(|(package, _)| *package == import.package()) {
+        Some((_, grant)) => Err(Incompatibility::Reserved { import: import.to_string(), grant }),
+        None => Err(Incompatibility::UnknownImport(import.to_string())),
+    }
+}
+
+/// Whether an import contains more than types.
+fn needs_linking(engine: &Engine, item: &ComponentItem) -> bool {
+    match item {
+        ComponentItem::ComponentInstance(instance) => {
+            instance.exports(engine).any(|(_, item)| needs_linking(engine, &item.ty))
+        }
+        ComponentItem::Type(_) => false,
+        _ => true,
+    }
+}
+
+fn check_sizes(component: &Component, limit: u64) -> Vec<Incompatibility> {
+    let Some(required) = component.resources_required() else { return Vec::new() };
+    let memory = required.max_initial_memory_size.unwrap_or(0).saturating_mul(PAGE_BYTES);
+    let elements = required.max_initial_table_size.unwrap_or(0);
+    let max = HEAVY.table_elements;
+    let memory = (memory > limit).then_some(Incompatibility::Memory { needed: memory, limit });
+    let table = (elements > max).then_some(Incompatibility::Table { needed: elements, limit: max });
+    memory.into_iter().chain(table).collect()
+}
+
+/// The name and version of an interface, as in `namespace:package/interface@version`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Interface<'a> {
+    name: &'a str,
+    version: &'a str,
+}
+
+impl<'a> Interface<'a> {
+    fn parse(text: &'a str) -> Self {
+        let (name, version) = text.split_once('@').unwrap_or((text, ""));
+        Self { name, version }
+    }
+
+    fn package(&self) -> &'a str {
+        self.name.split_once('/').map_or(self.name, |(package, _)| package)
+    }
+
+    /// Whether the engine links the two versions: they have the same major version, or the same minor version before
+    /// 1.0. A pre-release is compatible only with itself.
+    fn is_compatible(&self, other: Interface<'_>) -> bool {
+        self.version == other.version
+            || release_line(self.version)
+                .is_some_and(|ours| Some(ours) == release_line(other.version))
+    }
+
+    fn check_version(&self, version: &str) -> Result<(), Incompatibility> {
+        let supported = Interface { name: self.name, version };
+        if self.is_compatible(supported) {
+            return Ok(());
+        }
+        let (found, supported) = (self.to_string(), supported.to_string());
+        Err(Incompatibility::UnsupportedVersion { found, supported })
+    }
+}
+
+/// Escapes the text, because it comes from an untrusted component.
+impl fmt::Display for Interface<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [name, version] = [self.name, self.version].map(|text| escape(text, MAX_NAME_BYTES));
+        if version.is_empty() { f.write_str(&name) } else { write!(f, "{name}@{version}") }
+    }
+}
+
+/// The part of a version that must be equal for two versions to be compatible.
+fn release_line(version: &str) -> Option<(u64, u64)> {
+    if version.contains(['-', '+']) {
+        return None;
+    }
+    let mut parts = version.split('.').map(str::parse);
+    match (parts.next()?.ok()?, parts.next()?.ok()?) {
+        (0, minor) => Some((0, minor)),
+        (major, _) => Some((major, 0)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_with_the_same_major_number_are_compatible() {
+        let supported = Interface::parse("pumphouse:handler/incoming-handler@1.0.0");
+        for (version, is_compatible) in [
+            ("1.0.0", true),
+            ("1.0.7", true),
+            ("1.9.0", true),
+            ("2.0.0", false),
+            ("0.9.0", false),
+            ("1.0.0-rc.1", false),
+            ("", false),
+            ("one", false),
+        ] {
+            assert_eq!(
+                Interface { name: World::Handler.export().name, version }.is_compatible(supported),
+                is_compatible,
+                "{version}"
+            );
+        }
+    }
+
+    #[test]
+    fn before_1_0_the_minor_number_must_match_and_drafts_must_be_equal() {
+        let io = |version| Interface { name: "wasi:io/poll", version };
+        assert!(io("0.2.6").is_compatible(io("0.2.0")));
+        assert!(!io("0.3.0").is_compatible(io("0.2.0")));
+        let draft = |version| Interface { name: "wasi:logging/logging", version };
+        assert!(draft("0.1.0-draft").is_compatible(draft("0.1.0-draft")));
+        assert!(!draft("0.1.0").is_compatible(draft("0.1.0-draft")));
+    }
+
+    #[test]
+    fn a_rejected_import_is_named_with_its_grant() {
+        let none = GrantedInterfaces::default();
+        let text = |name| check_import(name, none, None).err().map(|problem| problem.to_string());
+        assert_eq!(
+            text("wasi:logging/logging@0.1.0-draft").unwrap(),
+            "it imports wasi:logging/logging@0.1.0-draft, which is not granted; \
+             grant it with `grants.logging = true`"
+        );
+        let http = text("wasi:http/outgoing-handler@0.2.4").unwrap();
+        assert!(http.contains("`grants.http = [{ host = "), "{http}");
+        let secrets = text("pumphouse:handler/secrets@1.0.0").unwrap();
+        assert!(secrets.contains("`grants.secrets.NAME = "), "{secrets}");
+        assert!(text("wasi:http/incoming-handler@0.2.4").unwrap().contains("does not offer"));
+        assert!(text("wasi:http/types@0.3.0").unwrap().contains("supports"));
+        assert!(text("pumphouse:handler/other@1.2.0").unwrap().contains("does not offer"));
+        assert!(text("pumphouse:handler/other@2.0.0").unwrap().contains("supports"));
+        assert!(text("wasi:clocks/wall-clock@0.3.0").unwrap().contains("supports"));
+        assert_eq!(text("wasi:clocks/wall-clock@0.2.9"), None);
+        let granted = GrantedInterfaces { logging: true, ..GrantedInterfaces::default() };
+        assert_eq!(check_import("wasi:logging/logging@0.1.0-draft", granted, None), Ok(()));
+    }
+
+    #[test]
+    fn a_future_interface_is_rejected_with_its_reserved_key() {
+        let text = |name, world| {
+            check_import(name, GrantedInterfaces::default(), world)
+                .err()
+                .map(|problem| problem.to_string())
+        };
+        for (name, grant) in [
+            ("wasi:keyvalue/store@0.2.0-draft", "`grants.key_value` is reserved"),
+            ("wasi:messaging/producer@0.2.0-draft", "`grants.publish` is reserved"),
+            ("wasi:messaging/request-reply@0.2.0-draft", "`grants.publish` is reserved"),
+            ("wasi:messaging/types@0.2.0-draft", "`grants.publish` is reserved"),
+        ] {
+            let text = text(name, Some(World::Handler)).unwrap();
+            assert!(text.contains(grant) && text.contains(name), "{text}");
+        }
+        let messaging = Some(World::Messaging);
+        assert_eq!(text("wasi:messaging/types@0.2.0-draft", messaging), None);
+        assert!(text("wasi:messaging/types@0.3.0", messaging).unwrap().contains("supports"));
+        assert!(text("wasi:messaging/producer@0.2.0-draft", messaging).is_some());
+    }
+
+    #[test]
+    fn the_export_decides_the_world_and_two_worlds_are_rejected() {
+        let (ours, wasi) = (
+            "pumphouse:handler/incoming-handler@1.0.3",
+            "wasi:messaging/incoming-handler@0.2.0-draft",
+        );
+        for (names, found) in [
+            (&[ours][..], World::Handler),
+            (&["memory", wasi], World::Messaging),
+            (&["handle-queue-message"], World::SpinSqs),
+        ] {
+            assert_eq!(detect_world(names), Ok(found));
+        }
+        let other = detect_world(&["wasi:messaging/incoming-handler@0.3.0"]).unwrap_err();
+        assert!(matches!(other, Incompatibility::UnsupportedVersion { .. }), "{other}");
+        let two = detect_world(&[wasi, ours]).unwrap_err().to_string();
+        assert_eq!(two, format!("it exports {ours} and {wasi}; it must export only one of them"));
+    }
+
+    #[test]
+    fn a_missing_export_lists_the_actual_exports() {
+        let problem = detect_world(&["wasi:cli/run@0.2.0"]).unwrap_err();
+        assert_eq!(
+            problem.to_string(),
+            "it does not export pumphouse:handler/incoming-handler@1.0.0; \
+             it exports wasi:cli/run@0.2.0"
+        );
+        assert!(detect_world(&[]).unwrap_err().to_string().ends_with("it exports nothing"));
+    }
+}

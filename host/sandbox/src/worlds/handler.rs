@@ -1,0 +1,101 @@
+//! Runs components that export `pumphouse:handler`.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::{HeaderValue, Message, Outcome, Reason, Rejection};
+use wasmtime::Store;
+use wasmtime::component::InstancePre;
+
+use super::compat::{World, check_signature};
+use crate::guest::Guest;
+use crate::guest::bindings::pumphouse::handler::types as wit;
+use crate::guest::bindings::{Handler, HandlerPre};
+
+/// Checks the type of the exported function, and attaches the generated bindings.
+pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<HandlerPre<Guest>> {
+    check_signature::<wit::Message<'_>, wit::Outcome>(&pre, World::Handler)?;
+    HandlerPre::new(pre)
+}
+
+/// Passes one message to the guest and returns its answer.
+pub(super) async fn call(
+    exports: &Handler,
+    store: &mut Store<Guest>,
+    invocation: &Invocation,
+) -> wasmtime::Result<Outcome> {
+    let message = &*invocation.message;
+    let binary = encode_binary_headers(message);
+    let headers = header_pairs(message, &binary);
+    let message = wit::Message {
+        id: &message.id,
+        source: &invocation.source,
+        delivery_count: invocation.count.0,
+        headers: &headers,
+        content_type: message.content_type.as_deref(),
+        ordering_key: message.ordering_key.as_deref(),
+        published_at: message.published_at.map(|time| time.0),
+        body: &message.body,
+    };
+    exports.pumphouse_handler_incoming_handler().call_handle(store, message).await.map(to_outcome)
+}
+
+/// Encodes binary header values as base64, in order. Most messages have none.
+fn encode_binary_headers(message: &Message) -> Vec<String> {
+    let binary = message.headers.iter().filter_map(|(_, value)| match value {
+        HeaderValue::Binary(bytes) => Some(BASE64.encode(bytes)),
+        HeaderValue::Text(_) | HeaderValue::Number(_) => None,
+    });
+    binary.collect()
+}
+
+fn header_pairs<'a>(message: &'a Message, binary: &'a [String]) -> Vec<(&'a str, &'a str)> {
+    let mut binary = binary.iter();
+    let pairs = message.headers.iter().map(|(name, value)| {
+        let value = value.as_str().or_else(|| binary.next().map(String::as_str));
+        (name, value.unwrap_or_default())
+    });
+    pairs.collect()
+}
+
+fn to_outcome(outcome: wit::Outcome) -> Outcome {
+    match outcome {
+        wit::Outcome::Ack => Outcome::Ack,
+        wit::Outcome::Defer(millis) => Outcome::Defer(millis.map(Duration::from_millis)),
+        wit::Outcome::Reject(wit::Rejection { reason, description }) => {
+            let reason = match reason {
+                wit::RejectionReason::Unacceptable => Reason::Unacceptable,
+                wit::RejectionReason::DeliveryError => Reason::DeliveryError,
+                wit::RejectionReason::None => Reason::None,
+            };
+            Outcome::Reject(Rejection { reason, description })
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use pumphouse_contract::Headers;
+
+    #[test]
+    fn a_guest_sees_numbers_in_digits_and_bytes_in_base64() {
+        let headers: Headers = [
+            ("text", HeaderValue::from("a")),
+            ("raw", HeaderValue::Binary(Bytes::from_static(b"\xff\xfe"))),
+            ("number", HeaderValue::Number("7".into())),
+            ("more", HeaderValue::Binary(Bytes::from_static(b"x"))),
+        ]
+        .into_iter()
+        .collect();
+        let message = Message { headers, ..Message::default() };
+        let binary = encode_binary_headers(&message);
+        assert_eq!(
+            header_pairs(&message, &binary),
+            [("text", "a"), ("raw", "//4="), ("number", "7"), ("more", "eA==")]
+        );
+    }
+}

@@ -1,0 +1,459 @@
+//! Outgoing HTTP, tested with local servers.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::HeaderMap;
+use axum::response::Redirect;
+use axum::routing::any;
+use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::{CallReport, FaultKind, Message};
+use pumphouse_sandbox::{
+    Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, Limits, LoadedHandler, Sandbox,
+};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::common::{self, call, description, guest, invocation};
+
+const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+
+/// Allows a local server.
+fn rule(host: &str, port: u16) -> HttpRule {
+    HttpRule {
+        scheme: HttpScheme::Http,
+        port,
+        methods: vec!["GET".into(), "POST".into()],
+        private: true,
+        ..HttpRule::new(HttpHost::parse(host).unwrap())
+    }
+}
+
+fn grant(rules: Vec<HttpRule>) -> HttpGrant {
+    HttpGrant { rules, ..HttpGrant::default() }
+}
+
+fn spec(name: &str, grant: HttpGrant) -> HandlerSpec {
+    HandlerSpec {
+        grants: Grants { http: Some(grant), ..Grants::default() },
+        watch: false,
+        ..HandlerSpec::new(format!("test/{name}"), guest("http"))
+    }
+}
+
+async fn load(name: &str, grant: HttpGrant) -> Arc<LoadedHandler> {
+    common::shared().load(spec(name, grant)).await.unwrap()
+}
+
+/// Describes one request for the guest.
+fn plan(authority: &str, options: &str) -> String {
+    format!(r#"{{"requests":[{{"authority":"{authority}"{options}}}]}}"#)
+}
+
+/// Sends the requests of a plan and returns the guest's report.
+async fn run(handler: &LoadedHandler, plan: &str) -> String {
+    description(&call(handler, plan).await).to_owned()
+}
+
+/// Starts a server that always returns `answer`. Also returns the received requests, in order.
+async fn server(answer: &'static [u8]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
+    let requests: Arc<Mutex<Vec<String>>> = Arc::default();
+    let recorded = requests.clone();
+    let address = raw_server(move |mut stream, head| {
+        recorded.lock().unwrap().push(head);
+        async move {
+            let _ = stream.write_all(answer).await;
+        }
+    })
+    .await;
+    (address, requests)
+}
+
+/// Starts a server that calls `answer` for each connection, after reading a request's headers.
+async fn raw_server<F, T>(answer: F) -> SocketAddr
+where
+    F: Fn(TcpStream, String) -> T + Send + Sync + 'static,
+    T: Future<Output = ()> + Send + 'static,
+{
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let answer = Arc::new(answer);
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let answer = answer.clone();
+            tokio::spawn(async move {
+                let head = read_head(&mut stream).await;
+                answer(stream, head).await;
+            });
+        }
+    });
+    address
+}
+
+async fn read_head(stream: &mut TcpStream) -> String {
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        match stream.read_u8().await {
+            Ok(byte) => head.push(byte),
+            Err(_) => break,
+        }
+    }
+    String::from_utf8_lossy(&head).into_owned()
+}
+
+/// Starts an HTTP server that describes each request in its response.
+async fn echo_server() -> SocketAddr {
+    let app = Router::new().fallback(any(async |headers: HeaderMap, request: Request| {
+        let (method, uri) = (request.method().clone(), request.uri().clone());
+        let body = axum::body::to_bytes(request.into_body(), 128 << 20).await.unwrap();
+        let mut names: Vec<String> = headers
+            .iter()
+            .map(|(name, value)| format!("{name}={}", value.to_str().unwrap_or("?")))
+            .collect();
+        names.sort();
+        format!("{method} {uri} {} bytes; {}", body.len(), names.join(" "))
+    }));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move { axum::serve(listener, app).await });
+    address
+}
+
+#[tokio::test]
+async fn an_allowed_request_arrives() {
+    let server = echo_server().await;
+    let handler = load("http-allowed", grant(vec![rule("127.0.0.1", server.port())])).await;
+    let options = r#","path":"/v1?q=1","headers":[["x-test","yes"]],"method":"POST","body":5"#;
+    let report = call(&handler, &plan(&server.to_string(), options)).await;
+    let answer = description(&report);
+    assert!(answer.contains(r#""status":200"#), "{answer}");
+    assert!(answer.contains("POST /v1?q=1 5 bytes"), "{answer}");
+    assert!(answer.contains(&format!("host={server}")), "{answer}");
+    assert!(answer.contains("x-test=yes"), "{answer}");
+    assert!(report.usage.bytes_out > 5 && report.usage.bytes_in > 50, "{:?}", report.usage);
+}
+
+/// Each part of a rule must match, and a rejected request must not reach the server.
+#[tokio::test]
+async fn another_host_method_scheme_or_port_is_refused() {
+    let (server, requests) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
+    let port = server.port();
+    let handler = load("http-refused", grant(vec![rule("localhost", port)])).await;
+    for (authority, options) in [
+        (format!("127.0.0.1:{port}"), ""),
+        (format!("localhost:{port}"), r#","method":"PUT""#),
+        (format!("localhost:{port}"), r#","method":"CONNECT""#),
+        (format!("localhost:{port}"), r#","scheme":"https""#),
+        (format!("localhost:{}", port ^ 1), ""),
+        ("localhost".to_owned(), ""),
+        (format!("evil.localhost:{port}"), ""),
+    ] {
+        let answer = run(&handler, &plan(&authority, options)).await;
+        assert!(answer.contains("HttpRequestDenied"), "{authority} {options}: {answer}");
+    }
+    let hidden = run(&handler, &plan(&format!("localhost@127.0.0.1:{port}"), "")).await;
+    assert!(hidden.contains("HttpRequestUriInvalid"), "{hidden}");
+    assert_eq!(requests.lock().unwrap().len(), 0);
+    let allowed = run(&handler, &plan(&format!("localhost:{port}"), "")).await;
+    assert!(allowed.contains(r#""status":200"#), "{allowed}");
+}
+
+/// A private address needs an explicit permission, whatever its notation and whether or not it comes from DNS.
+#[tokio::test]
+async fn a_private_address_is_refused_unless_it_is_granted() {
+    let (server, requests) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
+    let port = server.port();
+    let public = |host: &str| HttpRule { private: false, ..rule(host, port) };
+    let hosts =
+        ["127.0.0.1", "localhost", "::1", "::ffff:127.0.0.1", "169.254.169.254", "10.0.0.1"];
+    let handler = load("http-private", grant(hosts.map(public).to_vec())).await;
+    for host in hosts {
+        let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+        let answer = run(&handler, &plan(&format!("{host}:{port}"), "")).await;
+        assert!(answer.contains("DestinationIpProhibited"), "{host}: {answer}");
+    }
+    assert_eq!(requests.lock().unwrap().len(), 0);
+    let granted = load("http-granted", grant(vec![rule("localhost", port)])).await;
+    let answer = run(&granted, &plan(&format!("localhost:{port}"), "")).await;
+    assert!(answer.contains(r#""status":200"#), "{answer}");
+}
+
+/// The guest must follow redirects itself, and the host checks its next request like the first.
+#[tokio::test]
+async fn a_redirect_is_not_followed_and_its_target_is_checked() {
+    let (secret, requests) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nsecret").await;
+    let location = format!("http://{secret}/latest/meta-data");
+    let app = Router::new().fallback(any(async move || Redirect::temporary(&location)));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let open = listener.local_addr().unwrap();
+    tokio::spawn(async move { axum::serve(listener, app).await });
+    let handler = load("http-redirect", grant(vec![rule("127.0.0.1", open.port())])).await;
+    let answer = run(&handler, &plan(&open.to_string(), "")).await;
+    assert!(answer.contains(r#""status":307"#), "{answer}");
+    let answer = run(&handler, &plan(&open.to_string(), r#","follow":true"#)).await;
+    assert!(answer.contains("HttpRequestDenied"), "{answer}");
+    assert_eq!(requests.lock().unwrap().len(), 0);
+}
+
+/// The timeouts of the guest and of the grant apply, and so does the call's deadline.
+#[tokio::test]
+async fn a_request_to_a_slow_server_times_out() {
+    let open = Arc::new(AtomicUsize::new(0));
+    let counted = open.clone();
+    let server = raw_server(move |mut stream, _| {
+        counted.fetch_add(1, Ordering::SeqCst);
+        let counted = counted.clone();
+        async move {
+            // Wait until the client disconnects.
+            while stream.read_u8().await.is_ok() {}
+            counted.fetch_sub(1, Ordering::SeqCst);
+        }
+    })
+    .await;
+    let rules = vec![rule("127.0.0.1", server.port())];
+    let handler = load("http-slow", grant(rules.clone())).await;
+    let answer = run(&handler, &plan(&server.to_string(), r#","first_byte_ms":100"#)).await;
+    assert!(answer.contains("ConnectionReadTimeout"), "{answer}");
+    let short_timeout = HttpGrant { timeout: Duration::from_millis(500), ..grant(rules.clone()) };
+    let answer =
+        run(&*load("http-brief", short_timeout).await, &plan(&server.to_string(), "")).await;
+    assert!(answer.contains("HttpResponseTimeout"), "{answer}");
+    let limits = Limits { deadline: Duration::from_secs(1), ..Limits::default() };
+    let spec = HandlerSpec { limits, ..spec("http-cut", grant(rules)) };
+    let handler = common::shared().load(spec).await.unwrap();
+    let fault = common::fault(&handler, &plan(&server.to_string(), "")).await;
+    assert_eq!(fault.kind, FaultKind::Deadline, "{fault:?}");
+    common::eventually("all connections end with their calls", || open.load(Ordering::SeqCst) == 0)
+        .await;
+}
+
+/// The limits on size and time apply whatever the server announces.
+#[tokio::test]
+async fn responses_are_limited_in_size_and_time() {
+    let endless = raw_server(async |mut stream: TcpStream, _| {
+        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await;
+        while stream.write_all(&[b'x'; 8192]).await.is_ok() {}
+    })
+    .await;
+    let (announced, _) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 100001\r\n\r\nxxxx").await;
+    let (short, _) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nxxxx").await;
+    let stalling = raw_server(async |mut stream: TcpStream, _| {
+        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\nx").await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+    })
+    .await;
+    let head = raw_server(async |mut stream: TcpStream, _| {
+        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n").await;
+        for n in 0..100_000 {
+            if stream.write_all(format!("x-{n}: {n}\r\n").as_bytes()).await.is_err() {
+                break;
+            }
+        }
+    })
+    .await;
+    let (garbage, _) = server(b"\x16\x03\x01 not HTTP at all\r\n\r\n").await;
+    let servers = [endless, announced, short, stalling, head, garbage];
+    let rules = servers.iter().map(|server| rule("127.0.0.1", server.port())).collect();
+    let bounded =
+        HttpGrant { max_response_bytes: 100_000, timeout: Duration::from_secs(5), ..grant(rules) };
+    let handler = load("http-bounded", bounded).await;
+    for (server, options, error) in [
+        (endless, "", "HttpResponseBodySize(Some(100000))"),
+        (announced, "", "HttpResponseBodySize(Some(100001))"),
+        (short, "", "HttpResponseIncomplete"),
+        (stalling, r#","between_bytes_ms":100"#, "ConnectionReadTimeout"),
+        (stalling, "", "HttpResponseTimeout"),
+        (head, "", "HttpResponseHeaderSectionSize"),
+        (garbage, "", "HttpProtocolError"),
+    ] {
+        let answer = run(&handler, &plan(&server.to_string(), options)).await;
+        assert!(answer.contains(error), "{error}: {answer}");
+    }
+}
+
+/// A large request within the limit must arrive completely.
+#[tokio::test]
+async fn request_bodies_are_limited() {
+    let server = echo_server().await;
+    let rules = vec![rule("127.0.0.1", server.port())];
+    let handler = load("http-large", grant(rules)).await;
+    let large = r#","method":"POST","body":1000000"#;
+    let answer = run(&handler, &plan(&server.to_string(), large)).await;
+    assert!(answer.contains("1000000 bytes"), "{answer}");
+    let larger = r#","method":"POST","body":70000000"#;
+    let answer = run(&handler, &plan(&server.to_string(), larger)).await;
+    assert!(answer.contains("HttpRequestBodySize(Some(67108864))"), "{answer}");
+    let announced = r#","method":"POST","body":70000000,"headers":[["content-length","70000000"]]"#;
+    let answer = run(&handler, &plan(&server.to_string(), announced)).await;
+    assert!(answer.contains("HttpRequestBodySize(Some(67108864))"), "{answer}");
+}
+
+#[tokio::test]
+async fn concurrent_requests_are_limited() {
+    let slow = raw_server(async |mut stream: TcpStream, _| {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
+    })
+    .await;
+    let rules = vec![rule("127.0.0.1", slow.port())];
+    let handler = load("http-many", HttpGrant { max_concurrent_requests: 2, ..grant(rules) }).await;
+    let one = format!(r#"{{"authority":"{slow}"}}"#);
+    let answer = run(&handler, &format!(r#"{{"requests":[{one},{one},{one},{one},{one}]}}"#)).await;
+    assert_eq!(answer.matches(r#""status":200"#).count(), 2, "{answer}");
+    assert_eq!(answer.matches("ConnectionLimitReached").count(), 3, "{answer}");
+}
+
+async fn with_headers(handler: &LoadedHandler, plan: &str, headers: &[(&str, &str)]) -> CallReport {
+    let headers = headers.iter().map(|(name, value)| (*name, *value)).collect();
+    let body = plan.to_owned().into_bytes().into();
+    let message = Message { id: "m-1".into(), headers, body, ..Message::default() };
+    let invocation = Invocation { message: Arc::new(message), ..invocation("m-1", "") };
+    handler.version().call(invocation).await
+}
+
+#[tokio::test]
+async fn the_trace_context_is_forwarded_unless_the_guest_sets_one() {
+    let server = echo_server().await;
+    let handler = load("http-trace", grant(vec![rule("127.0.0.1", server.port())])).await;
+    let headers = [("traceparent", PARENT), ("tracestate", "acme=1")];
+    let report = with_headers(&handler, &plan(&server.to_string(), ""), &headers).await;
+    let answer = description(&report);
+    assert!(answer.contains(&format!("traceparent={PARENT} tracestate=acme=1")), "{answer}");
+    let own = r#","headers":[["traceparent","00-own"]]"#;
+    let report = with_headers(&handler, &plan(&server.to_string(), own), &headers).await;
+    let answer = description(&report);
+    assert!(answer.contains("traceparent=00-own"), "{answer}");
+    assert!(!answer.contains("tracestate"), "{answer}");
+    let none = run(&handler, &plan(&server.to_string(), "")).await;
+    assert!(!none.contains("traceparent"), "{none}");
+}
+
+#[tokio::test]
+async fn a_guest_cannot_set_connection_headers() {
+    let server = echo_server().await;
+    let handler = load("http-headers", grant(vec![rule("127.0.0.1", server.port())])).await;
+    for name in ["Host", "connection", "transfer-encoding", "upgrade", "proxy-authorization"] {
+        let options = format!(r#","headers":[["{name}","evil"]]"#);
+        let answer = run(&handler, &plan(&server.to_string(), &options)).await;
+        assert!(answer.contains("Forbidden"), "{name}: {answer}");
+    }
+    let split = r#","headers":[["x-a","1\r\nhost: evil"]]"#;
+    let answer = run(&handler, &plan(&server.to_string(), split)).await;
+    assert!(answer.contains("InvalidSyntax"), "{answer}");
+}
+
+/// Headers use the host's memory, so a guest with too many is ended.
+#[tokio::test]
+async fn request_headers_are_limited() {
+    let server = echo_server().await;
+    let handler = load("http-fields", grant(vec![rule("127.0.0.1", server.port())])).await;
+    let header = format!(r#"["x-large","{}"]"#, "x".repeat(4_000));
+    let options = |count| format!(r#","headers":[{}]"#, vec![header.as_str(); count].join(","));
+    let answer = run(&handler, &plan(&server.to_string(), &options(5))).await;
+    assert!(answer.contains(r#""status":200"#), "{answer}");
+    let fault = common::fault(&handler, &plan(&server.to_string(), &options(9))).await;
+    assert_eq!(fault.kind, FaultKind::ResultSize, "{fault:?}");
+    assert!(fault.detail.contains("32KiB"), "{fault:?}");
+}
+
+/// The log must contain the host, the method and the result, but nothing that may be secret.
+#[tokio::test]
+async fn the_log_shows_the_destination_but_no_content() {
+    let log = common::log();
+    let server = echo_server().await;
+    let handler = load("http-logged", grant(vec![rule("127.0.0.1", server.port())])).await;
+    let options = r#","path":"/private-path?key=private-query","headers":[["authorization","private-header"]]"#;
+    run(&handler, &plan(&server.to_string(), options)).await;
+    let denied = r#","path":"/private-path","method":"PUT""#;
+    run(&handler, &plan(&server.to_string(), denied)).await;
+    let lines = log.lines_with("test/http-logged");
+    let requests: Vec<_> = lines.iter().filter(|line| line.contains("outgoing request")).collect();
+    assert_eq!(requests.len(), 2, "{lines:?}");
+    assert!(requests[0].contains(r#""outcome":"200""#) && requests[0].contains("127.0.0.1"));
+    assert!(requests[1].contains("denied") && requests[1].contains("PUT"), "{requests:?}");
+    assert_eq!(log.lines_with("private-").len(), 0);
+}
+
+/// Starts a server with a certificate from a new certificate authority. Returns its address and the authority's file.
+async fn tls_server(folder: &std::path::Path) -> (SocketAddr, PathBuf) {
+    let mut ca = rcgen::CertificateParams::new(Vec::new()).unwrap();
+    ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let ca_key = rcgen::KeyPair::generate().unwrap();
+    let path = folder.join("ca.pem");
+    std::fs::write(&path, ca.self_signed(&ca_key).unwrap().pem()).unwrap();
+    let key = rcgen::KeyPair::generate().unwrap();
+    let issuer = rcgen::Issuer::new(ca, ca_key);
+    let params = rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
+    let certificate = params.signed_by(&key, &issuer).unwrap();
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = rustls::ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(
+            vec![certificate.der().clone()],
+            rustls::pki_types::PrivateKeyDer::try_from(key.serialize_der()).unwrap(),
+        )
+        .unwrap();
+    let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let Ok(mut stream) = acceptor.accept(stream).await else { continue };
+            let mut head = [0; 4096];
+            let _ = stream.read(&mut head).await;
+            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nsecure").await;
+            let _ = stream.shutdown().await;
+        }
+    });
+    (address, path)
+}
+
+#[tokio::test]
+async fn the_certificate_must_match_the_host() {
+    let folder = tempfile::tempdir().unwrap();
+    let (server, ca) = tls_server(folder.path()).await;
+    let port = server.port();
+    let https = |host: &str| HttpRule { scheme: HttpScheme::Https, ..rule(host, port) };
+    let grant = || grant(vec![https("localhost"), https("127.0.0.1")]);
+    let settings = pumphouse_sandbox::SandboxSettings {
+        http_ca_files: vec![ca],
+        max_instances: 2,
+        ..common::settings()
+    };
+    let trusting = Sandbox::new(settings).unwrap();
+    let trusting = trusting.load(spec("http-tls", grant())).await.unwrap();
+    let localhost = plan(&format!("localhost:{port}"), r#","scheme":"https""#);
+    let answer = run(&trusting, &localhost).await;
+    assert!(answer.contains("secure"), "{answer}");
+    let other_name = plan(&format!("127.0.0.1:{port}"), r#","scheme":"https""#);
+    let answer = run(&trusting, &other_name).await;
+    assert!(answer.contains("TlsCertificateError"), "{answer}");
+    let missing = pumphouse_sandbox::SandboxSettings {
+        http_ca_files: vec![folder.path().join("none.pem")],
+        max_instances: 2,
+        ..common::settings()
+    };
+    let error = Sandbox::new(missing).unwrap().load(spec("http-none", grant())).await;
+    let error = error.unwrap_err().to_string();
+    assert!(error.contains("none.pem"), "{error}");
+}
+
+/// The error for a missing grant must show the line that allows the request.
+#[tokio::test]
+async fn outgoing_http_must_be_granted() {
+    let spec = HandlerSpec { grants: Grants::default(), ..spec("http-not", HttpGrant::default()) };
+    let error = common::shared().load(spec).await.unwrap_err().to_string();
+    assert!(error.contains("wasi:http/outgoing-handler@0.2"), "{error}");
+    assert!(error.contains("`grants.http = ["), "{error}");
+    // A grant without rules provides the interface, but allows no request.
+    let closed = load("http-closed", HttpGrant::default()).await;
+    let answer = run(&closed, &plan("example.com", "")).await;
+    assert!(answer.contains("HttpRequestDenied"), "{answer}");
+}

@@ -1,0 +1,16 @@
+//! Access to servers and secrets, and handlers that were built for other hosts.
+
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    clippy::unwrap_used,
+    reason = "a panic in a helper fails the test"
+)]
+
+#[allow(dead_code, reason = "shared with the other tests of the sandbox")]
+#[path = "../sandbox/common.rs"]
+mod common;
+mod http;
+mod secrets;
+mod worlds;

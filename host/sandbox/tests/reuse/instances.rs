@@ -1,0 +1,283 @@
+//! Instances that handle several messages: the state that they keep, and when they end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Handler;
+use pumphouse_contract::{Count, Fault, FaultKind, Outcome};
+use pumphouse_sandbox::{
+    ComponentError, HandlerSpec, InstancePolicy, Limits, LoadedHandler, Sandbox, SandboxSettings,
+};
+use tempfile::TempPath;
+use tokio::task::JoinSet;
+
+use crate::common::{
+    self, call, component, deadline_ms, eventually, fault, guest, handler_with, invocation,
+};
+
+/// Returns a guest that defers by the number of messages that its instance handled, in milliseconds. It loops at a
+/// message's second delivery, traps at the third, and allocates memory without releasing it at the fourth.
+fn counter(by: u32) -> String {
+    let guest = r#"(core module $guest
+      (memory (export "memory") 1)
+      (global $calls (mut i32) (i32.const 0))
+      (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
+      (func (export "handle") (param i32) (result i32)
+        (local $count i32)
+        (local.set $count (i32.load offset=16 (local.get 0)))
+        (if (i32.eq (local.get $count) (i32.const 1)) (then (loop (br 0))))
+        (if (i32.eq (local.get $count) (i32.const 2)) (then (unreachable)))
+        (if (i32.eq (local.get $count) (i32.const 3))
+          (then (if (i32.lt_s (memory.grow (i32.const 16)) (i32.const 0)) (then (unreachable)))))
+        (global.set $calls (i32.add (global.get $calls) (i32.const BY)))
+        (i32.store8 (i32.const 32) (i32.const 1))
+        (i32.store8 (i32.const 40) (i32.const 1))
+        (i64.store (i32.const 48) (i64.extend_i32_u (global.get $calls)))
+        (i32.const 32))
+      (func (export "post") (param i32)))"#;
+    handler_with(&guest.replace("BY", &by.to_string()))
+}
+
+fn counter_component() -> TempPath {
+    component(&counter(1))
+}
+
+const LOOPS: u32 = 1;
+const TRAPS: u32 = 2;
+const GROWS: u32 = 3;
+
+fn reused(name: &str, component: &std::path::Path, instances: InstancePolicy) -> HandlerSpec {
+    HandlerSpec { instances: Some(instances), ..common::spec(name, component) }
+}
+
+fn reuse_for(max_messages: u32) -> InstancePolicy {
+    InstancePolicy::Reused { max_messages, max_age: Duration::from_secs(600), max_idle: 8 }
+}
+
+/// Returns the number of messages that the instance handled.
+async fn count(handler: &LoadedHandler) -> u128 {
+    match call(handler, "").await.result {
+        Ok(Outcome::Defer(Some(delay))) => delay.as_millis(),
+        other => panic!("no count: {other:?}"),
+    }
+}
+
+/// Delivers a message again, after `before` earlier deliveries.
+async fn redeliver(handler: &LoadedHandler, before: u32) -> Result<Outcome, Fault> {
+    let mut invocation = invocation("m-2", "");
+    invocation.count = Count(before);
+    handler.version().call(invocation).await.result
+}
+
+/// Alternates between messages that fail and messages that succeed.
+#[tokio::test]
+async fn a_fault_does_not_affect_the_next_message() {
+    let spec = HandlerSpec {
+        limits: deadline_ms(1_000),
+        ..reused("reused-turns", &guest("conformance"), InstancePolicy::REUSED)
+    };
+    let handler = common::shared().load(spec).await.unwrap();
+    for turn in 0..50 {
+        let bad = if turn % 10 == 9 { r#"{"do":"loop"}"# } else { r#"{"do":"trap"}"# };
+        let fault = fault(&handler, bad).await;
+        assert!(!fault.detail.contains("cannot enter component instance"), "{fault:?}");
+        for _ in 0..2 {
+            assert_eq!(call(&handler, "good").await.result, Ok(Outcome::Ack), "turn {turn}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_instance_serves_only_one_handler_of_one_tenant() {
+    let component = counter_component();
+    let mut spec = reused("reused-one", &component, InstancePolicy::REUSED);
+    let one = common::shared().load(spec.clone()).await.unwrap();
+    spec.name = "test/reused-two".to_owned();
+    let sibling = common::shared().load(spec.clone()).await.unwrap();
+    spec.name = "other/reused-one".to_owned();
+    let other_tenant = common::shared().load(spec).await.unwrap();
+    for n in 1..=5 {
+        assert_eq!(count(&one).await, n);
+        assert_eq!(count(&sibling).await, n);
+        assert_eq!(count(&other_tenant).await, n);
+    }
+}
+
+#[tokio::test]
+async fn an_instance_is_dropped_after_max_messages() {
+    let component = counter_component();
+    let spec = reused("reused-three", &component, reuse_for(3));
+    let handler = common::shared().load(spec).await.unwrap();
+    for n in [1, 2, 3, 1, 2, 3, 1] {
+        assert_eq!(count(&handler).await, n);
+    }
+}
+
+#[tokio::test]
+async fn an_instance_is_dropped_after_max_age() {
+    let max_age = Duration::from_millis(1_500);
+    let policy = InstancePolicy::Reused { max_messages: 1_000, max_age, max_idle: 8 };
+    let handler =
+        common::shared().load(reused("reused-while", &counter_component(), policy)).await.unwrap();
+    assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
+    tokio::time::sleep(max_age).await;
+    assert_eq!(count(&handler).await, 1);
+}
+
+#[tokio::test]
+async fn policies_without_reuse_give_every_message_a_fresh_instance() {
+    for policy in [
+        InstancePolicy::Fresh,
+        reuse_for(1),
+        InstancePolicy::Reused { max_messages: 9, max_age: Duration::ZERO, max_idle: 8 },
+        InstancePolicy::Reused { max_messages: 9, max_age: Duration::from_secs(600), max_idle: 0 },
+    ] {
+        let handler = common::shared()
+            .load(reused("never-reused", &counter_component(), policy))
+            .await
+            .unwrap();
+        for _ in 0..3 {
+            assert_eq!(count(&handler).await, 1, "{policy:?}");
+        }
+    }
+}
+
+/// A trap, a missed deadline and a dropped call must each end the instance.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_that_gave_no_answer_is_never_reused() {
+    let component = counter_component();
+    let spec = HandlerSpec {
+        limits: deadline_ms(2_000),
+        ..reused("reused-faults", &component, InstancePolicy::REUSED)
+    };
+    let handler = common::shared().load(spec).await.unwrap();
+    assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
+    assert_eq!(redeliver(&handler, TRAPS).await.unwrap_err().kind, FaultKind::Trap);
+    assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
+    assert_eq!(redeliver(&handler, LOOPS).await.unwrap_err().kind, FaultKind::Deadline);
+    assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
+    let dropped = tokio::time::timeout(Duration::from_millis(30), redeliver(&handler, LOOPS)).await;
+    assert!(dropped.is_err());
+    assert_eq!(count(&handler).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_version_drops_the_instances_of_the_previous_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("counter.wasm");
+    let write = |by| std::fs::write(&path, wat::parse_str(counter(by)).unwrap()).unwrap();
+    write(1);
+    let spec = HandlerSpec { watch: true, ..reused("reused-swap", &path, InstancePolicy::REUSED) };
+    let handler = common::shared().load(spec).await.unwrap();
+    assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
+    for (by, first) in [(10, 10), (1, 1)] {
+        let before = handler.version().digest().to_owned();
+        write(by);
+        eventually("the swap", || handler.version().digest() != before).await;
+        assert_eq!((count(&handler).await, count(&handler).await), (first, 2 * first));
+    }
+}
+
+/// The deadline, the log and the last lines of a fault belong to one call.
+#[tokio::test]
+async fn the_deadline_and_the_log_are_reset_for_each_call() {
+    let limits = deadline_ms(2_000);
+    let spec = HandlerSpec {
+        limits,
+        ..reused("reused-limits", &guest("conformance"), InstancePolicy::REUSED)
+    };
+    let handler = common::shared().load(spec).await.unwrap();
+    for _ in 0..6 {
+        let body = r#"{"do":"sleep","ms":500,"then":{"do":"log","text":"of an earlier call"}}"#;
+        assert_eq!(call(&handler, body).await.result, Ok(Outcome::Ack));
+    }
+    let fault = fault(&handler, r#"{"do":"trap","text":"now"}"#).await;
+    assert_eq!(fault.kind, FaultKind::Trap);
+    assert!(!fault.last_logs.iter().any(|line| line.contains("earlier")), "{fault:?}");
+}
+
+/// An instance never returns memory, so the limit applies to its whole life.
+#[tokio::test]
+async fn the_memory_limit_applies_to_an_instances_whole_life() {
+    let (component, limits) =
+        (counter_component(), Limits { memory: 4 << 20, ..deadline_ms(5_000) });
+    let spec =
+        HandlerSpec { limits, ..reused("reused-memory", &component, InstancePolicy::REUSED) };
+    let handler = common::shared().load(spec).await.unwrap();
+    for round in 0..3 {
+        for n in 0..3 {
+            let grown = redeliver(&handler, GROWS).await;
+            assert!(grown.is_ok(), "round {round}, growth {n}: {grown:?}");
+        }
+        let fault = redeliver(&handler, GROWS).await.unwrap_err();
+        assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
+    }
+}
+
+/// Idle instances hold all slots, so other calls need them to be dropped.
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_instances_are_dropped_for_waiting_calls() {
+    let settings = SandboxSettings { max_instances: 2, ..common::settings() };
+    let sandbox = Sandbox::new(settings).unwrap();
+    let component = counter_component();
+    let mut handlers = Vec::new();
+    for n in 0..6 {
+        let spec = HandlerSpec {
+            limits: deadline_ms(20_000),
+            ..reused(&format!("idle-{n}"), &component, InstancePolicy::REUSED)
+        };
+        handlers.push(sandbox.load(spec).await.unwrap());
+    }
+    let mut calls = JoinSet::new();
+    for _ in 0..50 {
+        for handler in handlers.iter().map(Arc::clone) {
+            calls.spawn(async move { call(&handler, "").await.result.is_ok() });
+        }
+    }
+    assert!(calls.join_all().await.into_iter().all(|answered| answered));
+}
+
+/// An instance handles only one call at a time.
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_calls_have_separate_instances() {
+    let handler = common::shared()
+        .load(reused("reused-many", &guest("conformance"), InstancePolicy::REUSED))
+        .await
+        .unwrap();
+    let mut calls = JoinSet::new();
+    for n in 0..200 {
+        let handler = handler.clone();
+        let body = format!(r#"{{"do":"sleep","ms":{}}}"#, n % 7);
+        calls.spawn(async move { call(&handler, &body).await.result == Ok(Outcome::Ack) });
+    }
+    assert!(calls.join_all().await.into_iter().all(|acked| acked));
+}
+
+/// Returns a guest with as much data as an interpreter.
+fn large() -> tempfile::TempPath {
+    let data = format!(r#"(data (i32.const 65536) "{}")"#, "x".repeat((1 << 20) + 1));
+    let text =
+        counter(1).replace(r#"(memory (export "memory") 1)"#, r#"(memory (export "memory") 18)"#);
+    component(&text.replace("(global $calls", &format!("{data} (global $calls")))
+}
+
+#[tokio::test]
+async fn instances_of_a_large_component_are_reused_by_default() {
+    let large = common::shared().load(common::spec("large", &large())).await.unwrap();
+    assert_eq!((count(&large).await, count(&large).await), (1, 2));
+    let small = common::shared().load(common::spec("small", &counter_component())).await.unwrap();
+    assert_eq!((count(&small).await, count(&small).await), (1, 1));
+}
+
+/// The heavy pool is reserved for the first handler that needs it.
+#[tokio::test]
+async fn a_heavy_pool_that_is_too_large_fails_only_its_deployment() {
+    let settings =
+        SandboxSettings { max_instances: 2, max_heavy_instances: 60_000, ..common::settings() };
+    let sandbox = Sandbox::new(settings).unwrap();
+    let error = sandbox.load(common::spec("no-room", &large())).await.unwrap_err();
+    assert!(matches!(error.cause, ComponentError::NoPool(_)), "{error}");
+    assert!(error.to_string().contains("lower `host.max_instances`"), "{error}");
+    let lean = sandbox.load(common::spec("room", &counter_component())).await.unwrap();
+    assert_eq!(count(&lean).await, 1);
+}

@@ -1,0 +1,150 @@
+//! The details of faults and the exact limits. `tests/hostile` tests which misbehaviour causes which fault.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_sandbox::{HandlerSpec, Limits};
+
+use crate::common::{self, call, component, deadline_ms, description, fault, guest, handler_with};
+
+const MIB: u64 = 1 << 20;
+
+/// Sends `body` to the hostile guest and returns the fault.
+async fn fault_of(body: &str, limits: Limits) -> pumphouse_contract::Fault {
+    let handler = common::load(body, &guest("hostile"), limits).await.unwrap();
+    fault(&handler, body).await
+}
+
+/// Tests a loop, a sleep and a poll.
+#[tokio::test]
+async fn the_deadline_covers_host_calls() {
+    let sandbox = common::small();
+    for name in ["loop", "sleep", "poll"] {
+        let spec =
+            HandlerSpec { limits: deadline_ms(300), ..common::spec(name, &guest("hostile")) };
+        let handler = sandbox.load(spec).await.unwrap();
+        let start = Instant::now();
+        let fault = fault(&handler, name).await;
+        assert_eq!(fault.kind, FaultKind::Deadline, "{name}: {fault:?}");
+        assert!(fault.detail.contains("300ms") && fault.detail.contains("`limits.deadline`"));
+        let took = start.elapsed();
+        assert!((300..1_000).contains(&took.as_millis()), "{name} ended after {took:?}");
+    }
+}
+
+/// The backtrace must show where the loop was interrupted.
+#[tokio::test]
+async fn an_interrupted_loop_has_a_backtrace() {
+    let fault = fault_of("loop", deadline_ms(1_000)).await;
+    let frame = fault.backtrace.first().expect("a frame");
+    assert!(frame.contains("compute"), "{fault:?}");
+}
+
+#[tokio::test]
+async fn a_panic_reports_its_message_and_backtrace() {
+    let fault = fault_of("panic", Limits::default()).await;
+    assert_eq!(fault.kind, FaultKind::Trap);
+    assert!(fault.detail.contains("order of 5 bytes has no customer"), "{}", fault.detail);
+    let position = |name| fault.backtrace.iter().position(|frame| frame.contains(name));
+    let (inner, outer) = (position("read_customer_record"), position("look_up_customer"));
+    assert!(inner.is_some() && inner < outer, "{:?}", fault.backtrace);
+    assert!(fault.last_logs.iter().any(|line| line.contains("panicked at")), "{fault:?}");
+}
+
+#[tokio::test]
+async fn memory_ends_at_its_limit() {
+    let limits = Limits { memory: 16 * MIB, ..Limits::default() };
+    let handler = common::load("memory", &guest("hostile"), limits).await.unwrap();
+    let report = call(&handler, "memory").await;
+    let fault = report.result.unwrap_err();
+    assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
+    assert!(fault.detail.contains("16MiB") && fault.detail.contains("`limits.memory`"));
+    assert!(report.usage.memory_peak <= 16 * MIB && report.usage.memory_peak > 8 * MIB);
+}
+
+/// Eight guests allocate memory concurrently. Measures the memory of the whole process.
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_guests_stay_within_their_memory_limits() {
+    let limits = Limits { memory: 32 * MIB, ..Limits::default() };
+    let handler = common::load("growers", &guest("hostile"), limits).await.unwrap();
+    let before = resident_bytes();
+    let mut calls = tokio::task::JoinSet::new();
+    for _ in 0..8 {
+        let handler = handler.clone();
+        calls.spawn(async move { fault(&handler, "memory").await.kind });
+    }
+    let mut peak = 0;
+    while !calls.is_empty() {
+        tokio::select! {
+            kind = calls.join_next() => assert_eq!(kind.unwrap().unwrap(), FaultKind::Memory),
+            () = tokio::time::sleep(Duration::from_millis(5)) => {}
+        }
+        peak = peak.max(resident_bytes().saturating_sub(before));
+    }
+    assert!(peak < 8 * 32 * MIB + 128 * MIB, "the process grew by {} MiB", peak / MIB);
+}
+
+/// Returns the resident memory of this process in bytes.
+fn resident_bytes() -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
+    line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1024
+}
+
+#[tokio::test]
+async fn the_size_of_an_answer_is_limited() {
+    let handler = common::load("answer", &guest("hostile"), Limits::default()).await.unwrap();
+    for size in ["answer 1048577", "answer 16777216"] {
+        let fault = fault(&handler, size).await;
+        assert_eq!(fault.kind, FaultKind::ResultSize, "{fault:?}");
+        assert!(fault.detail.contains("1MiB"));
+    }
+    assert_eq!(description(&call(&handler, "answer 1000000").await).len(), 1_000_000);
+}
+
+#[tokio::test]
+async fn the_maximum_delay_is_passed_on_unchanged() {
+    let text = handler_with(&common::read_wat("handlers/defer-longest.wat"));
+    let handler = common::load("defer", &component(&text), Limits::default()).await.unwrap();
+    let outcome = call(&handler, "").await.result.unwrap();
+    assert_eq!(outcome, Outcome::Defer(Some(Duration::from_millis(u64::MAX))));
+}
+
+/// Runs more endless guests than there are processors, next to an honest one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_neighbour_keeps_running_next_to_endless_guests() {
+    let sandbox = common::small();
+    let looping = HandlerSpec {
+        limits: Limits { concurrency: 16, ..deadline_ms(3_000) },
+        ..common::spec("loops", &guest("hostile"))
+    };
+    let looping = sandbox.load(looping).await.unwrap();
+    let honest =
+        HandlerSpec { name: "neighbour/honest".into(), ..common::spec("honest", &guest("bench")) };
+    let honest = sandbox.load(honest).await.unwrap();
+    let mut loops = tokio::task::JoinSet::new();
+    for _ in 0..16 {
+        let handler = looping.clone();
+        loops.spawn(async move { fault(&handler, "loop").await.kind });
+    }
+    let start = Instant::now();
+    for _ in 0..50 {
+        assert_eq!(call(&honest, "").await.result, Ok(Outcome::Ack));
+    }
+    assert!(start.elapsed() < Duration::from_millis(2_900), "{:?}", start.elapsed());
+    while let Some(kind) = loops.join_next().await {
+        assert!(matches!(kind.unwrap(), FaultKind::Deadline | FaultKind::Starved));
+    }
+}
+
+#[tokio::test]
+async fn a_successful_call_reports_its_usage() {
+    let text = handler_with(&common::read_wat("handlers/ack.wat"));
+    let path: &Path = &component(&text);
+    let handler = common::load("ack", path, Limits::default()).await.unwrap();
+    let report = call(&handler, "body").await;
+    assert_eq!(report.result, Ok(Outcome::Ack));
+    assert_eq!(report.usage.memory_peak, 64 * 1024);
+    assert!(report.usage.cpu > Duration::ZERO && report.usage.instantiation > Duration::ZERO);
+}

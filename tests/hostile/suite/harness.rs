@@ -1,0 +1,95 @@
+//! The parts that all trials share: one sandbox, as in a real host, and a neighbour in it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use pumphouse_sandbox::{
+    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
+};
+use tempfile::TempDir;
+
+use crate::generated;
+use crate::row::{Component, Row};
+use crate::rows;
+use crate::subscription::TestSubscription;
+
+/// The argument that makes this program a compile worker.
+pub(crate) const WORKER: &str = "compile-worker";
+
+/// Long enough for a debug build.
+const COMPILE_TIME: Duration = Duration::from_secs(30);
+
+/// Exists once per run.
+pub(crate) struct Harness {
+    pub(crate) sandbox: Sandbox,
+    /// An honest handler of another tenant, which always has work.
+    pub(crate) neighbour: TestSubscription,
+    folder: TempDir,
+    files: AtomicUsize,
+}
+
+impl Harness {
+    pub(crate) async fn new() -> Result<Arc<Self>> {
+        let folder = tempfile::tempdir()?;
+        let settings = SandboxSettings {
+            scan_interval: Duration::from_millis(50),
+            ..SandboxSettings::default()
+        };
+        let sandbox = Sandbox::new(settings)?;
+        let path = folder.path().join("neighbour.wasm");
+        std::fs::write(&path, generated::honest()?)?;
+        let neighbour = sandbox.load(HandlerSpec::new("neighbour/honest", path)).await?;
+        let neighbour = TestSubscription::start(neighbour).await?;
+        Ok(Arc::new(Self { sandbox, neighbour, folder, files: AtomicUsize::new(0) }))
+    }
+
+    /// Writes a component to its own file, so that a test can replace it.
+    pub(crate) fn file(&self, component: &Component) -> Result<PathBuf> {
+        let number = self.files.fetch_add(1, Ordering::Relaxed);
+        let path = self.folder.path().join(format!("{number}.wasm"));
+        match component {
+            Component::Built(built) => drop(std::fs::copy(built, &path)?),
+            Component::Generated(bytes) => std::fs::write(&path, bytes)?,
+        }
+        Ok(path)
+    }
+
+    /// Loads the handler of a row from this file, for the row's own tenant.
+    pub(crate) async fn load(&self, row: &Row, path: &Path) -> Result<Arc<LoadedHandler>> {
+        Ok(self.sandbox.load(spec(row, path)).await?)
+    }
+}
+
+/// Compiles in a separate process, as a real host does. That process runs this program.
+pub(crate) fn settings() -> SandboxSettings {
+    let worker =
+        CompileWorker { max_cpu_time: COMPILE_TIME, ..CompileWorker::this_program(WORKER) };
+    SandboxSettings { compile_mode: CompileMode::Worker(worker), ..SandboxSettings::default() }
+}
+
+/// The tenant has the name of the row.
+pub(crate) fn spec(row: &Row, path: &Path) -> HandlerSpec {
+    HandlerSpec {
+        limits: row.limits,
+        grants: row.grants.clone(),
+        ..HandlerSpec::new(format!("{}/handler", row.name.replace(' ', "-")), path)
+    }
+}
+
+/// Replaces a component's file atomically.
+pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
+    let new_file = path.with_extension("new");
+    std::fs::write(&new_file, bytes)?;
+    std::fs::rename(&new_file, path).with_context(|| path.display().to_string())
+}
+
+/// The path of a built guest.
+pub(crate) fn guest(name: &str) -> Result<PathBuf> {
+    match rows::built(name)?.pop() {
+        Some(Component::Built(path)) => Ok(path),
+        Some(Component::Generated(_)) | None => anyhow::bail!("{name} is not a built guest"),
+    }
+}

@@ -1,0 +1,130 @@
+//! Runs a subscription like a host does: the real pump with the embedded broker and both destinations.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use pumphouse_broker::Broker;
+use pumphouse_contract::copy::names;
+use pumphouse_contract::ports::{Event, Handler, Observer, Queues, Sink};
+use pumphouse_contract::{
+    Backoff, Budget, Jitter, LeaseBudget, Message, OnFault, Outgoing, Policy,
+};
+use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
+
+use crate::calls::{Calls, RecordingHandler};
+
+/// Number of deliveries before a message is dead-lettered.
+pub(crate) const MAX_DELIVERIES: u32 = 2;
+
+const SOURCE: &str = "in";
+pub(crate) const DEAD: &str = "dead";
+pub(crate) const INVALID: &str = "invalid";
+
+/// Longer than any step takes on a busy machine.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+
+const LEASE: LeaseBudget = LeaseBudget {
+    deadline: Duration::from_secs(90),
+    margin: Duration::from_secs(20),
+    settle_timeout: Duration::from_secs(5),
+    settle_tries: 3,
+};
+
+pub(crate) struct TestSubscription {
+    pub(crate) calls: Arc<Calls>,
+    broker: Broker,
+    pump: Pump,
+}
+
+impl TestSubscription {
+    pub(crate) async fn start(handler: Arc<dyn Handler>) -> Result<Self> {
+        let clock = Arc::new(SystemClock::new());
+        let broker = Broker::memory(clock.clone());
+        for queue in [SOURCE, DEAD, INVALID] {
+            broker.create(queue).await?;
+        }
+        let calls = Arc::new(Calls::default());
+        let sink = |queue| -> Result<Option<Arc<dyn Sink>>> { Ok(Some(broker.sink(queue)?)) };
+        let pump = Pump::start(Subscription {
+            name: "hostile".into(),
+            source_name: SOURCE.into(),
+            source: broker.source(SOURCE)?,
+            handler: Arc::new(RecordingHandler { inner: handler, calls: calls.clone() }),
+            sinks: Sinks { dead_letter: sink(DEAD)?, invalid_message: sink(INVALID)? },
+            deduplicate: None,
+            crash_guard: None,
+            limits: Vec::new(),
+            rate_limiter: None,
+            observer: Arc::new(NoObserver),
+            clock,
+            settings: settings(),
+        });
+        Ok(Self { calls, broker, pump })
+    }
+
+    /// Publishes a message and returns its id.
+    pub(crate) async fn publish(&self, message: Outgoing) -> Result<String> {
+        Ok(Queues::publish(&self.broker, SOURCE, message).await?)
+    }
+
+    /// Waits until the source is empty.
+    pub(crate) async fn wait_until_empty(&self) -> Result<()> {
+        let empty = || self.broker.depth(SOURCE).is_some_and(|depth| depth.messages == Some(0));
+        wait_until("the queue is empty", empty).await
+    }
+
+    /// Finds the copy of a rejected message.
+    pub(crate) async fn find_copy(&self, queue: &str, id: &str) -> Result<Option<Arc<Message>>> {
+        let waiting = Queues::peek(&self.broker, queue, 100).await?;
+        let copies = waiting.into_iter().map(|entry| entry.message);
+        let is_copy =
+            |copy: &Arc<Message>| copy.headers.text(names::ORIGINAL_MESSAGE_ID) == Some(id);
+        Ok(copies.into_iter().find(is_copy))
+    }
+
+    pub(crate) async fn stop(&self) -> Result<()> {
+        if !self.pump.stop(SHUTDOWN_TIMEOUT).await.clean {
+            bail!("the pump did not stop cleanly");
+        }
+        self.broker.close().await;
+        Ok(())
+    }
+}
+
+fn settings() -> Settings {
+    let backoff = Backoff { base: Duration::ZERO, max: Duration::ZERO, jitter: Jitter::None };
+    Settings {
+        concurrency: 4,
+        policy: Policy {
+            budget: Budget::from_configured(MAX_DELIVERIES.into()),
+            backoff,
+            on_fault: OnFault::Defer,
+            ..Policy::default()
+        },
+        reads_dead_letters: false,
+        lease: LEASE,
+        receive_wait: Duration::from_secs(1),
+        receive_margin: Duration::from_secs(10),
+    }
+}
+
+/// Waits until the condition is true.
+pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) -> Result<()> {
+    let start = Instant::now();
+    while !condition() {
+        if start.elapsed() > WAIT_TIMEOUT {
+            bail!("not within {} s: {what}", WAIT_TIMEOUT.as_secs());
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    Ok(())
+}
+
+/// Ignores the pump's events.
+struct NoObserver;
+
+impl Observer for NoObserver {
+    fn record(&self, _event: Event<'_>) {}
+}
