@@ -17,6 +17,12 @@ const SLICES_PER_SECOND: u64 = 20;
 /// The maximum that a slow connection reads at a time, in bytes.
 const SCRATCH: usize = 4_096;
 
+/// The first bytes of an HTTP/2 connection. No HTTP/1.1 method starts with them.
+const HTTP2: &[u8] = b"PRI";
+
+/// The interval for checking whether the rest of these bytes has arrived.
+const PEEK_INTERVAL: Duration = Duration::from_millis(5);
+
 /// The faults of all connections of a proxy.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionFaults {
@@ -71,6 +77,21 @@ impl Connection {
     pub(crate) fn new(stream: TcpStream, faults: Arc<ConnectionFaults>) -> Self {
         let freezes_at_start = faults.freezes.load(Ordering::SeqCst);
         Self { stream, faults, freezes_at_start, reading: None, writing: None }
+    }
+
+    /// Whether the client uses HTTP/2. Leaves the bytes unread.
+    pub(crate) async fn is_http2(&self) -> io::Result<bool> {
+        let mut start = [0; HTTP2.len()];
+        loop {
+            let read = self.stream.peek(&mut start).await?;
+            if read == 0 || start.get(..read) != HTTP2.get(..read) {
+                return Ok(false);
+            }
+            if read == HTTP2.len() {
+                return Ok(true);
+            }
+            sleep(PEEK_INTERVAL).await;
+        }
     }
 
     fn is_frozen(&self) -> bool {

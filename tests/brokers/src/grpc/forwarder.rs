@@ -12,6 +12,7 @@ use hyper::http::request::Parts;
 use hyper::service::service_fn;
 use hyper::{Request, Response, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::io::copy_bidirectional;
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -45,11 +46,17 @@ pub(super) struct Forwarder {
 
 impl Protocol for Forwarder {
     /// Each client connection has its own connection to the server, and both end together.
-    async fn serve(self: Arc<Self>, connection: Connection) {
+    async fn serve(self: Arc<Self>, mut connection: Connection) {
+        let Ok(is_grpc) = connection.is_http2().await else { return };
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
-        let Ok(Ok(stream)) = connecting else { return };
+        let Ok(Ok(mut stream)) = connecting else { return };
         // Otherwise a small frame would wait until the previous one is acknowledged.
         let _ = stream.set_nodelay(true);
+        if !is_grpc {
+            // An error means that one side closed its connection.
+            let _ = copy_bidirectional(&mut connection, &mut stream).await;
+            return;
+        }
         let client = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
         let Ok((server, to_server)) = client.handshake(TokioIo::new(stream)).await else { return };
         let service = service_fn(|call| self.clone().handle(server.clone(), call));

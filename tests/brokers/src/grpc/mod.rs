@@ -23,7 +23,8 @@
 //! first message. Answers are forwarded as they arrive, unless a rule needs them completely.
 //!
 //! Each client connection has its own connection to the server, and both end together. If the server is down, clients
-//! therefore see closed connections.
+//! therefore see closed connections. HTTP/1.1 connections, which the host uses for provisioning, are forwarded without
+//! counts and rules.
 //!
 //! The proxy runs in the caller's runtime. Dropping it closes all connections.
 
