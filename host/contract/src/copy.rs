@@ -258,14 +258,6 @@ pub async fn publish_copy(sink: &dyn Sink, mut copy: Outgoing) -> Result<Outgoin
     }
 }
 
-impl PublishError {
-    /// The error for a message that the broker refuses, for example because of its size.
-    #[must_use]
-    pub fn refusal(message: &Outgoing) -> fn(String, String) -> Self {
-        if message.rejection.is_some() { Self::CopyRefused } else { Self::Refused }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

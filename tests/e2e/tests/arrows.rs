@@ -59,6 +59,7 @@ const CONFINED: [(&str, &[&str]); 9] = [
             "pumphouse-sandbox",
             "pumphouse-state",
             "pumphouse-admin",
+            "pumphouse-transport",
             "pumphouse-sqs",
             "pumphouse-pubsub",
             "pumphouse-rocketmq",

@@ -1,6 +1,6 @@
 //! The wire format of Pub/Sub.
 
-use pumphouse_pubsub::fuzzing::{fits, received};
+use pumphouse_pubsub::fuzzing::{can_encode, decode};
 
 use crate::rejected::{dead_letter, plain_message};
 
@@ -10,6 +10,9 @@ use crate::rejected::{dead_letter, plain_message};
 /// If the transport panics.
 pub fn pubsub(data: &[u8]) {
     let Some((flags, bytes)) = data.split_first() else { return };
-    let Some(delivery) = received(bytes, flags & 1 != 0) else { return };
-    std::hint::black_box((fits(dead_letter(&delivery)), fits(plain_message(&delivery))));
+    let Some(delivery) = decode(bytes, flags & 1 != 0) else { return };
+    std::hint::black_box((
+        can_encode(dead_letter(&delivery)),
+        can_encode(plain_message(&delivery)),
+    ));
 }

@@ -1,6 +1,8 @@
 //! The wire format of RocketMQ.
 
-use pumphouse_rocketmq::fuzzing::{Popped, fits, inflated, is_receipt, popped};
+use pumphouse_rocketmq::fuzzing::{
+    RawResponse, can_encode, decode, decompressed_length, is_receipt,
+};
 
 use crate::input::Input;
 use crate::rejected::{dead_letter, plain_message};
@@ -21,7 +23,7 @@ pub fn rocketmq(data: &[u8]) {
     let body = input.rest();
     let list = |text: &str, bit: u8| (flags & bit == 0).then(|| text.to_owned());
     let (starts, offsets, counts) = (list(&starts, 1), list(&offsets, 2), list(&counts, 4));
-    let answer = Popped {
+    let answer = RawResponse {
         starts: starts.as_deref(),
         offsets: offsets.as_deref(),
         counts: counts.as_deref(),
@@ -30,15 +32,15 @@ pub fn rocketmq(data: &[u8]) {
         rejected: flags & 16 != 0,
         body,
     };
-    for delivery in popped(answer) {
+    for delivery in decode(answer) {
         let fifo = flags & 8 != 0;
         std::hint::black_box((
-            fits(dead_letter(&delivery), fifo),
-            fits(plain_message(&delivery), fifo),
+            can_encode(dead_letter(&delivery), fifo),
+            can_encode(plain_message(&delivery), fifo),
         ));
         assert!(is_receipt(&delivery.receipt.as_text()), "{:?}", delivery.receipt.as_text());
     }
     std::hint::black_box(is_receipt(&String::from_utf8_lossy(body)));
-    let length = inflated(body, i32::from(u16::from(flags) << 3 | 1));
+    let length = decompressed_length(body, i32::from(u16::from(flags) << 3 | 1));
     assert!(length.is_none_or(|length| length <= MAX_BODY_BYTES), "{length:?}");
 }

@@ -1,7 +1,7 @@
 //! The wire format of SQS and SNS.
 
 use pumphouse_contract::BrokerCount;
-use pumphouse_sqs::fuzzing::{Received, fits, received};
+use pumphouse_sqs::fuzzing::{RawMessage, can_encode, decode};
 
 use crate::input::Input;
 use crate::rejected::{dead_letter, plain_message};
@@ -24,7 +24,7 @@ pub fn sqs(data: &[u8]) {
     let mut input = Input::new(data);
     let flags = input.byte();
     let mut message =
-        Received { enveloped: flags & 1 != 0, rejected: flags & 2 != 0, ..Received::default() };
+        RawMessage { enveloped: flags & 1 != 0, rejected: flags & 2 != 0, ..RawMessage::default() };
     for _ in 0..input.byte() % 16 {
         let data_type = pick(&DATA_TYPES, input.byte());
         message.attributes.push((input.text(), data_type, input.bytes().to_vec()));
@@ -35,12 +35,12 @@ pub fn sqs(data: &[u8]) {
     message.system.push(("ApproximateReceiveCount".into(), (input.byte()).to_string()));
     message.body = String::from_utf8_lossy(input.rest()).into_owned();
     let count = message.system.last().map(|(_, text)| text.clone()).unwrap_or_default();
-    let delivery = received(message).unwrap();
+    let delivery = decode(message).unwrap();
     assert_eq!(delivery.broker_count == BrokerCount::Unreported, count == "0", "{count}");
     for fifo in [false, true] {
         std::hint::black_box((
-            fits(dead_letter(&delivery), fifo),
-            fits(plain_message(&delivery), fifo),
+            can_encode(dead_letter(&delivery), fifo),
+            can_encode(plain_message(&delivery), fifo),
         ));
     }
 }

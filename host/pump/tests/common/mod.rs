@@ -365,7 +365,7 @@ impl Sink for FakeSink {
                 return Err(PublishError::Unavailable("dead".into(), "refused".into()));
             }
             if *self.is_full.lock().unwrap() && !message.is_bare_copy() {
-                return Err(PublishError::refusal(&message)("dead".into(), "too large".into()));
+                return Err(PublishError::CopyRefused("dead".into(), "too large".into()));
             }
             self.copies.lock().unwrap().push(message);
             Ok("copy".into())

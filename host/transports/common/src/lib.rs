@@ -1,9 +1,21 @@
-//! What the transports share: how they provision, how long calls may take, and what a broker's errors mean for the pump.
+//! Code that all transports share.
+//!
+//! - [`CallError`] is a failed call to a broker. A transport classifies it, and this crate converts it for the pump.
+//! - [`with_timeout`] and [`Timeouts`] limit how long calls take.
+//! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
+//! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format for those that don't
+//!   fit.
+
+pub mod attributes;
+mod error;
+pub mod packed;
 
 use std::fmt;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{PublishError, ReceiveError, SettleFailure};
+pub use error::{
+    CallError, ErrorKind, ProvisionError, describe_missing, none_if_missing, with_timeout,
+};
 
 /// What to do about queues, topics, subscriptions and consumer groups before using them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -25,133 +37,6 @@ impl fmt::Display for Provision {
             Self::Validate => "validate",
             Self::Assume => "assume",
         })
-    }
-}
-
-/// What a failed request to a broker means.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ErrorKind {
-    /// There was no answer, or the broker has a fault. Another attempt may succeed.
-    Unavailable,
-    /// There were too many requests. Another attempt may succeed.
-    Throttled,
-    /// The queue, topic, subscription or consumer group doesn't exist.
-    Missing,
-    /// The credentials don't allow the request.
-    Denied,
-    /// The receipt is no longer valid.
-    Gone,
-    /// The broker rejects this request.
-    Refused,
-}
-
-impl ErrorKind {
-    /// The pump's error if a receive request failed.
-    #[must_use]
-    pub fn receive_error(self, source: impl Into<String>, text: String) -> ReceiveError {
-        let error = match self {
-            Self::Unavailable | Self::Throttled => ReceiveError::Unavailable,
-            Self::Missing => ReceiveError::Missing,
-            Self::Denied => ReceiveError::Denied,
-            Self::Gone | Self::Refused => ReceiveError::Other,
-        };
-        error(source.into(), text)
-    }
-
-    /// The pump's error if publishing failed.
-    #[must_use]
-    pub fn publish_error(self, destination: impl Into<String>, text: String) -> PublishError {
-        let error = match self {
-            Self::Unavailable | Self::Throttled => PublishError::Unavailable,
-            Self::Missing => PublishError::Missing,
-            Self::Denied | Self::Gone | Self::Refused => PublishError::Refused,
-        };
-        error(destination.into(), text)
-    }
-
-    /// Whether another attempt to settle a message can succeed.
-    #[must_use]
-    pub fn settle_failure(self) -> SettleFailure {
-        match self {
-            Self::Unavailable | Self::Throttled => SettleFailure::Retry,
-            // The messages of a deleted queue are gone too.
-            Self::Missing | Self::Gone => SettleFailure::Gone,
-            Self::Denied | Self::Refused => SettleFailure::Refused,
-        }
-    }
-}
-
-/// Why a source or a destination can't be used. Errors name the resource as the broker knows it.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ProvisionError {
-    /// The configuration is impossible. No request was sent.
-    #[error("{resource}: {}", problems.join("; "))]
-    Invalid {
-        /// The resource.
-        resource: String,
-        /// Everything that is wrong.
-        problems: Vec<String>,
-    },
-    /// Something is missing, or differs from the configuration.
-    #[error("{resource} differs from the configuration: {}", differences.join("; "))]
-    Differs {
-        /// The resource.
-        resource: String,
-        /// Every difference.
-        differences: Vec<String>,
-    },
-    /// The credentials don't allow a request.
-    #[error("{resource}: {call} is denied: {text}")]
-    Denied {
-        /// The resource.
-        resource: String,
-        /// The request's name in the broker's API.
-        call: &'static str,
-        /// The broker's message.
-        text: String,
-    },
-    /// The broker can't be reached, or doesn't answer in time.
-    #[error("{resource}: {call} had no answer: {text}")]
-    Unavailable {
-        /// The resource.
-        resource: String,
-        /// The request's name in the broker's API.
-        call: &'static str,
-        /// What happened.
-        text: String,
-    },
-    /// The broker refused a request for another reason.
-    #[error("{resource}: {call} failed: {text}")]
-    Refused {
-        /// The resource.
-        resource: String,
-        /// The request's name in the broker's API.
-        call: &'static str,
-        /// The broker's message.
-        text: String,
-    },
-}
-
-impl ProvisionError {
-    /// From a failed request.
-    #[must_use]
-    pub fn new(resource: &str, call: &'static str, kind: ErrorKind, text: String) -> Self {
-        let resource = resource.to_owned();
-        match kind {
-            ErrorKind::Unavailable | ErrorKind::Throttled => {
-                Self::Unavailable { resource, call, text }
-            }
-            ErrorKind::Denied => Self::Denied { resource, call, text },
-            ErrorKind::Missing | ErrorKind::Gone | ErrorKind::Refused => {
-                Self::Refused { resource, call, text }
-            }
-        }
-    }
-
-    /// Whether the same request may succeed later. All other errors need an operator.
-    #[must_use]
-    pub fn is_retryable(&self) -> bool {
-        matches!(self, Self::Unavailable { .. })
     }
 }
 
@@ -183,27 +68,26 @@ impl Default for Timeouts {
     }
 }
 
+/// Rounds up to whole seconds, for brokers that accept no fractions.
+#[must_use]
+pub fn ceil_seconds(time: Duration) -> u64 {
+    time.as_secs().saturating_add(u64::from(time.subsec_nanos() > 0))
+}
+
+/// Converts a count or a number of seconds to the type that brokers' APIs use.
+pub fn saturating_i32(number: impl TryInto<i32>) -> i32 {
+    number.try_into().unwrap_or(i32::MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_of_error_has_a_meaning_for_the_pump() {
-        use ErrorKind::{Denied, Gone, Missing, Refused, Throttled, Unavailable};
-        for (kind, receive, settle, is_retryable) in [
-            (Unavailable, "unavailable", SettleFailure::Retry, true),
-            (Throttled, "unavailable", SettleFailure::Retry, true),
-            (Missing, "missing", SettleFailure::Gone, false),
-            (Denied, "denied", SettleFailure::Refused, false),
-            (Gone, "other", SettleFailure::Gone, false),
-            (Refused, "other", SettleFailure::Refused, false),
-        ] {
-            let error = kind.receive_error("orders", "why".to_owned());
-            assert_eq!(error.label(), receive, "{kind:?}");
-            assert!(error.to_string().contains("orders") && error.to_string().contains("why"));
-            assert_eq!(kind.settle_failure(), settle, "{kind:?}");
-            let error = ProvisionError::new("orders", "CreateQueue", kind, "why".to_owned());
-            assert_eq!(error.is_retryable(), is_retryable, "{kind:?}");
+    fn seconds_are_rounded_up() {
+        let table = [(0, 0), (1, 1), (999, 1), (1_000, 1), (1_001, 2), (43_200_000, 43_200)];
+        for (millis, seconds) in table {
+            assert_eq!(ceil_seconds(Duration::from_millis(millis)), seconds, "{millis} ms");
         }
     }
 }

@@ -1,40 +1,32 @@
 //! Limits the time of API calls and classifies their errors.
 
 use std::error::Error as _;
-use std::future::Future;
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
 use google_cloud_gax::error::{CredentialsError, Error};
 use pumphouse_contract::with_causes;
-use pumphouse_transport::ErrorKind;
+use pumphouse_transport::{ErrorKind, with_timeout};
 use tonic::{Code, Response, Status};
 
-#[derive(Debug, Clone)]
-pub(crate) struct Fault {
-    pub(crate) kind: ErrorKind,
-    pub(crate) text: String,
-    /// The service's response, if there was one.
-    pub(crate) status: Option<Box<Status>>,
+/// A failed call, with the service's status.
+pub(crate) type CallError = pumphouse_transport::CallError<Box<Status>>;
+
+pub(crate) fn from_status(status: Status) -> CallError {
+    let text = match status.message() {
+        "" => format!("{:?}", status.code()),
+        message => format!("{:?}: {message}", status.code()),
+    };
+    CallError { kind: classify(status.code()), text, status: Some(Box::new(status)) }
 }
 
-impl Fault {
-    pub(crate) fn unavailable(text: impl Into<String>) -> Self {
-        Self { kind: ErrorKind::Unavailable, text: text.into(), status: None }
-    }
-}
-
-impl From<Status> for Fault {
-    fn from(status: Status) -> Self {
-        let text = match status.message() {
-            "" => format!("{:?}", status.code()),
-            message => format!("{:?}: {message}", status.code()),
-        };
-        Self { kind: kind(status.code()), text, status: Some(Box::new(status)) }
-    }
+/// The status code, if the service responded.
+pub(crate) fn status_code(error: &CallError) -> Option<Code> {
+    error.status.as_ref().map(|status| status.code())
 }
 
 /// Errors of the service itself and temporary errors are `Unavailable`.
-pub(crate) fn kind(code: Code) -> ErrorKind {
+fn classify(code: Code) -> ErrorKind {
     match code {
         Code::Ok
         | Code::Unavailable
@@ -55,25 +47,21 @@ pub(crate) fn kind(code: Code) -> ErrorKind {
     }
 }
 
-/// Waits at most `limit` for a call. A timeout drops the call and resets its stream.
-pub(crate) async fn bounded<T>(
-    limit: Duration,
+/// Waits for a gRPC call. A timeout drops the call and resets its stream.
+pub(crate) async fn call_grpc<T>(
+    timeout: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, Fault> {
-    match tokio::time::timeout(limit, call).await {
-        Ok(Ok(answer)) => Ok(answer.into_inner()),
-        Ok(Err(status)) => Err(status.into()),
-        Err(_) => Err(Fault::unavailable(format!("no answer within {limit:?}"))),
-    }
+) -> Result<T, CallError> {
+    with_timeout(timeout, call.map_err(from_status)).await.map(Response::into_inner)
 }
 
 /// Classifies an error of Google's library.
-pub(crate) fn of_library(error: &Error) -> Fault {
+pub(crate) fn from_library(error: &Error) -> CallError {
     if let Some(status) = error.status() {
-        return Status::new(Code::from(status.code as i32), &status.message).into();
+        return from_status(Status::new(Code::from(status.code as i32), &status.message));
     }
-    let passes = || {
-        let source = error.source().and_then(|it| it.downcast_ref::<CredentialsError>());
+    let is_transient = || {
+        let source = error.source().and_then(|cause| cause.downcast_ref::<CredentialsError>());
         source.is_some_and(CredentialsError::is_transient)
     };
     let kind = match error.http_status_code() {
@@ -81,9 +69,9 @@ pub(crate) fn of_library(error: &Error) -> Fault {
         Some(401 | 403) => ErrorKind::Denied,
         Some(429) => ErrorKind::Throttled,
         Some(400..=499) => ErrorKind::Refused,
-        _ if error.is_authentication() && !passes() => ErrorKind::Denied,
+        _ if error.is_authentication() && !is_transient() => ErrorKind::Denied,
         _ if error.is_binding() || error.is_serialization() => ErrorKind::Refused,
         _ => ErrorKind::Unavailable,
     };
-    Fault { kind, text: with_causes(error), status: None }
+    CallError::new(kind, with_causes(error))
 }

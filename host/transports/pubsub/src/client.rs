@@ -1,3 +1,5 @@
+//! Connects to Pub/Sub.
+
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,41 +9,48 @@ use google_cloud_gax::retry_policy::{NeverRetry, RetryPolicyExt};
 use google_cloud_pubsub::client::{BasePublisher, SubscriptionAdmin, TopicAdmin};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
-use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{Clock, with_causes};
+use pumphouse_transport::ErrorKind;
 use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
-use pumphouse_transport::ErrorKind;
+use crate::calls::{CallError, call_grpc};
+use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
 
-use crate::calls::{Fault, bounded};
-use crate::provision::{self, Channelled};
-use crate::pull::PullSource;
-use crate::sink::PubsubSink;
-use crate::stream::StreamSource;
-use crate::{
-    Mode, ProvisionError, PubsubError, PubsubSettings, SinkSpec, SourceSpec, SubscriptionFacts,
-    Timeouts, credentials, name, project,
-};
-
-const GOOGLE: &str = "https://pubsub.googleapis.com";
-const EMULATOR: &str = "PUBSUB_EMULATOR_HOST";
+const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
+const EMULATOR_VARIABLE: &str = "PUBSUB_EMULATOR_HOST";
 
 /// Pings detect dead connections.
-const PING_EVERY: Duration = Duration::from_secs(20);
-const PING_WAIT: Duration = Duration::from_secs(10);
+const PING_INTERVAL: Duration = Duration::from_secs(20);
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
-const LARGEST_ANSWER: usize = 64 << 20;
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+/// Why the connection could not be set up.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PubsubError {
+    /// An id has no project, and none is configured.
+    #[error(
+        "pubsub has no project: set its project, PUBSUB_PROJECT_ID or GOOGLE_CLOUD_PROJECT, or use full names"
+    )]
+    NoProject,
+    /// The endpoint isn't an HTTP URL.
+    #[error("invalid pubsub endpoint {0}: it must begin with http:// or https://")]
+    Endpoint(String),
+    /// There are no credentials, or they are invalid.
+    #[error("pubsub has no credentials: {0}")]
+    Credentials(String),
+}
 
 /// The connection to Pub/Sub. Clones share it.
 ///
 /// Receives use a separate connection, so that they never delay a settlement.
 #[derive(Clone)]
 pub struct Pubsub {
-    polls: Channel,
-    work: Channel,
+    receive_channel: Channel,
+    pub(crate) channel: Channel,
     /// Created by the first publish, because that may ask the metadata server.
     publisher: Arc<OnceCell<BasePublisher>>,
     /// Shared by the startup checks of all subscriptions.
@@ -73,21 +82,21 @@ impl Pubsub {
     /// # Errors
     /// There are no credentials, or the endpoint isn't an HTTP URL.
     pub async fn connect(settings: PubsubSettings) -> Result<Self, PubsubError> {
-        credentials::ensure_crypto();
-        let endpoint = address(&settings);
-        let plain = endpoint.starts_with("http://");
-        let polls = channel(&endpoint, &settings.timeouts)?;
-        let work = channel(&endpoint, &settings.timeouts)?;
+        credentials::install_crypto_provider();
+        let endpoint = resolve_endpoint(&settings);
+        let is_emulator = endpoint.starts_with("http://");
+        let receive_channel = open_channel(&endpoint, &settings.timeouts)?;
+        let channel = open_channel(&endpoint, &settings.timeouts)?;
         let credentials = match &settings.credentials {
-            _ if plain => credentials::nobody(),
-            Some(json) => credentials::of_json(json)?,
-            None => credentials::of_the_environment()?,
+            _ if is_emulator => credentials::anonymous(),
+            Some(json) => credentials::from_json(json).map_err(PubsubError::Credentials)?,
+            None => credentials::from_environment().map_err(PubsubError::Credentials)?,
         };
-        let project = project::find(&settings, plain).await;
+        let project = project::find(&settings, is_emulator).await;
         let PubsubSettings { timeouts, clock, resource_manager, .. } = settings;
         Ok(Self {
-            polls,
-            work,
+            receive_channel,
+            channel,
             publisher: Arc::default(),
             admin: Arc::default(),
             credentials,
@@ -99,101 +108,56 @@ impl Pubsub {
         })
     }
 
-    /// Creates or checks a subscription as its specification says, and opens it for reading.
-    ///
-    /// # Errors
-    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
-    pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        let pubsub = self.beside(&spec.subscription)?;
-        let found = provision::source(&pubsub, &spec).await?;
-        Ok(match spec.mode {
-            Mode::Pull => Arc::new(PullSource::new(&pubsub, &spec, found)),
-            Mode::Stream => Arc::new(StreamSource::new(&pubsub, &spec, found)),
-        })
-    }
-
-    /// Creates or checks a topic as its specification says, and opens it for publishing. Under `Assume` it may be
-    /// missing.
-    ///
-    /// # Errors
-    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
-    pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
-        let pubsub = self.beside(&spec.topic)?;
-        provision::sink(&pubsub, &spec).await?;
-        Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))
-    }
-
-    /// Reads the subscription's dead-letter policy, retention and ordering.
-    ///
-    /// # Errors
-    /// The subscription doesn't exist, or can't be read.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<SubscriptionFacts, ProvisionError> {
-        let pubsub = self.beside(&spec.subscription)?;
-        provision::facts(&pubsub, &pubsub.subscription(&spec.subscription)).await
-    }
-
-    /// If no project is known, uses the one in this full name for the specification's other ids.
-    fn beside(&self, spelled: &str) -> Result<Self, ProvisionError> {
+    /// Returns a clone that has a project. If none is configured, `name` must be a full name and provides it.
+    pub(crate) fn with_project(&self, name: &str) -> Result<Self, ProvisionError> {
         let known = self.project.as_deref();
-        let Some(project) = known.or_else(|| name::project(spelled)) else {
-            return Err(ProvisionError::Invalid {
-                resource: spelled.to_owned(),
-                problems: vec![PubsubError::NoProject.to_string()],
-            });
+        let Some(project) = known.or_else(|| project::from_name(name)) else {
+            return Err(ProvisionError::invalid(name, PubsubError::NoProject.to_string()));
         };
         Ok(Self { project: Some(project.to_owned()), ..self.clone() })
     }
 
-    pub(crate) fn subscription(&self, spelled: &str) -> String {
-        name::subscription(self.project.as_deref().unwrap_or_default(), spelled)
+    pub(crate) fn subscription_name(&self, name: &str) -> String {
+        project::full_name(self.project.as_deref().unwrap_or_default(), "subscriptions", name)
     }
 
-    pub(crate) fn topic(&self, spelled: &str) -> String {
-        name::topic(self.project.as_deref().unwrap_or_default(), spelled)
+    pub(crate) fn topic_name(&self, name: &str) -> String {
+        project::full_name(self.project.as_deref().unwrap_or_default(), "topics", name)
     }
 
-    /// For settlements.
-    pub(crate) fn work(&self) -> SubscriberClient<Channel> {
-        SubscriberClient::new(self.work.clone()).max_decoding_message_size(LARGEST_ANSWER)
+    pub(crate) fn settle_client(&self) -> SubscriberClient<Channel> {
+        SubscriberClient::new(self.channel.clone()).max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
-    /// For receives.
-    pub(crate) fn polls(&self) -> SubscriberClient<Channel> {
-        SubscriberClient::new(self.polls.clone()).max_decoding_message_size(LARGEST_ANSWER)
+    pub(crate) fn receive_client(&self) -> SubscriberClient<Channel> {
+        SubscriberClient::new(self.receive_channel.clone())
+            .max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
-    /// For publishes. Uses a separate connection, and doesn't retry.
-    pub(crate) async fn publisher(&self) -> Result<BasePublisher, Fault> {
-        let make = || {
+    /// The publisher uses a separate connection, and doesn't retry.
+    pub(crate) async fn publisher(&self) -> Result<BasePublisher, CallError> {
+        let build = || {
             BasePublisher::builder()
                 .with_endpoint(&self.endpoint)
                 .with_credentials(self.credentials.clone())
                 .with_retry_policy(NeverRetry.with_time_limit(self.timeouts.publish))
                 .build()
         };
-        let made = self.publisher.get_or_try_init(make).await;
-        made.cloned().map_err(|error| Fault {
-            kind: ErrorKind::Refused,
-            text: with_causes(&error),
-            status: None,
-        })
-    }
-
-    /// The connection for other services at the same URL.
-    pub(crate) fn work_channel(&self) -> Channel {
-        self.work.clone()
+        let publisher = self.publisher.get_or_try_init(build).await;
+        publisher.cloned().map_err(|error| CallError::new(ErrorKind::Refused, with_causes(&error)))
     }
 
     /// Checks whether Pub/Sub is available, with a call that changes nothing. The credentials may not allow this
-    /// call, but a refusal is an answer too.
-    pub(crate) async fn confirm(&self, subscription: &str) -> Result<(), Fault> {
+    /// call, but a refusal is a response too.
+    pub(crate) async fn probe(&self, subscription: &str) -> Result<(), CallError> {
         let message = GetSubscriptionRequest { subscription: subscription.to_owned() };
         let request = self.request(message, ("subscription", subscription)).await?;
-        match bounded(self.timeouts.settle, self.polls().get_subscription(request)).await {
+        match call_grpc(self.timeouts.settle, self.receive_client().get_subscription(request)).await
+        {
             Ok(_) => Ok(()),
-            Err(fault) => match fault.kind {
+            Err(error) => match error.kind {
                 ErrorKind::Denied | ErrorKind::Refused => Ok(()),
-                _ => Err(fault),
+                _ => Err(error),
             },
         }
     }
@@ -203,50 +167,46 @@ impl Pubsub {
         &self,
         message: T,
         (field, resource): (&str, &str),
-    ) -> Result<tonic::Request<T>, Fault> {
+    ) -> Result<tonic::Request<T>, CallError> {
         let mut request = tonic::Request::new(message);
         let route = format!("{field}={resource}");
         if let Ok(route) = MetadataValue::try_from(route.as_str()) {
             request.metadata_mut().insert("x-goog-request-params", route);
         }
-        credentials::authorise(&self.credentials, request.metadata_mut()).await?;
+        credentials::authorize(&self.credentials, request.metadata_mut()).await?;
         Ok(request)
     }
 }
 
 /// The configured URL, the emulator's or Google's.
-fn address(settings: &PubsubSettings) -> String {
+fn resolve_endpoint(settings: &PubsubSettings) -> String {
     let emulator = || {
-        let host = std::env::var(EMULATOR).ok().filter(|host| !host.is_empty())?;
+        let host = std::env::var(EMULATOR_VARIABLE).ok().filter(|host| !host.is_empty())?;
         // Google's clients expect a host and a port, but some people add a scheme.
         Some(if host.contains("://") { host } else { format!("http://{host}") })
     };
-    let given = settings.endpoint.clone().or_else(emulator).unwrap_or_else(|| GOOGLE.to_owned());
-    given.trim_end_matches('/').to_owned()
+    let endpoint =
+        settings.endpoint.clone().or_else(emulator).unwrap_or_else(|| DEFAULT_ENDPOINT.to_owned());
+    endpoint.trim_end_matches('/').to_owned()
 }
 
-pub(crate) fn channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channel, PubsubError> {
-    let wrong = || PubsubError::Endpoint(endpoint.to_owned());
-    let secure = endpoint.starts_with("https://");
-    if !secure && !endpoint.starts_with("http://") {
-        return Err(wrong());
+pub(crate) fn open_channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channel, PubsubError> {
+    let invalid = || PubsubError::Endpoint(endpoint.to_owned());
+    let is_https = endpoint.starts_with("https://");
+    if !is_https && !endpoint.starts_with("http://") {
+        return Err(invalid());
     }
-    let mut made = Endpoint::from_shared(endpoint.to_owned())
-        .map_err(|_| wrong())?
+    let mut builder = Endpoint::from_shared(endpoint.to_owned())
+        .map_err(|_| invalid())?
         .connect_timeout(timeouts.connect)
         .tcp_nodelay(true)
-        .http2_keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PING_WAIT)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(false);
-    if secure {
-        made = made.tls_config(ClientTlsConfig::new().with_native_roots()).map_err(|_| wrong())?;
+    if is_https {
+        builder = builder
+            .tls_config(ClientTlsConfig::new().with_native_roots())
+            .map_err(|_| invalid())?;
     }
-    Ok(made.connect_lazy())
-}
-
-impl Channelled {
-    /// For `Provision::Assume`, which doesn't call Pub/Sub.
-    pub(crate) fn assumed(spec: &SourceSpec) -> Self {
-        Self { counts: spec.native.is_some(), ack_deadline: spec.lease, exactly_once: false }
-    }
+    Ok(builder.connect_lazy())
 }

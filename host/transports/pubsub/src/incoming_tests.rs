@@ -3,25 +3,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use proptest::prelude::*;
 use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
-use pumphouse_contract::{Count, Mono, Outgoing};
+use pumphouse_contract::{Count, HeaderValue, Headers, Mono, Outgoing};
+use pumphouse_test_transports::{any_copy, sample_metadata, sorted_headers};
+use pumphouse_transport::attributes::PACKED;
 
 use super::*;
-use crate::PACKED;
-use crate::outgoing::{
-    fit,
-    tests::{any_copy, rejection},
-};
+use crate::outgoing::encode;
 
-const PLAIN: Reading = Reading { rejected: false };
-const REJECTED: Reading = Reading { rejected: true };
+const KEEP_PACKED: bool = false;
+const UNPACK: bool = true;
 
 fn lease() -> Lease {
     Lease::from(Mono(Duration::from_secs(7)), Duration::from_secs(30))
 }
 
 /// Converts a sent message to the one that Pub/Sub returns.
-fn received_again(message: Outgoing) -> ReceivedMessage {
-    let wire = fit(message).expect("it fits");
+fn round_trip(message: Outgoing) -> ReceivedMessage {
+    let wire = encode(message).expect("it fits");
     received(PubsubMessage {
         data: wire.data,
         attributes: wire.attributes.into_iter().collect(),
@@ -40,21 +38,13 @@ fn attributes<const N: usize>(pairs: [(&str, &str); N]) -> PubsubMessage {
     PubsubMessage { attributes: pairs.into(), ..PubsubMessage::default() }
 }
 
-fn published(message: &mut PubsubMessage, seconds: i64, nanos: i32) {
+fn set_publish_time(message: &mut PubsubMessage, seconds: i64, nanos: i32) {
     let time = message.publish_time.insert(Default::default());
     (time.seconds, time.nanos) = (seconds, nanos);
 }
 
-fn read(message: ReceivedMessage, reading: Reading) -> Message {
-    Message::clone(&delivery(message, lease(), reading).message)
-}
-
-/// Sorted by name, because attributes have no order.
-fn sorted<'a>(headers: impl Iterator<Item = (&'a str, &'a HeaderValue)>) -> Vec<(String, String)> {
-    let mut all: Vec<_> =
-        headers.map(|(name, value)| (name.to_owned(), format!("{value:?}"))).collect();
-    all.sort();
-    all
+fn read(message: ReceivedMessage, unpack_copies: bool) -> Message {
+    Message::clone(&to_delivery(message, lease(), unpack_copies).message)
 }
 
 proptest! {
@@ -64,54 +54,52 @@ proptest! {
     /// Also C-7.
     #[test]
     fn c_11_every_copy_is_read_as_the_original_with_its_metadata(sent in any_copy()) {
-        let read = read(received_again(sent.clone()), REJECTED);
+        let read = read(round_trip(sent.clone()), UNPACK);
         prop_assert!(is_rejected_copy(&read.headers));
         prop_assert_eq!(count_in_copy(&read.headers), Count(3));
-        let metadata = |name: &str| names::RESERVED.contains(&name);
-        let own = read.headers.iter().filter(|(name, _)| !metadata(name));
-        prop_assert_eq!(sorted(own), sorted(sent.headers.iter()));
+        prop_assert_eq!(sorted_headers(&read.headers), sorted_headers(&sent.headers));
         prop_assert_eq!(read.ordering_key, sent.ordering_key);
         prop_assert_eq!(read.body, sent.body);
     }
 }
 
 #[test]
-fn c_7_elsewhere_what_is_packed_is_an_ordinary_header() {
+fn c_7_other_sources_do_not_unpack_headers() {
     let bytes = HeaderValue::Binary(Bytes::from_static(b"\0"));
     let headers: Headers = [("raw", bytes)].into_iter().collect();
-    let sent = Outgoing { headers, rejection: Some(rejection()), ..Outgoing::default() };
-    let read = read(received_again(sent), PLAIN);
+    let sent = Outgoing { headers, rejection: Some(sample_metadata()), ..Outgoing::default() };
+    let read = read(round_trip(sent), KEEP_PACKED);
     assert!(read.headers.text(PACKED).is_some_and(|text| text.contains("raw")));
     assert_eq!(read.headers.get("raw"), None);
 }
 
 /// C-7: a rejection reason identifies a copy.
 #[test]
-fn c_7_foreign_attributes_of_our_names_are_left_alone() {
+fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
     let packed = r#"{"headers":[["a","String","b"]]}"#;
-    let ordinary = read(received(attributes([(PACKED, packed)])), REJECTED);
+    let ordinary = read(received(attributes([(PACKED, packed)])), UNPACK);
     assert_eq!(ordinary.headers.text(PACKED), Some(packed));
     for foreign in ["", "7", "not json", r#"{"behindBody":9}"#, r#"{"behindBody":2}"#] {
         let mut message = attributes([(PACKED, foreign), ("rejectionReason", "None")]);
         message.data = Bytes::from_static(b"body");
-        let copy = read(received(message), REJECTED);
+        let copy = read(received(message), UNPACK);
         assert_eq!(copy.headers.text(PACKED), Some(foreign));
         assert_eq!(copy.body, "body");
     }
-    let stamped = [
+    let spoofed = [
         (PACKED, r#"{"headers":[["deliveryCount","String","9"],7,["a"]]}"#),
         ("rejectionReason", "None"),
     ];
-    let copy = read(received(attributes(stamped)), REJECTED);
+    let copy = read(received(attributes(spoofed)), UNPACK);
     assert_eq!((copy.headers.len(), count_in_copy(&copy.headers)), (1, Count(0)));
 }
 
 #[test]
-fn c_6_the_count_is_the_fields_and_no_attribute() {
+fn c_6_the_count_comes_only_from_delivery_attempt() {
     for (wire, presented) in [(0, 0), (1, 0), (2, 1), (5, 4), (i32::MAX, i32::MAX - 1)] {
         let mut message = received(attributes([("googclient_deliveryattempt", "9")]));
         message.delivery_attempt = wire;
-        let delivery = delivery(message, lease(), PLAIN);
+        let delivery = to_delivery(message, lease(), KEEP_PACKED);
         assert_eq!(
             delivery.broker_count.count(),
             Count(u32::try_from(presented).expect("a count"))
@@ -119,37 +107,37 @@ fn c_6_the_count_is_the_fields_and_no_attribute() {
         assert!(delivery.message.headers.is_empty());
         assert_eq!(matches!(delivery.broker_count, BrokerCount::Unreported), wire < 1);
     }
-    let odd = ReceivedMessage { delivery_attempt: -3, ..ReceivedMessage::default() };
-    assert_eq!(counted(&odd), BrokerCount::Unreadable("-3".to_owned()));
+    let unusual = ReceivedMessage { delivery_attempt: -3, ..ReceivedMessage::default() };
+    assert_eq!(broker_count(&unusual), BrokerCount::Unreadable("-3".to_owned()));
 }
 
 #[test]
 fn c_15_a_message_that_pubsub_moved_shows_where_it_came_from() {
     let name = "CloudPubSubDeadLetterSourceSubscription";
-    let moved = read(received(attributes([(name, "orders")])), REJECTED);
+    let moved = read(received(attributes([(name, "orders")])), UNPACK);
     assert_eq!(moved.headers.text(name), Some("orders"));
     assert!(!is_rejected_copy(&moved.headers));
 }
 
 #[test]
-fn a_trace_of_googles_clients_has_its_usual_names() {
+fn google_trace_context_gets_its_w3c_names() {
     let pairs = [("googclient_traceparent", "00-a-b-01"), ("googclient_tracestate", "x=y")];
-    let theirs = read(received(attributes(pairs)), PLAIN);
+    let message = read(received(attributes(pairs)), KEEP_PACKED);
     let headers: Vec<_> =
-        theirs.headers.iter().filter_map(|(n, v)| Some((n, v.as_str()?))).collect();
+        message.headers.iter().filter_map(|(n, v)| Some((n, v.as_str()?))).collect();
     assert_eq!(headers, [("traceparent", "00-a-b-01"), ("tracestate", "x=y")]);
     let both = [("googclient_traceparent", "theirs"), ("traceparent", "ours")];
-    let both = read(received(attributes(both)), PLAIN);
+    let both = read(received(attributes(both)), KEEP_PACKED);
     assert_eq!((both.headers.text("traceparent"), both.headers.len()), (Some("ours"), 2));
 }
 
 #[test]
-fn everything_that_pubsub_says_of_a_message_is_read() {
+fn all_message_fields_are_decoded() {
     let mut message = attributes([("content-type", "text/plain"), ("b", "2"), ("a", "1")]);
     message.data = Bytes::from_static(b"\0\xff");
     message.ordering_key = "k".into();
-    published(&mut message, 1, 500_000_000);
-    let delivery = delivery(received(message), lease(), PLAIN);
+    set_publish_time(&mut message, 1, 500_000_000);
+    let delivery = to_delivery(received(message), lease(), KEEP_PACKED);
     assert_eq!((delivery.receipt.as_text().as_ref(), delivery.lease), ("ack", lease()));
     let message = &delivery.message;
     assert_eq!((message.id.as_str(), message.body.as_ref()), ("m-2", &b"\0\xff"[..]));
@@ -158,14 +146,14 @@ fn everything_that_pubsub_says_of_a_message_is_read() {
     assert_eq!(message.published_at, Some(Timestamp(1_500)));
     assert_eq!(message.headers, [("a", "1"), ("b", "2")].into_iter().collect::<Headers>());
     let mut absurd = attributes([]);
-    published(&mut absurd, i64::MAX, 0);
-    assert_eq!(read(received(absurd), PLAIN).published_at, None);
+    set_publish_time(&mut absurd, i64::MAX, 0);
+    assert_eq!(read(received(absurd), KEEP_PACKED).published_at, None);
 }
 
 #[test]
-fn a_message_of_nothing_has_no_headers() {
-    let empty = read(received_again(Outgoing::default()), PLAIN);
+fn an_empty_message_has_no_headers() {
+    let empty = read(round_trip(Outgoing::default()), KEEP_PACKED);
     assert!(empty.headers.is_empty() && empty.body.is_empty());
     let nothing = ReceivedMessage { message: None, ..received(PubsubMessage::default()) };
-    assert!(read(nothing, PLAIN).id.is_empty());
+    assert!(read(nothing, KEEP_PACKED).id.is_empty());
 }

@@ -8,19 +8,15 @@
 //! - The delivery count is `delivery_attempt`. Pub/Sub reports it only for subscriptions with a dead-letter policy,
 //!   and it can be too high (C-3).
 //! - A release is `ModifyAckDeadline`, with a delay of at most 600 seconds.
-//! - A rejected copy carries its metadata as attributes. [`PACKED`] describes the headers that can't be attributes.
+//! - A rejected copy carries its metadata as attributes. `outgoing.rs` describes how other headers are packed.
 
 mod calls;
-mod capabilities;
 mod client;
 mod credentials;
-mod error;
 #[doc(hidden)]
 pub mod fuzzing;
 mod incoming;
-mod name;
 mod outgoing;
-mod packed;
 mod project;
 mod provision;
 mod pull;
@@ -29,41 +25,94 @@ mod settle;
 mod sink;
 mod spec;
 mod stream;
-mod trace;
 
-pub use capabilities::capabilities;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{Capabilities, Counter, Ordering, Sink, Source};
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
-pub use client::Pubsub;
-pub use error::PubsubError;
-pub use incoming::counted;
-pub use settings::PubsubSettings;
-pub use spec::{Mode, NativeDeadLetter, SinkSpec, SourceSpec, SubscriptionFacts};
+pub use crate::client::{Pubsub, PubsubError};
+pub use crate::incoming::broker_count;
+use crate::pull::PullSource;
+pub use crate::settings::PubsubSettings;
+use crate::settle::{MAX_BATCH, MAX_DELAY, Settler};
+use crate::sink::PubsubSink;
+pub use crate::spec::{Mode, NativeDeadLetter, SinkSpec, SourceSpec, SubscriptionFacts};
+use crate::stream::StreamSource;
 
-/// The attribute that contains the body's media type.
-pub const CONTENT_TYPE: &str = "content-type";
+/// The maximum number of messages per receive.
+const MAX_RECEIVE_BATCH: usize = 100;
 
-/// The attribute that marks a message without a body, with the value `empty`. Only messages that would have no
-/// attributes either get it, because Pub/Sub rejects those. Sources remove it.
-pub const ENCODING: &str = "pumphouse-encoding";
+/// The maximum wait of a pull. The service itself ends one after about 90 s.
+const MAX_WAIT: Duration = Duration::from_secs(20);
 
-/// The attribute that contains, as JSON, the headers of a rejected copy that can't be attributes in Pub/Sub.
-///
-/// Pub/Sub accepts at most 100 attributes per message. Names have at most 256 bytes and don't begin with `goog`, and
-/// values are texts of at most 1024 bytes. A copy is changed to fit, in this order:
-///
-/// 1. Removed: `CloudPubSubDeadLetterSource…`, which describes an earlier move, and the delivery counters of brokers.
-/// 2. Shortened, ending in `…`: each metadata value to 1024 bytes. The description is shortened further if the copy
-///    would be larger than 10 MB. Each metadata value has its own attribute.
-/// 3. Packed as `["name", "String" | "Number" | "Binary", "text or base64"]` in the list `headers`: headers that
-///    Pub/Sub doesn't accept, and duplicates. If there are still more than 100 attributes, the smallest are packed
-///    too, and `content-type`, `type`, `traceparent` and `tracestate` last. The list `numbers` names the attributes
-///    that are numbers. An ordering key of more than 1024 bytes is replaced by its hash, and `orderingKey` contains
-///    the original.
-/// 4. Split: the JSON continues in `pumphouse-2`, `pumphouse-3` and so on. If there aren't enough attributes left, it
-///    follows the body instead, and this attribute is `{"behindBody": n}` with its length in bytes.
-///
-/// A source that contains rejected copies (C-7) restores everything that was not removed or shortened. A message that
-/// isn't a copy is sent unchanged or refused, with its numbers as text. Google's own attributes (`googclient_…`,
-/// `CloudPubSubDeadLetterSource…`) are removed from it too.
-pub const PACKED: &str = "pumphouse";
+/// How long settlements and small receives wait for others to share a request.
+const LINGER: Duration = Duration::from_millis(5);
+
+/// The capabilities of a subscription that has a dead-letter policy.
+#[must_use]
+pub const fn capabilities(mode: Mode, ordered: bool) -> Capabilities {
+    Capabilities {
+        system: "gcp_pubsub",
+        receive_batch: MAX_RECEIVE_BATCH,
+        settle_batch: MAX_BATCH,
+        settle_linger: LINGER,
+        receive_linger: LINGER,
+        max_wait: MAX_WAIT,
+        max_delay: MAX_DELAY,
+        delay_counts_from_receive: false,
+        max_lease: MAX_DELAY,
+        extends_lease: true,
+        counter: Counter::Approximate,
+        count_advances: true,
+        ordering: if ordered { Ordering::Key } else { Ordering::None },
+        // A stream delivers only one message per key at a time.
+        batch_may_share_key: ordered && matches!(mode, Mode::Pull),
+    }
+}
+
+impl Pubsub {
+    /// Creates or checks a subscription as its specification says, and opens it for reading.
+    ///
+    /// # Errors
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
+    pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
+        let pubsub = self.with_project(&spec.subscription)?;
+        let facts = provision::source(&pubsub, &spec).await?;
+        // Pub/Sub counts deliveries only if the subscription has a dead-letter policy (C-8).
+        let count_advances = facts.native_limit.is_some();
+        let capabilities = Capabilities { count_advances, ..capabilities(spec.mode, spec.ordered) };
+        let settler =
+            Settler { subscription: pubsub.subscription_name(&spec.subscription), pubsub };
+        Ok(match spec.mode {
+            Mode::Pull => Arc::new(PullSource {
+                settler,
+                lease: facts.ack_deadline,
+                unpack_copies: spec.reads_dead_letters,
+                capabilities,
+            }),
+            Mode::Stream => Arc::new(StreamSource::new(settler, &spec, capabilities)),
+        })
+    }
+
+    /// Creates or checks a topic as its specification says, and opens it for publishing. Under `Assume` it may be
+    /// missing.
+    ///
+    /// # Errors
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
+    pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
+        let pubsub = self.with_project(&spec.topic)?;
+        provision::sink(&pubsub, &spec).await?;
+        Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))
+    }
+
+    /// Reads the subscription's dead-letter policy, retention and acknowledgement deadline.
+    ///
+    /// # Errors
+    /// The subscription doesn't exist, or can't be read.
+    pub async fn facts(&self, spec: &SourceSpec) -> Result<SubscriptionFacts, ProvisionError> {
+        let pubsub = self.with_project(&spec.subscription)?;
+        provision::facts(&pubsub, &pubsub.subscription_name(&spec.subscription)).await
+    }
+}

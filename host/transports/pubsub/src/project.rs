@@ -21,68 +21,82 @@ const FIELDS: [&str; 2] = ["project_id", "quota_project_id"];
 
 /// Overrides the metadata server's host.
 const METADATA_HOST: &str = "GCE_METADATA_HOST";
-const USUAL_METADATA_HOST: &str = "metadata.google.internal";
+const DEFAULT_METADATA_HOST: &str = "metadata.google.internal";
 const METADATA_PATH: &str = "computeMetadata/v1/project/project-id";
 
 /// Requests to the metadata server need this header, and its responses have it too.
 const FLAVOR: (&str, &str) = ("Metadata-Flavor", "Google");
 
 /// Short, because there is no metadata server outside Google Cloud.
-const METADATA_WAIT: Duration = Duration::from_secs(2);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries the settings, the environment, the credentials and the metadata server, in this order. An emulator needs no
 /// credentials, so the last two are skipped.
-pub(crate) async fn find(settings: &PubsubSettings, plain: bool) -> Option<String> {
-    let variable = || VARIABLES.iter().find_map(|name| variable(name));
-    let named = settings.project.clone().filter(|it| !it.is_empty()).or_else(variable);
-    if named.is_some() || plain {
-        return named;
+pub(crate) async fn find(settings: &PubsubSettings, is_emulator: bool) -> Option<String> {
+    let from_env = || VARIABLES.iter().find_map(|name| env_var(name));
+    let configured = settings.project.clone().filter(|value| !value.is_empty()).or_else(from_env);
+    if configured.is_some() || is_emulator {
+        return configured;
     }
-    let of_credentials = match &settings.credentials {
-        Some(json) => of_json(json),
-        None => of_files().await,
+    let from_credentials = match &settings.credentials {
+        Some(json) => from_json(json),
+        None => from_credentials_file().await,
     };
-    match of_credentials {
+    match from_credentials {
         Some(project) => Some(project),
-        None => of_metadata().await,
+        None => from_metadata_server().await,
     }
 }
 
-fn variable(name: &str) -> Option<String> {
-    env::var(name).ok().filter(|it| !it.is_empty())
+fn env_var(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-fn of_json(text: &str) -> Option<String> {
+fn from_json(text: &str) -> Option<String> {
     let fields: Value = serde_json::from_str(text).ok()?;
-    let named = |name: &&str| fields.get(name)?.as_str().filter(|it| !it.is_empty());
-    FIELDS.iter().find_map(named).map(str::to_owned)
+    let configured = |name: &&str| fields.get(name)?.as_str().filter(|value| !value.is_empty());
+    FIELDS.iter().find_map(configured).map(str::to_owned)
 }
 
 /// Reads the file that Google's tools would use.
-async fn of_files() -> Option<String> {
-    let path = variable(KEY_FILE).map(PathBuf::from).or_else(user_file)?;
+async fn from_credentials_file() -> Option<String> {
+    let path = env_var(KEY_FILE).map(PathBuf::from).or_else(user_file)?;
     let text = tokio::fs::read_to_string(path).await.ok()?;
-    of_json(&text)
+    from_json(&text)
 }
 
 fn user_file() -> Option<PathBuf> {
-    let folder = match variable("APPDATA").filter(|_| cfg!(windows)) {
+    let folder = match env_var("APPDATA").filter(|_| cfg!(windows)) {
         Some(data) => PathBuf::from(data),
-        None => PathBuf::from(variable("HOME")?).join(".config"),
+        None => PathBuf::from(env_var("HOME")?).join(".config"),
     };
     Some(folder.join(USER_FILE))
 }
 
-async fn of_metadata() -> Option<String> {
-    let host = variable(METADATA_HOST).unwrap_or_else(|| USUAL_METADATA_HOST.to_owned());
-    let client = reqwest::Client::builder().no_proxy().timeout(METADATA_WAIT).build().ok()?;
-    let question =
+async fn from_metadata_server() -> Option<String> {
+    let host = env_var(METADATA_HOST).unwrap_or_else(|| DEFAULT_METADATA_HOST.to_owned());
+    let client = reqwest::Client::builder().no_proxy().timeout(METADATA_TIMEOUT).build().ok()?;
+    let request =
         client.get(format!("http://{host}/{METADATA_PATH}")).header(FLAVOR.0, FLAVOR.1).send();
-    let answer = question.await.ok()?.error_for_status().ok()?;
+    let response = request.await.ok()?.error_for_status().ok()?;
     // Some networks answer for every host name.
-    let theirs = answer.headers().get(FLAVOR.0).is_some_and(|it| it == FLAVOR.1);
-    let text = if theirs { answer.text().await.ok()? } else { return None };
-    Some(text.trim().to_owned()).filter(|it| !it.is_empty())
+    let is_google = response.headers().get(FLAVOR.0).is_some_and(|value| value == FLAVOR.1);
+    let text = if is_google { response.text().await.ok()? } else { return None };
+    Some(text.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+/// Converts an id to `projects/PROJECT/COLLECTION/ID`. Full names stay unchanged.
+pub(crate) fn full_name(project: &str, collection: &str, name: &str) -> String {
+    if name.starts_with("projects/") {
+        return name.to_owned();
+    }
+    format!("projects/{project}/{collection}/{name}")
+}
+
+/// The project in a full name. `None` for an id.
+pub(crate) fn from_name(name: &str) -> Option<&str> {
+    let (project, _) = name.strip_prefix("projects/")?.split_once('/')?;
+    Some(project).filter(|project| !project.is_empty())
 }
 
 #[cfg(test)]
@@ -90,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_of_credentials_names_its_project_or_the_one_that_pays() {
+    fn credentials_provide_their_project_or_their_quota_project() {
         let cases = [
             (r#"{"type":"service_account","project_id":"p","quota_project_id":"q"}"#, Some("p")),
             (r#"{"type":"authorized_user","quota_project_id":"q"}"#, Some("q")),
@@ -99,7 +113,18 @@ mod tests {
             ("no json", None),
         ];
         for (text, expected) in cases {
-            assert_eq!(of_json(text).as_deref(), expected, "{text}");
+            assert_eq!(from_json(text).as_deref(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn ids_belong_to_the_project_and_full_names_stay() {
+        assert_eq!(full_name("p", "topics", "t"), "projects/p/topics/t");
+        assert_eq!(full_name("p", "topics", "projects/q/topics/t"), "projects/q/topics/t");
+        assert_eq!(full_name("p", "subscriptions", "s"), "projects/p/subscriptions/s");
+        assert_eq!(from_name("projects/q/topics/t"), Some("q"));
+        for name in ["t", "projects/", "projects/q", "projects//topics/t"] {
+            assert_eq!(from_name(name), None, "{name}");
         }
     }
 }

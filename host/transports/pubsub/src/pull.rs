@@ -1,101 +1,79 @@
 //! Receives messages with `Pull` requests.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PullRequest, ReceivedMessage};
 use pumphouse_contract::ports::{
-    Action, BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError,
-    Settlement, Source, extend_by_release,
+    BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError, Settlement,
+    Source, extend_by_release,
 };
-use pumphouse_contract::{Clock, Delivery, Lease, Receipt};
+use pumphouse_contract::{Delivery, Lease, Receipt};
+use pumphouse_transport::saturating_i32;
 use tokio::time::Instant;
 use tonic::Code;
 
-use crate::calls::{Fault, bounded};
-use crate::incoming::{Reading, delivery};
-use crate::provision::Channelled;
-use crate::settle::Settler;
-use crate::{Pubsub, SourceSpec, capabilities};
+use crate::calls::{CallError, call_grpc, status_code};
+use crate::incoming::to_delivery;
+use crate::settle::{Settler, with_min_delay};
 
-/// The minimum delay when the first message of a key is released. The emulator blocks the key during the delay.
-/// Without one, it would deliver the next message first.
-pub(crate) const SHORTEST_ORDERED_DELAY: Duration = Duration::from_secs(1);
-
-/// Lets the emulator end a wait before our timeout, with an empty response. If we ended it, the emulator could lease
-/// a message to the abandoned request and count a delivery. That can still happen if a response takes longer than
-/// this to arrive.
-const ENDS_EARLY: Duration = Duration::from_secs(1);
+/// Added to a pull's gRPC timeout, so that the emulator ends the wait first. Otherwise it could lease a message to
+/// the abandoned request and count a delivery.
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
 
 /// The maximum pause after an empty response that came early, so that the pump doesn't poll in a tight loop.
-const PAUSE: Duration = Duration::from_millis(100);
+const EMPTY_POLL_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct PullSource {
-    settler: Settler,
-    clock: Arc<dyn Clock>,
+    pub(crate) settler: Settler,
     /// The subscription's acknowledgement deadline.
-    lease: Duration,
-    reading: Reading,
-    capabilities: Capabilities,
+    pub(crate) lease: Duration,
+    pub(crate) unpack_copies: bool,
+    pub(crate) capabilities: Capabilities,
 }
 
 impl PullSource {
-    pub(crate) fn new(pubsub: &Pubsub, spec: &SourceSpec, found: Channelled) -> Self {
-        let capabilities = capabilities(spec.mode, spec.ordered);
-        Self {
-            settler: Settler {
-                subscription: pubsub.subscription(&spec.subscription),
-                pubsub: pubsub.clone(),
-            },
-            clock: pubsub.clock.clone(),
-            lease: found.ack_deadline,
-            reading: Reading { rejected: spec.rejected },
-            capabilities: Capabilities { count_advances: found.counts, ..capabilities },
-        }
-    }
-
-    async fn poll(&self, ask: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
+    async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
         let subscription = &self.settler.subscription;
-        let wait = ask.wait.min(self.capabilities.max_wait);
-        let begun = Instant::now();
-        let received = match self.ask(ask.max, wait).await {
+        let wait = request.wait.min(self.capabilities.max_wait);
+        let start = Instant::now();
+        let received = match self.pull(request.max, wait).await {
             Ok(received) => received,
-            Err(fault) if is_end_of_wait(&fault) && !wait.is_zero() => {
+            Err(error) if is_end_of_wait(&error) && !wait.is_zero() => {
                 // Our side enforces the timeout too, so the service may not have answered at all.
-                let there = self.settler.pubsub.confirm(subscription).await;
-                there.map_err(|fault| fault.kind.receive_error(subscription, fault.text))?;
+                let result = self.settler.pubsub.probe(subscription).await;
+                result.map_err(|error| error.into_receive_error(subscription))?;
                 Vec::new()
             }
-            Err(fault) => return Err(fault.kind.receive_error(subscription, fault.text)),
+            Err(error) => return Err(error.into_receive_error(subscription)),
         };
         if received.is_empty() {
-            let left = wait.saturating_sub(begun.elapsed());
-            tokio::time::sleep(left.min(PAUSE)).await;
+            let remaining = wait.saturating_sub(start.elapsed());
+            tokio::time::sleep(remaining.min(EMPTY_POLL_PAUSE)).await;
         }
-        let lease = Lease::from(self.clock.mono(), self.lease);
-        Ok(received.into_iter().map(|one| delivery(one, lease, self.reading)).collect())
+        let lease = Lease::from(self.settler.pubsub.clock.mono(), self.lease);
+        Ok(received
+            .into_iter()
+            .map(|message| to_delivery(message, lease, self.unpack_copies))
+            .collect())
     }
 
-    async fn ask(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, Fault> {
+    async fn pull(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, CallError> {
         let Settler { pubsub, subscription } = &self.settler;
         // If only one message is requested, the service itself keeps back the next one of its key.
         let max = if self.is_ordered() { 1 } else { max.max(1) };
-        #[expect(
-            deprecated,
-            reason = "how one looks without waiting; it is set where no wait is asked for"
-        )]
+        #[expect(deprecated, reason = "the only way to pull without waiting")]
         let message = PullRequest {
             subscription: subscription.clone(),
             return_immediately: wait.is_zero(),
-            max_messages: i32::try_from(max).unwrap_or(i32::MAX),
+            max_messages: saturating_i32(max),
         };
         let mut request = pubsub.request(message, ("subscription", subscription)).await?;
         if !wait.is_zero() {
-            request.set_timeout(wait + ENDS_EARLY);
+            request.set_timeout(wait + TIMEOUT_MARGIN);
         }
-        let limit = wait + pubsub.timeouts.poll_margin;
-        let answer = bounded(limit, pubsub.polls().pull(request)).await?;
-        Ok(answer.received_messages)
+        let timeout = wait + pubsub.timeouts.poll_margin;
+        let response = call_grpc(timeout, pubsub.receive_client().pull(request)).await?;
+        Ok(response.received_messages)
     }
 
     fn is_ordered(&self) -> bool {
@@ -103,19 +81,9 @@ impl PullSource {
     }
 }
 
-/// Extends delays so short that another message of the key could go first.
-pub(crate) fn in_order(settlement: Settlement) -> Settlement {
-    let action = match settlement.action {
-        Action::Ack => Action::Ack,
-        Action::Release(after) => Action::Release(after.max(SHORTEST_ORDERED_DELAY)),
-    };
-    Settlement { action, ..settlement }
-}
-
 /// Whether a pull ended because no message arrived.
-fn is_end_of_wait(fault: &Fault) -> bool {
-    let code = fault.status.as_ref().map(|status| status.code());
-    matches!(code, Some(Code::DeadlineExceeded | Code::Cancelled))
+fn is_end_of_wait(error: &CallError) -> bool {
+    matches!(status_code(error), Some(Code::DeadlineExceeded | Code::Cancelled))
 }
 
 impl Source for PullSource {
@@ -123,8 +91,11 @@ impl Source for PullSource {
         &self.capabilities
     }
 
-    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
-        Box::pin(self.poll(ask))
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+        Box::pin(self.poll(request))
     }
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
@@ -133,7 +104,7 @@ impl Source for PullSource {
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         let batch =
-            if self.is_ordered() { batch.into_iter().map(in_order).collect() } else { batch };
+            if self.is_ordered() { batch.into_iter().map(with_min_delay).collect() } else { batch };
         Box::pin(self.settler.settle(batch))
     }
 

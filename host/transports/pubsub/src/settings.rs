@@ -16,7 +16,7 @@ pub struct PubsubSettings {
     /// The JSON of a credentials file. By default, Application Default Credentials.
     pub credentials: Option<String>,
     /// The URL of Resource Manager. By default, Google's. Creating a dead-letter policy needs the project's number
-    /// from there, unless its members are configured.
+    /// from there.
     #[doc(hidden)]
     pub resource_manager: Option<String>,
     /// How long calls may take.

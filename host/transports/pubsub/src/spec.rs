@@ -19,10 +19,6 @@ pub struct NativeDeadLetter {
     pub max_delivery_attempts: u32,
     /// The dead-letter topic's id or full name.
     pub dead_letter: String,
-    /// The member that may publish to that topic. `None` for the project's Pub/Sub service agent.
-    pub publisher_member: Option<String>,
-    /// The member that may acknowledge messages of the subscription. `None` for the project's Pub/Sub service agent.
-    pub subscriber_member: Option<String>,
 }
 
 /// A subscription to read from.
@@ -43,17 +39,17 @@ pub struct SourceSpec {
     /// The dead-letter policy that the subscription must have. `None` accepts any policy.
     pub native: Option<NativeDeadLetter>,
     /// Whether the subscription contains rejected copies, whose metadata is restored (C-7).
-    pub rejected: bool,
+    pub reads_dead_letters: bool,
     /// The maximum number of messages that are handled concurrently. A stream asks the service to have no more
     /// outstanding.
     pub concurrency: usize,
     /// The maximum number of messages that a stream buffers.
-    pub held: usize,
+    pub max_buffered: usize,
 }
 
 impl SourceSpec {
-    /// The default of [`SourceSpec::held`].
-    pub const HELD: usize = 1_000;
+    /// The default of [`SourceSpec::max_buffered`].
+    pub const DEFAULT_MAX_BUFFERED: usize = 1_000;
 
     /// An unordered stream with default settings.
     #[must_use]
@@ -66,9 +62,9 @@ impl SourceSpec {
             provision,
             lease: Duration::from_secs(60),
             native: None,
-            rejected: false,
+            reads_dead_letters: false,
             concurrency: 16,
-            held: Self::HELD,
+            max_buffered: Self::DEFAULT_MAX_BUFFERED,
         }
     }
 }
@@ -78,9 +74,6 @@ impl SourceSpec {
 pub struct SinkSpec {
     /// The topic's id, or `projects/P/topics/T`.
     pub topic: String,
-    /// The id or full name of the subscription that keeps published messages. `Create` creates it if the topic has
-    /// none. By default, it has the topic's id.
-    pub subscription: Option<String>,
     /// What to do at startup. Publishing never creates the topic.
     pub provision: Provision,
 }
@@ -89,7 +82,7 @@ impl SinkSpec {
     /// A topic with default settings.
     #[must_use]
     pub fn new(topic: impl Into<String>, provision: Provision) -> Self {
-        Self { topic: topic.into(), subscription: None, provision }
+        Self { topic: topic.into(), provision }
     }
 }
 
@@ -98,14 +91,8 @@ impl SinkSpec {
 pub struct SubscriptionFacts {
     /// `max_delivery_attempts` of the dead-letter policy. Without a policy, Pub/Sub doesn't count deliveries (C-8).
     pub native_limit: Option<u32>,
-    /// The full name of the policy's dead-letter topic.
-    pub native_dead_letter: Option<String>,
     /// How long the subscription keeps messages.
     pub retention: Option<Duration>,
-    /// Whether exactly-once delivery is enabled.
-    pub exactly_once: bool,
-    /// Whether messages with the same ordering key arrive in order.
-    pub ordered: bool,
     /// The acknowledgement deadline.
     pub ack_deadline: Duration,
 }

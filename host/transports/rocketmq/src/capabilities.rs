@@ -5,34 +5,34 @@ use pumphouse_contract::ports::{Capabilities, Counter, Ordering};
 use crate::Kind;
 
 /// Maximum number of messages in one pop.
-pub(crate) const RECEIVE: usize = 32;
+pub(crate) const MAX_RECEIVE_BATCH: usize = 32;
 
 /// Maximum number of concurrent settlements. Each is a separate request, because RocketMQ answers each one.
-pub(crate) const SETTLE: usize = 32;
+pub(crate) const MAX_SETTLE_BATCH: usize = 32;
 
 /// How long a receive waits for more handlers to become free. Popping many messages costs the broker little more than
 /// popping few.
 const LINGER: Duration = Duration::from_millis(5);
 
 /// Short, because a pop can't be cancelled and a shutdown waits for it.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(3);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(3);
 
 /// The maximum delay of the broker's timer: three days (`timerMaxDelaySec`).
-pub(crate) const LONGEST_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
+pub(crate) const MAX_DELAY: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 
 /// The capabilities of a topic of this kind.
 #[must_use]
 pub const fn capabilities(kind: Kind) -> Capabilities {
     Capabilities {
         system: "rocketmq",
-        receive_batch: RECEIVE,
-        settle_batch: SETTLE,
+        receive_batch: MAX_RECEIVE_BATCH,
+        settle_batch: MAX_SETTLE_BATCH,
         settle_linger: Duration::ZERO,
         receive_linger: LINGER,
-        max_wait: LONGEST_WAIT,
-        max_delay: LONGEST_DELAY,
+        max_wait: MAX_WAIT,
+        max_delay: MAX_DELAY,
         delay_counts_from_receive: false,
-        max_lease: LONGEST_DELAY,
+        max_lease: MAX_DELAY,
         // The broker counts an extension as a delivery.
         extends_lease: false,
         counter: Counter::Approximate,

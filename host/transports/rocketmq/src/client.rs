@@ -1,9 +1,10 @@
+//! Starts and stops the RocketMQ client, and pools its handles.
+
 use std::fmt;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{Clock, with_causes};
 use rocketmq_client_rust::{
     AclClientRPCHook, ClientConfig, ClientInstanceHandle, ClientResult, ClientRpcHook,
@@ -11,26 +12,30 @@ use rocketmq_client_rust::{
 };
 use rocketmq_runtime::{RuntimeConfig, RuntimeOwner, ShutdownDeadline};
 
-use crate::calls::Fault;
-use crate::provision;
-use crate::sink::TopicSink;
-use crate::source::PopSource;
-use crate::{
-    Access, GroupFacts, ProvisionError, RocketmqError, RocketmqSettings, SinkSpec, SourceSpec,
-    Timeouts, Tls, names,
-};
+use crate::{Access, RocketmqSettings, Timeouts, Tls, names};
 
 /// The client's own threads only do I/O. Messages are decoded and handled on the host's threads.
 const THREADS: usize = 2;
 
 /// How long the client may take to shut down. Afterwards, the rest of it is dropped.
-const CLOSE: Duration = Duration::from_secs(3);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of idle handles. There are more handles only while more requests than this run concurrently.
-const IDLE: usize = 256;
+const MAX_IDLE_HANDLES: usize = 256;
 
 /// The process has one client. Its handles share the connections to each server.
-const DOMAIN: u64 = 1;
+const CLIENT_DOMAIN: u64 = 1;
+
+/// Why the client can't connect to RocketMQ.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RocketmqError {
+    /// The settings contain no name server.
+    #[error("rocketmq has no name server: set name_servers to a list of host:port")]
+    NoNameServer,
+    /// The client can't start.
+    #[error("can't start the rocketmq client: {0}")]
+    Client(String),
+}
 
 /// The connection to RocketMQ. Clones share it.
 ///
@@ -71,46 +76,19 @@ impl Rocketmq {
         if settings.name_servers.is_empty() {
             return Err(RocketmqError::NoNameServer);
         }
-        ensure_crypto();
+        install_crypto_provider();
         let client = Client::new(&settings)?;
-        let first = client.handle().map_err(|fault| RocketmqError::Client(fault.text))?;
+        let first =
+            client.create_handle().map_err(|error| RocketmqError::Client(with_causes(&error)))?;
         first.start().await.map_err(|error| RocketmqError::Client(with_causes(&error)))?;
-        client.give_back(first);
+        client.return_handle(first);
         let RocketmqSettings { namespace, timeouts, clock, .. } = settings;
         Ok(Self { client: Arc::new(client), namespace: namespace.map(Into::into), timeouts, clock })
     }
 
-    /// Provisions a topic and a consumer group according to `spec`, and returns the source that reads them.
-    ///
-    /// # Errors
-    /// The topic or the group is missing or differs from `spec`. [`ProvisionError::is_retryable`] if RocketMQ is
-    /// unavailable.
-    pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        provision::source(self, &spec).await?;
-        Ok(Arc::new(PopSource::new(self, &spec)))
-    }
-
-    /// Provisions a topic according to `spec`, and returns the sink that publishes to it. With `Assume`, the topic may
-    /// be missing.
-    ///
-    /// # Errors
-    /// The topic is missing or differs from `spec`. [`ProvisionError::is_retryable`] if RocketMQ is unavailable.
-    pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
-        provision::sink(self, &spec).await?;
-        Ok(Arc::new(TopicSink::new(self, &spec)))
-    }
-
-    /// Asks the brokers for the facts about a topic and its group that findings need.
-    ///
-    /// # Errors
-    /// The topic is missing, or the brokers can't be asked.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<GroupFacts, ProvisionError> {
-        provision::facts(self, spec).await
-    }
-
     /// Stops the client, its connections and its threads within 3 seconds. Later calls fail.
     pub async fn close(&self) {
-        let deadline = ShutdownDeadline::after(CLOSE);
+        let deadline = ShutdownDeadline::after(CLOSE_TIMEOUT);
         let idle = std::mem::take(&mut *self.client.idle());
         for handle in idle {
             let _ = tokio::time::timeout(deadline.remaining(), handle.shutdown_owned()).await;
@@ -125,56 +103,60 @@ impl Rocketmq {
     }
 
     /// The name of a topic or a group with its namespace.
-    pub(crate) fn name(&self, name: &str) -> String {
-        names::within(self.namespace.as_deref(), name)
+    pub(crate) fn namespaced(&self, name: &str) -> String {
+        names::with_namespace(self.namespace.as_deref(), name)
     }
 
     /// Takes a handle for one request.
-    pub(crate) fn lease(&self) -> Result<Leased, Fault> {
+    pub(crate) fn take_handle(&self) -> ClientResult<PooledHandle> {
         let idle = self.client.idle().pop();
         let handle = match idle {
             Some(handle) => handle,
-            None => self.client.handle()?,
+            None => self.client.create_handle()?,
         };
-        Ok(Leased { handle, client: Arc::clone(&self.client) })
+        Ok(PooledHandle { handle, client: Arc::clone(&self.client) })
     }
 }
 
 impl Client {
     fn new(settings: &RocketmqSettings) -> Result<Self, RocketmqError> {
-        let failed = |text: String| RocketmqError::Client(text);
+        let failed = RocketmqError::Client;
         let threads = RuntimeConfig {
             worker_threads: THREADS,
             thread_name: "rocketmq".to_owned(),
-            shutdown_timeout: CLOSE,
+            shutdown_timeout: CLOSE_TIMEOUT,
             ..RuntimeConfig::default()
         };
         let plan = RuntimeOwner::plan(threads).map_err(|error| failed(error.to_string()))?;
         let owner = plan.build().map_err(|error| failed(error.to_string()))?;
         let runtime = ClientRuntime::try_new(
             owner.root_context().component("pumphouse"),
-            ClientRuntimeConfig { shutdown_timeout: CLOSE, ..ClientRuntimeConfig::default() },
+            ClientRuntimeConfig {
+                shutdown_timeout: CLOSE_TIMEOUT,
+                ..ClientRuntimeConfig::default()
+            },
             TelemetryHandle::noop(),
         );
         let runtime = runtime.map_err(|error| failed(with_causes(&error)))?;
         Ok(Self {
             owner: Mutex::new(Some(owner)),
             runtime,
-            config: config(settings).map_err(|error| failed(with_causes(&error)))?,
-            hook: settings.access.as_ref().map(hook),
+            config: client_config(settings).map_err(|error| failed(with_causes(&error)))?,
+            hook: settings.access.as_ref().map(signing_hook),
             idle: Mutex::default(),
         })
     }
 
-    fn handle(&self) -> Result<Arc<ClientInstanceHandle>, Fault> {
+    fn create_handle(&self) -> ClientResult<Arc<ClientInstanceHandle>> {
         let (config, hook) = (self.config.clone(), self.hook.clone());
-        let handle = ClientInstanceHandle::get_or_create(&self.runtime, DOMAIN, config, hook)?;
+        let handle =
+            ClientInstanceHandle::get_or_create(&self.runtime, CLIENT_DOMAIN, config, hook)?;
         Ok(Arc::new(handle))
     }
 
-    fn give_back(&self, handle: Arc<ClientInstanceHandle>) {
+    fn return_handle(&self, handle: Arc<ClientInstanceHandle>) {
         let mut idle = self.idle();
-        if idle.len() < IDLE {
+        if idle.len() < MAX_IDLE_HANDLES {
             idle.push(handle);
             return;
         }
@@ -204,12 +186,12 @@ impl Drop for Client {
 }
 
 /// A handle for one request. Returns to the idle handles when dropped.
-pub(crate) struct Leased {
+pub(crate) struct PooledHandle {
     handle: Arc<ClientInstanceHandle>,
     client: Arc<Client>,
 }
 
-impl Deref for Leased {
+impl Deref for PooledHandle {
     type Target = ClientInstanceHandle;
 
     fn deref(&self) -> &Self::Target {
@@ -217,13 +199,13 @@ impl Deref for Leased {
     }
 }
 
-impl Drop for Leased {
+impl Drop for PooledHandle {
     fn drop(&mut self) {
-        self.client.give_back(Arc::clone(&self.handle));
+        self.client.return_handle(Arc::clone(&self.handle));
     }
 }
 
-fn config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
+fn client_config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
     let mut config = ClientConfig::builder()
         .namesrv_addr(settings.name_servers.join(";"))
         .instance_name(format!("pumphouse-{}", std::process::id()))
@@ -232,12 +214,12 @@ fn config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
         .enable_trace(false)
         .build()?;
     if let Some(tls) = &settings.tls {
-        speak_tls(&mut config, tls);
+        configure_tls(&mut config, tls);
     }
     Ok(config)
 }
 
-fn speak_tls(config: &mut ClientConfig, tls: &Tls) {
+fn configure_tls(config: &mut ClientConfig, tls: &Tls) {
     config.set_use_tls(true);
     config.set_tls_client_auth_server(true);
     if let Some(path) = &tls.trust {
@@ -249,13 +231,13 @@ fn speak_tls(config: &mut ClientConfig, tls: &Tls) {
     }
 }
 
-fn hook(access: &Access) -> Arc<ClientRpcHook> {
+fn signing_hook(access: &Access) -> Arc<ClientRpcHook> {
     let credentials = SessionCredentials::with_keys(access.key.clone(), access.secret.clone());
     Arc::new(AclClientRPCHook::new(credentials))
 }
 
 /// The client uses the process's default crypto provider. It panics if two are compiled in and none is installed.
-fn ensure_crypto() {
+fn install_crypto_provider() {
     if rustls::crypto::CryptoProvider::get_default().is_none() {
         let _ = rustls::crypto::ring::default_provider().install_default();
     }

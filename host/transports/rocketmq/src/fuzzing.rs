@@ -5,13 +5,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use pumphouse_contract::{Delivery, Lease, Mono, Outgoing};
 
-use crate::incoming::Reading;
-use crate::outgoing::fit;
-use crate::{Kind, inflate, pop, receipt};
+use crate::Kind;
+use crate::wire::incoming::DecodeOptions;
+use crate::wire::outgoing::encode;
+use crate::wire::response::{Header, PopResponse};
+use crate::wire::{decompress, receipt};
 
-/// A broker's answer to a pop.
+/// A broker's response to a pop.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Popped<'a> {
+pub struct RawResponse<'a> {
     /// The first offset of each queue.
     pub starts: Option<&'a str>,
     /// The offsets of the messages.
@@ -28,39 +30,40 @@ pub struct Popped<'a> {
     pub body: &'a [u8],
 }
 
-/// Decodes the deliveries in an answer.
+/// Decodes the deliveries in a response.
 #[must_use]
-pub fn popped(answer: Popped<'_>) -> Vec<Delivery> {
-    let reading = Reading { kind: kind(answer.fifo), rejected: answer.rejected };
-    let header = pop::Header {
-        pop_time: answer.pop_time,
+pub fn decode(response: RawResponse<'_>) -> Vec<Delivery> {
+    let options = DecodeOptions { kind: kind(response.fifo), unpack_copies: response.rejected };
+    let header = Header {
+        pop_time: response.pop_time,
         invisible_time: 30_000,
         revive_qid: 4,
         rest_num: 0,
-        start_offset_info: answer.starts.map(Into::into),
-        msg_offset_info: answer.offsets.map(Into::into),
-        order_count_info: answer.counts.map(Into::into),
+        start_offset_info: response.starts.map(Into::into),
+        msg_offset_info: response.offsets.map(Into::into),
+        order_count_info: response.counts.map(Into::into),
     };
     let lease = Lease::from(Mono::default(), Duration::from_secs(30));
-    pop::deliveries(header, "broker", lease, reading, Bytes::copy_from_slice(answer.body))
+    PopResponse { header, broker: "broker", lease, options }
+        .deliveries(Bytes::copy_from_slice(response.body))
 }
 
 /// Whether the text is a valid receipt.
 #[must_use]
 pub fn is_receipt(text: &str) -> bool {
-    receipt::Receipt::read(text).is_some()
+    receipt::Receipt::parse(text).is_some()
 }
 
 /// The length of the decompressed body. `None` if it can't be decompressed.
 #[must_use]
-pub fn inflated(body: &[u8], flags: i32) -> Option<usize> {
-    inflate::inflate(Bytes::copy_from_slice(body), flags).ok().map(|body| body.len())
+pub fn decompressed_length(body: &[u8], flags: i32) -> Option<usize> {
+    decompress::decompress(Bytes::copy_from_slice(body), flags).ok().map(|body| body.len())
 }
 
 /// Whether the message can be sent to a normal or a FIFO topic.
 #[must_use]
-pub fn fits(message: Outgoing, fifo: bool) -> bool {
-    fit(message, kind(fifo), "id").is_ok()
+pub fn can_encode(message: Outgoing, fifo: bool) -> bool {
+    encode(message, kind(fifo), "id").is_ok()
 }
 
 fn kind(fifo: bool) -> Kind {

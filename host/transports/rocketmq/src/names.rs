@@ -96,10 +96,10 @@ const RESERVED: [&str; 14] = [
 ];
 
 /// The broker doesn't store properties with this prefix.
-const TRANSIENT: &str = "__RMQ.TRANSIENT.";
+const TRANSIENT_PREFIX: &str = "__RMQ.TRANSIENT.";
 
 /// Adds the namespace to the name of a topic or a group.
-pub(crate) fn within(namespace: Option<&str>, name: &str) -> String {
+pub(crate) fn with_namespace(namespace: Option<&str>, name: &str) -> String {
     match namespace {
         Some(namespace) => format!("{namespace}%{name}"),
         None => name.to_owned(),
@@ -108,7 +108,7 @@ pub(crate) fn within(namespace: Option<&str>, name: &str) -> String {
 
 /// Whether this is one of RocketMQ's own properties and not a header.
 pub(crate) fn is_system(property: &str) -> bool {
-    SYSTEM.contains(&property) || property.starts_with(TRANSIENT)
+    SYSTEM.contains(&property) || property.starts_with(TRANSIENT_PREFIX)
 }
 
 /// Whether senders can't set this property.
@@ -121,21 +121,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_in_its_namespace() {
-        assert_eq!(within(None, "orders"), "orders");
-        assert_eq!(within(Some("acme"), "orders"), "acme%orders");
+    fn the_namespace_is_a_prefix() {
+        assert_eq!(with_namespace(None, "orders"), "orders");
+        assert_eq!(with_namespace(Some("acme"), "orders"), "acme%orders");
     }
 
     /// Compares with the list in RocketMQ's own client. Keys and tags are on it, but are headers here.
     #[test]
-    fn what_rocketmq_reserves_is_reserved() {
-        let theirs = &*rocketmq_model::common::message::STRING_HASH_SET;
-        for name in theirs.iter().filter(|name| ![KEYS, TAGS].contains(name)) {
+    fn reserved_names_match_the_official_client() {
+        let reserved = &*rocketmq_model::common::message::STRING_HASH_SET;
+        for name in reserved.iter().filter(|name| ![KEYS, TAGS].contains(name)) {
             assert!(is_reserved(name), "{name}");
         }
         assert!(is_system("__RMQ.TRANSIENT.TOPIC_SYS_FLAG"));
-        for own in [KEYS, TAGS, "traceparent", "content-type", "delay", "TIMER", ""] {
-            assert!(!is_reserved(own), "{own}");
+        for name in [KEYS, TAGS, "traceparent", "content-type", "delay", "TIMER", ""] {
+            assert!(!is_reserved(name), "{name}");
         }
     }
 }

@@ -3,20 +3,19 @@
 use cheetah_string::CheetahString;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_transport::{ErrorKind, with_timeout};
 use rocketmq_model::common::message::message_client_id_setter::MessageClientIDSetter;
 use rocketmq_protocol::protocol::header::message_operation_header::send_message_request_header_v2::SendMessageRequestHeaderV2;
 use rocketmq_protocol::{RemotingCommand, RequestCode};
 
-use pumphouse_transport::ErrorKind;
-
-use crate::calls::Fault;
+use crate::calls::CallError;
 use crate::names::ID;
-use crate::outgoing::{Wire, fit};
-use crate::queues::{Queue, Queues};
-use crate::{Kind, Rocketmq, SinkSpec, request};
+use crate::routing::write::{Queue, WriteRoute};
+use crate::wire::outgoing::{WireMessage, encode};
+use crate::{Kind, Rocketmq, SinkSpec, calls};
 
 /// The producer group. RocketMQ only uses it for transactions.
-const PRODUCER: &str = "pumphouse";
+const PRODUCER_GROUP: &str = "pumphouse";
 
 /// With these codes, the broker has stored the message but not flushed or replicated it as configured. That doesn't
 /// count as a confirmation (C-9), because the message could still be lost.
@@ -31,64 +30,56 @@ pub(crate) struct TopicSink {
     topic: CheetahString,
     kind: Kind,
     rocketmq: Rocketmq,
-    queues: Queues,
+    route: WriteRoute,
 }
 
 impl TopicSink {
     pub(crate) fn new(rocketmq: &Rocketmq, spec: &SinkSpec) -> Self {
-        let topic = CheetahString::from(rocketmq.name(&spec.topic));
+        let topic = CheetahString::from(rocketmq.namespaced(&spec.topic));
         Self {
             name: spec.topic.clone(),
             kind: spec.kind,
             rocketmq: rocketmq.clone(),
-            queues: Queues::new(rocketmq, topic.clone()),
+            route: WriteRoute::new(rocketmq, topic.clone()),
             topic,
         }
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
-        let limit = self.rocketmq.timeouts.publish;
         let id = MessageClientIDSetter::create_uniq_id();
-        let (refusal, length) = (PublishError::refusal(&message), message.body.len());
-        let refused = |text: String| refusal(self.name.clone(), text);
-        let mut wire = fit(message, self.kind, &id).map_err(refused)?;
-        // The broker only limits the body. Less metadata helps only if headers had to be moved behind the body.
-        let has_grown = wire.body.len() > length;
+        let (is_copy, body_length) = (message.rejection.is_some(), message.body.len());
+        let mut wire = encode(message, self.kind, &id).map_err(|text| {
+            CallError::new(ErrorKind::Refused, text).into_publish_error(&self.name, is_copy)
+        })?;
+        // The broker only limits the body. Less metadata helps only if headers had to be appended to the body.
+        let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
-        match tokio::time::timeout(limit, self.ask(wire)).await {
-            Ok(Ok(())) => Ok(id),
-            Ok(Err(fault)) if has_grown && fault.kind == ErrorKind::Refused => {
-                Err(refused(fault.text))
-            }
-            Ok(Err(fault)) => Err(self.error(fault)),
-            Err(_) => {
-                let fault = Fault::unavailable(format!("no confirmation within {limit:?}"));
-                Err(self.error(fault))
-            }
-        }
+        let result = with_timeout(self.rocketmq.timeouts.publish, self.send_to_queue(wire)).await;
+        result.map(|()| id).map_err(|error| error.into_publish_error(&self.name, can_shrink))
     }
 
-    async fn ask(&self, wire: Wire) -> Result<(), Fault> {
+    async fn send_to_queue(&self, wire: WireMessage) -> Result<(), CallError> {
         let queue = match (self.kind, &wire.group) {
-            (Kind::Fifo, Some(group)) => self.queues.of_group(group).await?,
-            _ => self.queues.next().await?,
+            (Kind::Fifo, Some(group)) => self.route.queue_for_group(group).await?,
+            _ => self.route.next().await?,
         };
-        let guard = Unanswered { queues: &self.queues, queue: &queue, answered: false };
-        let limit = self.rocketmq.timeouts.publish;
-        let answer = match self.queues.reach(&queue).await {
+        let guard = SendGuard { route: &self.route, queue: &queue, is_finished: false };
+        let timeout = self.rocketmq.timeouts.publish;
+        let response = match self.route.probe(&queue).await {
             Ok(()) => {
-                let request = self.request(wire, &queue);
-                request::ask(&self.rocketmq, &queue.address, request, limit).await
+                let request = self.build_request(wire, &queue);
+                calls::send(&self.rocketmq, &queue.address, request, timeout).await
             }
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         };
-        guard.answered(answer.as_ref().err());
-        answer.map(drop).map_err(unconfirmed)
+        guard.finish(response.as_ref().err());
+        response.map(drop).map_err(explain_unconfirmed)
     }
 
-    fn request(&self, wire: Wire, queue: &Queue) -> RemotingCommand {
+    fn build_request(&self, wire: WireMessage, queue: &Queue) -> RemotingCommand {
+        // The protocol uses single letters: a producer group, b topic, e queue, g time, i properties, n broker.
         let header = SendMessageRequestHeaderV2 {
-            a: PRODUCER.into(),
+            a: PRODUCER_GROUP.into(),
             b: self.topic.clone(),
             // The template for creating a missing topic. It's the topic itself, so it's missing too, and the broker
             // creates nothing (C-13).
@@ -98,7 +89,7 @@ impl TopicSink {
             f: 0,
             g: i64::try_from(self.rocketmq.clock.wall().0).unwrap_or(i64::MAX),
             h: 0,
-            i: Some(wire.text().into()),
+            i: Some(wire.properties_text().into()),
             j: Some(0),
             k: Some(false),
             l: None,
@@ -109,45 +100,41 @@ impl TopicSink {
         let code = RequestCode::SendMessageV2;
         RemotingCommand::create_request_command(code, header).set_body(wire.body)
     }
-
-    fn error(&self, fault: Fault) -> PublishError {
-        fault.kind.publish_error(&self.name, fault.text)
-    }
 }
 
-/// A request in progress. If it's dropped without an answer, its broker counts as failed.
-struct Unanswered<'a> {
-    queues: &'a Queues,
+/// A request in progress. If it's dropped without a response, its broker counts as failed.
+struct SendGuard<'a> {
+    route: &'a WriteRoute,
     queue: &'a Queue,
-    answered: bool,
+    is_finished: bool,
 }
 
-impl Unanswered<'_> {
-    fn answered(mut self, fault: Option<&Fault>) {
-        self.answered = true;
-        match fault {
-            None => self.queues.answered(self.queue),
-            Some(fault) => self.queues.failed(self.queue, fault),
+impl SendGuard<'_> {
+    fn finish(mut self, error: Option<&CallError>) {
+        self.is_finished = true;
+        match error {
+            None => self.route.record_success(self.queue),
+            Some(error) => self.route.record_failure(self.queue, error),
         }
     }
 }
 
-impl Drop for Unanswered<'_> {
+impl Drop for SendGuard<'_> {
     fn drop(&mut self) {
-        if !self.answered {
-            self.queues.failed(self.queue, &Fault::unavailable("no answer"));
+        if !self.is_finished {
+            self.route.record_failure(self.queue, &CallError::unavailable("no answer"));
         }
     }
 }
 
-fn unconfirmed(fault: Fault) -> Fault {
-    let why = match fault.code {
+fn explain_unconfirmed(error: CallError) -> CallError {
+    let reason = match error.status {
         Some(FLUSH_DISK_TIMEOUT) => "not flushed to disk in time",
-        Some(SLAVE_NOT_AVAILABLE) => "not replicated, for no replica is there",
+        Some(SLAVE_NOT_AVAILABLE) => "not replicated because no replica is available",
         Some(FLUSH_SLAVE_TIMEOUT) => "not replicated in time",
-        _ => return fault,
+        _ => return error,
     };
-    Fault { text: format!("it is at the broker, and {why}: {}", fault.text), ..fault }
+    CallError { text: format!("the message is stored but {reason}: {}", error.text), ..error }
 }
 
 impl Sink for TopicSink {

@@ -1,5 +1,3 @@
-use std::time::Duration;
-
 use pumphouse_transport::Provision;
 
 /// The kind of a topic, which is its `message.type` in RocketMQ 5.
@@ -27,15 +25,13 @@ pub struct SourceSpec {
     pub queues: u32,
     /// What to do before reading.
     pub provision: Provision,
-    /// The subscription's lease. The source doesn't use it, because each receive call has a lease.
-    pub lease: Duration,
     /// Whether the topic contains rejected copies, which the source unpacks (C-7).
-    pub rejected: bool,
+    pub reads_dead_letters: bool,
 }
 
 impl SourceSpec {
     /// The default for [`SourceSpec::queues`].
-    pub const QUEUES: u32 = 8;
+    pub const DEFAULT_QUEUES: u32 = 8;
 
     /// A normal topic with default settings.
     #[must_use]
@@ -45,10 +41,9 @@ impl SourceSpec {
             group: group.into(),
             kind: Kind::Normal,
             tags: None,
-            queues: Self::QUEUES,
+            queues: Self::DEFAULT_QUEUES,
             provision,
-            lease: Duration::from_secs(60),
-            rejected: false,
+            reads_dead_letters: false,
         }
     }
 }
@@ -70,7 +65,12 @@ impl SinkSpec {
     /// A normal topic with default settings.
     #[must_use]
     pub fn new(topic: impl Into<String>, provision: Provision) -> Self {
-        Self { topic: topic.into(), kind: Kind::Normal, queues: SourceSpec::QUEUES, provision }
+        Self {
+            topic: topic.into(),
+            kind: Kind::Normal,
+            queues: SourceSpec::DEFAULT_QUEUES,
+            provision,
+        }
     }
 }
 

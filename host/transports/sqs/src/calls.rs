@@ -1,48 +1,34 @@
 //! Limits the time of API calls and classifies their errors.
 
 use std::error::Error;
-use std::future::Future;
 use std::time::Duration;
 
 use aws_sdk_sqs::config::http::HttpResponse;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
+use futures_util::TryFutureExt;
 use pumphouse_contract::with_causes;
-use pumphouse_transport::ErrorKind;
+use pumphouse_transport::{ErrorKind, with_timeout};
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Fault {
-    pub(crate) kind: ErrorKind,
-    /// The service's error code. Empty if there is none.
-    pub(crate) code: String,
-    pub(crate) text: String,
-}
+/// A failed call, with the service's error code.
+pub(crate) type CallError = pumphouse_transport::CallError<String>;
 
-/// Waits at most `limit` for a call. A timeout drops the call and closes its connection.
-pub(crate) async fn bounded<T, E>(
-    limit: Duration,
+/// Waits for a call of the SDK. A timeout drops the call and closes its connection.
+pub(crate) async fn call_aws<T, E>(
+    timeout: Duration,
     call: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
-) -> Result<T, Fault>
+) -> Result<T, CallError>
 where
     E: ProvideErrorMetadata + Error + 'static,
 {
-    match tokio::time::timeout(limit, call).await {
-        Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(error)) => Err(fault(&error)),
-        Err(_) => Err(Fault {
-            kind: ErrorKind::Unavailable,
-            code: String::new(),
-            text: format!("no answer within {limit:?}"),
-        }),
-    }
+    with_timeout(timeout, call.map_err(|error| from_sdk(&error))).await
 }
 
-fn fault<E>(error: &SdkError<E, HttpResponse>) -> Fault
+fn from_sdk<E>(error: &SdkError<E, HttpResponse>) -> CallError
 where
     E: ProvideErrorMetadata + Error + 'static,
 {
     let SdkError::ServiceError(service) = error else {
-        let text = with_causes(error);
-        return Fault { kind: ErrorKind::Unavailable, code: String::new(), text };
+        return CallError::unavailable(with_causes(error));
     };
     let code = service.err().code().unwrap_or_default();
     let message = service.err().message().unwrap_or_default();
@@ -52,10 +38,10 @@ where
         (ErrorKind::Refused, 403) => ErrorKind::Denied,
         (kind, _) => kind,
     };
-    Fault { kind, code: code.to_owned(), text: said(code, message) }
+    CallError { kind, status: Some(code.to_owned()), text: format_error(code, message) }
 }
 
-pub(crate) fn said(code: &str, message: &str) -> String {
+pub(crate) fn format_error(code: &str, message: &str) -> String {
     match (code, message) {
         ("", "") => "the service gave no reason".to_owned(),
         (code, "") => code.to_owned(),
@@ -90,7 +76,7 @@ pub(crate) fn classify(code: &str, message: &str) -> ErrorKind {
         | "Throttled"
         | "TooManyRequestsException"
         | "KmsThrottled" => ErrorKind::Throttled,
-        // These errors pass: the next call gets new credentials, and a deleted queue's name is available again after
+        // These errors are temporary: the next call gets new credentials, and a deleted queue's name is available again after
         // a minute.
         "ExpiredToken"
         | "ExpiredTokenException"
@@ -101,7 +87,9 @@ pub(crate) fn classify(code: &str, message: &str) -> ErrorKind {
         | "ServiceUnavailable"
         | "RequestTimeout" => ErrorKind::Unavailable,
         "ReceiptHandleIsInvalid" | "MessageNotInflight" => ErrorKind::Gone,
-        "InvalidParameterValue" | "InvalidParameterValueException" if is_about_receipt(message) => {
+        "InvalidParameterValue" | "InvalidParameterValueException"
+            if mentions_expired_receipt(message) =>
+        {
             ErrorKind::Gone
         }
         _ => ErrorKind::Refused,
@@ -109,7 +97,7 @@ pub(crate) fn classify(code: &str, message: &str) -> ErrorKind {
 }
 
 /// Whether the message of a general error code is about an expired receipt.
-fn is_about_receipt(message: &str) -> bool {
+fn mentions_expired_receipt(message: &str) -> bool {
     let message = message.to_ascii_lowercase();
     message.contains("expired") || message.contains("does not exist or is not available")
 }
@@ -119,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_code_is_known_in_every_spelling() {
+    fn error_codes_are_classified_with_and_without_a_namespace() {
         let table = [
             ("AWS.SimpleQueueService.NonExistentQueue", "", ErrorKind::Missing),
             ("com.amazonaws.sqs#QueueDoesNotExist", "", ErrorKind::Missing),

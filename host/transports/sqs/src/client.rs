@@ -1,3 +1,6 @@
+//! Connects to SQS and SNS.
+
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,39 +12,39 @@ use aws_smithy_http_client::Builder;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{Sink, Source};
 
-use crate::incoming::Reading;
-use crate::provision::{self, Origin};
-use crate::sink::SqsSink;
-use crate::source::SqsSource;
-use crate::{
-    ProvisionError, QueueFacts, SinkSpec, SourceSpec, SqsError, SqsSettings, StaticCredentials,
-    Timeouts,
-};
+use crate::{SqsSettings, StaticCredentials, Timeouts};
+
+/// Why the connection could not be set up.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SqsError {
+    /// No region is configured.
+    #[error("sqs has no region: set its region, AWS_REGION, or a region in the profile")]
+    NoRegion,
+    /// The endpoint isn't an HTTP URL.
+    #[error("invalid sqs endpoint {0}: it must begin with http:// or https://")]
+    Endpoint(String),
+}
 
 /// Closes idle connections before a firewall or load balancer silently drops them.
-const IDLE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The connection to SQS and SNS in one region or at one endpoint. Clones share it.
 ///
 /// Receives use separate connections, so that many long polls never delay a settlement.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Sqs {
-    pub(crate) polls: aws_sdk_sqs::Client,
-    pub(crate) work: aws_sdk_sqs::Client,
-    pub(crate) topics: aws_sdk_sns::Client,
+    pub(crate) receive_client: aws_sdk_sqs::Client,
+    pub(crate) client: aws_sdk_sqs::Client,
+    pub(crate) sns: aws_sdk_sns::Client,
     pub(crate) timeouts: Timeouts,
     pub(crate) region: Region,
-    clock: SharedClock,
+    pub(crate) clock: Arc<dyn Clock>,
 }
 
-#[derive(Clone)]
-struct SharedClock(Arc<dyn Clock>);
-
-impl std::fmt::Debug for SharedClock {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Clock")
+impl fmt::Debug for Sqs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sqs").field("region", &self.region).finish_non_exhaustive()
     }
 }
 
@@ -52,90 +55,35 @@ impl Sqs {
     /// # Errors
     /// No region is configured, or the endpoint isn't an HTTP URL.
     pub async fn connect(settings: SqsSettings) -> Result<Self, SqsError> {
-        if let Some(wrong) = settings.endpoint.as_deref().filter(|it| !is_address(it)) {
-            return Err(SqsError::Endpoint(wrong.to_owned()));
+        if let Some(invalid) = settings.endpoint.as_deref().filter(|url| !is_http_url(url)) {
+            return Err(SqsError::Endpoint(invalid.to_owned()));
         }
-        let plain = settings.endpoint.as_deref().is_some_and(|it| it.starts_with("http://"));
-        let shared = load(&settings).await;
+        let is_plain_http =
+            settings.endpoint.as_deref().is_some_and(|url| url.starts_with("http://"));
+        let shared = load_config(&settings).await;
         let region = shared.region().cloned().ok_or(SqsError::NoRegion)?;
         Ok(Self {
-            polls: queues(&shared, &settings, plain),
-            work: queues(&shared, &settings, plain),
-            topics: topics(&shared, &settings, plain),
+            receive_client: sqs_client(&shared, &settings, is_plain_http),
+            client: sqs_client(&shared, &settings, is_plain_http),
+            sns: sns_client(&shared, &settings, is_plain_http),
             timeouts: settings.timeouts,
             region,
-            clock: SharedClock(settings.clock),
+            clock: settings.clock,
         })
     }
-
-    /// Creates or checks a queue as its specification says, and opens it for reading.
-    ///
-    /// # Errors
-    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS or SNS is
-    /// unavailable.
-    pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        self.source_with_facts(spec).await.map(|(source, _)| source)
-    }
-
-    /// Like [`source`](Self::source), but also returns the queue's [`facts`](Self::facts), without another request.
-    /// They are empty under `Assume`.
-    ///
-    /// # Errors
-    /// The same as [`source`](Self::source).
-    pub async fn source_with_facts(
-        &self,
-        spec: SourceSpec,
-    ) -> Result<(Arc<dyn Source>, QueueFacts), ProvisionError> {
-        let Origin { url, facts } = provision::source(self, &spec).await?;
-        let source = SqsSource::new(self, &spec, url, Arc::clone(&self.clock.0));
-        Ok((Arc::new(source), facts))
-    }
-
-    /// Creates or checks a queue as its specification says, and opens it for publishing. Under `Assume` it may be
-    /// missing: each publish looks for it until it exists.
-    ///
-    /// # Errors
-    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS is unavailable.
-    pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
-        let target = provision::sink(self, &spec).await?;
-        Ok(Arc::new(SqsSink::new(self, spec.queue, target)))
-    }
-
-    /// Reads the queue's redrive policy and retention.
-    ///
-    /// # Errors
-    /// The queue doesn't exist, or can't be read.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<QueueFacts, ProvisionError> {
-        provision::facts(self, &spec.queue).await
-    }
-
-    /// The redrive policy's `maxReceiveCount`: how often SQS delivers a message, including the first time, before it
-    /// moves the message. `None` if the queue has no policy.
-    ///
-    /// # Errors
-    /// The queue doesn't exist, or can't be read.
-    pub async fn native_limit(&self, spec: &SourceSpec) -> Result<Option<u32>, ProvisionError> {
-        self.facts(spec).await.map(|facts| facts.native_limit)
-    }
 }
 
-impl From<&SourceSpec> for Reading {
-    fn from(spec: &SourceSpec) -> Self {
-        Self { envelope: spec.envelope, rejected: spec.rejected }
-    }
-}
-
-fn is_address(endpoint: &str) -> bool {
+fn is_http_url(endpoint: &str) -> bool {
     ["http://", "https://"].iter().any(|scheme| {
         endpoint.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty() && !rest.contains(' '))
     })
 }
 
 /// Disables the SDK's retries, because the pump retries.
-async fn load(settings: &SqsSettings) -> SdkConfig {
+async fn load_config(settings: &SqsSettings) -> SdkConfig {
     let timeouts = TimeoutConfig::builder().connect_timeout(settings.timeouts.connect).build();
     let mut loader = aws_config::defaults(BehaviorVersion::latest())
-        .http_client(http(false))
+        .http_client(http_client(false))
         .retry_config(RetryConfig::disabled())
         .timeout_config(timeouts)
         .stalled_stream_protection(StalledStreamProtectionConfig::disabled());
@@ -143,12 +91,12 @@ async fn load(settings: &SqsSettings) -> SdkConfig {
         loader = loader.region(Region::new(region.clone()));
     }
     if let Some(credentials) = &settings.credentials {
-        loader = loader.credentials_provider(fixed(credentials));
+        loader = loader.credentials_provider(to_sdk_credentials(credentials));
     }
     loader.load().await
 }
 
-fn fixed(credentials: &StaticCredentials) -> Credentials {
+fn to_sdk_credentials(credentials: &StaticCredentials) -> Credentials {
     Credentials::new(
         &credentials.access_key_id,
         &credentials.secret_access_key,
@@ -158,16 +106,26 @@ fn fixed(credentials: &StaticCredentials) -> Credentials {
     )
 }
 
-fn queues(shared: &SdkConfig, settings: &SqsSettings, plain: bool) -> aws_sdk_sqs::Client {
-    let mut builder = aws_sdk_sqs::config::Builder::from(shared).http_client(http(plain));
+fn sqs_client(
+    shared: &SdkConfig,
+    settings: &SqsSettings,
+    is_plain_http: bool,
+) -> aws_sdk_sqs::Client {
+    let mut builder =
+        aws_sdk_sqs::config::Builder::from(shared).http_client(http_client(is_plain_http));
     if let Some(endpoint) = &settings.endpoint {
         builder = builder.endpoint_url(endpoint);
     }
     aws_sdk_sqs::Client::from_conf(builder.build())
 }
 
-fn topics(shared: &SdkConfig, settings: &SqsSettings, plain: bool) -> aws_sdk_sns::Client {
-    let mut builder = aws_sdk_sns::config::Builder::from(shared).http_client(http(plain));
+fn sns_client(
+    shared: &SdkConfig,
+    settings: &SqsSettings,
+    is_plain_http: bool,
+) -> aws_sdk_sns::Client {
+    let mut builder =
+        aws_sdk_sns::config::Builder::from(shared).http_client(http_client(is_plain_http));
     if let Some(endpoint) = &settings.endpoint {
         builder = builder.endpoint_url(endpoint);
     }
@@ -175,11 +133,12 @@ fn topics(shared: &SdkConfig, settings: &SqsSettings, plain: bool) -> aws_sdk_sn
 }
 
 /// Each call creates a separate connection pool. Plain HTTP needs no certificates, and some machines have none.
-fn http(plain: bool) -> SharedHttpClient {
-    let mut builder =
-        Builder::new().pool_idle_timeout(IDLE).tls_provider(Provider::Rustls(CryptoMode::Ring));
+fn http_client(is_plain_http: bool) -> SharedHttpClient {
+    let mut builder = Builder::new()
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        .tls_provider(Provider::Rustls(CryptoMode::Ring));
     let trust = TlsContext::builder().with_trust_store(TrustStore::empty()).build();
-    if let Some(context) = trust.ok().filter(|_| plain) {
+    if let Some(context) = trust.ok().filter(|_| is_plain_http) {
         builder = builder.tls_context(context);
     }
     builder.build_https()

@@ -8,13 +8,14 @@ use aws_sdk_sqs::types::{
 };
 use pumphouse_contract::{Delivery, Lease, Mono, Outgoing};
 
-use crate::incoming::{Reading, delivery, is_identified};
-use crate::outgoing::{Shape, fit};
-use crate::{Envelope, receipt};
+use crate::Envelope;
+use crate::wire::incoming::{DecodeOptions, has_id_and_receipt, to_delivery};
+use crate::wire::outgoing::{QueueLimits, encode};
+use crate::wire::receipt;
 
 /// A message as SQS returns it.
 #[derive(Debug, Clone, Default)]
-pub struct Received {
+pub struct RawMessage {
     /// The body.
     pub body: String,
     /// Name, data type and value. Values are sent as text if they are UTF-8 and their type isn't `Binary`.
@@ -29,25 +30,25 @@ pub struct Received {
 
 /// Converts a message to a delivery. `None` if its id or receipt is unusable.
 #[must_use]
-pub fn received(received: Received) -> Option<Delivery> {
-    let mut message = SqsMessage::builder().message_id("m").receipt_handle("r").body(received.body);
-    for (name, data_type, value) in received.attributes {
+pub fn decode(raw: RawMessage) -> Option<Delivery> {
+    let mut message = SqsMessage::builder().message_id("m").receipt_handle("r").body(raw.body);
+    for (name, data_type, value) in raw.attributes {
         if let Some(value) = attribute(&data_type, value) {
             message = message.message_attributes(name, value);
         }
     }
-    for (name, value) in received.system {
+    for (name, value) in raw.system {
         message = message.attributes(MessageSystemAttributeName::from(name.as_str()), value);
     }
     let message = message.build();
-    if !is_identified(&message) {
+    if !has_id_and_receipt(&message) {
         return None;
     }
-    let envelope = if received.enveloped { Envelope::Enveloped } else { Envelope::Raw };
-    let reading = Reading { envelope, rejected: received.rejected };
+    let envelope = if raw.enveloped { Envelope::Enveloped } else { Envelope::Raw };
+    let options = DecodeOptions { envelope, unpack_copies: raw.rejected };
     let delivery =
-        delivery(message, Lease::from(Mono::default(), Duration::from_secs(30)), reading);
-    receipt::open(&delivery.receipt)?;
+        to_delivery(message, Lease::from(Mono::default(), Duration::from_secs(30)), options);
+    receipt::decode(&delivery.receipt)?;
     Some(delivery)
 }
 
@@ -63,6 +64,6 @@ fn attribute(data_type: &str, value: Vec<u8>) -> Option<MessageAttributeValue> {
 
 /// Whether a message can be sent to a queue.
 #[must_use]
-pub fn fits(message: Outgoing, fifo: bool) -> bool {
-    fit(message, Shape { fifo, limit: None }).is_ok()
+pub fn can_encode(message: Outgoing, is_fifo: bool) -> bool {
+    encode(message, QueueLimits { is_fifo, max_message_bytes: None }).is_ok()
 }

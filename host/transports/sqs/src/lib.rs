@@ -7,49 +7,73 @@
 //! - The delivery count is `ApproximateReceiveCount`. It can be too high, because SQS also counts a receive whose
 //!   response was lost (C-3).
 //! - A release is `ChangeMessageVisibility`. SQS allows a message to stay invisible for 12 hours after its receive.
-//! - A rejected copy carries its metadata in one attribute, [`PACKED`].
+//! - A rejected copy carries its metadata in one attribute, `pumphouse`.
 
-mod attributes;
-mod body;
 mod calls;
 mod client;
-mod envelope;
-mod error;
 #[doc(hidden)]
 pub mod fuzzing;
-mod incoming;
-mod labels;
 mod name;
-mod outgoing;
-mod packed;
 mod provision;
-mod receipt;
 mod settings;
 mod settle;
 mod sink;
 mod source;
 mod spec;
-mod trace;
+mod wire;
 
+use std::sync::Arc;
+
+use pumphouse_contract::ports::{Sink, Source};
+pub use pumphouse_transport::attributes::{ENCODING, PACKED};
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
-pub use client::Sqs;
-pub use error::SqsError;
-pub use incoming::counted;
-pub use name::queue_name;
-pub use settings::{SqsSettings, StaticCredentials};
-pub use source::CAPABILITIES;
-pub use spec::{Envelope, NativeRedrive, QueueFacts, SinkSpec, SourceSpec};
+pub use crate::client::{Sqs, SqsError};
+pub use crate::settings::{SqsSettings, StaticCredentials};
+use crate::sink::SqsSink;
+pub use crate::source::CAPABILITIES;
+use crate::source::SqsSource;
+pub use crate::spec::{Envelope, NativeRedrive, QueueFacts, SinkSpec, SourceSpec};
+pub use crate::wire::incoming::broker_count;
 
-/// The attribute that contains a rejected copy's metadata as JSON.
-pub const PACKED: &str = "pumphouse";
+impl Sqs {
+    /// Creates or checks a queue as its specification says, and opens it for reading.
+    ///
+    /// # Errors
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS or SNS is
+    /// unavailable.
+    pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
+        self.source_with_facts(spec).await.map(|(source, _)| source)
+    }
 
-/// The attribute that says how the body is encoded: `base64`, or `empty` if it has no bytes.
-pub const ENCODING: &str = "pumphouse-encoding";
+    /// Like [`source`](Self::source), but also returns the queue's [`facts`](Self::facts), without another request.
+    /// They are empty under `Assume`.
+    ///
+    /// # Errors
+    /// The same as [`source`](Self::source).
+    pub async fn source_with_facts(
+        &self,
+        spec: SourceSpec,
+    ) -> Result<(Arc<dyn Source>, QueueFacts), ProvisionError> {
+        let (url, facts) = provision::source(self, &spec).await?;
+        Ok((Arc::new(SqsSource::new(self, &spec, url)), facts))
+    }
 
-/// The header that keeps custom attribute types (`String.uuid`) as a JSON object of names and types. It is never sent
-/// as an attribute.
-pub const TYPES: &str = "pumphouse-types";
+    /// Creates or checks a queue as its specification says, and opens it for publishing. Under `Assume` it may be
+    /// missing: each publish looks for it until it exists.
+    ///
+    /// # Errors
+    /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS is unavailable.
+    pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
+        let (url, max_message_bytes) = provision::sink(self, &spec).await?;
+        Ok(Arc::new(SqsSink::new(self, spec.queue, url, max_message_bytes)))
+    }
 
-/// The attribute that contains the body's media type.
-pub const CONTENT_TYPE: &str = "content-type";
+    /// Reads the queue's redrive policy and retention.
+    ///
+    /// # Errors
+    /// The queue doesn't exist, or can't be read.
+    pub async fn facts(&self, spec: &SourceSpec) -> Result<QueueFacts, ProvisionError> {
+        provision::facts(self, &spec.queue).await
+    }
+}

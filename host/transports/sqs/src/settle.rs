@@ -1,176 +1,197 @@
 //! Settles deliveries in batches. Each entry of a batch can fail separately.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use aws_sdk_sqs::Client;
 use aws_sdk_sqs::types::{
     BatchResultErrorEntry, ChangeMessageVisibilityBatchRequestEntry, DeleteMessageBatchRequestEntry,
 };
 use futures_util::future::{join, join_all};
+use pumphouse_contract::Mono;
 use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
-use pumphouse_contract::{Clock, Mono};
+use pumphouse_transport::{ErrorKind, ceil_seconds, saturating_i32};
 
-use pumphouse_transport::ErrorKind;
+use crate::Sqs;
+use crate::calls::{CallError, call_aws, classify, format_error};
+use crate::wire::receipt;
 
-use crate::calls::{Fault, bounded, classify, said};
-use crate::receipt;
-use crate::source::{BATCH, LONGEST_LEASE, at_most, whole_seconds};
+/// SQS's maximum number of messages per receive, and of entries per settlement request.
+pub(crate) const MAX_BATCH: usize = 10;
 
-/// The time a request takes to reach SQS, which checks the 12 hours on arrival.
-const TRAVEL: Duration = Duration::from_secs(1);
+/// The maximum lease. SQS also never hides a message for longer than this after its receive.
+pub(crate) const MAX_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// Allows for the time that a request takes to reach SQS, which checks [`MAX_LEASE`] on arrival.
+const LATENCY_MARGIN: Duration = Duration::from_secs(1);
+
+/// Why entries weren't settled, by their index in the batch. The index is also the entry's id.
+type Failures = HashMap<usize, (SettleFailure, String)>;
 
 pub(crate) struct Settler {
-    pub(crate) client: Client,
+    pub(crate) sqs: Sqs,
     pub(crate) url: String,
-    pub(crate) limit: Duration,
-    pub(crate) clock: Arc<dyn Clock>,
 }
-
-type Refusal = (SettleFailure, String);
-
-/// The entries that were not settled, by their position in the batch.
-type Refusals = HashMap<usize, Refusal>;
-
-/// The position in the batch, and the receipt handle.
-type Entry<'a> = (usize, &'a str);
 
 impl Settler {
     /// Returns the results in the order of the batch.
     pub(crate) async fn settle(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
-        let mut refusals = self.ask(&batch).await;
-        let one = |(at, settlement)| match refusals.remove(&at) {
+        let now = self.sqs.clock.mono();
+        let (mut acks, mut releases, mut failures) = (Vec::new(), Vec::new(), Failures::new());
+        for (index, settlement) in batch.iter().enumerate() {
+            match (receipt::decode(&settlement.receipt), settlement.action) {
+                (Some((_, handle)), Action::Ack) => acks.push((index, handle)),
+                (Some((received, handle)), Action::Release(delay)) => {
+                    releases.push((index, handle, visibility_timeout(delay, received, now)));
+                }
+                (None, _) => {
+                    failures.insert(index, (SettleFailure::Refused, "invalid receipt".into()));
+                }
+            }
+        }
+        let acks = join_all(acks.chunks(MAX_BATCH).map(|chunk| self.delete(chunk)));
+        let releases =
+            join_all(releases.chunks(MAX_BATCH).map(|chunk| self.change_visibility(chunk)));
+        let (failed_acks, failed_releases) = join(acks, releases).await;
+        failures.extend(failed_acks.into_iter().chain(failed_releases).flatten());
+
+        let to_result = |(index, settlement)| match failures.remove(&index) {
             None => Ok(()),
             Some((failure, text)) => Err(SettleError { settlement, failure, text }),
         };
-        batch.into_iter().enumerate().map(one).collect()
+        batch.into_iter().enumerate().map(to_result).collect()
     }
 
-    async fn ask(&self, batch: &[Settlement]) -> Refusals {
-        let now = self.clock.mono();
-        let (mut acks, mut releases, mut refusals) = (Vec::new(), Vec::new(), Refusals::new());
-        for (at, settlement) in batch.iter().enumerate() {
-            match (receipt::open(&settlement.receipt), settlement.action) {
-                (Some((_, handle)), Action::Ack) => acks.push((at, handle)),
-                (Some((received, handle)), Action::Release(after)) => {
-                    releases.push(((at, handle), visible_in(after, received, now)));
-                }
-                (None, _) => {
-                    refusals
-                        .insert(at, (SettleFailure::Refused, "the receipt is not of SQS".into()));
-                }
+    async fn delete(&self, batch: &[(usize, &str)]) -> Failures {
+        let indexes: Vec<_> = batch.iter().map(|(index, _)| *index).collect();
+        let entries = batch.iter().map(|(index, handle)| {
+            let entry = DeleteMessageBatchRequestEntry::builder().id(index.to_string());
+            entry.receipt_handle(*handle).build().ok()
+        });
+        let request = self.sqs.client.delete_message_batch().queue_url(&self.url);
+        let call = request.set_entries(entries.collect()).send();
+        match call_aws(self.sqs.timeouts.settle, call).await {
+            Ok(response) => {
+                let successful = response.successful.iter().map(|entry| entry.id());
+                collect_failures(&indexes, successful, &response.failed)
             }
-        }
-        let deletes = join_all(acks.chunks(BATCH).map(|chunk| self.delete(chunk)));
-        let changes = join_all(releases.chunks(BATCH).map(|chunk| self.change(chunk)));
-        let (deletes, changes) = join(deletes, changes).await;
-        refusals.extend(deletes.into_iter().chain(changes).flatten());
-        refusals
-    }
-
-    async fn delete(&self, batch: &[Entry<'_>]) -> Refusals {
-        let entries: Result<Vec<_>, _> = batch.iter().map(|entry| delete_entry(*entry)).collect();
-        let positions = positions(batch.iter());
-        let call = self
-            .client
-            .delete_message_batch()
-            .queue_url(&self.url)
-            .set_entries(entries.ok())
-            .send();
-        match bounded(self.limit, call).await {
-            Ok(answer) => {
-                let done = answer.successful.iter().map(|entry| entry.id.as_str());
-                refusals(&positions, done, &answer.failed)
-            }
-            Err(fault) => all(&positions, &fault),
+            Err(error) => fail_all(&indexes, &error),
         }
     }
 
-    async fn change(&self, batch: &[(Entry<'_>, u64)]) -> Refusals {
-        let entries: Result<Vec<_>, _> =
-            batch.iter().map(|(entry, seconds)| change_entry(*entry, *seconds)).collect();
-        let positions = positions(batch.iter().map(|(entry, _)| entry));
-        let call = self
-            .client
-            .change_message_visibility_batch()
-            .queue_url(&self.url)
-            .set_entries(entries.ok())
-            .send();
-        match bounded(self.limit, call).await {
-            Ok(answer) => {
-                let done = answer.successful.iter().map(|entry| entry.id.as_str());
-                refusals(&positions, done, &answer.failed)
+    async fn change_visibility(&self, batch: &[(usize, &str, u64)]) -> Failures {
+        let indexes: Vec<_> = batch.iter().map(|(index, ..)| *index).collect();
+        let entries = batch.iter().map(|(index, handle, seconds)| {
+            let entry = ChangeMessageVisibilityBatchRequestEntry::builder().id(index.to_string());
+            entry.receipt_handle(*handle).visibility_timeout(saturating_i32(*seconds)).build().ok()
+        });
+        let request = self.sqs.client.change_message_visibility_batch().queue_url(&self.url);
+        let call = request.set_entries(entries.collect()).send();
+        match call_aws(self.sqs.timeouts.settle, call).await {
+            Ok(response) => {
+                let successful = response.successful.iter().map(|entry| entry.id());
+                collect_failures(&indexes, successful, &response.failed)
             }
-            Err(fault) => all(&positions, &fault),
+            Err(error) => fail_all(&indexes, &error),
         }
     }
-}
-
-fn delete_entry(
-    (at, handle): Entry<'_>,
-) -> Result<DeleteMessageBatchRequestEntry, aws_sdk_sqs::error::BuildError> {
-    DeleteMessageBatchRequestEntry::builder().id(at.to_string()).receipt_handle(handle).build()
-}
-
-fn change_entry(
-    (at, handle): Entry<'_>,
-    seconds: u64,
-) -> Result<ChangeMessageVisibilityBatchRequestEntry, aws_sdk_sqs::error::BuildError> {
-    ChangeMessageVisibilityBatchRequestEntry::builder()
-        .id(at.to_string())
-        .receipt_handle(handle)
-        .visibility_timeout(at_most(seconds))
-        .build()
-}
-
-fn positions<'a>(entries: impl Iterator<Item = &'a Entry<'a>>) -> Vec<usize> {
-    entries.map(|(at, _)| *at).collect()
 }
 
 /// The delay in whole seconds, rounded up, but no more than remains of the 12 hours after the receive.
-fn visible_in(after: Duration, received: Mono, now: Mono) -> u64 {
-    let gone = now.since(received).saturating_add(TRAVEL);
-    let left = LONGEST_LEASE.as_secs().saturating_sub(whole_seconds(gone));
-    whole_seconds(after).min(left)
+fn visibility_timeout(delay: Duration, received: Mono, now: Mono) -> u64 {
+    let elapsed = now.since(received).saturating_add(LATENCY_MARGIN);
+    let remaining = MAX_LEASE.as_secs().saturating_sub(ceil_seconds(elapsed));
+    ceil_seconds(delay).min(remaining)
 }
 
 /// Collects the failed entries. Those that the response doesn't mention are retried.
-fn refusals<'a>(
-    asked: &[usize],
-    done: impl Iterator<Item = &'a str>,
+fn collect_failures<'a>(
+    indexes: &[usize],
+    successful: impl Iterator<Item = &'a str>,
     failed: &[BatchResultErrorEntry],
-) -> Refusals {
-    let position = |id: &str| id.parse::<usize>().ok();
-    let unmentioned = "the answer does not mention the entry";
-    let mut refusals: Refusals =
-        asked.iter().map(|at| (*at, (SettleFailure::Retry, unmentioned.to_owned()))).collect();
-    for at in done.filter_map(position) {
-        refusals.remove(&at);
+) -> Failures {
+    let parse_id = |id: &str| id.parse::<usize>().ok();
+    let unmentioned = "the response does not mention the entry";
+    let mut failures: Failures = indexes
+        .iter()
+        .map(|index| (*index, (SettleFailure::Retry, unmentioned.to_owned())))
+        .collect();
+    for index in successful.filter_map(parse_id) {
+        failures.remove(&index);
     }
     for entry in failed {
-        let Some(refusal) = position(entry.id()).and_then(|at| refusals.get_mut(&at)) else {
+        let Some(failure) = parse_id(entry.id()).and_then(|index| failures.get_mut(&index)) else {
             continue;
         };
-        *refusal = refusal_of(entry);
+        *failure = classify_entry(entry);
     }
-    refusals
+    failures
 }
 
-fn refusal_of(entry: &BatchResultErrorEntry) -> Refusal {
+fn classify_entry(entry: &BatchResultErrorEntry) -> (SettleFailure, String) {
     let message = entry.message().unwrap_or_default();
     let failure = match classify(entry.code(), message) {
         ErrorKind::Refused if !entry.sender_fault() => SettleFailure::Retry,
         kind => kind.settle_failure(),
     };
-    (failure, said(entry.code(), message))
+    (failure, format_error(entry.code(), message))
 }
 
 /// If the whole request fails, every entry fails.
-fn all(asked: &[usize], fault: &Fault) -> Refusals {
-    asked.iter().map(|at| (*at, (fault.kind.settle_failure(), fault.text.clone()))).collect()
+fn fail_all(indexes: &[usize], error: &CallError) -> Failures {
+    let failure = error.kind.settle_failure();
+    indexes.iter().map(|index| (*index, (failure, error.text.clone()))).collect()
 }
 
 #[cfg(test)]
-#[path = "settle_tests.rs"]
-mod tests;
+mod tests {
+    use super::*;
+
+    fn failed(id: &str, code: &str, message: &str, is_sender_fault: bool) -> BatchResultErrorEntry {
+        let entry = BatchResultErrorEntry::builder().id(id).code(code).message(message);
+        entry.sender_fault(is_sender_fault).build().expect("an entry")
+    }
+
+    #[test]
+    fn each_entry_of_a_response_is_classified() {
+        let entries = [
+            failed("1", "InternalError", "", false),
+            failed("2", "ReceiptHandleIsInvalid", "", true),
+            failed("3", "InvalidParameterValue", "The receipt handle has expired", true),
+            failed("4", "InvalidParameterValue", "no good", true),
+            failed("5", "RequestThrottled", "", true),
+            failed("6", "Odd", "", false),
+            failed("99", "Odd", "", false),
+            failed("odd", "Odd", "", false),
+        ];
+        let indexes: Vec<usize> = (0..8).collect();
+        let found = collect_failures(&indexes, ["0"].into_iter(), &entries);
+        let kinds: Vec<_> =
+            indexes.iter().map(|index| found.get(index).map(|(kind, _)| *kind)).collect();
+        let expected = [
+            None,
+            Some(SettleFailure::Retry),
+            Some(SettleFailure::Gone),
+            Some(SettleFailure::Gone),
+            Some(SettleFailure::Refused),
+            Some(SettleFailure::Retry),
+            Some(SettleFailure::Retry),
+            Some(SettleFailure::Retry),
+        ];
+        assert_eq!(kinds, expected);
+        assert_eq!(
+            found.get(&4).map(|(_, text)| text.as_str()),
+            Some("InvalidParameterValue: no good")
+        );
+    }
+
+    #[test]
+    fn a_delay_ends_within_twelve_hours_of_the_receive() {
+        let time = |seconds| Mono(Duration::from_secs(seconds));
+        let hours = Duration::from_secs(43_200);
+        assert_eq!(visibility_timeout(Duration::ZERO, time(0), time(5)), 0);
+        assert_eq!(visibility_timeout(Duration::from_millis(1), time(0), time(5)), 1);
+        assert_eq!(visibility_timeout(Duration::from_secs(900), time(0), time(5)), 900);
+        assert_eq!(visibility_timeout(hours, time(100), time(105)), 43_194);
+        assert_eq!(visibility_timeout(Duration::MAX, time(0), time(50_000)), 0);
+    }
+}

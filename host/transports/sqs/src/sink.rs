@@ -1,108 +1,85 @@
-use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+//! Publishes messages to a queue.
 
 use aws_sdk_sqs::types::QueueAttributeName;
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_transport::ErrorKind;
 use tokio::sync::OnceCell;
 
-use pumphouse_transport::ErrorKind;
-
-use crate::calls::{Fault, bounded};
-use crate::name::QueueName;
-use crate::outgoing::{Shape, Wire, fit};
-use crate::provision::{self, Target};
-use crate::{Sqs, Timeouts};
+use crate::Sqs;
+use crate::calls::{CallError, call_aws};
+use crate::name::{is_fifo, resolve_url};
+use crate::wire::outgoing::{QueueLimits, encode};
 
 /// The messages that count towards a destination's depth.
-const COUNTED: [QueueAttributeName; 3] = [
+const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
     QueueAttributeName::ApproximateNumberOfMessages,
     QueueAttributeName::ApproximateNumberOfMessagesNotVisible,
     QueueAttributeName::ApproximateNumberOfMessagesDelayed,
 ];
 
 pub(crate) struct SqsSink {
-    client: aws_sdk_sqs::Client,
+    sqs: Sqs,
+    /// The name in the configuration.
     queue: String,
-    name: QueueName,
-    shape: Shape,
-    /// The first publish looks it up if the queue was missing at startup.
+    limits: QueueLimits,
+    /// Empty until the first publish if the queue was missing at startup.
     url: OnceCell<String>,
-    timeouts: Timeouts,
 }
 
 impl SqsSink {
-    pub(crate) fn new(sqs: &Sqs, queue: String, target: Target) -> Self {
-        Self {
-            client: sqs.work.clone(),
-            shape: Shape { fifo: target.name.is_fifo(), limit: target.limit },
-            queue,
-            name: target.name,
-            url: OnceCell::new_with(target.url),
-            timeouts: sqs.timeouts,
-        }
+    pub(crate) fn new(
+        sqs: &Sqs,
+        queue: String,
+        url: Option<String>,
+        max_message_bytes: Option<usize>,
+    ) -> Self {
+        let limits = QueueLimits { is_fifo: is_fifo(&queue), max_message_bytes };
+        Self { sqs: sqs.clone(), queue, limits, url: OnceCell::new_with(url) }
     }
 
-    async fn url(&self) -> Result<&str, PublishError> {
-        let look_up =
-            || async { provision::look_up(&self.client, &self.name, self.timeouts.publish).await };
-        match self.url.get_or_try_init(look_up).await {
-            Ok(url) => Ok(url),
-            Err(fault) => Err(self.error(fault)),
-        }
+    async fn url(&self) -> Result<&String, PublishError> {
+        let resolve = || resolve_url(&self.sqs.client, &self.queue, self.sqs.timeouts.publish);
+        let url = self.url.get_or_try_init(resolve).await;
+        url.map_err(|error| error.into_publish_error(&self.queue, false))
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
-        let refusal = PublishError::refusal(&message);
-        let refused = |text: String| refusal(self.queue.clone(), text);
-        let wire = fit(message, self.shape).map_err(refused)?;
-        let request = self.request(self.url().await?, wire).map_err(refused)?;
-        let answer = bounded(self.timeouts.publish, request.send()).await;
-        let answer = answer.map_err(|fault| match fault.kind {
-            ErrorKind::Refused => refused(fault.text),
-            _ => self.error(fault),
-        })?;
-        answer.message_id.ok_or_else(|| {
-            let text = "the answer has no message id".to_owned();
-            PublishError::Unavailable(self.queue.clone(), text)
-        })
-    }
+        let is_copy = message.rejection.is_some();
+        let to_error = |error: CallError| error.into_publish_error(&self.queue, is_copy);
+        let refuse = |text: String| to_error(CallError::new(ErrorKind::Refused, text));
 
-    fn request(
-        &self,
-        url: &str,
-        wire: Wire,
-    ) -> Result<aws_sdk_sqs::operation::send_message::builders::SendMessageFluentBuilder, String>
-    {
+        let wire = encode(message, self.limits).map_err(refuse)?;
         let mut request = self
+            .sqs
             .client
             .send_message()
-            .queue_url(url)
+            .queue_url(self.url().await?)
             .message_body(wire.body)
-            .set_message_group_id(wire.group)
-            .set_message_deduplication_id(wire.deduplication);
+            .set_message_group_id(wire.group_id)
+            .set_message_deduplication_id(wire.deduplication_id);
         for attribute in wire.attributes {
-            let (name, value) = attribute.into_sdk().map_err(|error| error.to_string())?;
+            let (name, value) = attribute.into_sdk().map_err(|error| refuse(error.to_string()))?;
             request = request.message_attributes(name, value);
         }
-        Ok(request)
+        let response =
+            call_aws(self.sqs.timeouts.publish, request.send()).await.map_err(to_error)?;
+        response
+            .message_id
+            .ok_or_else(|| to_error(CallError::unavailable("the response has no message id")))
     }
 
-    async fn count(&self) -> Result<Depth, PublishError> {
-        let call = self
-            .client
-            .get_queue_attributes()
-            .queue_url(self.url().await?)
-            .set_attribute_names(Some(COUNTED.to_vec()))
-            .send();
-        let answer = bounded(self.timeouts.admin, call).await;
-        let found = answer.map_err(|fault| self.error(fault))?.attributes.unwrap_or_default();
-        let counts = COUNTED.iter().filter_map(|name| found.get(name)?.parse::<u64>().ok());
+    async fn read_depth(&self) -> Result<Depth, PublishError> {
+        let request = self.sqs.client.get_queue_attributes().queue_url(self.url().await?);
+        let call = request.set_attribute_names(Some(DEPTH_ATTRIBUTES.to_vec())).send();
+        let response = call_aws(self.sqs.timeouts.admin, call).await;
+        let response = response.map_err(|error| error.into_publish_error(&self.queue, false))?;
+        let attributes = response.attributes.unwrap_or_default();
+        let counts =
+            DEPTH_ATTRIBUTES.iter().filter_map(|name| attributes.get(name)?.parse::<u64>().ok());
         let messages = counts.reduce(u64::saturating_add);
         // SQS reports the oldest message's age only to CloudWatch.
         Ok(Depth { messages, oldest_age: None })
-    }
-
-    fn error(&self, fault: Fault) -> PublishError {
-        fault.kind.publish_error(&self.queue, fault.text)
     }
 }
 
@@ -116,6 +93,6 @@ impl Sink for SqsSink {
     }
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
-        Box::pin(self.count())
+        Box::pin(self.read_depth())
     }
 }

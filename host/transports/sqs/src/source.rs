@@ -1,4 +1,5 @@
-use std::sync::Arc;
+//! Receives messages from a queue.
+
 use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
@@ -6,27 +7,23 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Clock, Delivery, Lease, Receipt};
+use pumphouse_contract::{Delivery, Lease, Receipt};
+use pumphouse_transport::{ceil_seconds, saturating_i32};
 
-use crate::calls::bounded;
-use crate::incoming::{Reading, delivery, is_identified};
-use crate::name::queue_name;
-use crate::settle::Settler;
-use crate::{SourceSpec, Sqs, Timeouts, receipt};
+use crate::calls::call_aws;
+use crate::name::is_fifo;
+use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
+use crate::wire::incoming::{DecodeOptions, has_id_and_receipt, to_delivery};
+use crate::wire::receipt;
+use crate::{SourceSpec, Sqs};
 
-/// SQS's maximum number of messages per receive, and of entries per settlement request.
-pub(crate) const BATCH: usize = 10;
-
-const LONGEST_WAIT: Duration = Duration::from_secs(20);
-
-/// The maximum lease. SQS also never hides a message for longer than this after its receive.
-pub(crate) const LONGEST_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
+const MAX_WAIT: Duration = Duration::from_secs(20);
 
 /// How long settlements and small receives wait for others to share a request.
 const LINGER: Duration = Duration::from_millis(5);
 
 /// The system attributes that deliveries need. Requesting `All` would transfer and parse more.
-const READ: [MessageSystemAttributeName; 5] = [
+const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 5] = [
     MessageSystemAttributeName::ApproximateReceiveCount,
     MessageSystemAttributeName::ApproximateFirstReceiveTimestamp,
     MessageSystemAttributeName::SentTimestamp,
@@ -35,87 +32,74 @@ const READ: [MessageSystemAttributeName; 5] = [
 ];
 
 pub(crate) struct SqsSource {
-    polls: aws_sdk_sqs::Client,
+    sqs: Sqs,
     settler: Settler,
+    /// The name in the configuration.
     queue: String,
-    url: String,
-    reading: Reading,
-    timeouts: Timeouts,
-    clock: Arc<dyn Clock>,
+    options: DecodeOptions,
     capabilities: Capabilities,
 }
 
 impl SqsSource {
-    pub(crate) fn new(sqs: &Sqs, spec: &SourceSpec, url: String, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(sqs: &Sqs, spec: &SourceSpec, url: String) -> Self {
+        let is_fifo = is_fifo(&spec.queue);
+        let ordering = if is_fifo { Ordering::Key } else { Ordering::None };
         Self {
-            polls: sqs.polls.clone(),
-            settler: Settler {
-                client: sqs.work.clone(),
-                url: url.clone(),
-                limit: sqs.timeouts.settle,
-                clock: Arc::clone(&clock),
-            },
-            capabilities: capabilities(queue_name(&spec.queue).ends_with(".fifo")),
+            sqs: sqs.clone(),
+            settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
-            url,
-            reading: spec.into(),
-            timeouts: sqs.timeouts,
-            clock,
+            options: DecodeOptions {
+                envelope: spec.envelope,
+                unpack_copies: spec.reads_dead_letters,
+            },
+            capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
         }
     }
 
     async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
-        let wait = request.wait.min(LONGEST_WAIT);
-        let visible_after =
-            whole_seconds(request.lease.clamp(Duration::from_secs(1), LONGEST_LEASE));
+        let wait = request.wait.min(MAX_WAIT);
+        let lease_seconds = ceil_seconds(request.lease.clamp(Duration::from_secs(1), MAX_LEASE));
         let call = self
-            .polls
+            .sqs
+            .receive_client
             .receive_message()
-            .queue_url(&self.url)
-            .max_number_of_messages(at_most(request.max.clamp(1, BATCH)))
-            .wait_time_seconds(at_most(wait.as_secs()))
-            .visibility_timeout(at_most(visible_after))
-            .set_message_system_attribute_names(Some(READ.to_vec()))
+            .queue_url(&self.settler.url)
+            .max_number_of_messages(saturating_i32(request.max.clamp(1, MAX_BATCH)))
+            .wait_time_seconds(saturating_i32(wait.as_secs()))
+            .visibility_timeout(saturating_i32(lease_seconds))
+            .set_message_system_attribute_names(Some(SYSTEM_ATTRIBUTES.to_vec()))
             .message_attribute_names("All")
             .send();
-        let answer = bounded(wait + self.timeouts.poll_margin, call)
+        let response = call_aws(wait + self.sqs.timeouts.poll_margin, call)
             .await
-            .map_err(|fault| fault.kind.receive_error(&self.queue, fault.text))?;
-        let messages = answer.messages.unwrap_or_default();
+            .map_err(|error| error.into_receive_error(&self.queue))?;
+        let messages = response.messages.unwrap_or_default();
         if messages.is_empty() && wait.as_secs() == 0 {
             // SQS waits for whole seconds only. Waiting here keeps the pump from polling without a pause.
             tokio::time::sleep(wait).await;
         }
-        let lease = Lease::from(self.clock.mono(), Duration::from_secs(visible_after));
-        self.deliver(messages, lease).await
-    }
-
-    async fn deliver(
-        &self,
-        messages: Vec<SqsMessage>,
-        lease: Lease,
-    ) -> Result<Vec<Delivery>, ReceiveError> {
-        if !messages.iter().all(is_identified) {
-            self.give_back(&messages, lease).await;
-            let text = "the answer has a message without an id or a receipt handle".to_owned();
+        let lease = Lease::from(self.sqs.clock.mono(), Duration::from_secs(lease_seconds));
+        if !messages.iter().all(has_id_and_receipt) {
+            self.release_all(&messages, lease).await;
+            let text = "the response has a message without an id or a receipt handle".to_owned();
             return Err(ReceiveError::Other(self.queue.clone(), text));
         }
-        Ok(messages.into_iter().map(|it| delivery(it, lease, self.reading)).collect())
+        Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.options)).collect())
     }
 
     /// Best effort: messages that aren't released come back when their leases end.
-    async fn give_back(&self, messages: &[SqsMessage], lease: Lease) {
+    async fn release_all(&self, messages: &[SqsMessage], lease: Lease) {
         let batch: Vec<Settlement> = messages
             .iter()
             .filter_map(SqsMessage::receipt_handle)
             .map(|handle| Settlement {
-                receipt: receipt::seal(lease.received, handle),
+                receipt: receipt::encode(lease.received, handle),
                 action: Action::Release(Duration::ZERO),
             })
             .collect();
-        let left = self.settler.settle(batch).await.into_iter().filter(Result::is_err).count();
-        if left > 0 {
-            tracing::warn!(queue = %self.queue, messages = left, "messages not released: they come back when their leases end");
+        let failed = self.settler.settle(batch).await.into_iter().filter(Result::is_err).count();
+        if failed > 0 {
+            tracing::warn!(queue = %self.queue, messages = failed, "messages not released: they come back when their leases end");
         }
     }
 }
@@ -150,45 +134,17 @@ impl Source for SqsSource {
 /// may return several messages of a group.
 pub const CAPABILITIES: Capabilities = Capabilities {
     system: "aws_sqs",
-    receive_batch: BATCH,
-    settle_batch: BATCH,
+    receive_batch: MAX_BATCH,
+    settle_batch: MAX_BATCH,
     settle_linger: LINGER,
     receive_linger: LINGER,
-    max_wait: LONGEST_WAIT,
-    max_delay: LONGEST_LEASE,
+    max_wait: MAX_WAIT,
+    max_delay: MAX_LEASE,
     delay_counts_from_receive: true,
-    max_lease: LONGEST_LEASE,
+    max_lease: MAX_LEASE,
     extends_lease: true,
     counter: Counter::Approximate,
     count_advances: true,
     ordering: Ordering::None,
     batch_may_share_key: false,
 };
-
-fn capabilities(fifo: bool) -> Capabilities {
-    let ordering = if fifo { Ordering::Key } else { Ordering::None };
-    Capabilities { ordering, batch_may_share_key: fifo, ..CAPABILITIES }
-}
-
-/// Rounds up, because SQS takes whole seconds.
-pub(crate) fn whole_seconds(time: Duration) -> u64 {
-    time.as_secs().saturating_add(u64::from(time.subsec_nanos() > 0))
-}
-
-/// For numbers that are known to be small.
-pub(crate) fn at_most(number: impl TryInto<i32>) -> i32 {
-    number.try_into().unwrap_or(i32::MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn seconds_are_rounded_up() {
-        let table = [(0, 0), (1, 1), (999, 1), (1_000, 1), (1_001, 2), (43_200_000, 43_200)];
-        for (millis, seconds) in table {
-            assert_eq!(whole_seconds(Duration::from_millis(millis)), seconds, "{millis} ms");
-        }
-    }
-}

@@ -35,9 +35,7 @@ pub struct SourceSpec {
     /// The redrive policy that the queue must have. `None` accepts any policy.
     pub native: Option<NativeRedrive>,
     /// Whether the queue contains rejected copies, whose metadata is restored (C-7).
-    pub rejected: bool,
-    /// How long the queue keeps messages, from 60 s to 14 days. `None` accepts any retention.
-    pub retention: Option<Duration>,
+    pub reads_dead_letters: bool,
 }
 
 impl SourceSpec {
@@ -50,8 +48,7 @@ impl SourceSpec {
             envelope: Envelope::Raw,
             provision,
             native: None,
-            rejected: false,
-            retention: None,
+            reads_dead_letters: false,
         }
     }
 }
@@ -63,16 +60,13 @@ pub struct SinkSpec {
     pub queue: String,
     /// What to do at startup. Publishing never creates the queue.
     pub provision: Provision,
-    /// How long the queue keeps messages, from 60 s to 14 days. `None` accepts any retention, and creates new queues
-    /// with 14 days.
-    pub retention: Option<Duration>,
 }
 
 impl SinkSpec {
-    /// A queue with the default retention.
+    /// Specifies a queue. If the host creates it, it keeps messages for 14 days.
     #[must_use]
     pub fn new(queue: impl Into<String>, provision: Provision) -> Self {
-        Self { queue: queue.into(), provision, retention: None }
+        Self { queue: queue.into(), provision }
     }
 }
 
@@ -81,8 +75,6 @@ impl SinkSpec {
 pub struct QueueFacts {
     /// `maxReceiveCount` of the redrive policy, if there is one.
     pub native_limit: Option<u32>,
-    /// The ARN of the redrive policy's dead-letter queue.
-    pub native_dead_letter: Option<String>,
     /// How long the queue keeps messages.
     pub retention: Option<Duration>,
 }

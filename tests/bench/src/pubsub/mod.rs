@@ -137,7 +137,7 @@ impl Bench {
             lease: LEASE,
             concurrency,
             // The emulator ignores a stream's limits and pushes all its messages.
-            held: messages,
+            max_buffered: messages,
             ..SourceSpec::new(subscription, Provision::Validate)
         };
         let counter = CountingSource::new(self.pubsub.source(spec).await?);

@@ -125,7 +125,6 @@ impl Bench {
         let spec = SourceSpec {
             kind,
             queues,
-            lease: LEASE,
             ..SourceSpec::new(topic.name.clone(), topic.group.clone(), Provision::Validate)
         };
         let counter = CountingSource::new(self.rocketmq.source(spec).await?);

@@ -182,13 +182,14 @@ impl Pubsub {
     }
 
     pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { rejected: true, ..self.known_spec(queue) };
+        let spec = SourceSpec { reads_dead_letters: true, ..self.known_spec(queue) };
         Ok(self.host_client.lock().await.source(spec).await?)
     }
 
     /// Always pulls: a stream could receive more messages than the case asks for.
     pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { rejected: true, mode: Mode::Pull, ..self.known_spec(queue) };
+        let spec =
+            SourceSpec { reads_dead_letters: true, mode: Mode::Pull, ..self.known_spec(queue) };
         Ok(self.direct_client.source(spec).await?)
     }
 
@@ -276,14 +277,7 @@ fn mentions(queue: &str) -> impl Fn(&[u8]) -> bool + Send + Sync + 'static {
 }
 
 fn policy(native: &str, limit: u32) -> NativeDeadLetter {
-    // With explicit members, the transport doesn't ask another service for the project's own.
-    let member = Some("serviceAccount:pubsub@conformance.test".to_owned());
-    NativeDeadLetter {
-        max_delivery_attempts: limit,
-        dead_letter: native.to_owned(),
-        publisher_member: member.clone(),
-        subscriber_member: member,
-    }
+    NativeDeadLetter { max_delivery_attempts: limit, dead_letter: native.to_owned() }
 }
 
 async fn connect(shared: &Shared, endpoint: String) -> Result<pumphouse_pubsub::Pubsub> {
@@ -298,7 +292,7 @@ async fn connect(shared: &Shared, endpoint: String) -> Result<pumphouse_pubsub::
 /// Counts the allocations when the transport reads the delivery count of a Pub/Sub message.
 pub(super) fn allocations_of_counting(attempt: i32) -> Result<u64> {
     let message = ReceivedMessage { delivery_attempt: attempt, ..ReceivedMessage::default() };
-    let (counted, allocated) = allocations::count(|| pumphouse_pubsub::counted(&message));
+    let (counted, allocated) = allocations::count(|| pumphouse_pubsub::broker_count(&message));
     ensure!(counted != BrokerCount::Unreported, "the attempt {attempt} was not read");
     Ok(allocated)
 }

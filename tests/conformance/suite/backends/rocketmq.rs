@@ -13,7 +13,6 @@ mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex as Lock, PoisonError};
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
@@ -34,9 +33,6 @@ const QUEUES: u32 = 8;
 
 /// Number of queues in which the broker stores expired checkpoints.
 const REVIVE_QUEUES: u32 = 2;
-
-/// The default lease of a source. Each receive sets its own.
-const LEASE: Duration = Duration::from_secs(60);
 
 /// Calls that hosts make regardless of messages, including those to the name server.
 const PERIODIC_CALLS: [i32; 4] = [
@@ -139,7 +135,6 @@ impl Rocketmq {
         SourceSpec {
             kind: self.kind(),
             queues: QUEUES,
-            lease: LEASE,
             ..SourceSpec::new(queue, queue, Provision::Assume)
         }
     }
@@ -179,12 +174,12 @@ impl Rocketmq {
     }
 
     pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { rejected: true, ..self.spec(queue) };
+        let spec = SourceSpec { reads_dead_letters: true, ..self.spec(queue) };
         Ok(self.host_client.lock().await.source(spec).await?)
     }
 
     pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { rejected: true, ..self.spec(queue) };
+        let spec = SourceSpec { reads_dead_letters: true, ..self.spec(queue) };
         Ok(self.service.direct_client.source(spec).await?)
     }
 
@@ -336,7 +331,7 @@ fn drop_messages(lost: &Lock<BTreeMap<String, u64>>, request: &Request, answer: 
 
 /// Counts the allocations when the transport reads the delivery count of a RocketMQ message.
 pub(super) fn allocations_of_counting(reconsumed: i32) -> Result<u64> {
-    let (counted, allocated) = allocations::count(|| pumphouse_rocketmq::counted(reconsumed));
+    let (counted, allocated) = allocations::count(|| pumphouse_rocketmq::broker_count(reconsumed));
     ensure!(counted != BrokerCount::Unreported, "the number {reconsumed} was not read");
     Ok(allocated)
 }

@@ -114,12 +114,14 @@ impl Sqs {
     }
 
     pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { rejected: true, ..SourceSpec::new(queue, Provision::Assume) };
+        let spec =
+            SourceSpec { reads_dead_letters: true, ..SourceSpec::new(queue, Provision::Assume) };
         Ok(self.host_client.lock().await.source(spec).await?)
     }
 
     pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { rejected: true, ..SourceSpec::new(queue, Provision::Assume) };
+        let spec =
+            SourceSpec { reads_dead_letters: true, ..SourceSpec::new(queue, Provision::Assume) };
         Ok(self.direct_client.source(spec).await?)
     }
 
@@ -325,7 +327,7 @@ pub(crate) fn allocations_of_counting(counter: &str) -> Result<u64> {
         .attributes(MessageSystemAttributeName::ApproximateReceiveCount, counter)
         .attributes(MessageSystemAttributeName::SentTimestamp, "1")
         .build();
-    let (counted, allocated) = allocations::count(|| pumphouse_sqs::counted(&message));
+    let (counted, allocated) = allocations::count(|| pumphouse_sqs::broker_count(&message));
     ensure!(counted != BrokerCount::Unreported, "the counter {counter} was not read");
     Ok(allocated)
 }

@@ -44,8 +44,6 @@ fn native(native: &Native) -> Option<NativeDeadLetter> {
     Some(NativeDeadLetter {
         max_delivery_attempts: native.limit,
         dead_letter: native.dead_letter.as_ref()?.spelled().to_owned(),
-        publisher_member: None,
-        subscriber_member: None,
     })
 }
 
@@ -60,9 +58,9 @@ fn spec(source: &PubsubSource, config: &Config, subscription: &Subscription) -> 
         ordered: source.ordered,
         lease: lease.unwrap_or(spec.lease),
         native: subscription.native.as_ref().and_then(native),
-        rejected: subscription.reads_dead_letters,
+        reads_dead_letters: subscription.reads_dead_letters,
         concurrency: subscription.concurrency as usize,
-        held: source.max_buffered as usize,
+        max_buffered: source.max_buffered as usize,
         ..spec
     }
 }

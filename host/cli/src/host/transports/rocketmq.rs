@@ -101,12 +101,10 @@ fn spec(
 ) -> SourceSpec {
     let how = config.provision_of(&subscription.source);
     let spec = SourceSpec::new(&place.topic, &reader.group, how);
-    let lease = config.lease_of(subscription).map(|lease| lease.length());
     SourceSpec {
         kind: kind(place.kind),
         tags: reader.tags.clone(),
-        lease: lease.unwrap_or(spec.lease),
-        rejected: subscription.reads_dead_letters,
+        reads_dead_letters: subscription.reads_dead_letters,
         ..spec
     }
 }

@@ -38,7 +38,7 @@ fn spec(place: &SqsPlace, config: &Config, subscription: &Subscription) -> Sourc
                 dead_letter: to.queue.spelled.clone(),
             })
         }),
-        rejected: subscription.reads_dead_letters,
+        reads_dead_letters: subscription.reads_dead_letters,
         ..SourceSpec::new(&place.queue.spelled, config.provision_of(&subscription.source))
     }
 }

@@ -1,72 +1,65 @@
 //! Calls that read and create topics and subscriptions.
 
-use std::future::Future;
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
 use google_cloud_gax::client_builder;
 use google_cloud_gax::error::Error;
 use google_cloud_gax::retry_policy::NeverRetry;
 use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
 use google_cloud_pubsub::model::{Subscription, Topic};
+use pumphouse_transport::{none_if_missing, with_timeout};
 use tonic::Code;
 
-use pumphouse_transport::ErrorKind;
-
-use crate::calls::{Fault, of_library};
+use crate::calls::{CallError, from_library, status_code};
 use crate::{ProvisionError, Pubsub};
 
 /// The maximum number of pages to search for a topic's first subscription. Pages can be empty.
-const MOST_PAGES: usize = 100;
+const MAX_PAGES: usize = 100;
 
-/// Calls for one resource, which every error names.
+/// Makes the calls that provision one resource. Every error names that resource.
 pub(crate) struct Admin {
     topics: TopicAdmin,
     subscriptions: SubscriptionAdmin,
-    /// The timeout of one call.
-    limit: Duration,
+    timeout: Duration,
     resource: String,
-}
-
-pub(crate) enum Made<T> {
-    New(T),
-    /// Someone else created it first.
-    Already,
 }
 
 impl Admin {
     pub(crate) async fn new(pubsub: &Pubsub, resource: &str) -> Result<Self, ProvisionError> {
-        let clients = pubsub.admin.get_or_try_init(|| clients(pubsub)).await;
+        let clients = pubsub.admin.get_or_try_init(|| build_clients(pubsub)).await;
         let (topics, subscriptions) =
             clients.cloned().map_err(|error| ProvisionError::Refused {
                 resource: resource.to_owned(),
-                call: "making a client",
+                call: "creating a client",
                 text: error.to_string(),
             })?;
-        let (limit, resource) = (pubsub.timeouts.admin, resource.to_owned());
-        Ok(Self { topics, subscriptions, limit, resource })
+        let (timeout, resource) = (pubsub.timeouts.admin, resource.to_owned());
+        Ok(Self { topics, subscriptions, timeout, resource })
     }
 
     /// `None` if the topic doesn't exist.
-    pub(crate) async fn topic(&self, name: &str) -> Result<Option<Topic>, ProvisionError> {
+    pub(crate) async fn find_topic(&self, name: &str) -> Result<Option<Topic>, ProvisionError> {
         let call = self.topics.get_topic().set_topic(name).send();
-        self.found("GetTopic", self.bounded(call).await)
+        none_if_missing(self.call(call).await).map_err(self.error_of("GetTopic"))
     }
 
-    pub(crate) async fn create_topic(&self, name: &str) -> Result<Made<Topic>, ProvisionError> {
-        let call = self.topics.create_topic().set_name(name).send();
-        let made = self.made("CreateTopic", self.bounded(call).await)?;
-        if matches!(made, Made::New(_)) {
-            tracing::info!(topic = name, "topic created");
+    /// Succeeds if the topic already exists.
+    pub(crate) async fn create_topic(&self, name: &str) -> Result<(), ProvisionError> {
+        match self.call(self.topics.create_topic().set_name(name).send()).await {
+            Ok(_) => tracing::info!(topic = name, "topic created"),
+            Err(error) if status_code(&error) == Some(Code::AlreadyExists) => {}
+            Err(error) => return Err(error.into_provision_error(&self.resource, "CreateTopic")),
         }
-        Ok(made)
+        Ok(())
     }
 
     pub(crate) async fn has_subscription(&self, topic: &str) -> Result<bool, ProvisionError> {
         let mut token = String::new();
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES {
             let call = self.topics.list_topic_subscriptions().set_topic(topic);
-            let page = self.bounded(call.set_page_token(token).send()).await;
-            let page = page.map_err(|fault| self.error("ListTopicSubscriptions", fault))?;
+            let page = self.call(call.set_page_token(token).send()).await;
+            let page = page.map_err(self.error_of("ListTopicSubscriptions"))?;
             if !page.subscriptions.is_empty() {
                 return Ok(true);
             }
@@ -79,84 +72,45 @@ impl Admin {
     }
 
     /// `None` if the subscription doesn't exist.
-    pub(crate) async fn subscription(
+    pub(crate) async fn find_subscription(
         &self,
         name: &str,
     ) -> Result<Option<Subscription>, ProvisionError> {
         let call = self.subscriptions.get_subscription().set_subscription(name).send();
-        self.found("GetSubscription", self.bounded(call).await)
+        none_if_missing(self.call(call).await).map_err(self.error_of("GetSubscription"))
     }
 
+    /// If the subscription already exists, returns the existing one, which may have other settings.
     pub(crate) async fn create_subscription(
         &self,
-        wanted: Subscription,
-    ) -> Result<Made<Subscription>, ProvisionError> {
-        self.made(CREATE_SUBSCRIPTION, self.send_subscription(wanted).await)
-    }
-
-    /// Creates a subscription with this retention. If the service rejects that, as the emulator does, it uses the
-    /// default of 7 days.
-    pub(crate) async fn create_keeping(
-        &self,
-        wanted: Subscription,
-        longest: Duration,
-    ) -> Result<Made<Subscription>, ProvisionError> {
-        let long = wanted.clone().set_message_retention_duration(wire(longest));
-        let answer = match self.send_subscription(long).await {
-            Err(fault) if fault.kind == ErrorKind::Refused && !is_already(&fault) => {
-                self.send_subscription(wanted).await
+        subscription: Subscription,
+    ) -> Result<Option<Subscription>, ProvisionError> {
+        let name = subscription.name.clone();
+        let call = self.subscriptions.create_subscription().with_request(subscription).send();
+        match self.call(call).await {
+            Ok(created) => {
+                tracing::info!(subscription = name, topic = created.topic, "subscription created");
+                Ok(Some(created))
             }
-            answer => answer,
-        };
-        self.made(CREATE_SUBSCRIPTION, answer)
-    }
-
-    async fn send_subscription(&self, wanted: Subscription) -> Result<Subscription, Fault> {
-        let (name, topic) = (wanted.name.clone(), wanted.topic.clone());
-        let call = self.subscriptions.create_subscription().with_request(wanted).send();
-        let made = self.bounded(call).await?;
-        tracing::info!(subscription = name, topic, "subscription created");
-        Ok(made)
-    }
-
-    async fn bounded<T>(&self, call: impl Future<Output = Result<T, Error>>) -> Result<T, Fault> {
-        match tokio::time::timeout(self.limit, call).await {
-            Ok(answer) => answer.map_err(|error| of_library(&error)),
-            Err(_) => Err(Fault::unavailable(format!("no answer within {:?}", self.limit))),
+            Err(error) if status_code(&error) == Some(Code::AlreadyExists) => {
+                self.find_subscription(&name).await
+            }
+            Err(error) => Err(error.into_provision_error(&self.resource, "CreateSubscription")),
         }
     }
 
-    fn found<T>(
-        &self,
-        call: &'static str,
-        answer: Result<T, Fault>,
-    ) -> Result<Option<T>, ProvisionError> {
-        match answer {
-            Ok(found) => Ok(Some(found)),
-            Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
-            Err(fault) => Err(self.error(call, fault)),
-        }
+    async fn call<T>(&self, call: impl Future<Output = Result<T, Error>>) -> Result<T, CallError> {
+        with_timeout(self.timeout, call.map_err(|error| from_library(&error))).await
     }
 
-    fn made<T>(
-        &self,
-        call: &'static str,
-        answer: Result<T, Fault>,
-    ) -> Result<Made<T>, ProvisionError> {
-        match answer {
-            Ok(made) => Ok(Made::New(made)),
-            Err(fault) if is_already(&fault) => Ok(Made::Already),
-            Err(fault) => Err(self.error(call, fault)),
-        }
-    }
-
-    fn error(&self, call: &'static str, fault: Fault) -> ProvisionError {
-        ProvisionError::new(&self.resource, call, fault.kind, fault.text)
+    /// Returns a function that adds the names of the resource and the call to an error.
+    fn error_of(&self, call: &'static str) -> impl Fn(CallError) -> ProvisionError {
+        move |error| error.into_provision_error(&self.resource, call)
     }
 }
 
 /// Disables the library's unlimited retries, because callers retry.
-async fn clients(
+async fn build_clients(
     pubsub: &Pubsub,
 ) -> Result<(TopicAdmin, SubscriptionAdmin), client_builder::Error> {
     let topics = TopicAdmin::builder()
@@ -168,21 +122,4 @@ async fn clients(
         .with_credentials(pubsub.credentials.clone())
         .with_retry_policy(NeverRetry);
     Ok((topics.build().await?, subscriptions.build().await?))
-}
-
-const CREATE_SUBSCRIPTION: &str = "CreateSubscription";
-
-fn is_already(fault: &Fault) -> bool {
-    fault.status.as_ref().is_some_and(|status| status.code() == Code::AlreadyExists)
-}
-
-pub(crate) fn wire(duration: Duration) -> google_cloud_wkt::Duration {
-    let seconds = i64::try_from(duration.as_secs()).unwrap_or(i64::MAX);
-    let nanos = i32::try_from(duration.subsec_nanos()).unwrap_or(0);
-    google_cloud_wkt::Duration::clamp(seconds, nanos)
-}
-
-/// `None` if the duration is missing or negative.
-pub(crate) fn read(duration: Option<google_cloud_wkt::Duration>) -> Option<Duration> {
-    duration.and_then(|it| Duration::try_from(it).ok())
 }

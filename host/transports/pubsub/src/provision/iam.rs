@@ -7,290 +7,242 @@
 use std::time::Duration;
 
 use googleapis_tonic_google_cloud_resourcemanager_v3::google::cloud::resourcemanager::v3 as manager;
-use googleapis_tonic_google_iam_v1::google::iam::v1 as wire;
+use googleapis_tonic_google_iam_v1::google::iam::v1 as iam;
+use iam::iam_policy_client::IamPolicyClient;
 use manager::projects_client::ProjectsClient;
-use tonic::transport::Channel;
-use tonic::{Code, Status};
-use wire::iam_policy_client::IamPolicyClient;
-
-use super::check::Policy;
 use pumphouse_transport::ErrorKind;
+use tonic::{Code, Status};
 
-use crate::calls::{Fault, bounded};
-use crate::{NativeDeadLetter, ProvisionError, Pubsub, client};
+use crate::calls::{CallError, call_grpc, from_status, status_code};
+use crate::client::open_channel;
+use crate::{ProvisionError, Pubsub};
 
 const RESOURCE_MANAGER: &str = "https://cloudresourcemanager.googleapis.com";
 
-const GET_PROJECT: &str = "GetProject";
-const GET_POLICY: &str = "GetIamPolicy";
-const SET_POLICY: &str = "SetIamPolicy";
-
-/// Includes conditional bindings. Writing the policy back without them would delete them.
-const WHOLE_POLICY: i32 = 3;
+/// This version includes conditional bindings. Writing the policy back without them would delete them.
+const POLICY_VERSION: i32 = 3;
 
 /// How often to try to write a policy that others are changing too.
-const MOST_WRITES: u32 = 5;
+const MAX_ATTEMPTS: u32 = 5;
 
 /// The first pause between attempts. It doubles each time.
-const PAUSE: Duration = Duration::from_millis(100);
-
-/// The client or its credentials could not be created, so there was no call and no status.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no client: {0}")]
-struct NoClient(String);
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Why a role was not granted.
 #[derive(Debug)]
-struct Abandoned {
+struct GrantError {
     call: &'static str,
     resource: String,
-    why: Why,
+    cause: CallError,
 }
 
-#[derive(Debug)]
-enum Why {
-    NoClient(NoClient),
-    Failed(Fault),
-}
-
-/// Grants a role on a resource to a member.
-struct Helper<'a> {
-    name: &'static str,
-    role: &'static str,
-    /// The full name.
-    resource: &'a str,
-    /// As configured. `None` for the project's service agent.
-    member: Option<&'a str>,
-    /// The id of the subscription's project, whose service agent forwards messages.
-    project: &'a str,
-    pubsub: &'a Pubsub,
-}
-
-/// Lets Pub/Sub forward messages from a subscription to its dead-letter topic. If the host may not grant a role, it
-/// logs a warning and continues.
-///
-/// # Errors
-/// A call failed for any other reason.
-pub(super) async fn grant(
+/// Lets Pub/Sub forward messages from a subscription to its dead-letter topic. Both names are full names.
+pub(super) async fn grant_roles(
     pubsub: &Pubsub,
     subscription: &str,
-    policy: &Policy,
-    native: &NativeDeadLetter,
+    dead_letter_topic: &str,
 ) -> Result<(), ProvisionError> {
-    let project = subscription.split('/').nth(1).unwrap_or_default();
-    let publisher = Helper {
-        name: "dead-letter publisher",
-        role: "roles/pubsub.publisher",
-        resource: &policy.topic,
-        member: native.publisher_member.as_deref(),
-        project,
-        pubsub,
-    };
-    let subscriber = Helper {
-        name: "source subscriber",
-        role: "roles/pubsub.subscriber",
-        resource: subscription,
-        member: native.subscriber_member.as_deref(),
-        project,
-        pubsub,
-    };
-    publisher.run().await?;
-    subscriber.run().await
-}
-
-impl Helper<'_> {
-    async fn run(&self) -> Result<(), ProvisionError> {
-        let Err(abandoned) = self.grant().await else { return Ok(()) };
-        let Some(status) = abandoned.tolerated() else { return Err(abandoned.into()) };
+    let project = crate::project::from_name(subscription).unwrap_or_default();
+    for (role, resource) in
+        [("roles/pubsub.publisher", dead_letter_topic), ("roles/pubsub.subscriber", subscription)]
+    {
+        let result = grant_role(pubsub, project, role, resource).await;
+        let Err(GrantError { call, resource, cause }) = result else { continue };
+        let Some(status) = tolerated_status(&cause) else {
+            return Err(cause.into_provision_error(&resource, call));
+        };
         tracing::warn!(
-            helper = self.name,
-            role = self.role,
-            call = abandoned.call,
-            resource = abandoned.resource,
+            role,
+            call,
+            resource,
             status,
-            error = abandoned.text(),
+            error = cause.text,
             "role not granted: the dead-letter policy may not work"
         );
-        Ok(())
     }
+    Ok(())
+}
 
-    async fn grant(&self) -> Result<(), Abandoned> {
-        let member = match self.member {
-            Some(member) => member.to_owned(),
-            None => self.service_agent().await?,
-        };
-        let mut pause = PAUSE;
-        for _ in 1..MOST_WRITES {
-            match self.bind(&member).await {
-                // Someone else changed the policy since it was read.
-                Err(abandoned) if abandoned.code() == Some(Code::Aborted) => {}
-                done => return done,
-            }
-            tokio::time::sleep(pause).await;
-            pause *= 2;
+/// The status to log, if the host may start without the role.
+fn tolerated_status(error: &CallError) -> Option<String> {
+    match status_code(error) {
+        Some(code @ (Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated)) => {
+            Some(format!("{code:?}"))
         }
-        self.bind(&member).await
-    }
-
-    /// Does nothing if the member already has the role.
-    async fn bind(&self, member: &str) -> Result<(), Abandoned> {
-        let mut policy = self.policy().await?;
-        if add(&mut policy, self.role, member) {
-            self.set(policy).await?;
-            tracing::info!(role = self.role, resource = self.resource, member, "role granted");
-        }
-        Ok(())
-    }
-
-    async fn policy(&self) -> Result<wire::Policy, Abandoned> {
-        let message = wire::GetIamPolicyRequest {
-            resource: self.resource.to_owned(),
-            options: Some(wire::GetPolicyOptions { requested_policy_version: WHOLE_POLICY }),
-        };
-        let failed = |fault| Abandoned::failed(GET_POLICY, self.resource, fault);
-        let request = self.request(message, GET_POLICY, ("resource", self.resource)).await?;
-        let mut client = IamPolicyClient::new(self.pubsub.work_channel());
-        bounded(self.pubsub.timeouts.admin, client.get_iam_policy(request)).await.map_err(failed)
-    }
-
-    async fn set(&self, policy: wire::Policy) -> Result<(), Abandoned> {
-        let message = wire::SetIamPolicyRequest {
-            resource: self.resource.to_owned(),
-            policy: Some(policy),
-            update_mask: None,
-        };
-        let failed = |fault| Abandoned::failed(SET_POLICY, self.resource, fault);
-        let request = self.request(message, SET_POLICY, ("resource", self.resource)).await?;
-        let mut client = IamPolicyClient::new(self.pubsub.work_channel());
-        let answer = bounded(self.pubsub.timeouts.admin, client.set_iam_policy(request)).await;
-        answer.map(drop).map_err(failed)
-    }
-
-    /// The account with which Pub/Sub forwards messages. Its name contains the project's number.
-    async fn service_agent(&self) -> Result<String, Abandoned> {
-        let name = format!("projects/{}", self.project);
-        let failed = |fault| Abandoned::failed(GET_PROJECT, &name, fault);
-        let channel = self.resource_manager(&name)?;
-        let message = manager::GetProjectRequest { name: name.clone() };
-        let request = self.request(message, GET_PROJECT, ("name", &name)).await?;
-        let mut client = ProjectsClient::new(channel);
-        let call = bounded(self.pubsub.timeouts.admin, client.get_project(request));
-        let project = call.await.map_err(failed)?;
-        let number = project.name.strip_prefix("projects/").filter(|it| is_number(it));
-        let number = number.ok_or_else(|| failed(no_number(&project.name)))?;
-        Ok(format!("serviceAccount:service-{number}@gcp-sa-pubsub.iam.gserviceaccount.com"))
-    }
-
-    /// Emulators have no Resource Manager, and Google's requires credentials.
-    fn resource_manager(&self, project: &str) -> Result<Channel, Abandoned> {
-        let configured = self.pubsub.resource_manager.as_deref();
-        if configured.is_none() && self.pubsub.endpoint.starts_with("http://") {
-            let text = "pubsub is called without credentials, which Resource Manager does not take";
-            return Err(Abandoned::failed(
-                GET_PROJECT,
-                project,
-                Status::unauthenticated(text).into(),
-            ));
-        }
-        let address = configured.unwrap_or(RESOURCE_MANAGER);
-        client::channel(address, &self.pubsub.timeouts)
-            .map_err(|error| Abandoned::no_client(GET_PROJECT, project, error.to_string()))
-    }
-
-    /// Credentials that can't provide a token count as a missing client.
-    async fn request<T>(
-        &self,
-        message: T,
-        call: &'static str,
-        (field, resource): (&str, &str),
-    ) -> Result<tonic::Request<T>, Abandoned> {
-        self.pubsub.request(message, (field, resource)).await.map_err(|fault| match fault.kind {
-            ErrorKind::Denied if fault.status.is_none() => {
-                Abandoned::no_client(call, resource, fault.text)
-            }
-            _ => Abandoned::failed(call, resource, fault),
-        })
+        // No call was made, because the client or its token could not be created.
+        None if error.kind == ErrorKind::Denied => Some("no client".to_owned()),
+        _ => None,
     }
 }
 
-impl Abandoned {
-    fn failed(call: &'static str, resource: &str, fault: Fault) -> Self {
-        Self { call, resource: resource.to_owned(), why: Why::Failed(fault) }
-    }
-
-    fn no_client(call: &'static str, resource: &str, text: String) -> Self {
-        Self { call, resource: resource.to_owned(), why: Why::NoClient(NoClient(text)) }
-    }
-
-    /// The status code, if the service answered.
-    fn code(&self) -> Option<Code> {
-        match &self.why {
-            Why::NoClient(_) => None,
-            Why::Failed(fault) => fault.status.as_ref().map(|status| status.code()),
+async fn grant_role(
+    pubsub: &Pubsub,
+    project: &str,
+    role: &str,
+    resource: &str,
+) -> Result<(), GrantError> {
+    let project = format!("projects/{project}");
+    let member = find_service_agent(pubsub, &project).await;
+    let member =
+        member.map_err(|cause| GrantError { call: "GetProject", resource: project, cause })?;
+    let mut pause = FIRST_RETRY_DELAY;
+    for _ in 1..MAX_ATTEMPTS {
+        match update_policy(pubsub, resource, role, &member).await {
+            // Someone else changed the policy since it was read.
+            Err(error) if status_code(&error.cause) == Some(Code::Aborted) => {}
+            result => return result,
         }
+        tokio::time::sleep(pause).await;
+        pause *= 2;
     }
-
-    /// The status, if the host may start without the role.
-    fn tolerated(&self) -> Option<String> {
-        match (&self.why, self.code()) {
-            (Why::NoClient(_), _) => Some("no client".to_owned()),
-            (
-                _,
-                Some(code @ (Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated)),
-            ) => Some(format!("{code:?}")),
-            _ => None,
-        }
-    }
-
-    fn text(&self) -> String {
-        match &self.why {
-            Why::NoClient(error) => error.to_string(),
-            Why::Failed(fault) => fault.text.clone(),
-        }
-    }
+    update_policy(pubsub, resource, role, &member).await
 }
 
-impl From<Abandoned> for ProvisionError {
-    fn from(abandoned: Abandoned) -> Self {
-        let text = abandoned.text();
-        let Abandoned { call, resource, why } = abandoned;
-        match why {
-            Why::NoClient(_) => Self::Denied { resource, call, text },
-            Why::Failed(fault) => Self::new(&resource, call, fault.kind, fault.text),
-        }
+/// Does nothing if the member already has the role.
+async fn update_policy(
+    pubsub: &Pubsub,
+    resource: &str,
+    role: &str,
+    member: &str,
+) -> Result<(), GrantError> {
+    let error_of = |call| move |cause| GrantError { call, resource: resource.to_owned(), cause };
+    let mut policy = get_policy(pubsub, resource).await.map_err(error_of("GetIamPolicy"))?;
+    if add_binding(&mut policy, role, member) {
+        set_policy(pubsub, resource, policy).await.map_err(error_of("SetIamPolicy"))?;
+        tracing::info!(role, resource, member, "role granted");
     }
+    Ok(())
+}
+
+async fn get_policy(pubsub: &Pubsub, resource: &str) -> Result<iam::Policy, CallError> {
+    let options = Some(iam::GetPolicyOptions { requested_policy_version: POLICY_VERSION });
+    let message = iam::GetIamPolicyRequest { resource: resource.to_owned(), options };
+    let request = pubsub.request(message, ("resource", resource)).await?;
+    let mut client = IamPolicyClient::new(pubsub.channel.clone());
+    call_grpc(pubsub.timeouts.admin, client.get_iam_policy(request)).await
+}
+
+async fn set_policy(pubsub: &Pubsub, resource: &str, policy: iam::Policy) -> Result<(), CallError> {
+    let message = iam::SetIamPolicyRequest {
+        resource: resource.to_owned(),
+        policy: Some(policy),
+        update_mask: None,
+    };
+    let request = pubsub.request(message, ("resource", resource)).await?;
+    let mut client = IamPolicyClient::new(pubsub.channel.clone());
+    call_grpc(pubsub.timeouts.admin, client.set_iam_policy(request)).await.map(drop)
+}
+
+/// The account with which Pub/Sub forwards messages. Its name contains the project's number.
+async fn find_service_agent(pubsub: &Pubsub, project: &str) -> Result<String, CallError> {
+    let endpoint = pubsub.resource_manager.as_deref();
+    if endpoint.is_none() && pubsub.endpoint.starts_with("http://") {
+        let text = "Resource Manager requires credentials, and an emulator has none";
+        return Err(from_status(Status::unauthenticated(text)));
+    }
+    let channel = open_channel(endpoint.unwrap_or(RESOURCE_MANAGER), &pubsub.timeouts)
+        .map_err(|error| CallError::new(ErrorKind::Denied, error.to_string()))?;
+    let message = manager::GetProjectRequest { name: project.to_owned() };
+    let request = pubsub.request(message, ("name", project)).await?;
+    let mut client = ProjectsClient::new(channel);
+    let name = call_grpc(pubsub.timeouts.admin, client.get_project(request)).await?.name;
+    let Some(Ok(number)) = name.strip_prefix("projects/").map(str::parse::<u64>) else {
+        return Err(CallError::new(ErrorKind::Refused, format!("no project number in {name:?}")));
+    };
+    Ok(format!("serviceAccount:service-{number}@gcp-sa-pubsub.iam.gserviceaccount.com"))
 }
 
 /// Returns whether the policy changed. Ignores conditional bindings, because their conditions may be false.
-fn add(policy: &mut wire::Policy, role: &str, member: &str) -> bool {
-    let mut ours =
-        policy.bindings.iter_mut().filter(|it| it.role == role && it.condition.is_none());
-    if ours.any(|binding| binding.members.iter().any(|it| it == member)) {
+fn add_binding(policy: &mut iam::Policy, role: &str, member: &str) -> bool {
+    let member = member.to_owned();
+    let grants_role = |binding: &iam::Binding| binding.role == role && binding.condition.is_none();
+    if policy
+        .bindings
+        .iter()
+        .any(|binding| grants_role(binding) && binding.members.contains(&member))
+    {
         return false;
     }
-    let mut ours =
-        policy.bindings.iter_mut().filter(|it| it.role == role && it.condition.is_none());
-    match ours.next() {
-        Some(binding) => binding.members.push(member.to_owned()),
-        None => policy.bindings.push(wire::Binding {
+    match policy.bindings.iter_mut().find(|binding| grants_role(binding)) {
+        Some(binding) => binding.members.push(member),
+        None => policy.bindings.push(iam::Binding {
             role: role.to_owned(),
-            members: vec![member.to_owned()],
+            members: vec![member],
             condition: None,
         }),
     }
     true
 }
 
-fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-fn no_number(name: &str) -> Fault {
-    let text =
-        format!("the project is called {name:?}, which has no number: configure the members");
-    Fault { kind: ErrorKind::Refused, text, status: None }
-}
-
 #[cfg(test)]
-#[path = "iam_tests.rs"]
-mod tests;
+mod tests {
+
+    use std::sync::Arc;
+
+    use pumphouse_pump::SystemClock;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::{PubsubSettings, Timeouts};
+
+    /// Answers every request for a token with this status.
+    async fn start_token_server(status: &'static str) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = format!("http://{}/token", listener.local_addr().expect("an address"));
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let _ = stream.read(&mut [0; 4096]).await;
+                let response =
+                    format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+                let _ = stream.write_all(response.as_bytes()).await;
+            }
+        });
+        address
+    }
+
+    /// A connection whose credentials request tokens from this URL. Nothing listens at its own URL.
+    async fn connect(token_uri: &str) -> Pubsub {
+        let credentials = serde_json::json!({
+            "type": "authorized_user",
+            "client_id": "nobody",
+            "client_secret": "none",
+            "refresh_token": "none",
+            "token_uri": token_uri,
+        });
+        let admin = Duration::from_secs(2);
+        let settings = PubsubSettings {
+            project: Some("works".into()),
+            endpoint: Some("https://127.0.0.1:9".into()),
+            credentials: Some(credentials.to_string()),
+            timeouts: Timeouts { admin, ..Timeouts::default() },
+            ..PubsubSettings::new(Arc::new(SystemClock::new()))
+        };
+        Pubsub::connect(settings).await.expect("a connection")
+    }
+
+    #[tokio::test]
+    async fn c_16_missing_credentials_are_tolerated() {
+        let pubsub = connect(&start_token_server("400 Bad Request").await).await;
+        let (subscription, topic) =
+            ("projects/works/subscriptions/orders", "projects/works/topics/dead");
+        assert_eq!(grant_roles(&pubsub, subscription, topic).await, Ok(()));
+        let error = grant_role(&pubsub, "works", "role", topic).await.expect_err("no token");
+        assert_eq!(tolerated_status(&error.cause).as_deref(), Some("no client"), "{error:?}");
+        assert_eq!((error.call, error.resource.as_str()), ("GetProject", "projects/works"));
+    }
+
+    #[test]
+    fn c_16_only_missing_permissions_and_a_missing_client_are_tolerated() {
+        for code in (0..17).map(Code::from_i32) {
+            let error = from_status(Status::new(code, ""));
+            let expected = matches!(
+                code,
+                Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated
+            );
+            assert_eq!(tolerated_status(&error).is_some(), expected, "{code:?}");
+        }
+        assert!(tolerated_status(&CallError::new(ErrorKind::Denied, "no token")).is_some());
+        assert_eq!(tolerated_status(&CallError::unavailable("no answer")), None);
+    }
+}

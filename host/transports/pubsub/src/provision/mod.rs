@@ -1,213 +1,139 @@
-//! Creates and checks topics, subscriptions and their policies before they are used.
+//! Creates and checks topics and subscriptions before they are used. Existing settings are never changed.
 
 mod admin;
-mod check;
 mod iam;
 mod subscription;
 
-use std::time::Duration;
+use pumphouse_transport::describe_missing;
 
-use google_cloud_pubsub::model::Subscription;
-
+pub(crate) use self::admin::Admin;
+use self::subscription::{compare, from_spec, never_expiring, to_duration};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionFacts};
-use admin::{Admin, Made};
-use check::Plan;
 
-/// Pub/Sub's maximum retention. Subscriptions for rejected messages get it.
-const LONGEST_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60);
+/// Pub/Sub's maximum retention, 31 days. Subscriptions for rejected messages get it.
+const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 
-/// What a source needs to know about its subscription.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Channelled {
-    /// Whether Pub/Sub counts deliveries, which requires a dead-letter policy (C-8).
-    pub(crate) counts: bool,
-    /// The lease of pulled messages.
-    pub(crate) ack_deadline: Duration,
-    /// Whether a settlement has a separate result for each message.
-    pub(crate) exactly_once: bool,
-}
-
+/// Returns the subscription's facts. Under `Assume`, they come from the specification.
 pub(crate) async fn source(
     pubsub: &Pubsub,
     spec: &SourceSpec,
-) -> Result<Channelled, ProvisionError> {
-    let plan = check::source(pubsub, spec).map_err(|it| invalid(&spec.subscription, it))?;
+) -> Result<SubscriptionFacts, ProvisionError> {
+    let spec = with_full_names(pubsub, spec.clone());
+    let name = &spec.subscription;
+    let dead_letter_topic = spec.native.as_ref().map(|native| &native.dead_letter);
+    if dead_letter_topic.is_some() && dead_letter_topic == spec.topic.as_ref() {
+        let problem = "the subscription would dead-letter to its own topic: use another one";
+        return Err(ProvisionError::invalid(name, problem.to_owned()));
+    }
     if spec.provision == Provision::Assume {
-        return Ok(Channelled::assumed(spec));
+        let native_limit = spec.native.map(|native| native.max_delivery_attempts);
+        return Ok(SubscriptionFacts { native_limit, retention: None, ack_deadline: spec.lease });
     }
-    let admin = Admin::new(pubsub, &plan.subscription).await?;
-    let found = admin.subscription(&plan.subscription).await?;
-    let differs = |it: &Subscription| subscription::differences(it, &plan, spec);
-    let mut differences = found.as_ref().map(differs).unwrap_or_default();
+
+    let admin = Admin::new(pubsub, name).await?;
+    let mut actual = admin.find_subscription(name).await?;
+    let mut differences: Vec<_> = actual.iter().flat_map(|actual| compare(actual, &spec)).collect();
     // Create nothing for a subscription that has to be fixed first.
-    let create = spec.provision == Provision::Create && differences.is_empty();
-    differences.extend(topics(&admin, &plan, found.as_ref(), create).await?);
-    let found = match (found, plan.topic.as_deref().filter(|_| create)) {
-        (None, Some(topic)) => {
-            let made = make(&admin, subscription::wanted(&plan, topic, spec)).await?;
-            differences.extend(made.as_ref().map(differs).unwrap_or_default());
-            made
-        }
-        (found, _) => found,
-    };
-    if found.is_none() {
-        differences.push(missing("subscription", &plan.subscription));
-    }
-    let found = found.filter(|_| differences.is_empty());
-    let found = found.ok_or_else(|| differing(&plan.subscription, differences))?;
-    if let Some((native, policy)) =
-        spec.native.as_ref().zip(plan.policy.as_ref()).filter(|_| create)
+    let may_create = spec.provision == Provision::Create && differences.is_empty();
+    // A topic exists if the subscription reports its name.
+    if let Some(topic) = &spec.topic
+        && actual.as_ref().is_none_or(|actual| actual.topic != *topic)
+        && admin.find_topic(topic).await?.is_none()
     {
-        iam::grant(pubsub, &plan.subscription, policy, native).await?;
+        match may_create {
+            true => admin.create_topic(topic).await?,
+            false => differences.push(describe_missing("topic", topic)),
+        }
     }
-    Ok(Channelled::of(&found))
-}
-
-/// Creates or checks the source's topic and its dead-letter topic.
-async fn topics(
-    admin: &Admin,
-    plan: &Plan,
-    found: Option<&Subscription>,
-    create: bool,
-) -> Result<Vec<String>, ProvisionError> {
-    let mut differences = Vec::new();
-    // If the topic had been deleted, the subscription would report another name.
-    let unfed = |topic: &&String| found.is_none_or(|found| found.topic != **topic);
-    if let Some(topic) = plan.topic.as_ref().filter(unfed) {
-        differences.extend(ensure_topic(admin, topic, create).await?);
+    if let Some(topic) = dead_letter_topic {
+        let problem = ensure_destination(pubsub, &admin, topic, may_create).await?;
+        differences.extend(problem.map(|problem| format!("dead-letter {problem}")));
     }
-    if let Some(policy) = &plan.policy {
-        let kept = Kept { what: "dead-letter topic", topic: &policy.topic, by: &policy.kept_by };
-        differences.extend(kept.ensure(admin, create).await?);
+    if may_create
+        && actual.is_none()
+        && let Some(topic) = &spec.topic
+    {
+        actual = admin.create_subscription(from_spec(&spec, topic)).await?;
+        differences.extend(actual.iter().flat_map(|actual| compare(actual, &spec)));
     }
-    Ok(differences)
-}
-
-/// Another host may have created the subscription in the meantime, with other settings.
-async fn make(admin: &Admin, wanted: Subscription) -> Result<Option<Subscription>, ProvisionError> {
-    let name = wanted.name.clone();
-    match admin.create_subscription(wanted).await? {
-        Made::New(made) => Ok(Some(made)),
-        Made::Already => admin.subscription(&name).await,
+    let Some(actual) = actual else {
+        differences.push(describe_missing("subscription", name));
+        return Err(ProvisionError::Differs { resource: name.clone(), differences });
+    };
+    ProvisionError::check_differences(name, differences)?;
+    if may_create && let Some(topic) = dead_letter_topic {
+        iam::grant_roles(pubsub, name, topic).await?;
     }
+    Ok(subscription::facts(&actual))
 }
 
 pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), ProvisionError> {
-    let target = check::sink(pubsub, spec).map_err(|it| invalid(&spec.topic, it))?;
     if spec.provision == Provision::Assume {
         return Ok(());
     }
-    let admin = Admin::new(pubsub, &target.topic).await?;
-    let kept = Kept { what: "topic", topic: &target.topic, by: &target.kept_by };
-    match kept.ensure(&admin, spec.provision == Provision::Create).await? {
-        None => Ok(()),
-        Some(difference) => Err(differing(&target.topic, vec![difference])),
-    }
-}
-
-/// Whether the topic has a subscription. A missing topic is an error.
-pub(crate) async fn is_kept(pubsub: &Pubsub, topic: &str) -> Result<bool, ProvisionError> {
-    let admin = Admin::new(pubsub, topic).await?;
-    admin.has_subscription(topic).await
+    let topic = pubsub.topic_name(&spec.topic);
+    let admin = Admin::new(pubsub, &topic).await?;
+    let may_create = spec.provision == Provision::Create;
+    let problem = ensure_destination(pubsub, &admin, &topic, may_create).await?;
+    ProvisionError::check_differences(&topic, problem.into_iter().collect())
 }
 
 pub(crate) async fn facts(
     pubsub: &Pubsub,
-    subscription: &str,
+    name: &str,
 ) -> Result<SubscriptionFacts, ProvisionError> {
-    let admin = Admin::new(pubsub, subscription).await?;
-    let found = admin.subscription(subscription).await?;
-    let found = found
-        .ok_or_else(|| differing(subscription, vec![missing("subscription", subscription)]))?;
-    Ok(subscription::facts(&found))
+    let actual = Admin::new(pubsub, name).await?.find_subscription(name).await?;
+    Ok(subscription::facts(&actual.ok_or_else(|| ProvisionError::missing("subscription", name))?))
 }
 
-/// Returns the problem if the topic is missing and `create` is false.
-async fn ensure_topic(
+fn with_full_names(pubsub: &Pubsub, mut spec: SourceSpec) -> SourceSpec {
+    spec.subscription = pubsub.subscription_name(&spec.subscription);
+    spec.topic = spec.topic.map(|topic| pubsub.topic_name(&topic));
+    if let Some(native) = &mut spec.native {
+        native.dead_letter = pubsub.topic_name(&native.dead_letter);
+    }
+    spec
+}
+
+/// Returns a problem if the topic is missing, or would lose messages because it has no subscription. A new
+/// subscription gets the topic's id.
+async fn ensure_destination(
+    pubsub: &Pubsub,
     admin: &Admin,
     topic: &str,
-    create: bool,
+    may_create: bool,
 ) -> Result<Option<String>, ProvisionError> {
-    if admin.topic(topic).await?.is_some() {
+    match admin.find_topic(topic).await? {
+        None if may_create => admin.create_topic(topic).await?,
+        None => return Ok(Some(describe_missing("topic", topic))),
+        Some(actual) => {
+            let retention = to_duration(actual.message_retention_duration).unwrap_or_default();
+            if !may_create && !retention.is_zero() {
+                return Ok(None);
+            }
+        }
+    }
+    if admin.has_subscription(topic).await? {
         return Ok(None);
     }
-    if create {
-        // It doesn't matter if another host creates it first.
-        admin.create_topic(topic).await?;
-        return Ok(None);
-    }
-    Ok(Some(missing("topic", topic)))
-}
-
-/// A topic that needs a subscription. Without one, published messages are lost.
-struct Kept<'a> {
-    /// What errors call the topic.
-    what: &'static str,
-    topic: &'a str,
-    /// The subscription to create if there is none.
-    by: &'a str,
-}
-
-impl Kept<'_> {
-    /// Returns why the topic is missing or loses messages.
-    async fn ensure(&self, admin: &Admin, create: bool) -> Result<Option<String>, ProvisionError> {
-        if create {
-            ensure_topic(admin, self.topic, true).await?;
-            return self.subscribe(admin).await;
-        }
-        let Some(found) = admin.topic(self.topic).await? else {
-            return Ok(Some(missing(self.what, self.topic)));
-        };
-        let retains = admin::read(found.message_retention_duration).is_some_and(|it| !it.is_zero());
-        if retains || admin.has_subscription(self.topic).await? {
-            return Ok(None);
-        }
-        Ok(Some(format!(
-            "{} {} has neither a subscription nor a retention of its own, so that a copy published there would be \
-             lost: give it one",
-            self.what, self.topic
-        )))
+    if !may_create {
+        return Ok(Some(format!(
+            "topic {topic} has no subscription and no retention, so messages would be lost: add one"
+        )));
     }
 
-    async fn subscribe(&self, admin: &Admin) -> Result<Option<String>, ProvisionError> {
-        if admin.has_subscription(self.topic).await? {
-            return Ok(None);
+    let name = pubsub.subscription_name(topic.rsplit('/').next().unwrap_or(topic));
+    let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
+    let subscription = never_expiring(&name, topic).set_message_retention_duration(retention);
+    let actual = match admin.create_subscription(subscription).await {
+        // The emulator allows no more than the default of 7 days.
+        Err(ProvisionError::Refused { .. }) => {
+            admin.create_subscription(never_expiring(&name, topic)).await?
         }
-        let wanted = subscription::keeping(self.by, self.topic);
-        if let Made::New(_) = admin.create_keeping(wanted, LONGEST_RETENTION).await? {
-            return Ok(None);
-        }
-        // Another host created it in the meantime, or the name belongs to another topic's subscription.
-        let found = admin.subscription(self.by).await?;
-        let other = found.filter(|found| found.topic != self.topic);
-        Ok(other.map(|other| {
-            format!(
-                "{} {} has no subscription, and {} belongs to topic {}: name another subscription",
-                self.what, self.topic, self.by, other.topic
-            )
-        }))
-    }
-}
-
-impl Channelled {
-    fn of(found: &Subscription) -> Self {
-        let facts = subscription::facts(found);
-        Self {
-            counts: facts.native_limit.is_some(),
-            ack_deadline: facts.ack_deadline,
-            exactly_once: facts.exactly_once,
-        }
-    }
-}
-
-fn missing(what: &str, name: &str) -> String {
-    format!("{what} {name} does not exist: make it, or let it be made with provision = \"create\"")
-}
-
-fn differing(resource: &str, differences: Vec<String>) -> ProvisionError {
-    ProvisionError::Differs { resource: resource.to_owned(), differences }
-}
-
-fn invalid(resource: &str, problems: Vec<String>) -> ProvisionError {
-    ProvisionError::Invalid { resource: resource.to_owned(), problems }
+        result => result?,
+    };
+    let other_topic = actual.map(|actual| actual.topic).filter(|other| other != topic);
+    Ok(other_topic.map(|other| {
+        format!("topic {topic} needs a subscription, but {name} belongs to topic {other}")
+    }))
 }

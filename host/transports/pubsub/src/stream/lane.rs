@@ -7,26 +7,25 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use pumphouse_contract::Mono;
 
 /// How long to wait for released messages after their delay.
-const PATIENCE: Duration = Duration::from_secs(60);
+const GAP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The maximum number of released messages per key to wait for.
-const REMEMBERED: usize = 10_000;
+const MAX_GAP_MESSAGES: usize = 10_000;
 
 /// The minimum delay of a message that arrived before others that must precede it.
-const AFTER_OTHERS: Duration = Duration::from_secs(1);
+const MIN_REORDER_DELAY: Duration = Duration::from_secs(1);
 
+/// A message that the service has pushed.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Pushed {
+pub(crate) struct PushedMessage {
     pub(crate) received: ReceivedMessage,
-    /// When it arrived.
-    pub(crate) at: Mono,
+    pub(crate) received_at: Mono,
     /// When its lease began or was last extended.
-    pub(crate) from: Mono,
-    /// When its lease ends.
-    pub(crate) until: Mono,
+    pub(crate) lease_start: Mono,
+    pub(crate) lease_end: Mono,
 }
 
-impl Pushed {
+impl PushedMessage {
     pub(crate) fn id(&self) -> &str {
         self.received.message.as_ref().map_or("", |message| &message.message_id)
     }
@@ -39,65 +38,68 @@ impl Pushed {
         &self.received.ack_id
     }
 
-    /// Whether less than `need` remains of the lease. At least a quarter of the lease must have passed, because no
-    /// extension may be long enough for `need`.
-    pub(crate) fn is_due(&self, now: Mono, need: Duration) -> bool {
-        let quarter = self.until.since(self.from) / 4;
-        self.until.since(now) < need && now.since(self.from) >= quarter
+    /// Whether less than `min_remaining` remains of the lease. At least a quarter of the lease must have passed, or a
+    /// lease that is shorter than `min_remaining` would be extended constantly.
+    pub(crate) fn needs_extension(&self, now: Mono, min_remaining: Duration) -> bool {
+        let quarter = self.lease_end.since(self.lease_start) / 4;
+        self.lease_end.since(now) < min_remaining && now.since(self.lease_start) >= quarter
     }
 }
 
 /// The message that the pump is handling.
 #[derive(Debug)]
-pub(crate) struct Out {
+pub(crate) struct InFlight {
     pub(crate) id: String,
     pub(crate) ack_id: String,
-    pub(crate) until: Mono,
+    pub(crate) lease_end: Mono,
 }
 
 /// Released messages, which must return before later ones can be delivered.
 #[derive(Debug)]
 pub(crate) struct Gap {
     /// Their ids, in order.
-    gone: VecDeque<String>,
+    missing: VecDeque<String>,
     /// When the first one can return.
-    back: Mono,
+    expected_at: Mono,
 }
 
 impl Gap {
-    pub(crate) fn new(first: String, others: impl IntoIterator<Item = String>, back: Mono) -> Self {
-        let mut gap = Self { gone: VecDeque::from([first]), back };
-        gap.also(others);
+    pub(crate) fn new(
+        first: String,
+        others: impl IntoIterator<Item = String>,
+        expected_at: Mono,
+    ) -> Self {
+        let mut gap = Self { missing: VecDeque::from([first]), expected_at };
+        gap.extend(others);
         gap
     }
 
-    /// Whether this message is next. Usually that is the first missing one. If a later one arrives although the first
-    /// had time to return, those before it won't come, because the service keeps their order: the dead-letter policy
-    /// forwarded them, or another host has them.
-    fn arrives(&mut self, id: &str, now: Mono) -> bool {
-        if self.is_over(now) {
-            self.gone.clear();
+    /// Returns whether an arriving message may be buffered. The first missing message always may. A later one may once
+    /// the first is overdue: the service keeps the order, so the earlier ones were dead-lettered or went to another host.
+    fn accept(&mut self, id: &str, now: Mono) -> bool {
+        if self.is_expired(now) {
+            self.missing.clear();
             return true;
         }
-        match self.gone.iter().position(|gone| gone == id) {
+        match self.missing.iter().position(|missing| missing == id) {
             None => false,
-            Some(at) if at > 0 && now < self.back => false,
-            Some(at) => {
-                self.gone.drain(..=at);
+            Some(index) if index > 0 && now < self.expected_at => false,
+            Some(index) => {
+                self.missing.drain(..=index);
                 true
             }
         }
     }
 
-    pub(crate) fn is_over(&self, now: Mono) -> bool {
-        now >= self.back.plus(PATIENCE)
+    pub(crate) fn is_expired(&self, now: Mono) -> bool {
+        now >= self.expected_at.plus(GAP_TIMEOUT)
     }
 
     /// Adds messages that were released after the others. Beyond the limit, only the service keeps the order.
-    pub(crate) fn also(&mut self, ids: impl IntoIterator<Item = String>) {
+    pub(crate) fn extend(&mut self, ids: impl IntoIterator<Item = String>) {
         for id in ids {
-            if self.gone.len() < REMEMBERED && !self.gone.contains(&id) {
-                self.gone.push_back(id);
+            if self.missing.len() < MAX_GAP_MESSAGES && !self.missing.contains(&id) {
+                self.missing.push_back(id);
             }
         }
     }
@@ -105,94 +107,94 @@ impl Gap {
 
 /// Where an arriving message belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Position {
     /// It replaces the older delivery at this index.
-    Instead(usize),
+    Replace(usize),
     /// First, because it is a new delivery of the message that the pump is handling.
     Front,
     /// Last.
     Back,
     /// It must be released with this delay, because earlier messages are still missing.
-    Away(Duration),
+    Release(Duration),
 }
 
 /// A release in progress, which includes the key's buffered messages.
 #[derive(Debug)]
-pub(crate) struct Leaving {
+pub(crate) struct PendingRelease {
     pub(crate) delay: Duration,
     /// The messages that are released too.
-    pub(crate) followers: VecDeque<Pushed>,
-    /// Messages that arrived in the meantime. They get a place when the release ends.
-    pub(crate) meanwhile: VecDeque<Pushed>,
+    pub(crate) followers: VecDeque<PushedMessage>,
+    /// Messages that arrived in the meantime. They are buffered or released when the release ends.
+    pub(crate) new_arrivals: VecDeque<PushedMessage>,
     /// Messages that arrived in the meantime and didn't fit into the buffer.
-    pub(crate) refused: Vec<String>,
+    pub(crate) overflowed: Vec<String>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Lane {
-    pub(crate) queue: VecDeque<Pushed>,
-    pub(crate) out: Option<Out>,
-    pub(crate) leaving: Option<Leaving>,
+    pub(crate) queue: VecDeque<PushedMessage>,
+    pub(crate) in_flight: Option<InFlight>,
+    pub(crate) pending_release: Option<PendingRelease>,
     pub(crate) gap: Option<Gap>,
     /// Whether the lane is in the queue of those with a message to deliver.
-    pub(crate) listed: bool,
+    pub(crate) is_queued: bool,
 }
 
 impl Lane {
     /// Whether the first message can be delivered.
-    pub(crate) fn is_free(&self) -> bool {
-        self.out.is_none() && self.leaving.is_none() && !self.queue.is_empty()
+    pub(crate) fn is_ready(&self) -> bool {
+        self.in_flight.is_none() && self.pending_release.is_none() && !self.queue.is_empty()
     }
 
     /// Whether there are no messages.
     pub(crate) fn is_idle(&self) -> bool {
-        self.out.is_none() && self.leaving.is_none() && self.queue.is_empty()
+        self.in_flight.is_none() && self.pending_release.is_none() && self.queue.is_empty()
     }
 
     /// Whether the lane can be forgotten.
-    pub(crate) fn is_over(&self, now: Mono) -> bool {
-        self.is_idle() && self.gap.as_ref().is_none_or(|gap| gap.is_over(now))
+    pub(crate) fn is_expired(&self, now: Mono) -> bool {
+        self.is_idle() && self.gap.as_ref().is_none_or(|gap| gap.is_expired(now))
     }
 
-    /// Finds the place of an arriving message. If it can't stay, remembers it.
-    pub(crate) fn place(&mut self, id: &str, now: Mono) -> Place {
-        if self.out.as_ref().is_some_and(|out| out.id == id) {
+    /// Decides where an arriving message goes. If it must be released, adds it to the gap.
+    pub(crate) fn position_for(&mut self, id: &str, now: Mono) -> Position {
+        if self.in_flight.as_ref().is_some_and(|in_flight| in_flight.id == id) {
             let first = self.queue.front().is_some_and(|first| first.id() == id);
-            return if first { Place::Instead(0) } else { Place::Front };
+            return if first { Position::Replace(0) } else { Position::Front };
         }
-        if let Some(at) = self.queue.iter().position(|held| held.id() == id) {
-            return Place::Instead(at);
+        if let Some(index) = self.queue.iter().position(|buffered| buffered.id() == id) {
+            return Position::Replace(index);
         }
-        let Some(gap) = &mut self.gap else { return Place::Back };
-        if gap.arrives(id, now) {
-            if gap.gone.is_empty() {
+        let Some(gap) = &mut self.gap else { return Position::Back };
+        if gap.accept(id, now) {
+            if gap.missing.is_empty() {
                 self.gap = None;
             }
-            return Place::Back;
+            return Position::Back;
         }
-        gap.also([id.to_owned()]);
-        Place::Away(gap.back.since(now).max(AFTER_OTHERS))
+        gap.extend([id.to_owned()]);
+        Position::Release(gap.expected_at.since(now).max(MIN_REORDER_DELAY))
     }
 
-    /// Remembers released messages, which precede those that were released earlier.
-    pub(crate) fn leave(
+    /// Adds released messages to the front of the gap.
+    pub(crate) fn open_gap(
         &mut self,
         first: String,
         others: impl IntoIterator<Item = String>,
-        back: Mono,
+        expected_at: Mono,
     ) {
-        let mut gap = Gap::new(first, others, back);
-        gap.also(self.gap.take().into_iter().flat_map(|before| before.gone));
+        let mut gap = Gap::new(first, others, expected_at);
+        gap.extend(self.gap.take().into_iter().flat_map(|previous| previous.missing));
         self.gap = Some(gap);
     }
 
     /// Removes the messages from this index on. They must return before later ones can be delivered.
-    pub(crate) fn cut(&mut self, from: usize, back: Mono) -> Vec<Pushed> {
-        let cut: Vec<Pushed> = self.queue.drain(from.min(self.queue.len())..).collect();
-        if let Some(first) = cut.first() {
-            let gone = cut.iter().map(|held| held.id().to_owned());
-            self.leave(first.id().to_owned(), gone, back);
+    pub(crate) fn split_off(&mut self, start: usize, expected_at: Mono) -> Vec<PushedMessage> {
+        let removed: Vec<PushedMessage> = self.queue.drain(start.min(self.queue.len())..).collect();
+        if let Some(first) = removed.first() {
+            let missing = removed.iter().map(|buffered| buffered.id().to_owned());
+            self.open_gap(first.id().to_owned(), missing, expected_at);
         }
-        cut
+        removed
     }
 }

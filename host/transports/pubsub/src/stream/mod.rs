@@ -1,19 +1,19 @@
 //! Receives messages with `StreamingPull`. The service pushes them, and a buffer keeps them until the pump asks for
 //! them.
 //!
-//! - [`lane`] and [`shelf`] are the buffer. They decide which message is next, and which must be released together.
+//! - [`lane`] and [`backlog`] are the buffer. They decide which message is next, and which must be released together.
 //!   They make no calls.
 //! - [`session`] keeps the stream open.
-//! - [`keep`] extends the leases of buffered messages, and releases messages that can't stay.
+//! - [`leases`] extends the leases of buffered messages, and releases messages that can't stay.
 
-mod keep;
-mod lane;
-mod session;
-mod shelf;
+mod backlog;
 #[cfg(test)]
-mod shelf_tests;
+mod backlog_tests;
+mod lane;
+mod leases;
+mod session;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -26,20 +26,18 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use self::lane::Pushed;
-use self::shelf::{Left, Lost, Shelf};
-use crate::incoming::{Reading, delivery};
-use crate::provision::Channelled;
-use crate::pull::in_order;
-use crate::settle::{BATCH, LONGEST_DELAY, Settler, ack_id};
-use crate::{Pubsub, SourceSpec, capabilities};
+use self::backlog::{Backlog, LeaseState, ReleaseOutcome};
+use self::lane::PushedMessage;
+use crate::SourceSpec;
+use crate::incoming::to_delivery;
+use crate::settle::{MAX_BATCH, MAX_DELAY, Settler, ack_id, with_min_delay};
 
-/// How much longer a stream's lease is than handlers need, at least. Messages can stay in the buffer for that long
+/// The minimum by which a stream's lease exceeds what handlers need. Messages can stay in the buffer for that long
 /// without an extension.
-const SLACK: Duration = Duration::from_secs(30);
+const MIN_LEASE_SLACK: Duration = Duration::from_secs(30);
 
 /// How much shorter a lease may be than handlers need, if Pub/Sub allows no longer one.
-const TOLERANCE: Duration = Duration::from_secs(2);
+const LEASE_TOLERANCE: Duration = Duration::from_secs(2);
 
 pub(crate) struct StreamSource {
     stream: Arc<Stream>,
@@ -49,54 +47,49 @@ pub(crate) struct StreamSource {
 
 /// The state of the stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Link {
+enum Connection {
     /// The stream is being opened for the first time, or after the service's regular disconnect.
     Opening,
     /// The service is available.
-    Up,
+    Connected,
     /// The last attempt failed.
-    Down(ReceiveError),
+    Failed(ReceiveError),
     /// The source was closed.
     Closed,
 }
 
 struct State {
-    shelf: Shelf,
-    link: Link,
+    backlog: Backlog,
+    connection: Connection,
 }
 
 /// Shared by a source and its background task.
 struct Stream {
     settler: Settler,
     /// Lets the service transfer the state of a lost stream to the next one.
-    client: String,
+    client_id: String,
     /// The maximum number of messages that the service should have outstanding.
-    outstanding: usize,
+    max_outstanding: usize,
     /// The lease of pushed messages.
     lease: Duration,
     /// Buffered messages are extended when less than this remains of their leases.
-    need: Duration,
-    reading: Reading,
+    min_remaining: Duration,
+    unpack_copies: bool,
     state: Mutex<State>,
-    /// Notified if a message can be delivered or the link changed.
+    /// Notified if a message can be delivered or the connection state changed.
     changed: Notify,
     /// Allows one request at a time to release messages, to keep their order.
-    returning: tokio::sync::Mutex<()>,
+    release_lock: tokio::sync::Mutex<()>,
     stop: CancellationToken,
     stopped: CancellationToken,
-    duplicates: std::sync::atomic::AtomicU64,
+    duplicates: AtomicU64,
 }
 
 impl StreamSource {
-    pub(crate) fn new(pubsub: &Pubsub, spec: &SourceSpec, found: Channelled) -> Self {
-        let capabilities = capabilities(spec.mode, spec.ordered);
-        let settler = Settler {
-            subscription: pubsub.subscription(&spec.subscription),
-            pubsub: pubsub.clone(),
-        };
+    pub(crate) fn new(settler: Settler, spec: &SourceSpec, capabilities: Capabilities) -> Self {
         Self {
             stream: Arc::new(Stream::new(settler, spec)),
-            capabilities: Capabilities { count_advances: found.counts, ..capabilities },
+            capabilities,
             started: AtomicBool::new(false),
         }
     }
@@ -109,28 +102,28 @@ impl StreamSource {
     }
 }
 
-enum Look {
-    Found(Vec<Pushed>),
-    Nothing { up: bool },
+enum PollResult {
+    Ready(Vec<PushedMessage>),
+    Empty { is_connected: bool },
     Failed(ReceiveError),
 }
 
 impl Stream {
     fn new(settler: Settler, spec: &SourceSpec) -> Self {
-        let lease = spec.lease.saturating_add(spec.lease.max(SLACK));
-        let lease = lease.clamp(Duration::from_secs(10), LONGEST_DELAY);
+        let lease = spec.lease.saturating_add(spec.lease.max(MIN_LEASE_SLACK));
+        let lease = lease.clamp(Duration::from_secs(10), MAX_DELAY);
         Self {
-            client: format!("pumphouse-{:016x}", rand::random::<u64>()),
-            outstanding: spec.concurrency.max(1),
+            client_id: format!("pumphouse-{:016x}", rand::random::<u64>()),
+            max_outstanding: spec.concurrency.max(1),
             lease,
-            need: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
-            reading: Reading { rejected: spec.rejected },
+            min_remaining: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
+            unpack_copies: spec.reads_dead_letters,
             state: Mutex::new(State {
-                shelf: Shelf::new(spec.held, spec.ordered),
-                link: Link::Opening,
+                backlog: Backlog::new(spec.max_buffered, spec.ordered),
+                connection: Connection::Opening,
             }),
             changed: Notify::new(),
-            returning: tokio::sync::Mutex::new(()),
+            release_lock: tokio::sync::Mutex::new(()),
             stop: CancellationToken::new(),
             stopped: CancellationToken::new(),
             duplicates: 0.into(),
@@ -150,26 +143,26 @@ impl Stream {
         &self.settler.subscription
     }
 
-    fn set(&self, link: Link) {
+    fn set_connection(&self, connection: Connection) {
         let mut state = self.state();
-        if state.link != Link::Closed && state.link != link {
-            state.link = link;
+        if state.connection != Connection::Closed && state.connection != connection {
+            state.connection = connection;
             drop(state);
             self.changed.notify_waiters();
         }
     }
 
-    fn look(&self, max: usize) -> Look {
+    fn poll_backlog(&self, max: usize) -> PollResult {
         let mut state = self.state();
-        match &state.link {
-            Link::Down(error) => return Look::Failed(error.clone()),
-            Link::Closed => return Look::Found(Vec::new()),
-            Link::Opening | Link::Up => {}
+        match &state.connection {
+            Connection::Failed(error) => return PollResult::Failed(error.clone()),
+            Connection::Closed => return PollResult::Ready(Vec::new()),
+            Connection::Opening | Connection::Connected => {}
         }
-        let found = state.shelf.take(max, self.now());
-        match found.is_empty() {
-            true => Look::Nothing { up: state.link == Link::Up },
-            false => Look::Found(found),
+        let messages = state.backlog.take(max, self.now());
+        match messages.is_empty() {
+            true => PollResult::Empty { is_connected: state.connection == Connection::Connected },
+            false => PollResult::Ready(messages),
         }
     }
 
@@ -177,109 +170,126 @@ impl Stream {
     /// is unavailable. This therefore waits for as long as a request may take.
     async fn receive(
         &self,
-        ask: ReceiveRequest,
+        request: ReceiveRequest,
         wait: Duration,
     ) -> Result<Vec<Delivery>, ReceiveError> {
-        let quiet = Instant::now() + wait;
-        let answered = Instant::now() + self.settler.pubsub.timeouts.poll_margin;
+        let wait_deadline = Instant::now() + wait;
+        let connect_deadline = Instant::now() + self.settler.pubsub.timeouts.poll_margin;
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
             changed.as_mut().enable();
-            let up = match self.look(ask.max) {
-                Look::Found(found) => return Ok(self.hand_over(found, ask.lease).await),
-                Look::Failed(error) => return Err(error),
-                Look::Nothing { up } => up,
+            let is_connected = match self.poll_backlog(request.max) {
+                PollResult::Ready(messages) => {
+                    return Ok(self.to_deliveries(messages, request.lease).await);
+                }
+                PollResult::Failed(error) => return Err(error),
+                PollResult::Empty { is_connected } => is_connected,
             };
-            let until = if up { quiet } else { quiet.max(answered) };
+            let until =
+                if is_connected { wait_deadline } else { wait_deadline.max(connect_deadline) };
             if timeout_at(until, changed).await.is_err() {
                 let text = "the stream was not opened in time".to_owned();
-                let late = ReceiveError::Unavailable(self.name().to_owned(), text);
-                return if up { Ok(Vec::new()) } else { Err(late) };
+                let error = ReceiveError::Unavailable(self.name().to_owned(), text);
+                return if is_connected { Ok(Vec::new()) } else { Err(error) };
             }
         }
     }
 
     /// Extends leases that are shorter than requested, before it creates the deliveries.
-    async fn hand_over(&self, mut found: Vec<Pushed>, lease: Duration) -> Vec<Delivery> {
-        let least = lease.min(self.lease.saturating_sub(TOLERANCE));
+    async fn to_deliveries(
+        &self,
+        mut messages: Vec<PushedMessage>,
+        lease: Duration,
+    ) -> Vec<Delivery> {
+        let min_lease = lease.min(self.lease.saturating_sub(LEASE_TOLERANCE));
         let now = self.now();
-        let short = |pushed: &Pushed| pushed.until.since(now) < least;
-        let ids: Vec<String> =
-            found.iter().filter(|one| short(one)).map(|one| one.ack_id().to_owned()).collect();
+        let is_too_short = |pushed: &PushedMessage| pushed.lease_end.since(now) < min_lease;
+        let ids: Vec<String> = messages
+            .iter()
+            .filter(|message| is_too_short(message))
+            .map(|message| message.ack_id().to_owned())
+            .collect();
         if !ids.is_empty() {
-            let (tried, until) = self.extend(ids).await;
-            found.retain(|one| tried.get(one.ack_id()) != Some(&false));
-            for one in found.iter_mut().filter(|one| tried.contains_key(one.ack_id())) {
-                one.until = until;
+            let (extensions, until) = self.extend(ids).await;
+            messages.retain(|message| extensions.get(message.ack_id()) != Some(&false));
+            for message in
+                messages.iter_mut().filter(|message| extensions.contains_key(message.ack_id()))
+            {
+                message.lease_end = until;
             }
-            let lost = tried.into_iter().filter(|(_, extended)| !extended).map(|(id, _)| id);
-            let lost: Vec<String> = lost.collect();
-            self.give_up(&lost, Lost::Leased).await;
+            let failed = extensions.into_iter().filter(|(_, extended)| !extended).map(|(id, _)| id);
+            let failed: Vec<String> = failed.collect();
+            self.abandon(&failed, LeaseState::Active).await;
         }
-        let deliver = |one: Pushed| {
-            let lease = Lease { received: one.at, until: one.until };
-            delivery(one.received, lease, self.reading)
+        let deliver = |message: PushedMessage| {
+            let lease = Lease { received: message.received_at, until: message.lease_end };
+            to_delivery(message.received, lease, self.unpack_copies)
         };
-        found.into_iter().map(deliver).collect()
+        messages.into_iter().map(deliver).collect()
     }
 
     /// Settles messages, and also releases the buffered messages that follow a released one. Needs a separate task:
     /// the caller may give up, but the order of a key depends on the result.
     async fn settle(self: Arc<Self>, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
-        let (mut whole, mut spans) = (Vec::new(), Vec::new());
+        let (mut with_followers, mut follower_counts) = (Vec::new(), Vec::new());
         for settlement in batch {
-            let followers = self.followers(&settlement);
-            spans.push(followers.len());
-            whole.push(settlement);
-            whole.extend(followers);
+            let followers = self.take_followers(&settlement);
+            follower_counts.push(followers.len());
+            with_followers.push(settlement);
+            with_followers.extend(followers);
         }
-        let mut answers = Vec::with_capacity(whole.len());
+        let mut results = Vec::with_capacity(with_followers.len());
         // Send one request after the other, to keep the order.
-        for piece in whole.chunks(BATCH) {
-            answers.extend(self.settler.settle(piece.to_vec()).await);
+        for chunk in with_followers.chunks(MAX_BATCH) {
+            results.extend(self.settler.settle(chunk.to_vec()).await);
         }
-        let mut answers = whole.into_iter().zip(answers);
-        let mut heads = Vec::with_capacity(spans.len());
-        for followers in spans {
-            let Some((settlement, answer)) = answers.next() else { break };
-            self.settled(&settlement, answer.as_ref().err().map(|it| it.failure)).await;
+        let mut results = with_followers.into_iter().zip(results);
+        let mut batch_results = Vec::with_capacity(follower_counts.len());
+        for followers in follower_counts {
+            let Some((settlement, result)) = results.next() else { break };
+            self.record_settlement(&settlement, result.as_ref().err().map(|error| error.failure))
+                .await;
             let failed =
-                answers.by_ref().take(followers).filter(|(_, answer)| answer.is_err()).count();
-            self.say_unreturned(failed);
-            heads.push(answer);
+                results.by_ref().take(followers).filter(|(_, result)| result.is_err()).count();
+            self.log_failed_releases(failed);
+            batch_results.push(result);
         }
         self.changed.notify_waiters();
-        heads
+        batch_results
     }
 
     /// The buffered messages that must be released together with this one.
-    fn followers(&self, settlement: &Settlement) -> Vec<Settlement> {
+    fn take_followers(&self, settlement: &Settlement) -> Vec<Settlement> {
         let Action::Release(delay) = settlement.action else { return Vec::new() };
-        let ids = self.state().shelf.releasing(&ack_id(&settlement.receipt), delay);
+        let ids = self.state().backlog.begin_release(&ack_id(&settlement.receipt), delay);
         let action = settlement.action;
         ids.into_iter().map(|id| Settlement { receipt: id.into(), action }).collect()
     }
 
-    async fn settled(&self, settlement: &Settlement, failure: Option<SettleFailure>) {
+    async fn record_settlement(&self, settlement: &Settlement, failure: Option<SettleFailure>) {
         let id = ack_id(&settlement.receipt);
         match (settlement.action, failure) {
-            (Action::Ack, None) => self.state().shelf.acknowledged(&id, self.now()),
+            (Action::Ack, None) => self.state().backlog.acknowledge(&id, self.now()),
             (Action::Ack, Some(SettleFailure::Retry)) => {}
-            (Action::Ack, Some(SettleFailure::Gone)) => self.give_up(&[id], Lost::Free).await,
-            (Action::Ack, Some(SettleFailure::Refused)) => self.give_up(&[id], Lost::Leased).await,
+            (Action::Ack, Some(SettleFailure::Gone)) => {
+                self.abandon(&[id], LeaseState::Expired).await
+            }
+            (Action::Ack, Some(SettleFailure::Refused)) => {
+                self.abandon(&[id], LeaseState::Active).await
+            }
             (Action::Release(_), Some(SettleFailure::Retry)) => {
-                self.went_back(&id, Left::Still).await
+                self.finish_release(&id, ReleaseOutcome::Retry).await
             }
             (Action::Release(_), None | Some(SettleFailure::Gone | SettleFailure::Refused)) => {
-                self.went_back(&id, Left::Gone).await;
+                self.finish_release(&id, ReleaseOutcome::Done).await;
             }
         }
     }
 }
 
 /// The runtime shut down before the settlement ended.
-fn unknown(settlement: Settlement) -> Result<(), SettleError> {
-    let text = "the host ends".to_owned();
+fn aborted_result(settlement: Settlement) -> Result<(), SettleError> {
+    let text = "the host is shutting down".to_owned();
     Err(SettleError { settlement, failure: SettleFailure::Retry, text })
 }
 
@@ -288,27 +298,31 @@ impl Source for StreamSource {
         &self.capabilities
     }
 
-    fn receive(&self, ask: ReceiveRequest) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
+    fn receive(
+        &self,
+        request: ReceiveRequest,
+    ) -> BoxFuture<'_, Result<Vec<Delivery>, ReceiveError>> {
         self.start();
-        let wait = ask.wait.min(self.capabilities.max_wait);
-        Box::pin(self.stream.receive(ask, wait))
+        let wait = request.wait.min(self.capabilities.max_wait);
+        Box::pin(self.stream.receive(request, wait))
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         // The emulator would put a message that is released without a delay behind all others of its key.
         let ordered = self.capabilities.ordering == pumphouse_contract::ports::Ordering::Key;
-        let batch: Vec<_> = if ordered { batch.into_iter().map(in_order).collect() } else { batch };
+        let batch: Vec<_> =
+            if ordered { batch.into_iter().map(with_min_delay).collect() } else { batch };
         Box::pin(async move {
             let task = tokio::spawn(self.stream.clone().settle(batch.clone()));
-            task.await.unwrap_or_else(|_| batch.into_iter().map(unknown).collect())
+            task.await.unwrap_or_else(|_| batch.into_iter().map(aborted_result).collect())
         })
     }
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         Box::pin(async move {
             let id = ack_id(&receipt);
-            let (tried, _) = self.stream.extend(vec![id.clone()]).await;
-            if tried.get(&id) == Some(&true) {
+            let (extensions, _) = self.stream.extend(vec![id.clone()]).await;
+            if extensions.get(&id) == Some(&true) {
                 return Ok(());
             }
             let settlement = Settlement { receipt, action: Action::Release(lease) };
@@ -319,12 +333,12 @@ impl Source for StreamSource {
 
     /// Stops delivering, and releases buffered messages immediately.
     fn interrupt(&self) {
-        self.stream.set(Link::Closed);
+        self.stream.set_connection(Connection::Closed);
         self.stream.stop.cancel();
     }
 
     fn held(&self) -> usize {
-        self.stream.state().shelf.held()
+        self.stream.state().backlog.len()
     }
 
     fn duplicates(&self) -> u64 {

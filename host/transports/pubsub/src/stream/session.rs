@@ -1,32 +1,31 @@
 //! Opens the stream, and opens it again when it ends.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::StreamingPullRequest;
 use pumphouse_contract::{Backoff, Count, Jitter, JitterSample};
+use pumphouse_transport::saturating_i32;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, Interval, interval_at, sleep};
-use tonic::Status;
+use tokio::time::{Instant, interval_at, sleep};
 
-use super::{Link, Stream};
-use pumphouse_transport::ErrorKind;
-
-use crate::calls::Fault;
+use super::{Connection, Stream};
+use crate::calls::{CallError, from_status};
 
 /// The service ends a stream after 90 s without a request.
-const SAY_SOMETHING: Duration = Duration::from_secs(30);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The service answers a new stream only with its first message. If none arrives within this time, a separate call
 /// checks whether the service is available.
-const FIRST: Duration = Duration::from_millis(200);
+const PROBE_DELAY: Duration = Duration::from_millis(200);
 
 /// A stream that lasted this long resets the backoff.
-const STEADY: Duration = Duration::from_secs(10);
+const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 /// How long a stopped stream may take to end. Messages that still arrive are released. If the stream were dropped,
 /// they would stay leased.
-const LAST: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
@@ -37,38 +36,40 @@ const BACKOFF: Backoff = Backoff {
 impl Stream {
     /// Keeps the stream open until it is stopped, and then releases all buffered messages.
     pub(super) async fn run(self: Arc<Self>) {
-        let overdue = async {
+        let close_timeout = async {
             self.stop.cancelled().await;
-            sleep(LAST).await;
+            sleep(CLOSE_TIMEOUT).await;
         };
         tokio::select! {
-            () = self.stay_open() => {}
-            () = self.keep() => {}
-            () = overdue => {}
+            () = self.reconnect_loop() => {}
+            () = self.maintain_leases() => {}
+            () = close_timeout => {}
         }
-        self.give_all_back().await;
+        self.release_all().await;
         self.stopped.cancel();
     }
 
     /// Reopens the stream after every error, because someone may fix the cause. The service regularly ends streams,
     /// so that isn't reported as an error unless the next one can't be opened or ends soon.
-    async fn stay_open(&self) {
+    async fn reconnect_loop(&self) {
         let mut failures = 0;
         loop {
-            let began = Instant::now();
-            let fault = self.session().await;
-            tracing::debug!(subscription = self.name(), problem = fault.text, "stream ended");
+            let start = Instant::now();
+            let Err(error) = self.read_stream().await;
+            tracing::debug!(subscription = self.name(), problem = error.text, "stream ended");
             if self.stop.is_cancelled() {
                 return;
             }
-            if began.elapsed() >= STEADY {
+            if start.elapsed() >= STABLE_AFTER {
                 failures = 0;
             }
-            let was_up = self.state().link == Link::Up;
-            self.set(match was_up && failures == 0 && is_passing(&fault) {
-                true => Link::Opening,
-                false => Link::Down(fault.kind.receive_error(self.name(), fault.text)),
-            });
+            let was_connected = self.state().connection == Connection::Connected;
+            self.set_connection(
+                match was_connected && failures == 0 && error.kind.is_retryable() {
+                    true => Connection::Opening,
+                    false => Connection::Failed(error.into_receive_error(self.name())),
+                },
+            );
             tokio::select! {
                 () = sleep(backoff(failures)) => {}
                 () = self.stop.cancelled() => return,
@@ -77,87 +78,72 @@ impl Stream {
         }
     }
 
-    /// Reads the stream to its end, and returns why it ended.
-    async fn session(&self) -> Fault {
-        match self.opened().await {
-            Ok(fault) | Err(fault) => fault,
-        }
-    }
-
-    async fn opened(&self) -> Result<Fault, Fault> {
-        let (say, said) = mpsc::channel(1);
-        let requests = futures_util::stream::unfold(said, |mut said| async {
-            said.recv().await.map(|request| (request, said))
+    /// Opens a stream and reads it. The error says why it ended.
+    async fn read_stream(&self) -> Result<Infallible, CallError> {
+        let (sender, receiver) = mpsc::channel(1);
+        let requests = futures_util::stream::unfold(receiver, |mut receiver| async {
+            receiver.recv().await.map(|request| (request, receiver))
         });
         let pubsub = &self.settler.pubsub;
         let request = pubsub.request(requests, ("subscription", self.name())).await?;
-        // The channel has room for one request.
-        let _ = say.try_send(self.first());
+        // The channel can hold one request.
+        let _ = sender.try_send(self.initial_request());
         // Dropping the sender tells the service to end the stream.
-        let mut say = Some(say);
-        let mut client = pubsub.polls();
+        let mut sender = Some(sender);
+        let mut client = pubsub.receive_client();
         let mut call = std::pin::pin!(client.streaming_pull(request));
-        let mut confirm = std::pin::pin!(self.confirm());
-        let mut confirmed = false;
-        let mut quiet = interval_at(Instant::now() + SAY_SOMETHING, SAY_SOMETHING);
+        let mut probe = std::pin::pin!(self.probe());
+        let mut is_probed = false;
+        let mut keepalive = interval_at(Instant::now() + KEEPALIVE_INTERVAL, KEEPALIVE_INTERVAL);
         let mut stream = loop {
             tokio::select! {
                 biased;
-                () = self.stop.cancelled(), if say.is_some() => say = None,
-                answer = &mut call => break answer?.into_inner(),
-                answer = &mut confirm, if !confirmed => {
-                    answer?;
-                    confirmed = true;
-                    self.set(Link::Up);
+                () = self.stop.cancelled(), if sender.is_some() => sender = None,
+                response = &mut call => break response.map_err(from_status)?.into_inner(),
+                response = &mut probe, if !is_probed => {
+                    response?;
+                    is_probed = true;
+                    self.set_connection(Connection::Connected);
                 }
-                () = tick(&mut quiet) => say_something(say.as_ref()),
+                _ = keepalive.tick() => send_keepalive(sender.as_ref()),
             }
         };
-        self.set(Link::Up);
+        self.set_connection(Connection::Connected);
         loop {
             // Dropping these futures is safe: the next call continues to read a message that was incomplete.
             tokio::select! {
                 biased;
-                () = self.stop.cancelled(), if say.is_some() => say = None,
-                message = stream.message() => match message? {
-                    Some(pushed) => self.pushed(pushed.received_messages).await,
-                    None => return Ok(Status::unavailable("the service ended the stream").into()),
+                () = self.stop.cancelled(), if sender.is_some() => sender = None,
+                message = stream.message() => match message.map_err(from_status)? {
+                    Some(pushed) => self.on_push(pushed.received_messages).await,
+                    None => return Err(CallError::unavailable("the service ended the stream")),
                 },
-                () = tick(&mut quiet) => say_something(say.as_ref()),
+                _ = keepalive.tick() => send_keepalive(sender.as_ref()),
             }
         }
     }
 
-    fn first(&self) -> StreamingPullRequest {
+    fn initial_request(&self) -> StreamingPullRequest {
         StreamingPullRequest {
             subscription: self.name().to_owned(),
-            stream_ack_deadline_seconds: i32::try_from(self.lease.as_secs()).unwrap_or(i32::MAX),
-            client_id: self.client.clone(),
+            stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),
+            client_id: self.client_id.clone(),
             // The buffer has its own limit, because the emulator ignores this one.
-            max_outstanding_messages: i64::try_from(self.outstanding).unwrap_or(i64::MAX),
+            max_outstanding_messages: i64::try_from(self.max_outstanding).unwrap_or(i64::MAX),
             ..StreamingPullRequest::default()
         }
     }
 
-    async fn confirm(&self) -> Result<(), Fault> {
-        sleep(FIRST).await;
-        self.settler.pubsub.confirm(self.name()).await
+    async fn probe(&self) -> Result<(), CallError> {
+        sleep(PROBE_DELAY).await;
+        self.settler.pubsub.probe(self.name()).await
     }
 }
 
-/// Whether a working stream can end like this.
-fn is_passing(fault: &Fault) -> bool {
-    matches!(fault.kind, ErrorKind::Unavailable | ErrorKind::Throttled)
-}
-
-async fn tick(interval: &mut Interval) {
-    interval.tick().await;
-}
-
-/// If the previous request hasn't been sent yet, it is enough.
-fn say_something(say: Option<&mpsc::Sender<StreamingPullRequest>>) {
-    if let Some(say) = say {
-        let _ = say.try_send(StreamingPullRequest::default());
+/// Does nothing if the previous request is still waiting to be sent.
+fn send_keepalive(sender: Option<&mpsc::Sender<StreamingPullRequest>>) {
+    if let Some(sender) = sender {
+        let _ = sender.try_send(StreamingPullRequest::default());
     }
 }
 

@@ -4,29 +4,27 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cheetah_string::CheetahString;
-use rocketmq_client_rust::ClientResult;
+use pumphouse_transport::{ErrorKind, none_if_missing, saturating_i32};
 use rocketmq_protocol::protocol::header::create_topic_request_header::CreateTopicRequestHeader;
 use rocketmq_protocol::protocol::header::get_subscription_group_config_request_header::GetSubscriptionGroupConfigRequestHeader;
 use rocketmq_protocol::protocol::header::get_topic_config_request_header::GetTopicConfigRequestHeader;
 use rocketmq_protocol::protocol::route::route_data_view::BrokerData;
 use rocketmq_protocol::{RemotingCommand, RequestCode};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::{group, topic};
-use pumphouse_transport::ErrorKind;
-
-use crate::calls::{Fault, bounded, millis};
-use crate::routes::MASTER;
-use crate::{Kind, ProvisionError, Rocketmq, request};
+use super::topic;
+use crate::calls::{CallError, fetch_brokers, fetch_route};
+use crate::routing::MASTER_ID;
+use crate::{Kind, ProvisionError, Rocketmq, calls};
 
 /// How often to ask for a route that doesn't exist yet.
-const ROUTE_POLL: Duration = Duration::from_millis(50);
+const ROUTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-const ROUTE: &str = "GET_ROUTEINFO_BY_TOPIC";
-const CLUSTERS: &str = "GET_BROKER_CLUSTER_INFO";
+const GET_ROUTE: &str = "GET_ROUTEINFO_BY_TOPIC";
+const GET_CLUSTERS: &str = "GET_BROKER_CLUSTER_INFO";
 
-/// A master.
+/// A master broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Broker {
     pub(super) name: CheetahString,
@@ -35,58 +33,61 @@ pub(super) struct Broker {
     cluster: String,
 }
 
-/// Sends requests for one resource, which errors name.
+/// Makes the calls that provision one topic. Every error names that topic.
 pub(super) struct Admin<'a> {
     rocketmq: &'a Rocketmq,
     resource: &'a str,
-    /// The time limit of one request.
-    limit: Duration,
+    timeout: Duration,
 }
 
 impl<'a> Admin<'a> {
     pub(super) fn new(rocketmq: &'a Rocketmq, resource: &'a str) -> Self {
-        Self { rocketmq, resource, limit: rocketmq.timeouts.admin }
+        Self { rocketmq, resource, timeout: rocketmq.timeouts.admin }
     }
 
     /// The masters that have the topic, sorted by name. `None` if the topic doesn't exist.
-    pub(super) async fn route(&self, topic: &str) -> Result<Option<Vec<Broker>>, ProvisionError> {
-        let answer =
-            self.name_server(ROUTE, async |handle, limit| handle.topic_route(topic, limit).await);
-        let Some(route) = answer.await? else {
+    pub(super) async fn find_route(
+        &self,
+        topic: &str,
+    ) -> Result<Option<Vec<Broker>>, ProvisionError> {
+        let route = fetch_route(self.rocketmq, topic, self.timeout).await;
+        let Some(route) = route.map_err(|error| self.error(GET_ROUTE, error))? else {
             // Without brokers, the name server knows no topics, so the topic may exist. This call then fails.
-            self.masters().await?;
+            self.list_masters().await?;
             return Ok(None);
         };
-        let masters = masters(route.broker_datas.iter());
+        let masters = sorted_masters(route.broker_datas.iter());
         if masters.is_empty() {
-            return Err(self.away(ROUTE, "the masters of its brokers are away"));
+            return Err(
+                self.error(GET_ROUTE, CallError::unavailable("no master broker is available"))
+            );
         }
         Ok(Some(masters))
     }
 
     /// All masters that the name server knows, sorted by name.
-    pub(super) async fn masters(&self) -> Result<Vec<Broker>, ProvisionError> {
-        let answer = self
-            .name_server(CLUSTERS, async |handle, limit| handle.broker_cluster_info(limit).await);
-        let table = answer.await?.broker_addr_table.unwrap_or_default();
-        let masters = masters(table.values());
+    pub(super) async fn list_masters(&self) -> Result<Vec<Broker>, ProvisionError> {
+        let brokers = fetch_brokers(self.rocketmq, self.timeout).await;
+        let masters =
+            sorted_masters(brokers.map_err(|error| self.error(GET_CLUSTERS, error))?.iter());
         if masters.is_empty() {
-            return Err(self.away(CLUSTERS, "no broker is known to the name server"));
+            return Err(self
+                .error(GET_CLUSTERS, CallError::unavailable("the name server knows no brokers")));
         }
         Ok(masters)
     }
 
     /// The masters to create a topic on. Fails if they belong to several clusters.
-    pub(super) async fn masters_of_one(&self) -> Result<Vec<Broker>, ProvisionError> {
-        let masters = self.masters().await?;
-        let clusters: BTreeSet<&str> = masters.iter().map(|it| it.cluster.as_str()).collect();
+    pub(super) async fn masters_of_single_cluster(&self) -> Result<Vec<Broker>, ProvisionError> {
+        let masters = self.list_masters().await?;
+        let clusters: BTreeSet<&str> =
+            masters.iter().map(|broker| broker.cluster.as_str()).collect();
         if clusters.len() > 1 {
             let clusters: Vec<&str> = clusters.into_iter().collect();
             let clusters = clusters.join(", ");
             let text =
-                format!("the name server leads to clusters {clusters}: make the topic in one");
-            let fault = Fault { kind: ErrorKind::Refused, text, code: None };
-            return Err(self.error(CLUSTERS, fault));
+                format!("there are several clusters ({clusters}): create the topic in one of them");
+            return Err(self.error(GET_CLUSTERS, CallError::new(ErrorKind::Refused, text)));
         }
         Ok(masters)
     }
@@ -95,25 +96,25 @@ impl<'a> Admin<'a> {
     pub(super) async fn wait_for_route(
         &self,
         topic: &str,
-        names: &[&CheetahString],
+        brokers: &[Broker],
     ) -> Result<Vec<Broker>, ProvisionError> {
-        let until = Instant::now() + self.limit;
+        let deadline = Instant::now() + self.timeout;
         loop {
-            let found = self.route(topic).await?.unwrap_or_default();
-            if names.iter().all(|name| found.iter().any(|broker| broker.name == **name)) {
-                return Ok(found);
+            let route = self.find_route(topic).await?.unwrap_or_default();
+            if brokers.iter().all(|broker| route.iter().any(|other| other.name == broker.name)) {
+                return Ok(route);
             }
-            if Instant::now() >= until {
-                let limit = self.limit;
-                let text = format!("topic {topic} was made, and no route led to it for {limit:?}");
-                return Err(self.away(ROUTE, &text));
+            if Instant::now() >= deadline {
+                let timeout = self.timeout;
+                let text = format!("topic {topic} was created, but has no route after {timeout:?}");
+                return Err(self.error(GET_ROUTE, CallError::unavailable(text)));
             }
-            sleep(ROUTE_POLL).await;
+            sleep(ROUTE_POLL_INTERVAL).await;
         }
     }
 
     /// The topic's settings on a broker.
-    pub(super) async fn topic(
+    pub(super) async fn find_topic(
         &self,
         broker: &Broker,
         topic: &str,
@@ -132,7 +133,7 @@ impl<'a> Admin<'a> {
         kind: Kind,
         queues: u32,
     ) -> Result<(), ProvisionError> {
-        let count = i32::try_from(queues).unwrap_or(i32::MAX);
+        let count = saturating_i32(queues);
         let header = CreateTopicRequestHeader {
             topic: name.into(),
             default_topic: name.into(),
@@ -148,13 +149,13 @@ impl<'a> Admin<'a> {
         };
         let code = RequestCode::UpdateAndCreateTopic;
         let request = RemotingCommand::create_request_command(code, header);
-        self.ask("UPDATE_AND_CREATE_TOPIC", broker, request).await?;
+        self.write("UPDATE_AND_CREATE_TOPIC", broker, request).await?;
         tracing::info!(topic = name, broker = %broker.name, queues, "topic created");
         Ok(())
     }
 
     /// The group's settings on a broker. A broker with `autoCreateSubscriptionGroup` creates the group if it's missing.
-    pub(super) async fn group(
+    pub(super) async fn find_group(
         &self,
         broker: &Broker,
         group: &str,
@@ -178,8 +179,12 @@ impl<'a> Admin<'a> {
         let code = RequestCode::GetAllSubscriptionGroupConfig;
         let request = RemotingCommand::create_remoting_command(code);
         match self.read("GET_ALL_SUBSCRIPTIONGROUP_CONFIG", broker, request).await {
-            Ok(all) => Ok(all.is_some_and(|all| group::is_among(&all, group))),
-            Err(ProvisionError::Denied { .. }) => Ok(self.group(broker, group).await?.is_some()),
+            Ok(all) => Ok(all.is_some_and(|all| {
+                all.pointer(&format!("/subscriptionGroupTable/{group}")).is_some()
+            })),
+            Err(ProvisionError::Denied { .. }) => {
+                Ok(self.find_group(broker, group).await?.is_some())
+            }
             Err(error) => Err(error),
         }
     }
@@ -192,72 +197,69 @@ impl<'a> Admin<'a> {
     ) -> Result<(), ProvisionError> {
         let code = RequestCode::UpdateAndCreateSubscriptionGroup;
         let request = RemotingCommand::create_remoting_command(code);
-        let request = request.set_body(group::wanted(name, kind).to_string());
-        self.ask("UPDATE_AND_CREATE_SUBSCRIPTIONGROUP", broker, request).await?;
+        // POP ignores `consumeMessageOrderly`, but other clients of the group follow it.
+        let settings = json!({
+            "groupName": name,
+            "consumeEnable": true,
+            "consumeMessageOrderly": kind == Kind::Fifo,
+        });
+        let request = request.set_body(settings.to_string());
+        self.write("UPDATE_AND_CREATE_SUBSCRIPTIONGROUP", broker, request).await?;
         tracing::info!(group = name, broker = %broker.name, "consumer group created");
         Ok(())
     }
 
-    async fn name_server<T, F>(&self, call: &'static str, ask: F) -> Result<T, ProvisionError>
-    where
-        F: AsyncFnOnce(&rocketmq_client_rust::ClientInstanceHandle, u64) -> ClientResult<T>,
-    {
-        let handle = self.rocketmq.lease().map_err(|fault| self.error(call, fault))?;
-        let answer = bounded(self.limit, ask(&handle, millis(self.limit))).await;
-        answer.map_err(|fault| self.error(call, fault))
-    }
-
-    /// The JSON in the answer. `None` if the broker doesn't have the resource.
+    /// The JSON in the response. `None` if the broker doesn't have the resource.
     async fn read(
         &self,
         call: &'static str,
         broker: &Broker,
         request: RemotingCommand,
     ) -> Result<Option<Value>, ProvisionError> {
-        let answer = request::ask(self.rocketmq, &broker.address, request, self.limit).await;
-        let answer = match answer {
-            Err(fault) if fault.kind == ErrorKind::Missing => return Ok(None),
-            answer => answer.map_err(|fault| self.error_at(call, broker, fault))?,
-        };
-        let body = answer.body().map(|body| serde_json::from_slice(body));
+        let response = calls::send(self.rocketmq, &broker.address, request, self.timeout).await;
+        let response =
+            none_if_missing(response).map_err(|error| self.broker_error(call, broker, error))?;
+        let Some(response) = response else { return Ok(None) };
+        let body = response.body().map(|body| serde_json::from_slice(body));
         body.transpose().map_err(|error| {
-            let fault = Fault::unavailable(format!("its answer can't be read: {error}"));
-            self.error_at(call, broker, fault)
+            let error = CallError::unavailable(format!("invalid response: {error}"));
+            self.broker_error(call, broker, error)
         })
     }
 
-    async fn ask(
+    async fn write(
         &self,
         call: &'static str,
         broker: &Broker,
         request: RemotingCommand,
     ) -> Result<(), ProvisionError> {
-        let answer = request::ask(self.rocketmq, &broker.address, request, self.limit).await;
-        answer.map(drop).map_err(|fault| self.error_at(call, broker, fault))
+        let response = calls::send(self.rocketmq, &broker.address, request, self.timeout).await;
+        response.map(drop).map_err(|error| self.broker_error(call, broker, error))
     }
 
-    fn error_at(&self, call: &'static str, broker: &Broker, fault: Fault) -> ProvisionError {
-        let text = format!("broker {}: {}", broker.name, fault.text);
-        self.error(call, Fault { text, ..fault })
+    fn broker_error(
+        &self,
+        call: &'static str,
+        broker: &Broker,
+        error: CallError,
+    ) -> ProvisionError {
+        let text = format!("broker {}: {}", broker.name, error.text);
+        self.error(call, CallError { text, ..error })
     }
 
-    fn away(&self, call: &'static str, text: &str) -> ProvisionError {
-        self.error(call, Fault::unavailable(text))
-    }
-
-    fn error(&self, call: &'static str, fault: Fault) -> ProvisionError {
-        ProvisionError::new(self.resource, call, fault.kind, fault.text)
+    fn error(&self, call: &'static str, error: CallError) -> ProvisionError {
+        error.into_provision_error(self.resource, call)
     }
 }
 
-fn masters<'a>(brokers: impl Iterator<Item = &'a BrokerData>) -> Vec<Broker> {
+fn sorted_masters<'a>(brokers: impl Iterator<Item = &'a BrokerData>) -> Vec<Broker> {
     let mut masters: Vec<Broker> = brokers
-        .filter_map(|it| {
-            let address = it.broker_addrs().get(&MASTER)?.clone();
-            let (name, cluster) = (it.broker_name().clone(), it.cluster().to_owned());
+        .filter_map(|broker| {
+            let address = broker.broker_addrs().get(&MASTER_ID)?.clone();
+            let (name, cluster) = (broker.broker_name().clone(), broker.cluster().to_owned());
             Some(Broker { name, address, cluster })
         })
         .collect();
-    masters.sort_by(|one, other| one.name.cmp(&other.name));
+    masters.sort_by(|a, b| a.name.cmp(&b.name));
     masters
 }

@@ -1,157 +1,120 @@
-//! Creates and checks topics and groups before they are used.
+//! Creates and checks topics and consumer groups before they are used. Existing settings are never changed.
 
 mod admin;
-mod check;
-mod group;
 mod topic;
 
-use cheetah_string::CheetahString;
+use pumphouse_transport::describe_missing;
+use serde_json::Value;
 
-use crate::{GroupFacts, Kind, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec};
-use admin::{Admin, Broker};
-use topic::Use;
+use self::admin::{Admin, Broker};
+use self::topic::Permission;
+use crate::{GroupFacts, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec};
 
 /// Provisions a topic and the group that reads it.
 pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {
-    let (topic, group) = (rocketmq.name(&spec.topic), rocketmq.name(&spec.group));
-    let problems = check::source(&topic, &group, spec);
-    if !problems.is_empty() {
-        return Err(ProvisionError::Invalid { resource: spec.topic.clone(), problems });
-    }
-    if spec.provision == Provision::Assume {
+    let SourceSpec { kind, queues, provision, .. } = *spec;
+    if provision == Provision::Assume {
         return Ok(());
     }
+    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
     let admin = Admin::new(rocketmq, &topic);
-    let create = spec.provision == Provision::Create;
-    let wanted = Wanted { topic: &topic, kind: spec.kind, queues: spec.queues, usage: Use::Read };
-    let found = wanted.ensure(&admin, create).await?;
-    let mut differences = found.differences;
-    // Don't create groups for a topic that has to be corrected first.
-    let create = create && differences.is_empty();
-    for broker in &found.brokers {
-        differences.extend(ensure_group(&admin, broker, &group, spec.kind, create).await?);
+    let topic_spec = SinkSpec { topic: topic.clone(), kind, queues, provision };
+    let (brokers, mut differences) = ensure_topic(&admin, &topic_spec, Permission::Read).await?;
+    // Don't create groups for a topic that has to be fixed first.
+    let may_create = provision == Provision::Create && differences.is_empty();
+    for broker in &brokers {
+        if may_create && !admin.has_group(broker, &group).await? {
+            admin.create_group(broker, &group, kind).await?;
+        }
+        let problem = match admin.find_group(broker, &group).await? {
+            Some(settings) if settings.get("consumeEnable") == Some(&Value::Bool(true)) => continue,
+            Some(_) => format!("group {group}: consumeEnable is false: set it to true"),
+            None => describe_missing("group", &group),
+        };
+        differences.push(format!("broker {}: {problem}", broker.name));
     }
-    differing(topic, differences)
+    ProvisionError::check_differences(&topic, differences)
 }
 
 /// Provisions a topic to publish to.
 pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<(), ProvisionError> {
-    let topic = rocketmq.name(&spec.topic);
-    let problems = check::sink(&topic, spec);
-    if !problems.is_empty() {
-        return Err(ProvisionError::Invalid { resource: spec.topic.clone(), problems });
-    }
     if spec.provision == Provision::Assume {
         return Ok(());
     }
-    let admin = Admin::new(rocketmq, &topic);
-    let create = spec.provision == Provision::Create;
-    let wanted = Wanted { topic: &topic, kind: spec.kind, queues: spec.queues, usage: Use::Write };
-    let found = wanted.ensure(&admin, create).await?;
-    differing(topic, found.differences)
+    let spec = SinkSpec { topic: rocketmq.namespaced(&spec.topic), ..*spec };
+    let admin = Admin::new(rocketmq, &spec.topic);
+    let (_, differences) = ensure_topic(&admin, &spec, Permission::Write).await?;
+    ProvisionError::check_differences(&spec.topic, differences)
 }
 
-/// Asks the brokers for facts about a topic and its group.
 pub(crate) async fn facts(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
 ) -> Result<GroupFacts, ProvisionError> {
-    let (topic, group) = (rocketmq.name(&spec.topic), rocketmq.name(&spec.group));
+    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
     let admin = Admin::new(rocketmq, &topic);
-    let Some(brokers) = admin.route(&topic).await? else {
-        return differing(topic.clone(), vec![missing("topic", &topic)])
-            .map(|()| GroupFacts::default());
-    };
+    let brokers = admin.find_route(&topic).await?;
     let mut facts = GroupFacts::default();
-    for broker in &brokers {
-        if let Some(found) = admin.topic(broker, &topic).await? {
-            facts.kind = facts.kind.or(topic::kind(&found));
+    for broker in &brokers.ok_or_else(|| ProvisionError::missing("topic", &topic))? {
+        if let Some(settings) = admin.find_topic(broker, &topic).await? {
+            facts.kind = facts.kind.or(topic::kind(&settings));
         }
-        if let Some(found) = admin.group(broker, &group).await? {
-            let limits = [facts.retry_limit, group::retry_limit(&found)];
-            facts.retry_limit = limits.into_iter().flatten().min();
+        if let Some(settings) = admin.find_group(broker, &group).await? {
+            facts.retry_limit = facts.retry_limit.into_iter().chain(retry_limit(&settings)).min();
         }
     }
     Ok(facts)
 }
 
-/// The topic that the configuration describes.
-struct Wanted<'a> {
-    /// With its namespace.
-    topic: &'a str,
-    kind: Kind,
-    queues: u32,
-    usage: Use,
-}
-
-/// The result of checking a topic.
-struct Found {
-    /// The masters that have the topic.
-    brokers: Vec<Broker>,
-    differences: Vec<String>,
-}
-
-impl Wanted<'_> {
-    async fn ensure(&self, admin: &Admin<'_>, create: bool) -> Result<Found, ProvisionError> {
-        let brokers = match admin.route(self.topic).await? {
-            Some(brokers) => brokers,
-            None if create => self.make(admin).await?,
-            None => {
-                let differences = vec![missing("topic", self.topic)];
-                return Ok(Found { brokers: Vec::new(), differences });
-            }
-        };
-        let mut differences = Vec::new();
-        for broker in &brokers {
-            let found = admin.topic(broker, self.topic).await?;
-            differences.extend(match found {
-                Some(found) => topic::differences(&found, self.kind, self.usage, &broker.name),
-                None => vec![format!("broker {}: {}", broker.name, missing("topic", self.topic))],
-            });
-        }
-        Ok(Found { brokers, differences })
-    }
-
-    /// Creates the topic on every master, and waits until the name server knows all of them.
-    async fn make(&self, admin: &Admin<'_>) -> Result<Vec<Broker>, ProvisionError> {
-        let brokers = admin.masters_of_one().await?;
-        for broker in &brokers {
-            // Another host may have created the topic meanwhile. If its settings are different, the caller reports
-            // that.
-            if admin.topic(broker, self.topic).await?.is_none() {
-                admin.create_topic(broker, self.topic, self.kind, self.queues).await?;
-            }
-        }
-        let names: Vec<&CheetahString> = brokers.iter().map(|broker| &broker.name).collect();
-        admin.wait_for_route(self.topic, &names).await
-    }
-}
-
-/// Creates the group on a broker if necessary, and returns the differences from the configuration.
-async fn ensure_group(
+/// Returns the masters that have the topic, and their differences from `spec`. The name includes the namespace.
+async fn ensure_topic(
     admin: &Admin<'_>,
-    broker: &Broker,
-    group: &str,
-    kind: Kind,
-    create: bool,
-) -> Result<Vec<String>, ProvisionError> {
-    if create && !admin.has_group(broker, group).await? {
-        admin.create_group(broker, group, kind).await?;
+    spec: &SinkSpec,
+    permission: Permission,
+) -> Result<(Vec<Broker>, Vec<String>), ProvisionError> {
+    let brokers = match admin.find_route(&spec.topic).await? {
+        Some(brokers) => brokers,
+        None if spec.provision == Provision::Create => create_topic(admin, spec).await?,
+        None => return Err(ProvisionError::missing("topic", &spec.topic)),
+    };
+    let mut differences = Vec::new();
+    for broker in &brokers {
+        let problems = match admin.find_topic(broker, &spec.topic).await? {
+            Some(settings) => topic::compare(&settings, spec.kind, permission),
+            None => vec![describe_missing("topic", &spec.topic)],
+        };
+        differences.extend(problems.iter().map(|text| format!("broker {}: {text}", broker.name)));
     }
-    let found = admin.group(broker, group).await?;
-    Ok(match found {
-        Some(found) => group::differences(&found, group, kind, &broker.name),
-        None => vec![format!("broker {}: {}", broker.name, missing("group", group))],
-    })
+    Ok((brokers, differences))
 }
 
-fn missing(what: &str, name: &str) -> String {
-    format!("{what} {name} does not exist: make it, or let it be made with provision = \"create\"")
+/// Creates the topic on every master, and waits until the name server knows all of them.
+async fn create_topic(admin: &Admin<'_>, spec: &SinkSpec) -> Result<Vec<Broker>, ProvisionError> {
+    let brokers = admin.masters_of_single_cluster().await?;
+    for broker in &brokers {
+        // Another host may have created the topic in the meantime, and creating it again would change it.
+        if admin.find_topic(broker, &spec.topic).await?.is_none() {
+            admin.create_topic(broker, &spec.topic, spec.kind, spec.queues).await?;
+        }
+    }
+    admin.wait_for_route(&spec.topic, &brokers).await
 }
 
-fn differing(resource: String, differences: Vec<String>) -> Result<(), ProvisionError> {
-    if differences.is_empty() {
-        return Ok(());
+/// The maximum number of deliveries for clients that apply the group's `retryMaxTimes`.
+fn retry_limit(group: &Value) -> Option<u32> {
+    u32::try_from(group.get("retryMaxTimes")?.as_u64()?.checked_add(1)?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_retry_limit_includes_the_first_delivery() {
+        let parse = |retries: Value| retry_limit(&json!({ "retryMaxTimes": retries }));
+        assert_eq!((parse(json!(16)), parse(json!(0))), (Some(17), Some(1)));
+        assert_eq!([parse(json!(-1)), parse(json!("x")), retry_limit(&json!({}))], [None; 3]);
     }
-    Err(ProvisionError::Differs { resource, differences })
 }

@@ -19,17 +19,17 @@ const UNSPECIFIED: &str = "UNSPECIFIED";
 const FIFO: &str = "FIFO";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Use {
+pub(super) enum Permission {
     Read,
     Write,
 }
 
 /// The attributes of a new topic.
 pub(super) fn attributes(kind: Kind) -> String {
-    format!("+{MESSAGE_TYPE}={}", name(kind))
+    format!("+{MESSAGE_TYPE}={}", type_name(kind))
 }
 
-fn name(kind: Kind) -> &'static str {
+fn type_name(kind: Kind) -> &'static str {
     match kind {
         Kind::Normal => NORMAL,
         Kind::Fifo => FIFO,
@@ -37,8 +37,8 @@ fn name(kind: Kind) -> &'static str {
 }
 
 /// The kind that the topic's attributes name.
-pub(super) fn kind(found: &Value) -> Option<Kind> {
-    match message_type(found)? {
+pub(super) fn kind(settings: &Value) -> Option<Kind> {
+    match message_type(settings)? {
         NORMAL => Some(Kind::Normal),
         FIFO => Some(Kind::Fifo),
         _ => None,
@@ -46,74 +46,59 @@ pub(super) fn kind(found: &Value) -> Option<Kind> {
 }
 
 /// Describes how a broker's topic differs from the configuration, and what to do about it.
-pub(super) fn differences(found: &Value, kind: Kind, usage: Use, broker: &str) -> Vec<String> {
+pub(super) fn compare(settings: &Value, kind: Kind, permission: Permission) -> Vec<String> {
     let differences = [
-        other_type(found, kind),
-        unusable(found, usage),
-        (usage == Use::Read).then(|| unread(found)).flatten(),
+        compare_type(settings, kind),
+        check_permission(settings, permission),
+        (permission == Permission::Read).then(|| check_unread_queues(settings)).flatten(),
     ];
-    let at = |text: String| format!("broker {broker}: {text}");
-    differences.into_iter().flatten().map(at).collect()
+    differences.into_iter().flatten().collect()
 }
 
-fn other_type(found: &Value, kind: Kind) -> Option<String> {
-    let (is, wanted) = (message_type(found).unwrap_or(NORMAL), name(kind));
-    let is = if is == UNSPECIFIED { NORMAL } else { is };
-    let other = match is {
-        FIFO => Kind::Fifo,
-        _ => Kind::Normal,
-    };
-    let advice = match is {
-        NORMAL | FIFO => format!("set kind = \"{}\"", spelled(other)),
+fn compare_type(settings: &Value, kind: Kind) -> Option<String> {
+    let (actual, expected) = (message_type(settings).unwrap_or(NORMAL), type_name(kind));
+    let actual = if actual == UNSPECIFIED { NORMAL } else { actual };
+    let advice = match actual {
+        NORMAL | FIFO => format!("set kind = \"{}\"", actual.to_lowercase()),
         _ => format!("set its {MESSAGE_TYPE}"),
     };
-    (is != wanted).then(|| {
+    (actual != expected).then(|| {
         format!(
-            "its {MESSAGE_TYPE} is {is} where the configuration says {wanted}: {advice}, or use another topic"
+            "its {MESSAGE_TYPE} is {actual}, expected {expected}: {advice}, or use another topic"
         )
     })
 }
 
-fn spelled(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Normal => "normal",
-        Kind::Fifo => "fifo",
-    }
-}
-
-fn unusable(found: &Value, usage: Use) -> Option<String> {
-    let (bit, field, what) = match usage {
-        Use::Read => (READABLE, "readQueueNums", "read"),
-        Use::Write => (WRITABLE, "writeQueueNums", "written to"),
+fn check_permission(settings: &Value, permission: Permission) -> Option<String> {
+    let (bit, field, action) = match permission {
+        Permission::Read => (READABLE, "readQueueNums", "read"),
+        Permission::Write => (WRITABLE, "writeQueueNums", "written to"),
     };
-    let perm = number(found, "perm").unwrap_or_default();
+    let perm = number(settings, "perm").unwrap_or_default();
     if perm & bit == 0 {
-        let wanted = perm | bit;
-        return Some(format!(
-            "its perm is {perm}, with which it can't be {what}: set it to {wanted}"
-        ));
+        let expected = perm | bit;
+        return Some(format!("its perm is {perm}, so it can't be {action}: set it to {expected}"));
     }
-    (number(found, field) == Some(0))
-        .then(|| format!("its {field} is 0, and it can't be {what}: give it queues"))
+    (number(settings, field) == Some(0))
+        .then(|| format!("its {field} is 0, so it can't be {action}: give it queues"))
 }
 
 /// Messages in queues that are written but not read would never be delivered.
-fn unread(found: &Value) -> Option<String> {
-    let (read, written) = (number(found, "readQueueNums")?, number(found, "writeQueueNums")?);
+fn check_unread_queues(settings: &Value) -> Option<String> {
+    let (read, written) = (number(settings, "readQueueNums")?, number(settings, "writeQueueNums")?);
     (read > 0 && written > read).then(|| {
         format!(
-            "its readQueueNums is {read} where its writeQueueNums is {written}, and nobody would read the queues \
-             beyond: raise readQueueNums to {written}"
+            "its readQueueNums is {read}, but its writeQueueNums is {written}, so some queues are never read: raise readQueueNums to {written}"
         )
     })
 }
 
-fn message_type(found: &Value) -> Option<&str> {
-    found.get("attributes")?.get(MESSAGE_TYPE)?.as_str()
+fn message_type(settings: &Value) -> Option<&str> {
+    settings.get("attributes")?.get(MESSAGE_TYPE)?.as_str()
 }
 
-fn number(found: &Value, field: &str) -> Option<u64> {
-    found.get(field)?.as_u64()
+fn number(settings: &Value, field: &str) -> Option<u64> {
+    settings.get(field)?.as_u64()
 }
 
 #[cfg(test)]
@@ -134,56 +119,70 @@ mod tests {
     #[test]
     fn every_difference_of_a_topic_is_named() {
         let cases = [
-            (topic(Some(NORMAL), 6, 8, 8), Kind::Normal, Use::Read, vec![]),
-            (topic(None, 6, 8, 8), Kind::Normal, Use::Write, vec![]),
-            (topic(Some(UNSPECIFIED), 6, 8, 8), Kind::Normal, Use::Read, vec![]),
-            (topic(Some(FIFO), 6, 4, 4), Kind::Fifo, Use::Read, vec![]),
-            (
-                topic(None, 6, 8, 8),
-                Kind::Fifo,
-                Use::Read,
-                vec!["NORMAL where the configuration says FIFO"],
-            ),
+            (topic(Some(NORMAL), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
+            (topic(None, 6, 8, 8), Kind::Normal, Permission::Write, vec![]),
+            (topic(Some(UNSPECIFIED), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
+            (topic(Some(FIFO), 6, 4, 4), Kind::Fifo, Permission::Read, vec![]),
+            (topic(None, 6, 8, 8), Kind::Fifo, Permission::Read, vec!["NORMAL, expected FIFO"]),
             (
                 topic(Some(FIFO), 6, 8, 8),
                 Kind::Normal,
-                Use::Read,
-                vec!["FIFO where the configuration says NORMAL"],
+                Permission::Read,
+                vec!["FIFO, expected NORMAL"],
             ),
-            (topic(Some("DELAY"), 6, 8, 8), Kind::Normal, Use::Write, vec!["DELAY where"]),
+            (
+                topic(Some("DELAY"), 6, 8, 8),
+                Kind::Normal,
+                Permission::Write,
+                vec!["DELAY, expected"],
+            ),
             (
                 topic(None, 2, 8, 8),
                 Kind::Normal,
-                Use::Read,
-                vec!["perm is 2, with which it can't be read: set it to 6"],
+                Permission::Read,
+                vec!["perm is 2, so it can't be read: set it to 6"],
             ),
-            (topic(None, 2, 8, 8), Kind::Normal, Use::Write, vec![]),
+            (topic(None, 2, 8, 8), Kind::Normal, Permission::Write, vec![]),
             (
                 topic(None, 4, 8, 8),
                 Kind::Normal,
-                Use::Write,
-                vec!["perm is 4, with which it can't be written to"],
+                Permission::Write,
+                vec!["perm is 4, so it can't be written to"],
             ),
-            (topic(None, 6, 0, 8), Kind::Normal, Use::Read, vec!["readQueueNums is 0"]),
-            (topic(None, 6, 8, 0), Kind::Normal, Use::Write, vec!["writeQueueNums is 0"]),
-            (topic(None, 6, 8, 16), Kind::Normal, Use::Read, vec!["raise readQueueNums to 16"]),
-            (topic(None, 6, 8, 16), Kind::Normal, Use::Write, vec![]),
-            (topic(None, 2, 8, 8), Kind::Fifo, Use::Read, vec!["NORMAL where", "perm is 2"]),
+            (topic(None, 6, 0, 8), Kind::Normal, Permission::Read, vec!["readQueueNums is 0"]),
+            (topic(None, 6, 8, 0), Kind::Normal, Permission::Write, vec!["writeQueueNums is 0"]),
+            (
+                topic(None, 6, 8, 16),
+                Kind::Normal,
+                Permission::Read,
+                vec!["raise readQueueNums to 16"],
+            ),
+            (topic(None, 6, 8, 16), Kind::Normal, Permission::Write, vec![]),
+            (
+                topic(None, 2, 8, 8),
+                Kind::Fifo,
+                Permission::Read,
+                vec!["NORMAL, expected", "perm is 2"],
+            ),
         ];
-        for (found, kind, usage, expected) in cases {
-            let differences = differences(&found, kind, usage, "broker-a");
+        for (settings, kind, permission, expected) in cases {
+            let differences = compare(&settings, kind, permission);
             let fits = differences.len() == expected.len()
-                && differences.iter().zip(&expected).all(|(difference, text)| {
-                    difference.starts_with("broker broker-a: ") && difference.contains(text)
-                });
-            assert!(fits, "{differences:#?} where {expected:#?} was expected");
+                && differences
+                    .iter()
+                    .zip(&expected)
+                    .all(|(difference, text)| difference.contains(text));
+            assert!(fits, "{differences:#?}, expected {expected:#?}");
         }
     }
 
     #[test]
-    fn a_topic_says_what_it_promises() {
-        let said = |kind| super::kind(&topic(kind, 6, 8, 8));
-        assert_eq!((said(Some(FIFO)), said(Some(NORMAL))), (Some(Kind::Fifo), Some(Kind::Normal)));
-        assert_eq!((said(None), said(Some("DELAY"))), (None, None));
+    fn the_kind_comes_from_the_message_type() {
+        let kind_of = |kind| super::kind(&topic(kind, 6, 8, 8));
+        assert_eq!(
+            (kind_of(Some(FIFO)), kind_of(Some(NORMAL))),
+            (Some(Kind::Fifo), Some(Kind::Normal))
+        );
+        assert_eq!((kind_of(None), kind_of(Some("DELAY"))), (None, None));
     }
 }

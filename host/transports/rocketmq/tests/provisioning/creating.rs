@@ -11,12 +11,12 @@ use crate::common::*;
 async fn create_makes_topic_and_group_on_every_broker() {
     let server = server().await;
     let rocketmq = connect(&server.namesrv()).await;
-    for (kind, wanted, orderly) in [(Kind::Normal, "NORMAL", false), (Kind::Fifo, "FIFO", true)] {
-        let name = unique("made");
-        rocketmq.source(spec(&name, kind, Provision::Create)).await.expect("made");
+    for (kind, config, orderly) in [(Kind::Normal, "NORMAL", false), (Kind::Fifo, "FIFO", true)] {
+        let name = unique("created");
+        rocketmq.source(spec(&name, kind, Provision::Create)).await.expect("created");
         for broker in server.brokers() {
             let found = topic(&broker, &name).await.expect("a topic");
-            assert_eq!(found["attributes"]["message.type"], wanted);
+            assert_eq!(found["attributes"]["message.type"], config);
             let queues = (&found["readQueueNums"], &found["writeQueueNums"], &found["perm"]);
             assert_eq!(queues, (&json!(3), &json!(3), &json!(6)));
             let found = group(&broker, &name).await.expect("a group");
@@ -35,73 +35,64 @@ async fn create_makes_topic_and_group_on_every_broker() {
 }
 
 #[tokio::test]
-async fn create_edits_nothing() {
+async fn create_changes_no_existing_settings() {
     let (server, name) = (server().await, unique("theirs"));
     let rocketmq = connect(&server.namesrv()).await;
     let [first, second] = &server.brokers()[..] else { panic!("two brokers") };
     // Only on one broker, with other numbers of queues and retries.
-    make_topic(first, &name, &[("readQueueNums", "7"), ("writeQueueNums", "5")]).await;
-    make_group(first, &name, false, json!({ "retryMaxTimes": 3 })).await;
+    create_topic(first, &name, &[("readQueueNums", "7"), ("writeQueueNums", "5")]).await;
+    create_group(first, &name, false, json!({ "retryMaxTimes": 3 })).await;
     wait_for_route(server, &name, 1).await;
     let before = (topic(first, &name).await, group(first, &name).await);
-    let wanted = spec(&name, Kind::Normal, Provision::Create);
-    rocketmq.source(wanted.clone()).await.expect("it fits");
+    let config = spec(&name, Kind::Normal, Provision::Create);
+    rocketmq.source(config.clone()).await.expect("it fits");
     rocketmq.sink(destination(&name, Kind::Normal, Provision::Create)).await.expect("it fits");
     assert_eq!((topic(first, &name).await, group(first, &name).await), before);
     assert_eq!((topic(second, &name).await, group(second, &name).await), (None, None));
-    let facts = rocketmq.facts(&wanted).await.expect("facts");
+    let facts = rocketmq.facts(&config).await.expect("facts");
     assert_eq!((facts.retry_limit, facts.kind), (Some(4), None));
     // `create` doesn't change a topic that differs either, and doesn't create the group for it.
-    let other = SourceSpec { group: unique("other"), kind: Kind::Fifo, ..wanted };
+    let other = SourceSpec { group: unique("other"), kind: Kind::Fifo, ..config };
     let found = differences(&rocketmq, other.clone()).await;
-    assert_each(
-        &found,
-        &["broker-0: its message.type is NORMAL where the configuration says FIFO", "group"],
-    );
+    assert_each(&found, &["broker-0: its message.type is NORMAL, expected FIFO", "group"]);
     assert_eq!((topic(first, &name).await, group(first, &other.group).await), (before.0, None));
     rocketmq.close().await;
 }
 
 /// The broker must not create the group first, because it would have the wrong settings.
 #[tokio::test]
-async fn create_is_before_a_broker_that_makes_groups_by_itself() {
-    let server = own(Setup::default().auto_create_groups().auto_create_topics()).await;
+async fn create_sets_up_a_group_before_the_broker_auto_creates_it() {
+    let server = start_server(Setup::default().auto_create_groups().auto_create_topics()).await;
     let (rocketmq, name) = (connect(&server.namesrv()).await, unique("auto"));
-    rocketmq.source(spec(&name, Kind::Fifo, Provision::Create)).await.expect("made");
+    rocketmq.source(spec(&name, Kind::Fifo, Provision::Create)).await.expect("created");
     let found = group(&server.brokers()[0], &name).await.expect("a group");
     assert_eq!(found["consumeMessageOrderly"], true);
     rocketmq.close().await;
 }
 
 #[tokio::test]
-async fn two_hosts_make_the_same_topic() {
+async fn hosts_can_create_the_same_topic_concurrently() {
     let (server, name) = (server().await, unique("both"));
     let (one, other) = (connect(&server.namesrv()).await, connect(&server.namesrv()).await);
-    let wanted = spec(&name, Kind::Fifo, Provision::Create);
-    let made = tokio::join!(one.source(wanted.clone()), other.source(wanted));
-    assert!(made.0.is_ok() && made.1.is_ok(), "{:?} {:?}", made.0.err(), made.1.err());
+    let config = spec(&name, Kind::Fifo, Provision::Create);
+    let created = tokio::join!(one.source(config.clone()), other.source(config));
+    assert!(created.0.is_ok() && created.1.is_ok(), "{:?} {:?}", created.0.err(), created.1.err());
     one.close().await;
     other.close().await;
 }
 
 #[tokio::test]
-async fn assume_calls_nobody() {
+async fn assume_calls_nothing() {
     let rocketmq = connect("127.0.0.1:9").await;
-    let begun = Instant::now();
+    let start = Instant::now();
     rocketmq.source(spec("any", Kind::Fifo, Provision::Assume)).await.expect("a source");
     rocketmq.sink(destination("any", Kind::Normal, Provision::Assume)).await.expect("a sink");
-    assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
-    // Invalid settings are reported without a call.
-    let odd = SourceSpec { queues: 0, ..SourceSpec::new("a.b", "c d", Provision::Assume) };
-    let ProvisionError::Invalid { problems, .. } = failure(&rocketmq, odd).await else {
-        panic!("it is invalid")
-    };
-    assert_each(&problems, &["a.b", "c d", "queues 0"]);
+    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
     rocketmq.close().await;
 }
 
-async fn away(rocketmq: &Rocketmq, provision: Provision) {
-    let begun = Instant::now();
+async fn assert_unavailable(rocketmq: &Rocketmq, provision: Provision) {
+    let start = Instant::now();
     for error in [
         failure(rocketmq, spec("any", Kind::Normal, provision)).await,
         rocketmq.sink(destination("any", Kind::Normal, provision)).await.err().expect("an error"),
@@ -109,30 +100,30 @@ async fn away(rocketmq: &Rocketmq, provision: Provision) {
         assert!(matches!(error, ProvisionError::Unavailable { .. }), "{error}");
         assert!(error.is_retryable(), "{error}");
     }
-    assert!(begun.elapsed() < Duration::from_secs(60), "{:?}", begun.elapsed());
+    assert!(start.elapsed() < Duration::from_secs(60), "{:?}", start.elapsed());
 }
 
 /// Unavailable servers are a retryable error, not a missing topic.
 #[tokio::test]
-async fn what_is_away_is_told_as_such() {
+async fn unavailable_servers_are_a_retryable_error() {
     let mut settings = settings("127.0.0.1:9");
     settings.timeouts.admin = Duration::from_secs(2);
     let rocketmq = Rocketmq::connect(settings.clone()).await.expect("a connection");
-    away(&rocketmq, Provision::Validate).await;
-    away(&rocketmq, Provision::Create).await;
+    assert_unavailable(&rocketmq, Provision::Validate).await;
+    assert_unavailable(&rocketmq, Provision::Create).await;
     rocketmq.close().await;
-    let mut server = own(Setup::default()).await;
+    let mut server = start_server(Setup::default()).await;
     settings.name_servers = vec![server.namesrv()];
     let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
-    rocketmq.source(spec("any", Kind::Normal, Provision::Create)).await.expect("made");
+    rocketmq.source(spec("any", Kind::Normal, Provision::Create)).await.expect("created");
     server.kill_broker(0);
-    away(&rocketmq, Provision::Validate).await;
-    away(&rocketmq, Provision::Create).await;
+    assert_unavailable(&rocketmq, Provision::Validate).await;
+    assert_unavailable(&rocketmq, Provision::Create).await;
     rocketmq.close().await;
 }
 
 #[tokio::test]
-async fn what_a_broker_refuses_is_told_in_its_words() {
+async fn errors_contain_the_brokers_message() {
     let server = server().await;
     let proxy = RemotingProxy::start(server).await.expect("a proxy");
     let rocketmq = connect(&proxy.namesrv()).await;
@@ -143,12 +134,12 @@ async fn what_a_broker_refuses_is_told_in_its_words() {
         (code::GET_TOPIC_CONFIG, code::SYSTEM_BUSY, "had no answer"),
         (code::GET_SUBSCRIPTIONGROUP_CONFIG, code::NO_PERMISSION, "denied"),
     ];
-    for (request, answer, expected) in cases {
-        let rule = proxy.on(request).times(1).answer(answer, "as told");
+    for (request, response, expected) in cases {
+        let rule = proxy.on(request).times(1).answer(response, "scripted error");
         let error =
             failure(&rocketmq, spec(&unique("told"), Kind::Normal, Provision::Create)).await;
         let text = error.to_string();
-        assert!(text.contains(expected) && text.contains("as told"), "{request}: {text}");
+        assert!(text.contains(expected) && text.contains("scripted error"), "{request}: {text}");
         assert!(text.contains("broker-0") && rule.count() == 1, "{request}: {text}");
         assert_eq!(error.is_retryable(), expected == "had no answer", "{text}");
     }
@@ -161,7 +152,7 @@ async fn a_namespace_is_part_of_every_name() {
     let mut settings = settings(&server.namesrv());
     settings.namespace = Some("acme".into());
     let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
-    rocketmq.source(spec(&name, Kind::Normal, Provision::Create)).await.expect("made");
+    rocketmq.source(spec(&name, Kind::Normal, Provision::Create)).await.expect("created");
     let broker = &server.brokers()[0];
     let spaced = format!("acme%{name}");
     assert!(topic(broker, &spaced).await.is_some() && group(broker, &spaced).await.is_some());

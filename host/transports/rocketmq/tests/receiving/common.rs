@@ -1,27 +1,22 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use pumphouse_contract::ports::{Action, ReceiveRequest, SettleError, Settlement, Source};
-use pumphouse_contract::{Count, Delivery};
+use pumphouse_contract::Delivery;
+use pumphouse_contract::ports::{Action, Source};
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, RocketmqSettings, SourceSpec, Timeouts};
 use pumphouse_test_brokers::remoting::{call, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
 use tokio::sync::{Mutex, MutexGuard, OnceCell};
 
-pub(crate) use crate::shared::own;
-
-/// Time limit for a message to arrive. Includes the broker's delay for redeliveries.
-pub(crate) const SOON: Duration = Duration::from_secs(60);
-
-/// A lease that doesn't end during a test.
-pub(crate) const LONG: Duration = Duration::from_secs(60);
-
-pub(crate) const WAIT: Duration = Duration::from_secs(2);
+pub(crate) use crate::shared::{
+    ARRIVAL_TIMEOUT, LONG_LEASE, WAIT, receive_with_lease, start_server, wait_for_route,
+};
+pub(crate) use pumphouse_test_transports::{body, count, request, settle};
 
 /// A server with one broker. Tests that don't stop it share it.
 pub(crate) async fn server() -> MutexGuard<'static, RocketMq> {
     static SERVER: OnceCell<Mutex<RocketMq>> = OnceCell::const_new();
-    let start = || async { Mutex::new(own(Setup::default()).await) };
+    let start = || async { Mutex::new(start_server(Setup::default()).await) };
     SERVER.get_or_init(start).await.lock().await
 }
 
@@ -31,7 +26,7 @@ pub(crate) fn settings(namesrv: &str) -> RocketmqSettings {
 }
 
 /// A topic, a group with the same name, and a source that reads them.
-pub(crate) struct Room {
+pub(crate) struct Fixture {
     pub(crate) name: String,
     pub(crate) rocketmq: Rocketmq,
     pub(crate) source: Arc<dyn Source>,
@@ -39,7 +34,7 @@ pub(crate) struct Room {
     pub(crate) brokers: Vec<String>,
 }
 
-impl Room {
+impl Fixture {
     /// Uses the shared server.
     pub(crate) async fn open(kind: Kind) -> Self {
         let server = server().await;
@@ -63,7 +58,7 @@ impl Room {
         let topic = if is_fifo { TopicKind::Fifo } else { TopicKind::Normal };
         server.create_topic(&name, queues, topic).await.expect("a topic");
         server.create_group(&name, is_fifo).await.expect("a group");
-        wait_for_route(server, &name).await;
+        wait_for_route(server, &name, server.brokers().len()).await;
         let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
         let source = open(&rocketmq, &name, kind).await;
         Self { name, rocketmq, source, brokers: server.brokers() }
@@ -79,8 +74,8 @@ impl Room {
         send(&self.brokers[broker], &self.name, 0, &id, body.as_bytes(), 0).await;
     }
 
-    pub(crate) async fn one(&self) -> Delivery {
-        one(self.source.as_ref(), LONG).await
+    pub(crate) async fn receive_one(&self) -> Delivery {
+        crate::shared::receive_one(self.source.as_ref()).await
     }
 
     pub(crate) async fn ack(&self, delivery: &Delivery) {
@@ -97,28 +92,18 @@ impl Room {
         let until = Instant::now() + time;
         while Instant::now() < until {
             let wait = until.saturating_duration_since(Instant::now()).min(WAIT);
-            if !self.source.receive(ask(32, wait, LONG)).await.expect("a receive").is_empty() {
+            if !self
+                .source
+                .receive(request(32, wait, LONG_LEASE))
+                .await
+                .expect("a receive")
+                .is_empty()
+            {
                 return false;
             }
         }
         true
     }
-}
-
-/// The name server learns of a new topic shortly after the broker.
-async fn wait_for_route(server: &RocketMq, topic: &str) {
-    let until = Instant::now() + SOON;
-    let (brokers, namesrv, fields) = (server.brokers(), server.namesrv(), [("topic", topic)]);
-    while Instant::now() < until {
-        let answer = call(&namesrv, code::GET_ROUTEINFO_BY_TOPIC, &fields, &[]).await;
-        let body = answer.expect("an answer").body;
-        let text = String::from_utf8_lossy(&body);
-        if brokers.iter().all(|broker| text.contains(broker)) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("no route");
 }
 
 pub(crate) fn spec(name: &str, kind: Kind) -> SourceSpec {
@@ -154,59 +139,31 @@ pub(crate) async fn send(
         ("unitMode", "false"),
         ("batch", "false"),
     ];
-    let until = Instant::now() + SOON;
+    let until = Instant::now() + ARRIVAL_TIMEOUT;
     loop {
-        let answer = call(broker, code::SEND_MESSAGE, &fields, body).await.expect("an answer");
+        let response = call(broker, code::SEND_MESSAGE, &fields, body).await.expect("an answer");
         // An overloaded broker refuses some messages, and senders may try again.
-        if answer.code != code::SYSTEM_BUSY || Instant::now() > until {
-            assert_eq!(answer.code, code::SUCCESS, "{:?}", answer.remark);
+        if response.code != code::SYSTEM_BUSY || Instant::now() > until {
+            assert_eq!(response.code, code::SUCCESS, "{:?}", response.remark);
             return;
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
-pub(crate) fn ask(max: usize, wait: Duration, lease: Duration) -> ReceiveRequest {
-    ReceiveRequest { max, wait, lease }
-}
-
-/// The next message. Fails if none arrives in time.
-pub(crate) async fn one(source: &dyn Source, lease: Duration) -> Delivery {
-    let until = Instant::now() + SOON;
-    while Instant::now() < until {
-        if let Some(got) = source.receive(ask(1, WAIT, lease)).await.expect("a receive").pop() {
-            return got;
-        }
-    }
-    panic!("no message came");
-}
-
 /// The next message. Retries while the broker is unavailable.
-pub(crate) async fn patiently(source: &dyn Source, lease: Duration, limit: Duration) -> Delivery {
+pub(crate) async fn receive_with_retries(
+    source: &dyn Source,
+    lease: Duration,
+    limit: Duration,
+) -> Delivery {
     let until = Instant::now() + limit;
     while Instant::now() < until {
-        match source.receive(ask(1, WAIT, lease)).await {
+        match source.receive(request(1, WAIT, lease)).await {
             Ok(mut got) if !got.is_empty() => return got.remove(0),
             Ok(_) => {}
             Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
         }
     }
-    panic!("no message came");
-}
-
-pub(crate) async fn settle(
-    source: &dyn Source,
-    delivery: &Delivery,
-    action: Action,
-) -> Result<(), SettleError> {
-    let settlement = Settlement { receipt: delivery.receipt.clone(), action };
-    source.settle(vec![settlement]).await.pop().expect("an answer")
-}
-
-pub(crate) fn count(delivery: &Delivery) -> Count {
-    delivery.broker_count.count()
-}
-
-pub(crate) fn body(delivery: &Delivery) -> &str {
-    std::str::from_utf8(&delivery.message.body).expect("a text")
+    panic!("no message arrived");
 }

@@ -8,12 +8,10 @@
 )]
 
 mod common;
-mod counting;
 mod faults;
-mod ordered;
 mod receiving;
 mod settling;
-mod several;
+mod two_brokers;
 
 #[path = "../shared/mod.rs"]
 mod shared;

@@ -4,25 +4,25 @@ use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
 use pumphouse_contract::{Count, Receipt};
 use pumphouse_rocketmq::Kind;
 
-use crate::common::{LONG, Room, ask, count, one, settle};
+use crate::common::{Fixture, LONG_LEASE, count, receive_with_lease, request, settle};
 
 #[tokio::test]
-async fn a_settlement_goes_beside_a_poll() {
-    let room = Room::open(Kind::Normal).await;
-    room.send("body").await;
-    let got = room.one().await;
-    let poll = room.source.receive(ask(1, Duration::from_secs(3), LONG));
-    let beside = async {
+async fn a_settlement_does_not_wait_for_a_poll() {
+    let fixture = Fixture::open(Kind::Normal).await;
+    fixture.send("body").await;
+    let got = fixture.receive_one().await;
+    let poll = fixture.source.receive(request(1, Duration::from_secs(3), LONG_LEASE));
+    let ack = async {
         tokio::time::sleep(Duration::from_millis(300)).await;
-        let begun = Instant::now();
-        room.ack(&got).await;
-        begun.elapsed()
+        let start = Instant::now();
+        fixture.ack(&got).await;
+        start.elapsed()
     };
-    let begun = Instant::now();
-    let (polled, took) = tokio::join!(poll, beside);
+    let start = Instant::now();
+    let (polled, elapsed) = tokio::join!(poll, ack);
     assert!(polled.expect("a receive").is_empty());
-    assert!(begun.elapsed() >= Duration::from_secs(3), "{:?}", begun.elapsed());
-    assert!(took < Duration::from_secs(1), "{took:?}");
+    assert!(start.elapsed() >= Duration::from_secs(3), "{:?}", start.elapsed());
+    assert!(elapsed < Duration::from_secs(1), "{elapsed:?}");
 }
 
 /// RocketMQ confirms an acknowledgement even if the receipt is old or the message was already removed. It has no effect
@@ -30,18 +30,18 @@ async fn a_settlement_goes_beside_a_poll() {
 #[tokio::test]
 async fn a_stale_acknowledgement_harms_nothing() {
     for kind in [Kind::Normal, Kind::Fifo] {
-        let room = Room::open(kind).await;
-        room.send("body").await;
-        let stale = one(room.source.as_ref(), Duration::from_secs(1)).await;
-        let got = one(room.source.as_ref(), Duration::from_secs(3)).await;
-        room.ack(&stale).await;
-        let again = room.one().await;
+        let fixture = Fixture::open(kind).await;
+        fixture.send("body").await;
+        let stale = receive_with_lease(fixture.source.as_ref(), Duration::from_secs(1)).await;
+        let got = receive_with_lease(fixture.source.as_ref(), Duration::from_secs(3)).await;
+        fixture.ack(&stale).await;
+        let again = fixture.receive_one().await;
         assert_eq!(count(&again), Count(2), "{kind:?}");
         for _ in 0..2 {
-            room.ack(&again).await;
+            fixture.ack(&again).await;
         }
-        room.ack(&got).await;
-        assert!(room.is_empty_for(Duration::from_secs(4)).await, "{kind:?}");
+        fixture.ack(&got).await;
+        assert!(fixture.is_empty_for(Duration::from_secs(4)).await, "{kind:?}");
     }
 }
 
@@ -49,25 +49,25 @@ async fn a_stale_acknowledgement_harms_nothing() {
 #[tokio::test]
 async fn a_release_after_the_lease_is_not_sent() {
     for kind in [Kind::Normal, Kind::Fifo] {
-        let room = Room::open(kind).await;
-        room.send("body").await;
-        let stale = one(room.source.as_ref(), Duration::from_secs(1)).await;
-        let got = room.one().await;
+        let fixture = Fixture::open(kind).await;
+        fixture.send("body").await;
+        let stale = receive_with_lease(fixture.source.as_ref(), Duration::from_secs(1)).await;
+        let got = fixture.receive_one().await;
         let release = Action::Release(Duration::ZERO);
-        let unsettled = settle(room.source.as_ref(), &stale, release).await.expect_err("stale");
-        assert_eq!(unsettled.failure, SettleFailure::Gone, "{kind:?}: {}", unsettled.text);
-        assert!(room.is_empty_for(Duration::from_secs(4)).await, "{kind:?}");
-        room.ack(&got).await;
-        assert!(room.is_empty_for(Duration::from_secs(4)).await, "{kind:?}");
+        let error = settle(fixture.source.as_ref(), &stale, release).await.expect_err("stale");
+        assert_eq!(error.failure, SettleFailure::Gone, "{kind:?}: {}", error.text);
+        assert!(fixture.is_empty_for(Duration::from_secs(4)).await, "{kind:?}");
+        fixture.ack(&got).await;
+        assert!(fixture.is_empty_for(Duration::from_secs(4)).await, "{kind:?}");
     }
 }
 
 #[tokio::test]
-async fn a_receipt_of_nobody_is_refused() {
-    let room = Room::open(Kind::Normal).await;
+async fn an_invalid_receipt_is_refused() {
+    let fixture = Fixture::open(Kind::Normal).await;
     let settlement = Settlement { receipt: Receipt::from("x".to_owned()), action: Action::Ack };
-    let answer = room.source.settle(vec![settlement.clone()]).await.pop().expect("an answer");
-    let unsettled = answer.expect_err("no receipt");
-    assert_eq!((unsettled.failure, unsettled.settlement), (SettleFailure::Refused, settlement));
-    assert!(room.source.settle(Vec::new()).await.is_empty());
+    let response = fixture.source.settle(vec![settlement.clone()]).await.pop().expect("an answer");
+    let error = response.expect_err("no receipt");
+    assert_eq!((error.failure, error.settlement), (SettleFailure::Refused, settlement));
+    assert!(fixture.source.settle(Vec::new()).await.is_empty());
 }

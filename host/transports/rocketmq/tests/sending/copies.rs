@@ -2,10 +2,11 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, names, publish_copy};
+use pumphouse_contract::copy::{is_rejected_copy, publish_copy};
 use pumphouse_contract::{Count, HeaderValue, Headers, Message, Outgoing};
-use pumphouse_rocketmq::{Kind, PACKED};
+use pumphouse_rocketmq::Kind;
 use pumphouse_test_brokers::JavaMessage;
+use pumphouse_transport::attributes::PACKED;
 
 use crate::common::*;
 
@@ -22,16 +23,16 @@ async fn another_program_reads_what_is_published() {
             headers, content_type: Some("text/plain".into()), ..keyed("\0body ü", "a key")
         };
     let id = sink.publish(message).await.expect("published");
-    let got = foreign(server, &name, 1).await.pop().expect("one");
+    let got = read_with_java_client(server, &name, 1).await.pop().expect("one");
     assert_eq!((&got.id, &got.body[..]), (&id, "\0body ü".as_bytes()));
     assert_eq!((got.tag.as_deref(), got.keys.as_deref()), (Some("paid"), Some("o-1 o-2")));
     assert_eq!(got.group.as_deref(), Some("a key"));
-    let own = ["own", "content-type"].map(|name| got.properties.get(name).map(String::as_str));
-    assert_eq!(own, [Some("ü \0 {\"\n}"), Some("text/plain")]);
+    let custom = ["own", "content-type"].map(|name| got.properties.get(name).map(String::as_str));
+    assert_eq!(custom, [Some("ü \0 {\"\n}"), Some("text/plain")]);
     assert!((got.store_ms - got.born_ms).abs() < 10_000, "{got:?}");
     // Our own source reads the same.
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
-    let ours = one(source.as_ref()).await;
+    let ours = receive_one(source.as_ref()).await;
     assert_eq!((&ours.message.id, &ours.message.body[..]), (&id, "\0body ü".as_bytes()));
     assert_eq!(ours.message.headers.len(), 3, "{:?}", ours.message.headers);
     assert_eq!(ours.message.headers.text("KEYS"), Some("o-1 o-2"));
@@ -51,60 +52,26 @@ async fn bodies_of_every_size_arrive_byte_for_byte() {
         let body: Bytes = (0..size).map(|at| (at % 251) as u8).collect::<Vec<_>>().into();
         let message = Outgoing { body: body.clone(), ..Outgoing::default() };
         sink.publish(message).await.expect("published");
-        let got = one(source.as_ref()).await;
+        let got = receive_one(source.as_ref()).await;
         assert!(got.message.body == body && got.message.headers.is_empty(), "{size}");
         ack(source.as_ref(), &got).await;
     }
     rocketmq.close().await;
 }
 
-/// C-7, C-11: the copy of another program's message has the same headers, body and group.
-#[tokio::test]
-async fn c_11_a_copy_is_the_original_and_its_metadata() {
-    for kind in [Kind::Normal, Kind::Fifo] {
-        let (server, name, dead) = (server().await, unique("orders"), unique("dead"));
-        let rocketmq = connect(&server.namesrv()).await;
-        let source = open(&rocketmq, spec(&name, kind)).await;
-        let destination = sink(&rocketmq, &dead, kind).await;
-        let copies = open(&rocketmq, copies(&dead, kind)).await;
-        let message = JavaMessage::new("\0body").tag("t").key("k 1").group("a key");
-        let message = message.property("own", "ä {}").property("number", "7");
-        let sent = server.java_client().send(&name, &[message]).await.expect("sent");
-        let original = one(source.as_ref()).await;
-        assert_eq!(original.message.id, sent[0].id);
-        let copy = rejected(&original, "no \u{1} good");
-        destination.publish(copy).await.expect("published");
-        ack(source.as_ref(), &original).await;
-        let copy = one(copies.as_ref()).await;
-        let headers = &copy.message.headers;
-        for (name, value) in original.message.headers.iter() {
-            assert_eq!(headers.get(name), Some(value), "{name}");
-        }
-        // The eight metadata headers and nothing else.
-        assert_eq!(headers.len(), original.message.headers.len() + 8, "{headers:?}");
-        assert!(is_rejected_copy(headers));
-        assert_eq!(count_in_copy(headers), Count(1));
-        assert_eq!(headers.text(names::ORIGINAL_MESSAGE_TYPE), Some(""));
-        assert_eq!(copy.message.ordering_key.as_deref(), Some("a key"));
-        assert_eq!(copy.message.body, original.message.body);
-        ack(copies.as_ref(), &copy).await;
-        rocketmq.close().await;
-    }
-}
-
 /// C-11: the metadata is stored as normal properties. The copy has none of the original's system properties.
 #[tokio::test]
-async fn c_11_metadata_are_readable_by_other_programs() {
+async fn c_11_metadata_is_readable_by_other_programs() {
     let (server, name, dead) = (server().await, unique("orders"), unique("dead"));
     let rocketmq = connect(&server.namesrv()).await;
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
     let message = JavaMessage::new("body").tag("t").property("own", "x");
     server.java_client().send(&name, &[message]).await.expect("sent");
-    let original = one(source.as_ref()).await;
-    let id = destination.publish(rejected(&original, "ü")).await.expect("published");
+    let original = receive_one(source.as_ref()).await;
+    let id = destination.publish(reject(&original, "ü")).await.expect("published");
     ack(source.as_ref(), &original).await;
-    let got = foreign(server, &dead, 1).await.pop().expect("one");
+    let got = read_with_java_client(server, &dead, 1).await.pop().expect("one");
     let expected: BTreeMap<&str, &str> = [
         ("own", "x"),
         ("TAGS", "t"),
@@ -134,12 +101,12 @@ async fn c_11_metadata_are_readable_by_other_programs() {
 
 /// C-11: headers that can't be properties, and more headers than fit.
 #[tokio::test]
-async fn c_11_headers_that_are_no_properties_survive_a_copy() {
+async fn c_11_a_copy_keeps_headers_that_cannot_be_properties() {
     let (server, dead) = (server().await, unique("odd"));
     let rocketmq = connect(&server.namesrv()).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
-    let copies = open(&rocketmq, copies(&dead, Kind::Normal)).await;
-    let odd: Headers = [
+    let copies = open(&rocketmq, dead_letter_spec(&dead, Kind::Normal)).await;
+    let unusual: Headers = [
         ("", HeaderValue::from("no name")),
         ("empty", HeaderValue::from("")),
         ("CORRELATION_ID", HeaderValue::from("c-1")),
@@ -147,7 +114,7 @@ async fn c_11_headers_that_are_no_properties_survive_a_copy() {
         ("UNIQ_KEY", HeaderValue::from("another's")),
         ("__SHARDINGKEY", HeaderValue::from("another's")),
         ("__RMQ.TRANSIENT.X", HeaderValue::from("1")),
-        ("parted", HeaderValue::from("a\u{2}b\u{1}c")),
+        ("separators", HeaderValue::from("a\u{2}b\u{1}c")),
         ("bytes", HeaderValue::Binary(Bytes::from_static(b"\0\xff"))),
         ("number", HeaderValue::Number("12".into())),
         (PACKED, HeaderValue::from("a sender's own")),
@@ -156,16 +123,16 @@ async fn c_11_headers_that_are_no_properties_survive_a_copy() {
     .collect();
     let large = (0..40).map(|at| (format!("h{at}"), HeaderValue::from("ü".repeat(1_000))));
     let large: Headers = large.collect();
-    for headers in [odd, large] {
+    for headers in [unusual, large] {
         let message = Message {
             id: "m-1".into(),
             headers: headers.clone(),
             body: Bytes::from_static(b"body"),
             ..Message::default()
         };
-        let copy = copy_of(&message, Count(2), &"d".repeat(20_000));
+        let copy = reject_message(&message, Count(2), &"d".repeat(20_000));
         destination.publish(copy).await.expect("published");
-        let copy = one(copies.as_ref()).await;
+        let copy = receive_one(copies.as_ref()).await;
         for (name, value) in headers.iter() {
             assert_eq!(copy.message.headers.get(name), Some(value), "{name}");
         }
@@ -178,20 +145,20 @@ async fn c_11_headers_that_are_no_properties_survive_a_copy() {
 
 /// C-11: the headers leave no room for the metadata, and the body leaves no room for the headers.
 #[tokio::test]
-async fn c_11_metadata_give_way_to_a_message_that_is_full() {
+async fn c_11_metadata_shrinks_if_headers_and_body_are_near_their_limits() {
     let (server, dead) = (server().await, unique("full"));
     let rocketmq = connect(&server.namesrv()).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
-    let copies = open(&rocketmq, copies(&dead, Kind::Normal)).await;
+    let copies = open(&rocketmq, dead_letter_spec(&dead, Kind::Normal)).await;
     let message = Message {
         id: "m-1".into(),
         headers: [("h", "v".repeat(31_680))].into_iter().collect(),
         body: vec![7; 4 * 1024 * 1024].into(),
         ..Message::default()
     };
-    let copy = copy_of(&message, Count(2), "no");
+    let copy = reject_message(&message, Count(2), "no");
     publish_copy(destination.as_ref(), copy).await.expect("published");
-    let copy = one(copies.as_ref()).await;
+    let copy = receive_one(copies.as_ref()).await;
     assert!(copy.message.body == message.body && is_rejected_copy(&copy.message.headers));
     assert_eq!(copy.message.headers.get("h"), message.headers.get("h"));
     ack(copies.as_ref(), &copy).await;
@@ -200,23 +167,23 @@ async fn c_11_metadata_give_way_to_a_message_that_is_full() {
 
 /// C-11: the original's delay must not delay its copy.
 #[tokio::test]
-async fn c_11_the_copy_of_a_delayed_message_comes_at_once() {
+async fn c_11_the_copy_of_a_delayed_message_is_not_delayed() {
     let (server, name, dead) = (server().await, unique("delayed"), unique("dead"));
     let rocketmq = connect(&server.namesrv()).await;
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
-    let copies = open(&rocketmq, copies(&dead, Kind::Normal)).await;
+    let copies = open(&rocketmq, dead_letter_spec(&dead, Kind::Normal)).await;
     let message = JavaMessage::new("body").delay(Duration::from_secs(2));
     server.java_client().send(&name, &[message]).await.expect("sent");
-    let original = one(source.as_ref()).await;
-    let mut copy = rejected(&original, "no");
+    let original = receive_one(source.as_ref()).await;
+    let mut copy = reject(&original, "no");
     // An original from another transport can have such headers.
     copy.headers.set("DELAY", "9");
     copy.headers.set("TIMER_DELAY_SEC", "3600");
-    let begun = Instant::now();
+    let start = Instant::now();
     destination.publish(copy).await.expect("published");
-    let copy = one(copies.as_ref()).await;
-    assert!(begun.elapsed().as_secs() < 20, "{:?}", begun.elapsed());
+    let copy = receive_one(copies.as_ref()).await;
+    assert!(start.elapsed().as_secs() < 20, "{:?}", start.elapsed());
     let shown = ["DELAY", "TIMER_DELAY_SEC"].map(|name| copy.message.headers.text(name));
     assert_eq!(shown, [Some("9"), Some("3600")]);
     assert_eq!(copy.message.headers.len(), 8 + 2, "{:?}", copy.message.headers);

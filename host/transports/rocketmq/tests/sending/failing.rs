@@ -9,8 +9,9 @@ use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
 use crate::common::*;
 
 async fn has_topic(server: &RocketMq, name: &str) -> bool {
-    let answer = call(&server.brokers()[0], code::GET_TOPIC_CONFIG, &[("topic", name)], &[]).await;
-    answer.expect("an answer").code == code::SUCCESS
+    let response =
+        call(&server.brokers()[0], code::GET_TOPIC_CONFIG, &[("topic", name)], &[]).await;
+    response.expect("an answer").code == code::SUCCESS
 }
 
 async fn delete(server: &RocketMq, name: &str) {
@@ -24,11 +25,11 @@ async fn delete(server: &RocketMq, name: &str) {
 /// C-13: publishing never creates the topic, even if the broker creates topics automatically or the topic was deleted a
 /// moment ago.
 #[tokio::test]
-async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
-    let server = own(Setup::default().auto_create_topics()).await;
+async fn c_13_publishing_to_a_missing_topic_fails_and_does_not_create_it() {
+    let server = start_server(Setup::default().auto_create_topics()).await;
     let name = unique("absent");
     let rocketmq = connect(&server.namesrv()).await;
-    let sink = assumed(&rocketmq, &name, Kind::Normal).await;
+    let sink = unchecked_sink(&rocketmq, &name, Kind::Normal).await;
     for message in [outgoing("body"), keyed("body", "key")] {
         let error = sink.publish(message).await.expect_err("no topic");
         assert!(matches!(&error, PublishError::Missing(at, _) if *at == name), "{error}");
@@ -36,8 +37,8 @@ async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
     assert!(!has_topic(&server, &name).await);
     assert_eq!(sink.depth().await, Ok(Depth::default()));
     // The same sink works after the topic was created.
-    server.create_topic(&name, 2, TopicKind::Normal).await.expect("made");
-    let until = Instant::now() + SOON;
+    server.create_topic(&name, 2, TopicKind::Normal).await.expect("created");
+    let until = Instant::now() + ARRIVAL_TIMEOUT;
     while let Err(error) = sink.publish(outgoing("body")).await {
         assert!(Instant::now() < until, "{error}");
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -54,7 +55,7 @@ async fn c_13_a_missing_topic_is_told_at_the_publish_and_never_made() {
 
 /// C-9: the error depends on the broker's answer, and nothing is retried.
 #[tokio::test]
-async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
+async fn c_9_a_failed_publish_is_reported_and_not_retried() {
     let (server, name) = (server().await, unique("failing"));
     let proxy = RemotingProxy::start(server).await.expect("a proxy");
     let rocketmq = connect(&proxy.namesrv()).await;
@@ -72,13 +73,13 @@ async fn c_9_a_failed_publish_is_told_at_once_and_tried_once() {
         (code::TOPIC_NOT_EXIST, "does not exist"),
     ];
     for (at, (status, expected)) in cases.into_iter().enumerate() {
-        let rule = proxy.on(code::SEND_MESSAGE_V2).times(1).answer(status, "as told");
+        let rule = proxy.on(code::SEND_MESSAGE_V2).times(1).answer(status, "scripted error");
         let error = sink.publish(keyed("body", "key")).await.expect_err("failed").to_string();
-        assert!(error.contains(expected) && error.contains("as told"), "{status}: {error}");
+        assert!(error.contains(expected) && error.contains("scripted error"), "{status}: {error}");
         assert_eq!((rule.count(), proxy.count(code::SEND_MESSAGE_V2)), (1, at as u64 + 1));
     }
     sink.publish(keyed("body", "key")).await.expect("the group is not blocked");
-    ack(source.as_ref(), &one(source.as_ref()).await).await;
+    ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
     rocketmq.close().await;
 }
 
@@ -94,36 +95,36 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
     // A new server may be slow to answer the first request.
     while sink.publish(outgoing("first")).await.is_err() {}
-    ack(source.as_ref(), &one(source.as_ref()).await).await;
+    ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
     let lost = proxy.on(code::SEND_MESSAGE_V2).times(1).drop_after();
-    let begun = Instant::now();
+    let start = Instant::now();
     let error = sink.publish(outgoing("lost")).await.expect_err("no answer");
-    let waited = begun.elapsed();
+    let waited = start.elapsed();
     assert!(matches!(error, PublishError::Unavailable(..)) && lost.count() == 1, "{error}");
     assert!(
         (Duration::from_millis(1_900)..Duration::from_secs(10)).contains(&waited),
         "{waited:?}"
     );
-    let got = one(source.as_ref()).await;
+    let got = receive_one(source.as_ref()).await;
     assert_eq!(got.message.body, "lost");
     ack(source.as_ref(), &got).await;
     let closed = proxy.on(code::SEND_MESSAGE_V2).times(1).close_before();
     let error = sink.publish(outgoing("never")).await.expect_err("no answer");
     assert!(matches!(error, PublishError::Unavailable(..)) && closed.count() == 1, "{error}");
     sink.publish(outgoing("after")).await.expect("published");
-    assert_eq!(one(source.as_ref()).await.message.body, "after");
+    assert_eq!(receive_one(source.as_ref()).await.message.body, "after");
     rocketmq.close().await;
 }
 
 /// The error contains the broker's message, or the name of the header that RocketMQ would act on.
 #[tokio::test]
-async fn what_rocketmq_does_not_take_is_refused() {
+async fn reserved_headers_and_oversized_bodies_are_refused() {
     let (server, name) = (server().await, unique("refused"));
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Normal).await;
     let refused = async |message: Outgoing| match sink.publish(message).await {
         Err(PublishError::Refused(_, text)) => text,
-        answer => panic!("{answer:?}"),
+        response => panic!("{response:?}"),
     };
     for name in ["DELAY", "TIMER_DELIVER_MS", "UNIQ_KEY", "POP_CK", "__SHARDINGKEY"] {
         let headers: Headers = [(name, "1")].into_iter().collect();
@@ -141,9 +142,9 @@ async fn what_rocketmq_does_not_take_is_refused() {
 }
 
 #[tokio::test]
-async fn a_broker_that_is_away_is_passed_over_by_the_next_publish() {
-    let mut server = own(Setup::default().two_brokers()).await;
-    let name = unique("away");
+async fn publishing_skips_a_failed_broker() {
+    let mut server = start_server(Setup::default().two_brokers()).await;
+    let name = unique("unavailable");
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Normal).await;
     for _ in 0..8 {
@@ -160,15 +161,15 @@ async fn a_broker_that_is_away_is_passed_over_by_the_next_publish() {
     }
     assert!(failed <= 1, "{failed}");
     server.kill_broker(0);
-    let begun = Instant::now();
+    let start = Instant::now();
     // After so many failures, the client's own circuit breaker would block the broker for 30 seconds.
     for _ in 0..10 {
-        let error = sink.publish(outgoing("nobody")).await.expect_err("nobody is there");
+        let error = sink.publish(outgoing("nobody")).await.expect_err("unavailable");
         assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
     }
-    assert!(begun.elapsed() < Duration::from_secs(25), "{:?}", begun.elapsed());
+    assert!(start.elapsed() < Duration::from_secs(25), "{:?}", start.elapsed());
     server.restart_broker(0).await.expect("restarted");
-    let until = Instant::now() + SOON;
+    let until = Instant::now() + ARRIVAL_TIMEOUT;
     while let Err(error) = sink.publish(outgoing("after")).await {
         assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
         assert!(Instant::now() < until, "{error}");
@@ -179,19 +180,19 @@ async fn a_broker_that_is_away_is_passed_over_by_the_next_publish() {
 
 /// Publishing continues with a known route. Without one, the error is retryable.
 #[tokio::test]
-async fn a_name_server_that_is_away_does_not_stop_publishing() {
-    let mut server = own(Setup::default()).await;
+async fn publishing_continues_without_the_name_server() {
+    let mut server = start_server(Setup::default()).await;
     let name = unique("alone");
     let rocketmq = connect(&server.namesrv()).await;
     let known = sink(&rocketmq, &name, Kind::Normal).await;
     known.publish(outgoing("before")).await.expect("published");
     server.kill_namesrv();
     known.publish(outgoing("meanwhile")).await.expect("published");
-    let unknown = assumed(&rocketmq, &name, Kind::Normal).await;
+    let unknown = unchecked_sink(&rocketmq, &name, Kind::Normal).await;
     let error = unknown.publish(outgoing("nobody")).await.expect_err("no route");
     assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
     let spec = SinkSpec::new(&name, Provision::Validate);
-    let error = rocketmq.sink(spec).await.err().expect("nobody to ask");
+    let error = rocketmq.sink(spec).await.err().expect("no name server");
     assert!(error.is_retryable(), "{error}");
     server.restart_namesrv().await.expect("restarted");
     unknown.publish(outgoing("after")).await.expect("published");

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 /// A policy that lets only this topic send to the queue.
-pub(crate) fn allowing(topic: &str, queue: &str) -> String {
+pub(crate) fn policy_for(topic: &str, queue: &str) -> String {
     json!({
         "Version": "2012-10-17",
         "Statement": [{
@@ -21,18 +21,18 @@ pub(crate) fn allowing(topic: &str, queue: &str) -> String {
 /// Whether any statement lets the topic send. Ignores the principals.
 pub(crate) fn allows(policy: &str, topic: &str) -> bool {
     let Ok(policy) = serde_json::from_str::<Value>(policy) else { return false };
-    let statements = policy.get("Statement").map(each).unwrap_or_default();
+    let statements = policy.get("Statement").map(as_list).unwrap_or_default();
     statements.into_iter().any(|statement| statement_allows(statement, topic))
 }
 
 fn statement_allows(statement: &Value, topic: &str) -> bool {
-    let actions = statement.get("Action").map(each).unwrap_or_default();
-    let sends = actions
+    let actions = statement.get("Action").map(as_list).unwrap_or_default();
+    let allows_sending = actions
         .iter()
-        .filter_map(|it| it.as_str())
-        .any(|action| glob(&action.to_ascii_lowercase(), "sqs:sendmessage"));
+        .filter_map(|value| value.as_str())
+        .any(|action| matches_glob(&action.to_ascii_lowercase(), "sqs:sendmessage"));
     let effect = statement.get("Effect").and_then(Value::as_str);
-    effect == Some("Allow") && sends && condition_allows(statement.get("Condition"), topic)
+    effect == Some("Allow") && allows_sending && condition_allows(statement.get("Condition"), topic)
 }
 
 /// Conditions on `aws:SourceArn` must match the topic. Others can't be checked here and count as met.
@@ -40,20 +40,24 @@ fn condition_allows(condition: Option<&Value>, topic: &str) -> bool {
     let operators = condition.and_then(Value::as_object).into_iter().flatten();
     operators.filter_map(|(_, keys)| keys.as_object()).flatten().all(|(key, values)| {
         !key.eq_ignore_ascii_case("aws:SourceArn")
-            || each(values).iter().filter_map(|it| it.as_str()).any(|it| glob(it, topic))
+            || as_list(values)
+                .iter()
+                .filter_map(|value| value.as_str())
+                .any(|value| matches_glob(value, topic))
     })
 }
 
 /// AWS allows a single value in place of a list.
-fn each(value: &Value) -> Vec<&Value> {
-    value.as_array().map_or_else(|| vec![value], |all| all.iter().collect())
+fn as_list(value: &Value) -> Vec<&Value> {
+    value.as_array().map_or_else(|| vec![value], |list| list.iter().collect())
 }
 
 /// Supports `*` only.
-fn glob(pattern: &str, text: &str) -> bool {
+fn matches_glob(pattern: &str, text: &str) -> bool {
     let mut parts = pattern.split('*');
-    let Some(rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
-    let mut rest = rest;
+    let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else {
+        return false;
+    };
     let parts: Vec<&str> = parts.collect();
     let Some((last, middle)) = parts.split_last() else { return rest.is_empty() };
     for part in middle {
@@ -70,14 +74,14 @@ mod tests {
     const TOPIC: &str = "arn:aws:sns:eu-west-1:123456789012:orders";
 
     #[test]
-    fn the_policy_that_is_made_allows_its_topic_alone() {
-        let policy = allowing(TOPIC, "arn:aws:sqs:eu-west-1:123456789012:orders");
+    fn the_generated_policy_allows_only_its_topic() {
+        let policy = policy_for(TOPIC, "arn:aws:sqs:eu-west-1:123456789012:orders");
         assert!(allows(&policy, TOPIC));
         assert!(!allows(&policy, "arn:aws:sns:eu-west-1:123456789012:other"));
     }
 
     #[test]
-    fn policies_of_others_are_understood() {
+    fn wildcards_and_conditions_are_evaluated() {
         let policy = |action: &str, condition: &str| {
             format!(r#"{{"Statement": {{"Effect": "Allow", "Action": {action} {condition}}}}}"#)
         };

@@ -1,169 +1,154 @@
 //! Finds, creates and compares queues.
 
 use std::collections::HashMap;
+use std::error::Error;
+use std::str::FromStr;
 use std::time::Duration;
 
+use aws_sdk_sqs::config::http::HttpResponse;
+use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_sqs::types::QueueAttributeName;
+use pumphouse_transport::none_if_missing;
 use serde_json::{Value, json};
 
-use super::check::Redrive;
-use super::look_up;
-use pumphouse_transport::ErrorKind;
+use crate::calls::{CallError, call_aws};
+use crate::name::{Arn, is_fifo, resolve_url, short_name};
+use crate::{Provision, ProvisionError, QueueFacts, Sqs};
 
-use crate::calls::bounded;
-use crate::name::QueueName;
-use crate::{ProvisionError, QueueFacts, Sqs};
+/// SQS's maximum retention, 14 days.
+const MAX_RETENTION_SECONDS: u64 = 14 * 24 * 60 * 60;
 
-type Attributes = HashMap<QueueAttributeName, String>;
-
-/// Calls for one configured queue. Every error names it, even if the call is about its dead-letter queue.
-pub(crate) struct Queues<'a> {
-    pub(crate) sqs: &'a Sqs,
-    pub(crate) configured: &'a str,
+/// Makes the calls that provision one source or destination.
+pub(super) struct Admin<'a> {
+    pub(super) sqs: &'a Sqs,
+    /// The configured queue. Every error names it, even if the call is about its topic or dead-letter queue.
+    resource: &'a str,
+    /// Whether the `ensure_` methods create what is missing.
+    pub(super) may_create: bool,
 }
 
-/// The required settings. `None` accepts any value.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Wanted<'a> {
-    pub(crate) retention: Option<Duration>,
-    pub(crate) redrive: Option<&'a Redrive>,
-}
+impl<'a> Admin<'a> {
+    /// Fails for an ARN in another region, because SQS would look for the queue's name in ours.
+    pub(super) fn new(
+        sqs: &'a Sqs,
+        resource: &'a str,
+        provision: Provision,
+    ) -> Result<Self, ProvisionError> {
+        if let Some(Arn { region, .. }) = Arn::parse(resource)
+            && region != sqs.region.as_ref()
+        {
+            let problem = format!("the queue is in region {region}, expected {}", sqs.region);
+            return Err(ProvisionError::invalid(resource, problem));
+        }
+        Ok(Self { sqs, resource, may_create: provision == Provision::Create })
+    }
 
-#[derive(Debug, Clone)]
-pub(crate) struct Found {
-    pub(crate) url: String,
-    attributes: Attributes,
-}
-
-impl Queues<'_> {
     /// `None` if the queue doesn't exist. A configured URL isn't checked.
-    pub(crate) async fn url(&self, name: &QueueName) -> Result<Option<String>, ProvisionError> {
-        match look_up(&self.sqs.work, name, self.sqs.timeouts.admin).await {
-            Ok(url) => Ok(Some(url)),
-            Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
-            Err(fault) => {
-                Err(ProvisionError::new(self.configured, "GetQueueUrl", fault.kind, fault.text))
-            }
-        }
+    pub(super) async fn find_url(&self, queue: &str) -> Result<Option<String>, ProvisionError> {
+        let url = resolve_url(&self.sqs.client, queue, self.sqs.timeouts.admin).await;
+        none_if_missing(url).map_err(self.error_of("GetQueueUrl"))
     }
 
-    /// `None` if the queue doesn't exist.
-    pub(crate) async fn find(&self, name: &QueueName) -> Result<Option<Found>, ProvisionError> {
-        let Some(url) = self.url(name).await? else { return Ok(None) };
-        let call = self
-            .sqs
-            .work
-            .get_queue_attributes()
-            .queue_url(&url)
-            .attribute_names(QueueAttributeName::All)
-            .send();
-        match bounded(self.sqs.timeouts.admin, call).await {
-            Ok(answer) => {
-                Ok(Some(Found { url, attributes: answer.attributes.unwrap_or_default() }))
-            }
-            Err(fault) if fault.kind == ErrorKind::Missing => Ok(None),
-            Err(fault) => Err(ProvisionError::new(
-                self.configured,
-                "GetQueueAttributes",
-                fault.kind,
-                fault.text,
-            )),
-        }
+    pub(super) async fn find_queue(&self, queue: &str) -> Result<Option<Queue>, ProvisionError> {
+        let Some(url) = self.find_url(queue).await? else { return Ok(None) };
+        let request = self.sqs.client.get_queue_attributes().queue_url(&url);
+        let response = self.call(request.attribute_names(QueueAttributeName::All).send()).await;
+        let response = none_if_missing(response).map_err(self.error_of("GetQueueAttributes"))?;
+        Ok(response
+            .map(|response| Queue { url, attributes: response.attributes.unwrap_or_default() }))
     }
 
-    /// Finds the queue. With `create`, it creates a missing queue and adds a missing redrive policy, but never
-    /// changes an existing setting.
-    pub(crate) async fn ensure(
+    /// A new destination keeps messages for as long as SQS allows.
+    pub(super) async fn ensure_destination(
         &self,
-        name: &QueueName,
-        wanted: &Wanted<'_>,
-        create: bool,
-    ) -> Result<Option<Found>, ProvisionError> {
-        let found = self.find(name).await?;
-        let (found, name) = match (found, name) {
-            (Some(found), _) => (found, name),
-            (None, QueueName::Name(bare)) if create => {
-                self.create(bare, wanted).await?;
-                return self.find(name).await;
-            }
-            (None, _) => return Ok(None),
-        };
-        match wanted.redrive {
-            Some(redrive)
-                if create && found.attribute(&QueueAttributeName::RedrivePolicy).is_none() =>
+        name: &str,
+    ) -> Result<Option<Queue>, ProvisionError> {
+        let seconds = MAX_RETENTION_SECONDS.to_string();
+        self.ensure_queue(name, Some((QueueAttributeName::MessageRetentionPeriod, seconds))).await
+    }
+
+    /// Also adds the redrive policy to an existing queue that has none.
+    pub(super) async fn ensure_source(
+        &self,
+        name: &str,
+        redrive: Option<&RedrivePolicy>,
+    ) -> Result<Option<Queue>, ProvisionError> {
+        let policy = redrive.map(|policy| (QueueAttributeName::RedrivePolicy, policy.to_json()));
+        match (self.ensure_queue(name, policy.clone()).await?, policy) {
+            (Some(queue), Some((key, json)))
+                if self.may_create && queue.attribute(&key).is_none() =>
             {
-                self.set(&found.url, QueueAttributeName::RedrivePolicy, redrive.json()).await?;
-                self.find(name).await
+                self.set_attribute(&queue, key, json).await?;
+                self.find_queue(name).await
             }
-            _ => Ok(Some(found)),
+            (queue, _) => Ok(queue),
         }
     }
 
-    async fn create(&self, bare: &str, wanted: &Wanted<'_>) -> Result<(), ProvisionError> {
-        let call = self
-            .sqs
-            .work
-            .create_queue()
-            .queue_name(bare)
-            .set_attributes(Some(wanted.attributes(bare)))
-            .send();
-        match bounded(self.sqs.timeouts.admin, call).await {
-            Ok(_) => {
-                tracing::info!(queue = bare, "queue created");
-                Ok(())
-            }
-            // Someone else created it in the meantime. The caller finds any differences.
-            Err(fault) if is_already_there(&fault.code) => Ok(()),
-            Err(fault) => {
-                Err(ProvisionError::new(self.configured, "CreateQueue", fault.kind, fault.text))
-            }
-        }
-    }
-
-    pub(crate) async fn set(
+    /// Only queues that are configured by name can be created. They get this attribute.
+    async fn ensure_queue(
         &self,
-        url: &str,
+        name: &str,
+        attribute: Option<(QueueAttributeName, String)>,
+    ) -> Result<Option<Queue>, ProvisionError> {
+        let queue = self.find_queue(name).await?;
+        if queue.is_some() || !self.may_create || name != short_name(name) {
+            return Ok(queue);
+        }
+        let fifo = is_fifo(name).then(|| (QueueAttributeName::FifoQueue, "true".to_owned()));
+        let attributes = attribute.into_iter().chain(fifo).collect();
+        let request = self.sqs.client.create_queue().queue_name(name);
+        match self.call(request.set_attributes(Some(attributes)).send()).await {
+            Ok(_) => tracing::info!(queue = name, "queue created"),
+            // Someone else created it in the meantime. The caller finds any differences.
+            Err(error) if error.status.as_deref().is_some_and(already_exists) => {}
+            Err(error) => return Err(error.into_provision_error(self.resource, "CreateQueue")),
+        }
+        self.find_queue(name).await
+    }
+
+    pub(super) async fn set_attribute(
+        &self,
+        queue: &Queue,
         name: QueueAttributeName,
         value: String,
     ) -> Result<(), ProvisionError> {
-        let call =
-            self.sqs.work.set_queue_attributes().queue_url(url).attributes(name, value).send();
-        match bounded(self.sqs.timeouts.admin, call).await {
-            Ok(_) => Ok(()),
-            Err(fault) => Err(ProvisionError::new(
-                self.configured,
-                "SetQueueAttributes",
-                fault.kind,
-                fault.text,
-            )),
-        }
+        let request = self.sqs.client.set_queue_attributes().queue_url(&queue.url);
+        let response = self.call(request.attributes(name, value).send()).await;
+        response.map(drop).map_err(self.error_of("SetQueueAttributes"))
+    }
+
+    pub(super) async fn call<T, E: ProvideErrorMetadata + Error + 'static>(
+        &self,
+        call: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
+    ) -> Result<T, CallError> {
+        call_aws(self.sqs.timeouts.admin, call).await
+    }
+
+    /// Returns a function that adds the names of the queue and the call to an error.
+    pub(super) fn error_of(&self, call: &'static str) -> impl Fn(CallError) -> ProvisionError {
+        move |error| error.into_provision_error(self.resource, call)
+    }
+
+    pub(super) fn missing_error(&self) -> ProvisionError {
+        ProvisionError::missing("queue", self.resource)
     }
 }
 
-fn is_already_there(code: &str) -> bool {
+fn already_exists(code: &str) -> bool {
     code.ends_with("QueueNameExists") || code.ends_with("QueueAlreadyExists")
 }
 
-impl Wanted<'_> {
-    fn attributes(&self, bare: &str) -> Attributes {
-        let mut attributes = Attributes::new();
-        if bare.ends_with(".fifo") {
-            attributes.insert(QueueAttributeName::FifoQueue, "true".to_owned());
-        }
-        if let Some(retention) = self.retention {
-            let seconds = retention.as_secs().to_string();
-            attributes.insert(QueueAttributeName::MessageRetentionPeriod, seconds);
-        }
-        if let Some(redrive) = self.redrive {
-            attributes.insert(QueueAttributeName::RedrivePolicy, redrive.json());
-        }
-        attributes
-    }
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct RedrivePolicy {
+    pub(super) max_receive_count: u32,
+    pub(super) target_arn: String,
 }
 
-impl Redrive {
-    fn json(&self) -> String {
-        json!({ "deadLetterTargetArn": self.target, "maxReceiveCount": self.limit }).to_string()
+impl RedrivePolicy {
+    fn to_json(&self) -> String {
+        json!({ "deadLetterTargetArn": self.target_arn, "maxReceiveCount": self.max_receive_count })
+            .to_string()
     }
 
     /// Some tools write the count as a string.
@@ -171,79 +156,60 @@ impl Redrive {
         let policy: Value = serde_json::from_str(text).ok()?;
         let count = policy.get("maxReceiveCount")?;
         let number = count.as_u64().or_else(|| count.as_str()?.parse().ok())?;
-        let target = policy.get("deadLetterTargetArn")?.as_str()?.to_owned();
-        Some(Self { limit: number.try_into().ok()?, target })
+        let target_arn = policy.get("deadLetterTargetArn")?.as_str()?.to_owned();
+        Some(Self { max_receive_count: number.try_into().ok()?, target_arn })
     }
 }
 
-impl Found {
-    pub(crate) fn attribute(&self, name: &QueueAttributeName) -> Option<&str> {
+/// An existing queue.
+pub(super) struct Queue {
+    pub(super) url: String,
+    attributes: HashMap<QueueAttributeName, String>,
+}
+
+impl Queue {
+    pub(super) fn attribute(&self, name: &QueueAttributeName) -> Option<&str> {
         self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
-    pub(crate) fn number(&self, name: &QueueAttributeName) -> Option<u64> {
+    pub(super) fn number<T: FromStr>(&self, name: &QueueAttributeName) -> Option<T> {
         self.attribute(name)?.parse().ok()
     }
 
-    pub(crate) fn arn(&self) -> String {
-        self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default().to_owned()
+    pub(super) fn arn(&self) -> &str {
+        self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default()
     }
 
-    /// `None` if there is no policy or it can't be parsed.
-    pub(crate) fn redrive(&self) -> Option<Redrive> {
-        self.attribute(&QueueAttributeName::RedrivePolicy).and_then(Redrive::parse)
-    }
-
-    pub(crate) fn facts(&self) -> QueueFacts {
-        let redrive = self.redrive();
+    pub(super) fn facts(&self) -> QueueFacts {
         let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
         QueueFacts {
-            native_limit: redrive.as_ref().map(|it| it.limit),
-            native_dead_letter: redrive.map(|it| it.target),
+            native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),
             retention: retention.map(Duration::from_secs),
         }
     }
 
-    /// Describes each difference with both values.
-    pub(crate) fn differences(&self, name: &QueueName, wanted: &Wanted<'_>) -> Vec<String> {
-        let differences = [
-            self.other_kind(name),
-            self.other_retention(wanted.retention),
-            wanted.redrive.and_then(|redrive| self.other_redrive(redrive)),
-        ];
-        let bare = name.bare();
-        differences.into_iter().flatten().map(|text| format!("queue {bare}: {text}")).collect()
-    }
-
-    fn other_kind(&self, name: &QueueName) -> Option<String> {
-        let fifo = self.attribute(&QueueAttributeName::FifoQueue) == Some("true");
-        (fifo != name.is_fifo())
-            .then(|| format!("FifoQueue is {fifo} where the name says {}", name.is_fifo()))
-    }
-
-    fn other_retention(&self, wanted: Option<Duration>) -> Option<String> {
-        let wanted = wanted?.as_secs();
-        let found = self.number(&QueueAttributeName::MessageRetentionPeriod)?;
-        (found != wanted).then(|| {
-            format!("MessageRetentionPeriod is {found} s where the configuration says {wanted} s")
-        })
-    }
-
-    fn other_redrive(&self, wanted: &Redrive) -> Option<String> {
-        let Some(found) = self.redrive() else {
-            return Some(
-                "RedrivePolicy is not set where the configuration asks for one".to_owned(),
-            );
+    /// Describes the difference, if there is one.
+    pub(super) fn compare_redrive_policy(&self, expected: &RedrivePolicy) -> Option<String> {
+        let Some(RedrivePolicy { max_receive_count: count, target_arn: arn }) =
+            self.redrive_policy()
+        else {
+            return Some("RedrivePolicy is not set, but the configuration has one".to_owned());
         };
         let mut parts = Vec::new();
-        if found.limit != wanted.limit {
-            parts.push(format!("maxReceiveCount is {} and not {}", found.limit, wanted.limit));
+        if count != expected.max_receive_count {
+            parts.push(format!(
+                "maxReceiveCount is {count}, expected {}",
+                expected.max_receive_count
+            ));
         }
-        if found.target != wanted.target {
-            parts
-                .push(format!("deadLetterTargetArn is {} and not {}", found.target, wanted.target));
+        if arn != expected.target_arn {
+            parts.push(format!("deadLetterTargetArn is {arn}, expected {}", expected.target_arn));
         }
-        (!parts.is_empty()).then(|| format!("RedrivePolicy: {}", parts.join(", ")))
+        (!parts.is_empty()).then(|| format!("RedrivePolicy: {}", parts.join("; ")))
+    }
+
+    fn redrive_policy(&self) -> Option<RedrivePolicy> {
+        self.attribute(&QueueAttributeName::RedrivePolicy).and_then(RedrivePolicy::parse)
     }
 }
 
@@ -252,17 +218,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_redrive_policy_is_read_however_it_is_written() {
+    fn max_receive_count_can_be_a_number_or_a_string() {
         for text in [
             r#"{"deadLetterTargetArn":"arn:x","maxReceiveCount":5}"#,
             r#"{"deadLetterTargetArn":"arn:x","maxReceiveCount":"5"}"#,
         ] {
-            let expected = Redrive { limit: 5, target: "arn:x".into() };
-            assert_eq!(Redrive::parse(text), Some(expected.clone()));
-            assert_eq!(Redrive::parse(&expected.json()), Some(expected));
+            let expected = RedrivePolicy { max_receive_count: 5, target_arn: "arn:x".into() };
+            assert_eq!(RedrivePolicy::parse(text), Some(expected.clone()));
+            assert_eq!(RedrivePolicy::parse(&expected.to_json()), Some(expected));
         }
         for wrong in ["", "{}", r#"{"deadLetterTargetArn":"arn:x","maxReceiveCount":"many"}"#] {
-            assert_eq!(Redrive::parse(wrong), None, "{wrong}");
+            assert_eq!(RedrivePolicy::parse(wrong), None, "{wrong}");
         }
     }
 }

@@ -1,0 +1,242 @@
+//! Failed calls to a broker, and what they mean for the pump.
+
+use std::time::Duration;
+
+use pumphouse_contract::ports::{PublishError, ReceiveError, SettleFailure};
+
+/// What a failed request to a broker means.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// There was no answer, or the broker has a fault. Another attempt may succeed.
+    Unavailable,
+    /// There were too many requests. Another attempt may succeed.
+    Throttled,
+    /// The queue, topic, subscription or consumer group doesn't exist.
+    Missing,
+    /// The credentials don't allow the request.
+    Denied,
+    /// The receipt is no longer valid.
+    Gone,
+    /// The broker rejects this request.
+    Refused,
+}
+
+impl ErrorKind {
+    /// Whether the same request may succeed later.
+    #[must_use]
+    pub fn is_retryable(self) -> bool {
+        matches!(self, Self::Unavailable | Self::Throttled)
+    }
+
+    /// Whether another attempt to settle a message can succeed.
+    #[must_use]
+    pub fn settle_failure(self) -> SettleFailure {
+        match self {
+            Self::Unavailable | Self::Throttled => SettleFailure::Retry,
+            // The messages of a deleted queue are gone too.
+            Self::Missing | Self::Gone => SettleFailure::Gone,
+            Self::Denied | Self::Refused => SettleFailure::Refused,
+        }
+    }
+}
+
+/// A failed call to a broker. `S` is the broker's type for error codes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CallError<S> {
+    /// What the failure means.
+    pub kind: ErrorKind,
+    /// The broker's message, or what went wrong.
+    pub text: String,
+    /// The broker's error code. `None` if there was no response.
+    pub status: Option<S>,
+}
+
+impl<S> CallError<S> {
+    /// An error without a response from the broker.
+    pub fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
+        Self { kind, text: text.into(), status: None }
+    }
+
+    /// The broker can't be reached.
+    pub fn unavailable(text: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Unavailable, text)
+    }
+
+    /// The broker didn't respond in time.
+    #[must_use]
+    pub fn timed_out(timeout: Duration) -> Self {
+        Self::unavailable(format!("no answer within {timeout:?}"))
+    }
+
+    /// Converts the error of a receive.
+    pub fn into_receive_error(self, source: &str) -> ReceiveError {
+        let variant = match self.kind {
+            ErrorKind::Unavailable | ErrorKind::Throttled => ReceiveError::Unavailable,
+            ErrorKind::Missing => ReceiveError::Missing,
+            ErrorKind::Denied => ReceiveError::Denied,
+            ErrorKind::Gone | ErrorKind::Refused => ReceiveError::Other,
+        };
+        variant(source.to_owned(), self.text)
+    }
+
+    /// Converts the error of a publish. If `can_shrink` is true, the message is a rejected copy that the broker may
+    /// accept with less metadata.
+    pub fn into_publish_error(self, destination: &str, can_shrink: bool) -> PublishError {
+        let variant = match self.kind {
+            ErrorKind::Unavailable | ErrorKind::Throttled => PublishError::Unavailable,
+            ErrorKind::Missing => PublishError::Missing,
+            ErrorKind::Refused if can_shrink => PublishError::CopyRefused,
+            ErrorKind::Denied | ErrorKind::Gone | ErrorKind::Refused => PublishError::Refused,
+        };
+        variant(destination.to_owned(), self.text)
+    }
+
+    /// Converts the error of a call that reads or creates a resource. `call` is its name in the broker's API.
+    pub fn into_provision_error(self, resource: &str, call: &'static str) -> ProvisionError {
+        let (resource, text) = (resource.to_owned(), self.text);
+        match self.kind {
+            kind if kind.is_retryable() => ProvisionError::Unavailable { resource, call, text },
+            ErrorKind::Denied => ProvisionError::Denied { resource, call, text },
+            _ => ProvisionError::Refused { resource, call, text },
+        }
+    }
+}
+
+/// Waits for a call, and drops it after the timeout.
+///
+/// # Errors
+/// The call failed or timed out.
+pub async fn with_timeout<T, S>(
+    timeout: Duration,
+    call: impl Future<Output = Result<T, CallError<S>>>,
+) -> Result<T, CallError<S>> {
+    tokio::time::timeout(timeout, call).await.unwrap_or_else(|_| Err(CallError::timed_out(timeout)))
+}
+
+/// Returns `None` if a call failed because its resource doesn't exist.
+///
+/// # Errors
+/// The call failed for another reason.
+pub fn none_if_missing<T, S>(result: Result<T, CallError<S>>) -> Result<Option<T>, CallError<S>> {
+    match result {
+        Err(error) if error.kind == ErrorKind::Missing => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Why a source or a destination can't be used. Errors name the resource as the broker knows it.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ProvisionError {
+    /// The configuration is invalid. No request was sent.
+    #[error("{resource}: {}", problems.join("; "))]
+    Invalid {
+        /// The resource.
+        resource: String,
+        /// Everything that is wrong.
+        problems: Vec<String>,
+    },
+    /// Something is missing, or differs from the configuration.
+    #[error("{resource} differs from the configuration: {}", differences.join("; "))]
+    Differs {
+        /// The resource.
+        resource: String,
+        /// Every difference.
+        differences: Vec<String>,
+    },
+    /// The credentials don't allow a request.
+    #[error("{resource}: {call} is denied: {text}")]
+    Denied {
+        /// The resource.
+        resource: String,
+        /// The request's name in the broker's API.
+        call: &'static str,
+        /// The broker's message.
+        text: String,
+    },
+    /// The broker can't be reached, or doesn't answer in time.
+    #[error("{resource}: {call} had no answer: {text}")]
+    Unavailable {
+        /// The resource.
+        resource: String,
+        /// The request's name in the broker's API.
+        call: &'static str,
+        /// What happened.
+        text: String,
+    },
+    /// The broker refused a request for another reason.
+    #[error("{resource}: {call} failed: {text}")]
+    Refused {
+        /// The resource.
+        resource: String,
+        /// The request's name in the broker's API.
+        call: &'static str,
+        /// The broker's message.
+        text: String,
+    },
+}
+
+impl ProvisionError {
+    /// The configuration has one problem.
+    #[must_use]
+    pub fn invalid(resource: &str, problem: String) -> Self {
+        Self::Invalid { resource: resource.to_owned(), problems: vec![problem] }
+    }
+
+    /// The resource doesn't exist. `kind` is a word such as `queue`.
+    #[must_use]
+    pub fn missing(kind: &str, resource: &str) -> Self {
+        Self::Differs {
+            resource: resource.to_owned(),
+            differences: vec![describe_missing(kind, resource)],
+        }
+    }
+
+    /// Succeeds if there are no differences.
+    ///
+    /// # Errors
+    /// [`ProvisionError::Differs`].
+    pub fn check_differences(resource: &str, differences: Vec<String>) -> Result<(), Self> {
+        if differences.is_empty() {
+            return Ok(());
+        }
+        Err(Self::Differs { resource: resource.to_owned(), differences })
+    }
+
+    /// Whether the same request may succeed later. All other errors need an operator.
+    #[must_use]
+    pub fn is_retryable(&self) -> bool {
+        matches!(self, Self::Unavailable { .. })
+    }
+}
+
+/// Describes a missing resource, as one of the differences in [`ProvisionError::Differs`].
+#[must_use]
+pub fn describe_missing(kind: &str, name: &str) -> String {
+    format!("{kind} {name} does not exist: create it, or set provision = \"create\"")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_of_error_has_a_meaning_for_the_pump() {
+        use ErrorKind::{Denied, Gone, Missing, Refused, Throttled, Unavailable};
+        for (kind, receive, settle, is_retryable) in [
+            (Unavailable, "unavailable", SettleFailure::Retry, true),
+            (Throttled, "unavailable", SettleFailure::Retry, true),
+            (Missing, "missing", SettleFailure::Gone, false),
+            (Denied, "denied", SettleFailure::Refused, false),
+            (Gone, "other", SettleFailure::Gone, false),
+            (Refused, "other", SettleFailure::Refused, false),
+        ] {
+            let error = CallError::<()>::new(kind, "why").into_receive_error("orders");
+            assert_eq!(error.label(), receive, "{kind:?}");
+            assert!(error.to_string().contains("orders") && error.to_string().contains("why"));
+            assert_eq!(kind.settle_failure(), settle, "{kind:?}");
+            let error =
+                CallError::<()>::new(kind, "why").into_provision_error("orders", "CreateQueue");
+            assert_eq!(error.is_retryable(), is_retryable, "{kind:?}");
+        }
+    }
+}

@@ -1,0 +1,448 @@
+//! The messages that were pushed and aren't settled: which can be delivered, which must be released together, and
+//! which leases must be extended.
+//!
+//! This module makes no calls. It returns the messages that must be released, and callers release them in that order.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::Duration;
+
+use pumphouse_contract::Mono;
+
+use super::lane::{Gap, InFlight, Lane, PendingRelease, Position, PushedMessage};
+
+/// The delay of messages that don't fit into the buffer. Without it, the service would push them again immediately.
+pub(crate) const OVERFLOW_DELAY: Duration = Duration::from_secs(10);
+
+/// The maximum time that a message stays in the buffer.
+pub(crate) const MAX_BUFFER_TIME: Duration = Duration::from_secs(3600);
+
+/// How many idle keys to remember because some of their messages were released.
+const MAX_IDLE_LANES: usize = 10_000;
+
+/// Messages to release: ack ids in the order of publication, grouped by delay.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Releases(pub(crate) Vec<(Duration, Vec<String>)>);
+
+impl Releases {
+    fn add(&mut self, delay: Duration, ack_id: String) {
+        match self.0.iter_mut().find(|(other, _)| *other == delay) {
+            Some((_, ids)) => ids.push(ack_id),
+            None => self.0.push((delay, vec![ack_id])),
+        }
+    }
+}
+
+/// The result of a push.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct PushResult {
+    /// Messages that must be released.
+    pub(crate) releases: Releases,
+    /// How many of them didn't fit into the buffer.
+    pub(crate) overflow: usize,
+    /// How many messages were redelivered while they are being handled.
+    pub(crate) duplicates: usize,
+}
+
+/// The result of checking all leases.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct LeaseCheck {
+    /// Buffered messages whose leases end soon.
+    pub(crate) extend: Vec<String>,
+    /// Buffered messages that waited for too long, or that lost an earlier message of their key.
+    pub(crate) releases: Releases,
+    /// How many leases ended, of buffered and of delivered messages.
+    pub(crate) expired: usize,
+}
+
+/// Whether a lease was extended, by ack id.
+pub(crate) type Extensions = HashMap<String, bool>;
+
+/// An ordering key, or the id of a message that has no order.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+enum LaneId {
+    Key(String),
+    Unordered(String),
+}
+
+/// The result of releasing a message and the buffered ones of its key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ReleaseOutcome {
+    /// The message was released, or can't be settled any more.
+    Done,
+    /// The release can be retried.
+    Retry,
+}
+
+/// The lease of a message that won't be settled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LeaseState {
+    /// Its lease has ended, so the service may deliver it again.
+    Expired,
+    /// A call for it failed. The service won't deliver it again before its lease ends.
+    Active,
+}
+
+#[derive(Debug)]
+pub(crate) struct Backlog {
+    capacity: usize,
+    is_ordered: bool,
+    is_closed: bool,
+    len: usize,
+    lanes: HashMap<LaneId, Lane>,
+    /// The lanes with a message to deliver, in the order in which they became ready.
+    ready: VecDeque<LaneId>,
+    /// Delivered messages, by ack id.
+    in_flight: HashMap<String, LaneId>,
+}
+
+impl Backlog {
+    pub(crate) fn new(capacity: usize, is_ordered: bool) -> Self {
+        Self {
+            capacity,
+            is_ordered,
+            is_closed: false,
+            len: 0,
+            lanes: HashMap::new(),
+            ready: VecDeque::new(),
+            in_flight: HashMap::new(),
+        }
+    }
+
+    /// The number of buffered messages.
+    pub(crate) fn len(&self) -> usize {
+        self.len
+    }
+
+    fn lane_id(&self, pushed: &PushedMessage) -> LaneId {
+        match pushed.key() {
+            key if self.is_ordered && !key.is_empty() => LaneId::Key(key.to_owned()),
+            _ => LaneId::Unordered(pushed.id().to_owned()),
+        }
+    }
+
+    /// The messages must be in the order in which they arrived.
+    pub(crate) fn push(&mut self, messages: Vec<PushedMessage>, now: Mono) -> PushResult {
+        let mut result = PushResult::default();
+        for pushed in messages {
+            let lane_id = self.lane_id(&pushed);
+            let mut lane = self.lanes.remove(&lane_id).unwrap_or_default();
+            self.admit(&mut lane, pushed, now, &mut result);
+            self.store_lane(lane_id, lane, now);
+        }
+        result
+    }
+
+    fn admit(
+        &mut self,
+        lane: &mut Lane,
+        pushed: PushedMessage,
+        now: Mono,
+        result: &mut PushResult,
+    ) {
+        if self.is_closed {
+            return result.releases.add(Duration::ZERO, pushed.received.ack_id);
+        }
+        let Some(pending) = &mut lane.pending_release else {
+            return self.insert(lane, pushed, now, result);
+        };
+        // The key is being released, and the message's position depends on the result. It must not overtake a message
+        // that didn't fit.
+        if self.len >= self.capacity || !pending.overflowed.is_empty() {
+            pending.overflowed.push(pushed.id().to_owned());
+            result.overflow += 1;
+            result.releases.add(OVERFLOW_DELAY, pushed.received.ack_id);
+        } else {
+            pending.new_arrivals.push_back(pushed);
+            self.len += 1;
+        }
+    }
+
+    fn insert(
+        &mut self,
+        lane: &mut Lane,
+        pushed: PushedMessage,
+        now: Mono,
+        result: &mut PushResult,
+    ) {
+        let is_in_flight =
+            lane.in_flight.as_ref().is_some_and(|in_flight| in_flight.id == pushed.id());
+        result.duplicates += usize::from(is_in_flight);
+        match lane.position_for(pushed.id(), now) {
+            Position::Replace(index) => {
+                if let Some(buffered) = lane.queue.get_mut(index) {
+                    *buffered = pushed;
+                }
+            }
+            Position::Release(delay) => result.releases.add(delay, pushed.received.ack_id),
+            Position::Front | Position::Back if self.len >= self.capacity => {
+                if self.is_ordered && !is_in_flight {
+                    let expected_at = now.plus(OVERFLOW_DELAY);
+                    lane.open_gap(pushed.id().to_owned(), [], expected_at);
+                }
+                result.overflow += 1;
+                result.releases.add(OVERFLOW_DELAY, pushed.received.ack_id);
+            }
+            Position::Front => {
+                lane.queue.push_front(pushed);
+                self.len += 1;
+            }
+            Position::Back => {
+                lane.queue.push_back(pushed);
+                self.len += 1;
+            }
+        }
+    }
+
+    /// Puts a lane back, and queues it if it has a message to deliver.
+    fn store_lane(&mut self, lane_id: LaneId, mut lane: Lane, now: Mono) {
+        // Idle keys can be forgotten, because the service keeps their order too.
+        let has_too_many_lanes = self.lanes.len() >= self.capacity.saturating_add(MAX_IDLE_LANES);
+        if lane.is_expired(now) || (has_too_many_lanes && lane.is_idle()) {
+            return;
+        }
+        if lane.is_ready() && !lane.is_queued {
+            lane.is_queued = true;
+            self.ready.push_back(lane_id.clone());
+        }
+        self.lanes.insert(lane_id, lane);
+    }
+
+    /// Returns up to `max` messages to deliver, at most one per key.
+    pub(crate) fn take(&mut self, max: usize, now: Mono) -> Vec<PushedMessage> {
+        let mut taken = Vec::new();
+        for _ in 0..self.ready.len() {
+            if taken.len() >= max {
+                break;
+            }
+            let Some(lane_id) = self.ready.pop_front() else { break };
+            let Some(lane) = self.lanes.get_mut(&lane_id) else { continue };
+            lane.is_queued = false;
+            if !lane.is_ready() {
+                continue;
+            }
+            // `check_leases` handles messages whose leases have ended.
+            let Some(pushed) = lane.queue.pop_front_if(|first| first.lease_end > now) else {
+                continue;
+            };
+            self.len -= 1;
+            let ack_id = pushed.ack_id().to_owned();
+            lane.in_flight = Some(InFlight {
+                id: pushed.id().to_owned(),
+                ack_id: ack_id.clone(),
+                lease_end: pushed.lease_end,
+            });
+            self.in_flight.insert(ack_id, lane_id);
+            taken.push(pushed);
+        }
+        taken
+    }
+
+    /// Records the results of extensions. Failed ones aren't retried immediately.
+    pub(crate) fn record_extensions(
+        &mut self,
+        extensions: &Extensions,
+        requested_at: Mono,
+        lease_end: Mono,
+    ) {
+        for lane in self.lanes.values_mut() {
+            for buffered in lane.queue.iter_mut() {
+                match extensions.get(buffered.ack_id()) {
+                    Some(true) => {
+                        (buffered.lease_start, buffered.lease_end) = (requested_at, lease_end)
+                    }
+                    Some(false) => buffered.lease_start = requested_at,
+                    None => {}
+                }
+            }
+            if let Some(in_flight) = lane.in_flight.as_mut()
+                && extensions.get(&in_flight.ack_id) == Some(&true)
+            {
+                in_flight.lease_end = lease_end;
+            }
+        }
+    }
+
+    /// Makes the next message of the key available.
+    pub(crate) fn acknowledge(&mut self, ack_id: &str, now: Mono) {
+        let Some((lane_id, mut lane)) = self.remove_in_flight(ack_id) else { return };
+        lane.in_flight = None;
+        self.store_lane(lane_id, lane, now);
+    }
+
+    /// Returns the buffered messages of the key for release. They come back no earlier than the message itself.
+    pub(crate) fn abandon(&mut self, ack_id: &str, lease: LeaseState, now: Mono) -> Releases {
+        let mut releases = Releases::default();
+        let Some((lane_id, mut lane)) = self.remove_in_flight(ack_id) else { return releases };
+        self.abandon_lane(&mut lane, lease, now, &mut releases);
+        self.store_lane(lane_id, lane, now);
+        releases
+    }
+
+    fn abandon_lane(
+        &mut self,
+        lane: &mut Lane,
+        lease: LeaseState,
+        now: Mono,
+        releases: &mut Releases,
+    ) {
+        let Some(in_flight) = lane.in_flight.take() else { return };
+        self.in_flight.remove(&in_flight.ack_id);
+        // The message was already pushed again, and is next.
+        if lane.queue.front().is_some_and(|first| first.id() == in_flight.id) {
+            return;
+        }
+        let expected_at = match lease {
+            LeaseState::Expired => now,
+            LeaseState::Active => in_flight.lease_end.max(now),
+        };
+        let removed = self.split_off(lane, 0, expected_at);
+        if self.is_ordered {
+            let released = removed.iter().map(|buffered| buffered.id().to_owned());
+            lane.open_gap(in_flight.id, released, expected_at);
+        }
+        for buffered in removed {
+            releases.add(expected_at.since(now), buffered.received.ack_id);
+        }
+    }
+
+    /// Begins to release a message. Returns the buffered messages of its key, which must be released in the same
+    /// request and in this order. [`Backlog::finish_release`] must follow.
+    pub(crate) fn begin_release(&mut self, ack_id: &str, delay: Duration) -> Vec<String> {
+        let lane = self.in_flight.get(ack_id).and_then(|lane_id| self.lanes.get_mut(lane_id));
+        let Some(lane) = lane.filter(|lane| lane.pending_release.is_none()) else {
+            return Vec::new();
+        };
+        let followers = std::mem::take(&mut lane.queue);
+        let ids = followers.iter().map(|buffered| buffered.ack_id().to_owned()).collect();
+        let (new_arrivals, overflowed) = (VecDeque::new(), Vec::new());
+        lane.pending_release = Some(PendingRelease { delay, followers, new_arrivals, overflowed });
+        ids
+    }
+
+    /// Records the result of a release, and admits the messages that arrived in the meantime.
+    pub(crate) fn finish_release(
+        &mut self,
+        ack_id: &str,
+        outcome: ReleaseOutcome,
+        now: Mono,
+    ) -> PushResult {
+        let mut result = PushResult::default();
+        let Some(lane_id) = self.in_flight.get(ack_id).cloned() else { return result };
+        let Some(mut lane) = self.lanes.remove(&lane_id) else { return result };
+        if let Some(pending) = lane.pending_release.take() {
+            self.len -= pending.new_arrivals.len();
+            match outcome {
+                ReleaseOutcome::Done => {
+                    self.mark_released(&mut lane, pending.delay, &pending.followers, now)
+                }
+                ReleaseOutcome::Retry => lane.queue = pending.followers,
+            }
+            for pushed in pending.new_arrivals {
+                self.admit(&mut lane, pushed, now, &mut result);
+            }
+            if self.is_ordered && !pending.overflowed.is_empty() {
+                let expected_at = now.plus(OVERFLOW_DELAY);
+                let first = pending.overflowed.first().cloned().unwrap_or_default();
+                let gap = lane.gap.get_or_insert_with(|| Gap::new(first, [], expected_at));
+                gap.extend(pending.overflowed);
+            }
+        }
+        if self.is_closed {
+            for buffered in self.split_off(&mut lane, 0, now) {
+                result.releases.add(Duration::ZERO, buffered.received.ack_id);
+            }
+        }
+        self.store_lane(lane_id, lane, now);
+        result
+    }
+
+    fn mark_released(
+        &mut self,
+        lane: &mut Lane,
+        delay: Duration,
+        released: &VecDeque<PushedMessage>,
+        now: Mono,
+    ) {
+        self.len -= released.len();
+        let Some(in_flight) = lane.in_flight.take() else { return };
+        self.in_flight.remove(&in_flight.ack_id);
+        if self.is_ordered {
+            let released = released.iter().map(|buffered| buffered.id().to_owned());
+            lane.open_gap(in_flight.id, released, now.plus(delay));
+        }
+    }
+
+    /// Finds leases that have ended, and buffered messages with less than `min_remaining` of their lease.
+    pub(crate) fn check_leases(&mut self, now: Mono, min_remaining: Duration) -> LeaseCheck {
+        let mut check = LeaseCheck::default();
+        for (lane_id, mut lane) in std::mem::take(&mut self.lanes) {
+            if lane.pending_release.is_none() {
+                self.check_lane(&mut lane, now, min_remaining, &mut check);
+            }
+            self.store_lane(lane_id, lane, now);
+        }
+        check
+    }
+
+    fn check_lane(
+        &mut self,
+        lane: &mut Lane,
+        now: Mono,
+        min_remaining: Duration,
+        check: &mut LeaseCheck,
+    ) {
+        if lane.in_flight.as_ref().is_some_and(|in_flight| in_flight.lease_end <= now) {
+            check.expired += 1;
+            self.abandon_lane(lane, LeaseState::Expired, now, &mut check.releases);
+        }
+        let has_expired = |buffered: &PushedMessage| {
+            buffered.lease_end <= now || buffered.received_at.plus(MAX_BUFFER_TIME) <= now
+        };
+        if let Some(index) = lane.queue.iter().position(has_expired) {
+            for buffered in self.split_off(lane, index, now) {
+                match buffered.lease_end > now {
+                    true => check.releases.add(Duration::ZERO, buffered.received.ack_id),
+                    false => check.expired += 1,
+                }
+            }
+        }
+        let ends_soon =
+            lane.queue.iter().filter(|buffered| buffered.needs_extension(now, min_remaining));
+        check.extend.extend(ends_soon.map(|buffered| buffered.ack_id().to_owned()));
+    }
+
+    /// Returns all buffered messages for release, in order. Later messages are returned immediately.
+    pub(crate) fn close(&mut self, now: Mono) -> Releases {
+        self.is_closed = true;
+        self.ready.clear();
+        let mut releases = Releases::default();
+        for (lane_id, mut lane) in std::mem::take(&mut self.lanes) {
+            lane.is_queued = false;
+            for buffered in self.split_off(&mut lane, 0, now) {
+                releases.add(Duration::ZERO, buffered.received.ack_id);
+            }
+            self.store_lane(lane_id, lane, now);
+        }
+        releases
+    }
+
+    fn split_off(
+        &mut self,
+        lane: &mut Lane,
+        start: usize,
+        expected_at: Mono,
+    ) -> Vec<PushedMessage> {
+        let removed = lane.split_off(start, expected_at);
+        self.len -= removed.len();
+        if !self.is_ordered {
+            lane.gap = None;
+        }
+        removed
+    }
+
+    fn remove_in_flight(&mut self, ack_id: &str) -> Option<(LaneId, Lane)> {
+        let lane_id = self.in_flight.remove(ack_id)?;
+        let lane = self.lanes.remove(&lane_id)?;
+        Some((lane_id, lane))
+    }
+}

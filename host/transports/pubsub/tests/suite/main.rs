@@ -1,0 +1,19 @@
+//! Tests against Google's emulator and scripted servers. The delivery rules are tested in the conformance suite.
+
+#![allow(
+    clippy::expect_used,
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "tests"
+)]
+
+mod common;
+mod environment;
+mod logs;
+mod provisioning;
+mod publishing;
+mod pulling;
+mod settling;
+mod stream;
+mod unary;

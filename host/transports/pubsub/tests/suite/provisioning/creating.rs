@@ -1,0 +1,193 @@
+//! What is created, what stays unchanged, and when nothing is called.
+
+use std::time::{Duration, Instant};
+
+use pumphouse_pubsub::{Mode, Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec};
+use tokio::net::TcpListener;
+
+use super::{
+    UNREACHABLE, assert_each, clients, connect, differences, emulator, native, settings, spec,
+    subscription, topic, unique,
+};
+
+#[tokio::test]
+async fn create_applies_the_configured_settings() {
+    let (pubsub, raw) = clients().await;
+    let (name, dead) = (unique("orders"), unique("orders-dead"));
+    let config = SourceSpec {
+        mode: Mode::Pull,
+        ordered: true,
+        lease: Duration::from_millis(42_500),
+        native: native(7, &dead),
+        ..spec(&name, Provision::Create)
+    };
+    let source = pubsub.source(config.clone()).await.expect("a source");
+    assert!(source.capabilities().count_advances, "C-8: there is a policy");
+    let created = raw.read(&name).await.expect("created");
+    assert_eq!(created.topic, topic(&name));
+    assert_eq!(created.ack_deadline_seconds, 43, "rounded up");
+    assert!(created.enable_message_ordering);
+    let policy = created.dead_letter_policy.expect("a policy");
+    assert_eq!((policy.dead_letter_topic, policy.max_delivery_attempts), (topic(&dead), 7));
+    let destination = raw.read(&dead).await.expect("a subscription for dead letters");
+    assert_eq!(destination.topic, topic(&dead));
+    for provision in [Provision::Validate, Provision::Create, Provision::Assume] {
+        let again = SourceSpec { provision, ..config.clone() };
+        let again = pubsub.source(again).await.unwrap_or_else(|it| panic!("{provision:?}: {it}"));
+        assert!(again.capabilities().count_advances);
+    }
+}
+
+/// Also F-3 and F-7, which need these settings.
+#[tokio::test]
+async fn f_2_facts_come_from_the_subscription() {
+    let endpoint = emulator().await;
+    let pubsub = connect(&endpoint).await;
+    let (name, dead) = (unique("facts"), unique("facts-dead"));
+    let config = SourceSpec {
+        ordered: true,
+        lease: Duration::from_secs(30),
+        native: native(9, &dead),
+        ..spec(&name, Provision::Create)
+    };
+    pubsub.source(config.clone()).await.expect("a source");
+    let facts = pubsub.facts(&SourceSpec::new(&name, Provision::Assume)).await.expect("facts");
+    assert_eq!(facts.native_limit, Some(9));
+    assert_eq!(facts.retention, Some(Duration::from_secs(7 * 24 * 60 * 60)));
+    assert_eq!(facts.ack_deadline, Duration::from_secs(30));
+
+    let plain = unique("facts");
+    let source = pubsub.source(spec(&plain, Provision::Create)).await.expect("a source");
+    assert!(!source.capabilities().count_advances, "F-3: nothing counts without a policy");
+    let facts = pubsub.facts(&spec(&plain, Provision::Assume)).await.expect("facts");
+    assert_eq!(facts.native_limit, None);
+    let absent = pubsub.facts(&spec(&unique("absent"), Provision::Assume)).await;
+    let error = absent.expect_err("there is none");
+    assert!(error.to_string().contains("does not exist"), "{error}");
+}
+
+/// F-2: the policy may come from another program.
+#[tokio::test]
+async fn f_2_an_existing_policy_enables_counting_even_if_not_configured() {
+    let endpoint = emulator().await;
+    let pubsub = connect(&endpoint).await;
+    let (name, dead) = (unique("found"), unique("found-dead"));
+    let created = SourceSpec { native: native(5, &dead), ..spec(&name, Provision::Create) };
+    pubsub.source(created).await.expect("a source");
+    for provision in [Provision::Create, Provision::Validate] {
+        let source = pubsub.source(spec(&name, provision)).await.expect("a source");
+        assert!(source.capabilities().count_advances, "{provision:?}");
+    }
+    let assumed = pubsub.source(spec(&name, Provision::Assume)).await.expect("a source");
+    assert!(!assumed.capabilities().count_advances, "nothing was asked, and none is configured");
+}
+
+#[tokio::test]
+async fn c_15_create_never_changes_an_existing_subscription() {
+    let (pubsub, raw) = clients().await;
+    let (name, dead, other) = (unique("kept"), unique("kept-dead"), unique("kept-dead"));
+    let created = SourceSpec { native: native(5, &dead), ..spec(&name, Provision::Create) };
+    pubsub.source(created.clone()).await.expect("a source");
+    let before = raw.read(&name).await;
+    let different = SourceSpec {
+        native: native(8, &other),
+        ordered: true,
+        mode: Mode::Pull,
+        lease: Duration::from_secs(90),
+        ..created.clone()
+    };
+    let found = differences(&pubsub, different).await;
+    let texts = [
+        "ordering is off",
+        "is 60 s, but",
+        "max_delivery_attempts is 5, expected 8",
+        "dead-letter topic",
+    ];
+    assert_each(&found, &texts);
+    assert!(found[2].contains(&topic(&dead)) && found[2].contains(&topic(&other)), "{found:?}");
+    assert!(!raw.has_topic(&other).await, "nothing is created if there are differences");
+    // Without `native`, any policy is accepted, and none is added.
+    pubsub.source(spec(&name, Provision::Create)).await.expect("a source");
+    assert_eq!(raw.read(&name).await, before);
+    let plain = unique("kept");
+    pubsub.source(spec(&plain, Provision::Create)).await.expect("a source");
+    let different = SourceSpec { native: native(5, &dead), ..spec(&plain, Provision::Create) };
+    assert_each(&differences(&pubsub, different).await, &["it has no dead-letter policy"]);
+    assert!(raw.read(&plain).await.is_some_and(|it| it.dead_letter_policy.is_none()));
+}
+
+/// A host that was slower reads the subscription again.
+#[tokio::test]
+async fn hosts_can_create_the_same_subscription_concurrently() {
+    let endpoint = emulator().await;
+    for _ in 0..10 {
+        let (name, dead) = (unique("raced"), unique("raced-dead"));
+        let config = SourceSpec { native: native(5, &dead), ..spec(&name, Provision::Create) };
+        let host = || async {
+            let pubsub = connect(&endpoint).await;
+            pubsub.source(config.clone()).await.map(drop)?;
+            pubsub.sink(SinkSpec::new(&dead, Provision::Create)).await.map(drop)
+        };
+        let (one, two, three) = tokio::join!(host(), host(), host());
+        assert_eq!((one, two, three), (Ok(()), Ok(()), Ok(())));
+    }
+}
+
+#[tokio::test]
+async fn assume_calls_nothing() {
+    let pubsub = connect(UNREACHABLE).await;
+    for mode in [Mode::Pull, Mode::Stream] {
+        let assumed =
+            SourceSpec { mode, native: native(5, "dead"), ..spec("orders", Provision::Assume) };
+        let source = pubsub.source(assumed).await.expect("no call is needed");
+        assert!(source.capabilities().count_advances, "as the configuration says");
+    }
+    pubsub.sink(SinkSpec::new("dead", Provision::Assume)).await.expect("no call is needed");
+}
+
+#[tokio::test]
+async fn an_unreachable_or_silent_broker_is_a_retryable_error() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let silent = format!("http://{}", silent.local_addr().expect("an address"));
+    let start = Instant::now();
+    for endpoint in [UNREACHABLE, &silent] {
+        let mut settings = settings(endpoint);
+        settings.timeouts.admin = Duration::from_millis(300);
+        let pubsub = Pubsub::connect(settings).await.expect("a connection");
+        for provision in [Provision::Create, Provision::Validate] {
+            let error = pubsub.source(spec("orders", provision)).await.err().expect("unavailable");
+            assert!(error.is_retryable(), "{error}");
+            let error =
+                pubsub.sink(SinkSpec::new("orders", provision)).await.err().expect("unavailable");
+            assert!(error.is_retryable(), "{error}");
+        }
+        let error =
+            pubsub.facts(&spec("orders", Provision::Assume)).await.expect_err("unavailable");
+        assert!(error.is_retryable(), "{error}");
+    }
+    assert!(start.elapsed() < Duration::from_secs(15));
+}
+
+#[tokio::test]
+async fn a_subscription_cannot_dead_letter_to_its_own_topic() {
+    let spec =
+        SourceSpec { native: native(5, &topic("orders")), ..spec("orders", Provision::Validate) };
+    let error = connect(UNREACHABLE).await.source(spec).await.err().expect("an error");
+    let ProvisionError::Invalid { problems, .. } = error else { panic!("{error}") };
+    assert_each(&problems, &["its own topic"]);
+}
+
+/// They may belong to another project.
+#[tokio::test]
+async fn full_names_are_used_unchanged() {
+    let (pubsub, raw) = clients().await;
+    let name = unique("named");
+    let elsewhere = format!("projects/elsewhere/topics/{name}");
+    let config = SourceSpec {
+        topic: Some(elsewhere.clone()),
+        ..SourceSpec::new(subscription(&name), Provision::Create)
+    };
+    pubsub.source(config).await.expect("a source");
+    assert_eq!(raw.read(&name).await.map(|it| it.topic), Some(elsewhere));
+    assert!(!raw.has_topic(&name).await);
+}

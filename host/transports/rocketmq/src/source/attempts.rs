@@ -1,0 +1,109 @@
+//! Repeats pops of a FIFO topic whose response was lost.
+//!
+//! The queue is blocked until the lease of the lost messages ends. But a pop with the same attempt id gets those
+//! messages immediately, with their counts unchanged.
+
+use std::iter::repeat_n;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use cheetah_string::CheetahString;
+use pumphouse_contract::ports::ReceiveRequest;
+use tokio::time::Instant;
+
+use crate::routing::read::Broker;
+
+/// All queues of a broker.
+pub(crate) const ALL_QUEUES: i32 = -1;
+
+/// How long after its wait the broker may still work on a pop.
+const BROKER_MARGIN: Duration = Duration::from_secs(1);
+
+/// How often each queue is asked. The broker skips a queue that another pop reads at that moment.
+const MAX_TRIES: usize = 2;
+
+/// The pops whose response was lost.
+#[derive(Default)]
+pub(crate) struct LostAttempts(Mutex<Vec<Attempt>>);
+
+#[derive(Clone)]
+struct Attempt {
+    id: CheetahString,
+    broker: CheetahString,
+    /// The queues that may hold the lost messages. They are asked one by one: a queue whose messages were received must
+    /// not be asked again with this id, because it would deliver them twice.
+    queues: Vec<i32>,
+    /// The broker has finished with the pop, so its id can be used again.
+    retry_at: Instant,
+    /// The lease of the lost messages has ended.
+    expires_at: Instant,
+}
+
+/// A pop in progress. Dropping it before its response counts as a lost response.
+pub(crate) struct PopGuard<'a> {
+    lost: &'a LostAttempts,
+    attempt: Attempt,
+    /// One queue if the pop is repeated, otherwise [`ALL_QUEUES`].
+    pub(crate) queue: i32,
+}
+
+impl LostAttempts {
+    pub(crate) fn start(&self, broker: &Broker, request: ReceiveRequest) -> PopGuard<'_> {
+        let end = Instant::now() + request.wait;
+        let attempt = Attempt {
+            id: new_attempt_id(),
+            broker: broker.name.clone(),
+            queues: repeat_n(0..broker.queues, MAX_TRIES).flatten().collect(),
+            retry_at: end + BROKER_MARGIN,
+            expires_at: end + request.lease,
+        };
+        PopGuard { lost: self, attempt, queue: ALL_QUEUES }
+    }
+
+    /// The next queue to ask again, if a response of this broker was lost.
+    pub(crate) fn next_retry(&self, broker: &Broker) -> Option<PopGuard<'_>> {
+        let (now, mut attempts) = (Instant::now(), self.attempts());
+        attempts.retain(|lost| lost.expires_at > now);
+        let index =
+            attempts.iter().position(|lost| lost.broker == broker.name && lost.retry_at <= now)?;
+        let attempt = Attempt { retry_at: now + BROKER_MARGIN, ..attempts.swap_remove(index) };
+        let queue = *attempt.queues.last()?;
+        Some(PopGuard { lost: self, attempt, queue })
+    }
+
+    fn attempts(&self) -> MutexGuard<'_, Vec<Attempt>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PopGuard<'_> {
+    pub(crate) fn id(&self) -> CheetahString {
+        self.attempt.id.clone()
+    }
+
+    pub(crate) fn finish(mut self, has_messages: bool) {
+        let queues = &mut self.attempt.queues;
+        if self.queue == ALL_QUEUES {
+            queues.clear();
+        } else {
+            queues.pop();
+        }
+        if has_messages {
+            queues.retain(|queue| *queue != self.queue);
+        }
+        self.attempt.retry_at = Instant::now();
+    }
+}
+
+impl Drop for PopGuard<'_> {
+    fn drop(&mut self) {
+        if !self.attempt.queues.is_empty() {
+            self.lost.attempts().push(self.attempt.clone());
+        }
+    }
+}
+
+/// An attempt id that no other pop has.
+pub(crate) fn new_attempt_id() -> CheetahString {
+    format!("{:032x}", rand::random::<u128>()).into()
+}

@@ -1,0 +1,135 @@
+//! Converts RocketMQ messages to deliveries.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cheetah_string::CheetahString;
+use pumphouse_contract::trace::{TRACEPARENT, TraceContext};
+use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Receipt, Timestamp};
+use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
+use rocketmq_protocol::protocol::body::message_codec::DecodedMessageFrame as Frame;
+
+use crate::wire::decompress::decompress;
+use crate::wire::outgoing::RULES;
+use crate::{Kind, names};
+
+const FIRST_POP_TIME: &str = "1ST_POP_TIME";
+const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
+
+/// The flags of a message that contains several messages. Only batch topics have them.
+const BATCH_FLAGS: i32 = MessageSysFlag::INNER_BATCH_FLAG | MessageSysFlag::NEED_UNWRAP_FLAG;
+
+/// How a source reads messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct DecodeOptions {
+    pub(crate) kind: Kind,
+    /// Whether rejected copies are unpacked (C-7).
+    pub(crate) unpack_copies: bool,
+}
+
+/// Converts RocketMQ's number of redeliveries, which starts at 0, to a delivery count. Doesn't allocate if the number
+/// is valid (C-6).
+#[must_use]
+pub fn broker_count(reconsume_times: i32) -> BrokerCount {
+    if reconsume_times < 0 {
+        return BrokerCount::Unreadable(reconsume_times.to_string());
+    }
+    BrokerCount::approximate(i64::from(reconsume_times) + 1)
+}
+
+pub(crate) fn to_delivery(
+    frame: Frame,
+    broker_count: BrokerCount,
+    receipt: String,
+    lease: Lease,
+    options: DecodeOptions,
+) -> Delivery {
+    let first_received_at = first_received_at(&frame, options.kind);
+    let (message, undecodable) = decode(frame, options);
+    let (message, receipt) = (Arc::new(message), Receipt::from(receipt));
+    Delivery { message, undecodable, broker_count, first_received_at, lease, receipt }
+}
+
+/// A delivery for a message that can't be decoded. Its bytes become the body.
+pub(crate) fn undecodable_delivery(
+    frame: Bytes,
+    id: String,
+    receipt: String,
+    lease: Lease,
+) -> Delivery {
+    Delivery {
+        message: Arc::new(Message { id, body: frame, ..Message::default() }),
+        undecodable: Some("the message is not in RocketMQ's format".to_owned()),
+        broker_count: BrokerCount::Unreported,
+        first_received_at: None,
+        lease,
+        receipt: Receipt::from(receipt),
+    }
+}
+
+/// The broker writes this time at the first redelivery. It's the time of the first pop, or of the first release if
+/// there was one. Messages on FIFO topics don't have it.
+fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
+    let text = frame.properties.get(FIRST_POP_TIME)?;
+    let is_set = kind == Kind::Normal && frame.reconsume_times > 0;
+    is_set.then(|| text.parse().ok()).flatten().map(Timestamp)
+}
+
+/// Decodes a message. If its body can't be decoded, the body stays as received, and the second value is the reason.
+fn decode(frame: Frame, options: DecodeOptions) -> (Message, Option<String>) {
+    let id = message_id(&frame);
+    let Frame { mut properties, body: received, sys_flag, born_timestamp, .. } = frame;
+    let decompressed = match sys_flag & BATCH_FLAGS {
+        0 => decompress(received.clone(), sys_flag),
+        _ => Err("batch messages are not supported".to_owned()),
+    };
+    let (body, undecodable) = match decompressed {
+        Ok(body) => (body, None),
+        Err(reason) => (received, Some(reason)),
+    };
+    let group = properties.remove(names::GROUP).unwrap_or_default().to_string();
+    properties.retain(|name, _| !names::is_system(name));
+    rename_trace_context(&mut properties);
+    let properties = properties.iter().map(|(name, value)| (name.to_string(), value.to_string()));
+    let unpack_copies = options.unpack_copies && undecodable.is_none();
+    let message = RULES.decode(properties.collect(), group, body, unpack_copies);
+    let published_at =
+        u64::try_from(born_timestamp).ok().filter(|millis| *millis > 0).map(Timestamp);
+    (Message { id, published_at, ..message }, undecodable)
+}
+
+/// The sender's id, which stays the same for all deliveries. Without one, uses the position in the broker's store, in
+/// RocketMQ's format. On a normal topic, that position changes with each redelivery.
+fn message_id(frame: &Frame) -> String {
+    match frame.properties.get(names::ID) {
+        Some(id) => id.to_string(),
+        None => offset_id(frame.store_host, frame.commit_log_offset),
+    }
+}
+
+fn offset_id(host: SocketAddr, offset: i64) -> String {
+    let port = host.port();
+    match host {
+        SocketAddr::V4(address) => format!("{:08X}{port:08X}{offset:016X}", address.ip().to_bits()),
+        SocketAddr::V6(address) => {
+            format!("{:032X}{port:08X}{offset:016X}", address.ip().to_bits())
+        }
+    }
+}
+
+/// Renames the trace context of RocketMQ's own clients to `traceparent`, if the message has none.
+fn rename_trace_context(properties: &mut HashMap<CheetahString, CheetahString>) {
+    let context = properties.get(TRACE_CONTEXT).and_then(|text| TraceContext::parse(text));
+    if context.is_none() || properties.contains_key(TRACEPARENT) {
+        return;
+    }
+    if let Some(text) = properties.remove(TRACE_CONTEXT) {
+        properties.insert(CheetahString::from_static_str(TRACEPARENT), text);
+    }
+}
+
+#[cfg(test)]
+#[path = "incoming_tests.rs"]
+mod tests;

@@ -1,0 +1,155 @@
+use std::time::Duration;
+
+use pumphouse_contract::{Count, Mono};
+
+use super::*;
+
+const LEASE: Lease = Lease { received: Mono(Duration::ZERO), until: Mono(Duration::ZERO) };
+
+pub(crate) fn frame(properties: &[(&str, &str)], body: &str) -> Frame {
+    let text = |it: &str| CheetahString::from_slice(it);
+    Frame {
+        store_size: 0,
+        magic_code: 0,
+        body_crc: 0,
+        queue_id: 3,
+        flag: 0,
+        queue_offset: 7,
+        commit_log_offset: 255,
+        sys_flag: 0,
+        born_timestamp: 1_700_000_000_000,
+        born_host: ([127, 0, 0, 1], 1).into(),
+        store_timestamp: 0,
+        store_host: ([127, 0, 0, 1], 10_911).into(),
+        reconsume_times: 0,
+        prepared_transaction_offset: 0,
+        body: Bytes::copy_from_slice(body.as_bytes()),
+        topic: text("orders"),
+        properties_string: text(""),
+        properties: properties.iter().map(|(name, it)| (text(name), text(it))).collect(),
+    }
+}
+
+fn read(frame: Frame, reconsume_times: i32, options: DecodeOptions) -> Delivery {
+    let frame = Frame { reconsume_times, ..frame };
+    to_delivery(frame, broker_count(reconsume_times), "receipt".into(), LEASE, options)
+}
+
+const NORMAL: DecodeOptions = DecodeOptions { kind: Kind::Normal, unpack_copies: false };
+
+#[test]
+fn c_6_the_count_comes_from_reconsume_times() {
+    for (wire, presented) in [(0, 0), (1, 1), (16, 16), (i32::MAX, 2_147_483_647)] {
+        let broker_count = broker_count(wire);
+        assert_eq!(broker_count.count(), Count(presented), "{wire}");
+        assert!(matches!(broker_count, BrokerCount::Approximate(_)), "{wire}");
+    }
+    for unusual in [-1, i32::MIN] {
+        assert_eq!(broker_count(unusual), BrokerCount::Unreadable(unusual.to_string()));
+    }
+}
+
+/// C-6: counters and RocketMQ's own properties aren't headers.
+#[test]
+fn c_6_system_properties_are_not_headers() {
+    let properties = [
+        ("UNIQ_KEY", "the-id"),
+        ("__SHARDINGKEY", "group"),
+        ("POP_CK", "0 1 2 3 0 b 0 0"),
+        ("1ST_POP_TIME", "1700000000500"),
+        ("RECONSUME_TIME", "9"),
+        ("ApproximateReceiveCount", "9"),
+        ("googclient_deliveryattempt", "9"),
+        ("REAL_TOPIC", "other"),
+        ("TAGS", "new"),
+        ("KEYS", "one two"),
+        ("b", "2"),
+        ("a", "1"),
+        ("pumphouse", "{}"),
+        ("content-type", "text/plain"),
+    ];
+    let got = read(frame(&properties, "body"), 2, NORMAL);
+    let message = &got.message;
+    assert_eq!((message.id.as_str(), &*message.body), ("the-id", b"body".as_slice()));
+    let headers: Vec<_> = message.headers.iter().map(|(name, it)| (name, it.as_str())).collect();
+    let expected =
+        [("KEYS", "one two"), ("TAGS", "new"), ("a", "1"), ("b", "2"), ("pumphouse", "{}")];
+    assert_eq!(headers, expected.map(|(name, text)| (name, Some(text))));
+    assert_eq!(message.content_type.as_deref(), Some("text/plain"));
+    assert_eq!(message.ordering_key.as_deref(), Some("group"));
+    assert_eq!(message.published_at, Some(Timestamp(1_700_000_000_000)));
+    assert_eq!((got.broker_count.count(), got.undecodable), (Count(2), None));
+    assert_eq!(got.receipt, Receipt::from("receipt".to_owned()));
+}
+
+/// S-3: the broker writes the time of the first delivery when it redelivers a message of a normal topic.
+#[test]
+fn s_3_only_redeliveries_on_normal_topics_have_a_first_receive_time() {
+    let fifo = DecodeOptions { kind: Kind::Fifo, unpack_copies: false };
+    let at = Some(Timestamp(1_700_000_000_500));
+    for (times, options, expected) in
+        [(0, NORMAL, None), (1, NORMAL, at), (5, NORMAL, at), (1, fifo, None)]
+    {
+        let frame = frame(&[("1ST_POP_TIME", "1700000000500")], "body");
+        assert_eq!(read(frame, times, options).first_received_at, expected, "{times} {options:?}");
+    }
+    assert_eq!(read(frame(&[("1ST_POP_TIME", "x")], ""), 1, NORMAL).first_received_at, None);
+}
+
+#[test]
+fn a_message_without_an_id_gets_its_offset_id() {
+    let got = read(frame(&[], "body"), 0, NORMAL);
+    assert_eq!(got.message.id, "7F00000100002A9F00000000000000FF");
+    assert_eq!(got.message.ordering_key, None);
+    let before = Frame { born_timestamp: -1, ..frame(&[("__SHARDINGKEY", "")], "") };
+    let got = read(before, 0, NORMAL);
+    assert_eq!((got.message.published_at, got.message.ordering_key.as_ref()), (None, None));
+}
+
+#[test]
+fn rocketmq_trace_context_becomes_traceparent() {
+    const CONTEXT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+    let headers = |properties: &[(&str, &str)]| {
+        let got = read(frame(properties, ""), 0, NORMAL);
+        let headers = got.message.headers.iter();
+        headers
+            .map(|(name, it)| format!("{name}={}", it.as_str().unwrap_or("")))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(headers(&[("TRACE_CONTEXT", CONTEXT)]), [format!("traceparent={CONTEXT}")]);
+    assert_eq!(headers(&[("TRACE_CONTEXT", "x")]), ["TRACE_CONTEXT=x"]);
+    let both = headers(&[("TRACE_CONTEXT", CONTEXT), ("traceparent", "mine")]);
+    assert_eq!(both, [format!("TRACE_CONTEXT={CONTEXT}"), "traceparent=mine".to_owned()]);
+}
+
+/// The delivery has the properties, and the body as received.
+#[test]
+fn a_body_that_cannot_be_read_is_undecodable() {
+    let compressed = MessageSysFlag::COMPRESSED_FLAG | MessageSysFlag::COMPRESSION_ZLIB_TYPE;
+    for sys_flag in [compressed, BATCH_FLAGS] {
+        let frame = Frame { sys_flag, ..frame(&[("UNIQ_KEY", "the-id"), ("a", "1")], "nonsense") };
+        let got = read(frame, 1, NORMAL);
+        assert!(got.undecodable.is_some(), "{sys_flag}");
+        assert_eq!((&*got.message.id, &*got.message.body), ("the-id", b"nonsense".as_slice()));
+        assert_eq!(
+            (got.message.headers.text("a"), got.broker_count.count()),
+            (Some("1"), Count(1))
+        );
+    }
+}
+
+/// C-7: other sources keep the packed property as a normal header.
+#[test]
+fn c_7_only_dead_letter_sources_unpack_copies() {
+    let properties = [
+        ("rejectionReason", "DeliveryError"),
+        ("pumphouse", r#"{"headers":[["WAIT","String","x"]]}"#),
+        ("pumphouse-encoding", "empty"),
+    ];
+    for (unpack_copies, header) in [(true, Some("x")), (false, None)] {
+        let got = read(frame(&properties, " "), 0, DecodeOptions { unpack_copies, ..NORMAL });
+        assert_eq!(got.message.headers.text("WAIT"), header);
+        assert_eq!(got.message.headers.get("pumphouse").is_some(), !unpack_copies);
+        assert!(got.message.body.is_empty());
+    }
+}

@@ -1,0 +1,148 @@
+//! Converts an SQS message to a delivery.
+
+use std::sync::Arc;
+
+use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName as SystemAttribute};
+use bytes::Bytes;
+use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Timestamp};
+use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACKED};
+
+use super::attributes::{Attribute, to_headers};
+use super::packed::{self, Packed};
+use super::{body, envelope, receipt};
+use crate::Envelope;
+
+/// How a source interprets messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct DecodeOptions {
+    pub(crate) envelope: Envelope,
+    /// Whether to restore the metadata of rejected copies (C-7).
+    pub(crate) unpack_copies: bool,
+}
+
+/// Whether a message has the id and the receipt handle that every delivery needs.
+pub(crate) fn has_id_and_receipt(message: &SqsMessage) -> bool {
+    message.message_id().is_some() && message.receipt_handle().is_some()
+}
+
+/// Reads the count from SQS's own field, without allocating (C-6). Every receive requests this field, so a message
+/// without it is [`BrokerCount::Unreadable`].
+#[must_use]
+pub fn broker_count(message: &SqsMessage) -> BrokerCount {
+    system_attribute(message, &SystemAttribute::ApproximateReceiveCount)
+        .map_or_else(|| BrokerCount::Unreadable("missing".to_owned()), BrokerCount::parse)
+}
+
+fn system_attribute<'a>(message: &'a SqsMessage, name: &SystemAttribute) -> Option<&'a str> {
+    message.attributes.as_ref()?.get(name).map(String::as_str)
+}
+
+fn system_timestamp(message: &SqsMessage, name: &SystemAttribute) -> Option<Timestamp> {
+    system_attribute(message, name)?.parse().ok().map(Timestamp)
+}
+
+/// The message must have an id and a receipt handle.
+pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, options: DecodeOptions) -> Delivery {
+    let mut message = Message {
+        id: sqs.message_id.take().unwrap_or_default(),
+        ordering_key: system_attribute(&sqs, &SystemAttribute::MessageGroupId).map(str::to_owned),
+        published_at: system_timestamp(&sqs, &SystemAttribute::SentTimestamp),
+        body: Bytes::from(sqs.body.take().unwrap_or_default()),
+        ..Message::default()
+    };
+    let attributes = sqs.message_attributes.take().into_iter().flatten();
+    let mut attributes: Vec<_> =
+        attributes.map(|(name, value)| Attribute::from_sdk(name, value)).collect();
+    // SQS returns attributes in any order.
+    attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+
+    let packed =
+        options.unpack_copies.then(|| take_packed(&mut attributes)).flatten().unwrap_or_default();
+    let undecodable = decode_body(&mut message, &mut attributes, options.envelope).err();
+    if !attributes.iter().chain(&packed.headers).any(|attribute| attribute.name == TRACEPARENT)
+        && let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader)
+        && let Some(traceparent) = xray_to_traceparent(header)
+    {
+        attributes.push(Attribute::new(TRACEPARENT, traceparent.into()));
+    }
+    // Added after decoding: a packed `pumphouse-encoding` is a sender's header and doesn't describe this body.
+    attributes.extend(packed.headers);
+    message.ordering_key = packed.ordering_key.or(message.ordering_key);
+    message.content_type = take_text(&mut attributes, CONTENT_TYPE);
+    message.headers = to_headers(attributes);
+    for (name, value) in packed.metadata {
+        message.headers.set(name, value);
+    }
+
+    Delivery {
+        message: Arc::new(message),
+        undecodable,
+        broker_count: broker_count(&sqs),
+        first_received_at: system_timestamp(
+            &sqs,
+            &SystemAttribute::ApproximateFirstReceiveTimestamp,
+        ),
+        lease,
+        receipt: receipt::encode(lease.received, sqs.receipt_handle().unwrap_or_default()),
+    }
+}
+
+/// Removes the SNS envelope and the body's encoding. If a step fails, the body stays as it was before that step.
+fn decode_body(
+    message: &mut Message,
+    attributes: &mut Vec<Attribute>,
+    envelope: Envelope,
+) -> Result<(), String> {
+    if envelope == Envelope::Enveloped {
+        let inner = envelope::parse(&message.body)?;
+        message.body = Bytes::from(inner.body);
+        message.published_at = inner.published_at.or(message.published_at);
+        attributes.retain(|outer| inner.attributes.iter().all(|inner| inner.name != outer.name));
+        attributes.extend(inner.attributes);
+    }
+    if let Some(encoding) = take_text(attributes, ENCODING) {
+        message.body = body::decode(&message.body, &encoding)?;
+    }
+    Ok(())
+}
+
+/// Removes the attribute with a rejected copy's metadata and returns its content.
+fn take_packed(attributes: &mut Vec<Attribute>) -> Option<Packed> {
+    let index = attributes.iter().position(|attribute| attribute.name == PACKED)?;
+    let packed = packed::unpack(attributes.get(index)?.value.as_str()?)?;
+    attributes.remove(index);
+    Some(packed)
+}
+
+/// Removes an attribute and returns its value, if its type is `String`.
+fn take_text(attributes: &mut Vec<Attribute>, name: &str) -> Option<String> {
+    let index = attributes
+        .iter()
+        .position(|attribute| attribute.name == name && attribute.data_type == "String")?;
+    attributes.remove(index).value.as_str().map(str::to_owned)
+}
+
+/// Converts an X-Ray header, `Root=1-…;Parent=…;Sampled=…`, to W3C trace context. `None` if it is malformed.
+fn xray_to_traceparent(header: &str) -> Option<String> {
+    let field = |name: &str| {
+        header.split(';').filter_map(|part| part.trim().split_once('=')).find(|(n, _)| *n == name)
+    };
+    let (_, root) = field("Root")?;
+    let (_, parent) = field("Parent")?;
+    let trace: String = root.strip_prefix("1-")?.split('-').collect();
+    let sampled = field("Sampled").is_some_and(|(_, value)| value == "1");
+    if !is_hex(&trace, 32) || !is_hex(parent, 16) {
+        return None;
+    }
+    let flags = if sampled { "01" } else { "00" };
+    Some(format!("00-{trace}-{parent}-{flags}").to_ascii_lowercase())
+}
+
+fn is_hex(text: &str, length: usize) -> bool {
+    text.len() == length && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+#[cfg(test)]
+#[path = "incoming_tests.rs"]
+mod tests;

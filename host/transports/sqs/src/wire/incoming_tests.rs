@@ -1,0 +1,204 @@
+use std::time::Duration;
+
+use aws_sdk_sqs::primitives::Blob;
+use aws_sdk_sqs::types::{MessageAttributeValue, MessageSystemAttributeName};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
+use pumphouse_contract::{Count, HeaderValue, Headers, Mono, Outgoing, Reason, RejectionMetadata};
+use pumphouse_test_transports::sample_metadata;
+
+use super::*;
+use crate::wire::attributes::TYPES;
+use crate::wire::outgoing::{QueueLimits, encode};
+
+const RAW: DecodeOptions = DecodeOptions { envelope: Envelope::Raw, unpack_copies: false };
+const REJECTED: DecodeOptions = DecodeOptions { envelope: Envelope::Raw, unpack_copies: true };
+
+fn lease() -> Lease {
+    Lease::from(Mono(Duration::from_secs(7)), Duration::from_secs(30))
+}
+
+/// Converts a sent message to the one that SQS returns.
+fn round_trip(message: Outgoing, is_fifo: bool) -> SqsMessage {
+    let wire = encode(message, QueueLimits { is_fifo, max_message_bytes: None }).expect("it fits");
+    let attributes = wire.attributes.into_iter().map(|one| one.into_sdk().expect("an attribute"));
+    let mut builder = SqsMessage::builder()
+        .message_id("m-2")
+        .receipt_handle("handle")
+        .body(wire.body)
+        .set_message_attributes(Some(attributes.collect()))
+        .attributes(MessageSystemAttributeName::ApproximateReceiveCount, "1");
+    if let Some(group_id) = wire.group_id {
+        builder = builder.attributes(MessageSystemAttributeName::MessageGroupId, group_id);
+    }
+    builder.build()
+}
+
+fn read(message: SqsMessage, options: DecodeOptions) -> Message {
+    let delivery = to_delivery(message, lease(), options);
+    assert_eq!(delivery.undecodable, None);
+    Message::clone(&delivery.message)
+}
+
+fn text(body: &str) -> aws_sdk_sqs::types::builders::MessageBuilder {
+    SqsMessage::builder().message_id("m").receipt_handle("handle").body(body)
+}
+
+fn copy() -> Outgoing {
+    let headers: Headers = [
+        ("binary", HeaderValue::Binary(Bytes::from_static(b"\0\xff"))),
+        ("control", HeaderValue::from("\u{1}")),
+        ("pumphouse", HeaderValue::from("a sender's own")),
+        ("pumphouse-encoding", HeaderValue::from("base64")),
+        ("number", HeaderValue::Number("12".into())),
+    ]
+    .into_iter()
+    .collect();
+    Outgoing {
+        headers,
+        content_type: Some("text/plain".into()),
+        ordering_key: Some("a key".into()),
+        deduplication_id: Some("id".into()),
+        body: Bytes::from_static(b"plain"),
+        rejection: Some(RejectionMetadata {
+            original_message_type: String::new(),
+            reason: Reason::None,
+            ..sample_metadata()
+        }),
+    }
+}
+
+/// Also C-7.
+#[test]
+fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
+    for is_fifo in [false, true] {
+        let sent = copy();
+        let read = read(round_trip(sent.clone(), is_fifo), REJECTED);
+        assert!(is_rejected_copy(&read.headers));
+        assert_eq!(count_in_copy(&read.headers), Count(3));
+        for (name, value) in sent.headers.iter() {
+            assert_eq!(read.headers.get(name), Some(value), "{name}");
+        }
+        assert_eq!(read.headers.len(), sent.headers.len() + 8);
+        assert_eq!((read.content_type, read.ordering_key), (sent.content_type, sent.ordering_key));
+        assert_eq!(read.body, sent.body);
+    }
+}
+
+/// C-7: senders can't choose their own count.
+#[test]
+fn c_7_other_sources_do_not_unpack_metadata() {
+    let read = read(round_trip(copy(), false), RAW);
+    assert!(!is_rejected_copy(&read.headers));
+    assert!(read.headers.text(PACKED).is_some_and(|text| text.contains("rejectionReason")));
+}
+
+#[test]
+fn c_7_unpacked_metadata_is_recognized_and_other_json_is_ignored() {
+    let mut message = copy();
+    message.rejection = None;
+    message.headers = [("rejectionReason", "None"), ("deliveryCount", "2")].into_iter().collect();
+    let plain = read(round_trip(message, false), REJECTED);
+    assert!(is_rejected_copy(&plain.headers));
+    assert_eq!(count_in_copy(&plain.headers), Count(2));
+    let attribute = |text: &str| {
+        MessageAttributeValue::builder().data_type("String").string_value(text).build().expect("ok")
+    };
+    let other = text("b").message_attributes(PACKED, attribute("{\"a\":1}")).build();
+    assert_eq!(read(other, REJECTED).headers.text(PACKED), Some("{\"a\":1}"));
+}
+
+#[test]
+fn c_6_the_count_comes_only_from_the_system_attribute() {
+    let number = MessageAttributeValue::builder().data_type("Number").string_value("9");
+    let number = number.build().expect("ok");
+    let message = |count: &str| {
+        text("b")
+            .attributes(MessageSystemAttributeName::ApproximateReceiveCount, count)
+            .message_attributes("ApproximateReceiveCount", number.clone())
+            .build()
+    };
+    for (wire, presented) in [("1", 0), ("3", 2), ("0", 0)] {
+        assert_eq!(to_delivery(message(wire), lease(), RAW).broker_count.count(), Count(presented));
+    }
+    for unusual in ["-4", "many", "4294967296"] {
+        assert_eq!(broker_count(&message(unusual)), BrokerCount::Unreadable(unusual.to_owned()));
+    }
+    assert_eq!(broker_count(&text("b").build()), BrokerCount::Unreadable("missing".to_owned()));
+    assert!(
+        has_id_and_receipt(&text("b").build())
+            && !has_id_and_receipt(&SqsMessage::builder().build())
+    );
+}
+
+#[test]
+fn all_system_attributes_are_decoded() {
+    use MessageSystemAttributeName as Name;
+    let label = MessageAttributeValue::builder().data_type("String.uuid").string_value("u");
+    let bytes =
+        MessageAttributeValue::builder().data_type("Binary").binary_value(Blob::new(*b"\0"));
+    let message = text("hello")
+        .attributes(Name::ApproximateReceiveCount, "2")
+        .attributes(Name::SentTimestamp, "1500")
+        .attributes(Name::ApproximateFirstReceiveTimestamp, "1600")
+        .attributes(Name::MessageGroupId, "g")
+        .attributes(
+            Name::AwsTraceHeader,
+            "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1",
+        )
+        .message_attributes("id", label.build().expect("ok"))
+        .message_attributes("bytes", bytes.build().expect("ok"))
+        .build();
+    let delivery = to_delivery(message, lease(), RAW);
+    let message = &delivery.message;
+    assert_eq!(message.body, "hello");
+    assert_eq!(message.published_at, Some(Timestamp(1_500)));
+    assert_eq!(delivery.first_received_at, Some(Timestamp(1_600)));
+    assert_eq!(message.ordering_key.as_deref(), Some("g"));
+    assert_eq!(message.headers.text("id"), Some("u"));
+    assert_eq!(message.headers.text(TYPES), Some(r#"{"id":"String.uuid"}"#));
+    assert_eq!(message.headers.get("bytes"), Some(&HeaderValue::Binary(Bytes::from_static(b"\0"))));
+    let traceparent = "00-5759e988bd862e3fe1be46a994272793-53995c3f42cd8ad8-01";
+    assert_eq!(message.headers.text("traceparent"), Some(traceparent));
+    assert_eq!(receipt::decode(&delivery.receipt), Some((lease().received, "handle")));
+}
+
+#[test]
+fn an_undecodable_message_is_delivered_with_the_reason() {
+    let enveloped = DecodeOptions { envelope: Envelope::Enveloped, unpack_copies: false };
+    let unwrapped = to_delivery(text("plain").build(), lease(), enveloped);
+    assert!(unwrapped.undecodable.is_some_and(|reason| reason.contains("envelope")));
+    assert_eq!(unwrapped.message.body, "plain");
+    let marked = MessageAttributeValue::builder().data_type("String").string_value("base64");
+    let marked = text("%").message_attributes(ENCODING, marked.build().expect("ok")).build();
+    let decoded = to_delivery(marked, lease(), RAW);
+    assert!(decoded.undecodable.is_some_and(|reason| reason.contains("base64")));
+    assert_eq!(decoded.message.body, "%");
+}
+
+#[test]
+fn an_envelope_is_opened_only_if_configured() {
+    let body = r#"{"Type":"Notification","TopicArn":"t","Message":"inside","MessageAttributes":
+        {"content-type":{"Type":"String","Value":"text/plain"}}}"#;
+    assert_eq!(read(text(body).build(), RAW).body, body);
+    let enveloped = DecodeOptions { envelope: Envelope::Enveloped, unpack_copies: false };
+    let opened = read(text(body).build(), enveloped);
+    assert_eq!(
+        (opened.body.as_ref(), opened.content_type.as_deref()),
+        (&b"inside"[..], Some("text/plain"))
+    );
+}
+
+#[test]
+fn an_x_ray_header_becomes_a_traceparent() {
+    let header = "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1";
+    let expected = "00-5759e988bd862e3fe1be46a994272793-53995c3f42cd8ad8-01";
+    assert_eq!(xray_to_traceparent(header).as_deref(), Some(expected));
+    for wrong in [
+        "",
+        "Root=1-5759e988-bd862e3fe1be46a994272793",
+        "Root=1-5759e988-bd862e3fe1be46a99427279;Parent=53995c3f42cd8ad8",
+        "Root=1-5759e988-bd862e3fe1be46a99427279z;Parent=53995c3f42cd8ad8",
+    ] {
+        assert_eq!(xray_to_traceparent(wrong), None, "{wrong}");
+    }
+}

@@ -1,0 +1,9 @@
+//! Converts between SQS messages and ours. Start at [`incoming`] and [`outgoing`]. Nothing here makes a call.
+
+mod attributes;
+mod body;
+mod envelope;
+pub(crate) mod incoming;
+pub(crate) mod outgoing;
+mod packed;
+pub(crate) mod receipt;

@@ -1,0 +1,172 @@
+//! Converts messages to what SQS accepts: ten attributes, its character set, and the queue's size limit.
+
+use pumphouse_contract::trace::TRACEPARENT;
+use pumphouse_contract::{HeaderValue, Outgoing};
+use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
+
+use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
+use crate::wire::body;
+use crate::wire::packed::{Packed, entry_length};
+
+/// The message group for messages without an ordering key. FIFO queues require a group.
+const DEFAULT_GROUP: &str = "pumphouse";
+
+/// SQS's maximum length of message group ids and deduplication ids.
+const MAX_ID_LENGTH: usize = 128;
+
+/// The maximum message size that SQS allows for a queue.
+const MAX_MESSAGE_BYTES: usize = 1_048_576;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct QueueLimits {
+    pub(crate) is_fifo: bool,
+    /// The maximum message size in bytes. `None` if it is unknown.
+    pub(crate) max_message_bytes: Option<usize>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct WireMessage {
+    pub(crate) body: String,
+    pub(crate) attributes: Vec<Attribute>,
+    pub(crate) group_id: Option<String>,
+    pub(crate) deduplication_id: Option<String>,
+}
+
+impl WireMessage {
+    fn size(&self) -> usize {
+        self.body.len() + self.attributes.iter().map(Attribute::size).sum::<usize>()
+    }
+}
+
+/// Converts a message. The error says why the queue would refuse it.
+pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessage, String> {
+    let (text, encoding) = body::encode(&message.body);
+    let group_id = limits
+        .is_fifo
+        .then(|| to_fifo_id(message.ordering_key.as_deref().unwrap_or(DEFAULT_GROUP)));
+    let deduplication_id =
+        limits.is_fifo.then(|| deduplication_id(message.deduplication_id.as_deref()));
+    let is_bare_copy = message.is_bare_copy();
+    let mut headers = from_headers(&message.headers);
+    if let Some(content_type) = message.content_type {
+        headers.insert(0, Attribute::new(CONTENT_TYPE, HeaderValue::from(content_type)));
+    }
+    let attributes: Vec<_> = encoding
+        .map(|name| Attribute::new(ENCODING, HeaderValue::from(name)))
+        .into_iter()
+        .collect();
+    let mut wire = WireMessage { body: text, attributes, group_id, deduplication_id };
+    if is_bare_copy {
+        return encode_bare_copy(wire, headers, limits);
+    }
+    let Some(rejection) = message.rejection else {
+        return encode_plain(wire, headers, limits, false);
+    };
+    let mut packed = Packed::new(&rejection);
+    packed.ordering_key = message.ordering_key.filter(|key| wire.group_id.as_ref() != Some(key));
+    // One attribute is reserved for the JSON.
+    let (attributes, rest) = split_headers(headers, MAX_ATTRIBUTES - 1 - wire.attributes.len());
+    wire.attributes.extend(attributes);
+    packed.headers = rest;
+    wire.attributes.push(Attribute::new(PACKED, HeaderValue::from(packed.to_json())));
+    check_size(wire, limits)
+}
+
+/// Encodes a copy that has no space for metadata. It keeps the original's attributes, even an earlier copy's metadata.
+fn encode_bare_copy(
+    wire: WireMessage,
+    mut headers: Vec<Attribute>,
+    limits: QueueLimits,
+) -> Result<WireMessage, String> {
+    encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
+        // The `traceparent` may come from the original's X-Ray header, which didn't count towards its size.
+        headers.retain(|header| header.name != TRACEPARENT);
+        encode_plain(wire, headers, limits, true)
+    })
+}
+
+/// Adds the headers without packing any, because receivers unpack only copies with metadata.
+fn encode_plain(
+    mut wire: WireMessage,
+    headers: Vec<Attribute>,
+    limits: QueueLimits,
+    is_copy: bool,
+) -> Result<WireMessage, String> {
+    for (index, header) in headers.iter().enumerate() {
+        let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
+        let is_metadata = is_copy && !is_duplicate && header.name == PACKED;
+        if let Some(problem) = header_problem(header, is_duplicate).filter(|_| !is_metadata) {
+            return Err(format!("header {:?}: {problem}", header.name));
+        }
+    }
+    wire.attributes.extend(headers);
+    let count = wire.attributes.len();
+    if count > MAX_ATTRIBUTES {
+        return Err(format!(
+            "too many headers: {count} attributes including content type and encoding, limit {MAX_ATTRIBUTES}"
+        ));
+    }
+    check_size(wire, limits)
+}
+
+fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, String> {
+    let (size, max) = (wire.size(), limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES));
+    if size <= max {
+        return Ok(wire);
+    }
+    let is_encoded = wire.attributes.iter().any(|header| header.name == ENCODING);
+    let base64 = if is_encoded { " and a base64 body" } else { "" };
+    Err(format!(
+        "message too large: {size} bytes with attributes{base64}, limit {max}; raise the queue's MaximumMessageSize"
+    ))
+}
+
+/// Separates the attributes to send as they are, at most `max_plain`, from those to pack.
+fn split_headers(headers: Vec<Attribute>, max_plain: usize) -> (Vec<Attribute>, Vec<Attribute>) {
+    let mut plain: Vec<Attribute> = Vec::with_capacity(headers.len());
+    let mut packed = Vec::new();
+    for attribute in headers {
+        let is_duplicate = plain.iter().any(|other| other.name == attribute.name);
+        match header_problem(&attribute, is_duplicate) {
+            None => plain.push(attribute),
+            Some(_) => packed.push(attribute),
+        }
+    }
+    // If too many remain, pack the smallest ones that aren't in `PACK_LAST`.
+    plain.sort_by_cached_key(|header| {
+        (!PACK_LAST.contains(&header.name.as_str()), entry_length(header))
+    });
+    let protected = plain.iter().filter(|header| PACK_LAST.contains(&header.name.as_str())).count();
+    let excess = plain.len().saturating_sub(max_plain);
+    let start = protected.min(plain.len() - excess);
+    packed.extend(plain.drain(start..start + excess));
+    (plain, packed)
+}
+
+fn header_problem(attribute: &Attribute, is_duplicate: bool) -> Option<&'static str> {
+    if is_duplicate {
+        return Some("the name is used twice");
+    }
+    if attribute.name == PACKED || attribute.name == ENCODING {
+        return Some("the name is reserved for Pumphouse");
+    }
+    attribute.problem()
+}
+
+/// Messages without an id get a random one, so that SQS doesn't drop a message with the same body.
+fn deduplication_id(id: Option<&str>) -> String {
+    id.map_or_else(|| format!("{:032x}", rand::random::<u128>()), to_fifo_id)
+}
+
+/// Returns the text if a FIFO queue accepts it as an id, and otherwise its hash.
+fn to_fifo_id(text: &str) -> String {
+    let allowed = text.bytes().all(|byte| byte.is_ascii_graphic());
+    if allowed && (1..=MAX_ID_LENGTH).contains(&text.len()) {
+        return text.to_owned();
+    }
+    hash_key(text)
+}
+
+#[cfg(test)]
+#[path = "outgoing_tests.rs"]
+mod tests;

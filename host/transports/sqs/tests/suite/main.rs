@@ -1,0 +1,18 @@
+//! Tests against fauxqs and ElasticMQ. The delivery rules are tested in the conformance suite.
+
+#![allow(
+    clippy::expect_used,
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "tests"
+)]
+
+#[macro_use]
+mod common;
+mod delivering;
+mod environment;
+mod faults;
+mod provisioning;
+mod publishing;
+mod topics;
