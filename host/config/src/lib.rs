@@ -1,53 +1,32 @@
 //! Reads the configuration: one TOML file into validated types. Reports all errors together.
 //!
-//! [`load`] reads a file, [`parse`] reads a text, and [`check`] also checks the component files. They return a
-//! [`Loaded`] configuration with its warnings, or all [`Diagnostics`]. [`KEYS`] lists every key, and a test compares
-//! the documentation with it.
+//! [`load()`] reads a file, [`parse`] reads a text, and [`check`] also checks the component files. They return a
+//! [`Loaded`] configuration with its warnings, or all [`Diagnostics`].
+//!
+//! Each layer uses only the layers after it:
+//!
+//! 1. `load`: the entry points.
+//! 2. `analysis`: rules for the whole configuration, effective settings, and the changes of a reload.
+//! 3. `sections`: the keys, with one file for each part of the configuration. Start here to add a key.
+//! 4. `reader`: reads TOML tables and values.
+//! 5. `diagnostics`: errors and warnings with their positions.
 
-mod address;
-mod assemble;
-mod changes;
-mod diagnostic;
-mod effective;
-mod endpoint;
-mod facts;
-mod keys;
+mod analysis;
+mod diagnostics;
 mod load;
-mod native;
-mod place;
-mod report;
-mod review;
-mod section;
-mod spelling;
-mod subscription;
-mod syntax;
-mod table;
-mod tenancy;
-mod tenants;
-mod terms;
-pub mod timing;
-mod types;
-mod units;
-mod values;
-mod walk;
-mod words;
+mod reader;
+mod sections;
 
-pub use changes::{Changes, Delta};
-pub use diagnostic::{Code, Diagnostic, Diagnostics};
-pub use effective::Effective;
-pub use endpoint::{HttpEndpoint, HttpEndpointError, HttpScheme};
-pub use keys::{Given, KEYS, Key, Kind};
-pub use load::{Build, Loaded, TransportFacts, check, load, parse};
-pub use place::{
-    Place, PubsubPlace, PubsubSource, QueueRef, ResourceRef, RocketmqPlace, RocketmqReader,
-    SqsPlace, TopicRef,
-};
-pub use tenancy::{Grants, HandlerConfig, HttpGrant, Limits, Share, Tenant};
-pub use types::{
-    Access, Config, Deduplicate, DeduplicationKey, Embedded, Host, Log, Native, Pubsub, Rocketmq,
-    Secret, SecretError, Setting, Sqs, Subscription, Tls, UNCOUNTED,
-};
-pub use units::{Readable, ReadableSize};
-pub use words::{
-    Envelope, LogFormat, LogLevel, Provision, PubsubMode, Semantics, Store, TopicKind,
-};
+pub use analysis::changes::{Changes, Delta};
+pub use analysis::effective::EffectiveSubscription;
+pub use diagnostics::{Code, Diagnostic, Diagnostics};
+pub use load::{Loaded, check, load, parse};
+pub use sections::embedded::{Embedded, Store};
+pub use sections::endpoint::{Endpoint, SinkConfig, SourceConfig};
+pub use sections::host::{Host, Log};
+pub use sections::rocketmq::{AccessKeys, Rocketmq};
+pub use sections::root::Config;
+pub use sections::secret::{Secret, SecretError, Setting};
+pub use sections::subscription::{Deduplicate, NO_DELIVERY_COUNT, Semantics, Subscription};
+pub use sections::tenant::{Grants, HandlerConfig, Tenant};
+pub use sections::transport::{Build, Transport};

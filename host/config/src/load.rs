@@ -1,82 +1,18 @@
 //! Reads a configuration from a file or a text, or reports everything that is wrong with it.
 
-use std::io::Read;
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::path::Path;
-use std::time::Duration;
 
 use pumphouse_contract::Severity;
-use pumphouse_contract::ports::{Capabilities, Counter};
 
-use crate::assemble::assemble;
-use crate::diagnostic::{Code, Diagnostics};
-use crate::report::{Note, Report};
-use crate::review::{self, Review};
-use crate::section::Section;
-use crate::syntax;
-use crate::types::Config;
-use crate::walk::Walk;
+use crate::analysis::{findings, rules};
+use crate::diagnostics::{Code, Diagnostics, Problem, Report, syntax};
+use crate::reader::Table;
+use crate::sections::root::Config;
+use crate::sections::transport::Build;
 
-const LONGEST_FILE_BYTES: u64 = 16 << 20;
-
-/// What a configuration can ask of one broker in this build.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TransportFacts {
-    /// The broker's key in the configuration: `embedded`, `sqs`, `pubsub` or `rocketmq`.
-    pub key: &'static str,
-    /// The longest lease.
-    pub longest_lease: Duration,
-    /// The longest delay of a released message.
-    pub longest_delay: Duration,
-    /// Whether the broker counts the delay from the receive, so that the handler's time shortens it.
-    pub delay_counts_from_receive: bool,
-    /// How exact the delivery count is.
-    pub counter: Counter,
-    /// Whether the broker has its own dead-letter policy.
-    pub native_policy: bool,
-}
-
-impl TransportFacts {
-    /// Takes the limits from the capabilities of the broker's source.
-    #[must_use]
-    pub fn new(key: &'static str, capabilities: &Capabilities, native_policy: bool) -> Self {
-        Self {
-            key,
-            longest_lease: capabilities.max_lease,
-            longest_delay: capabilities.max_delay,
-            delay_counts_from_receive: capabilities.delay_counts_from_receive,
-            counter: capabilities.counter,
-            native_policy,
-        }
-    }
-}
-
-/// The brokers that this build supports.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Build {
-    transports: Vec<TransportFacts>,
-}
-
-impl Build {
-    /// A build that supports these brokers.
-    #[must_use]
-    pub fn new(transports: Vec<TransportFacts>) -> Self {
-        Self { transports }
-    }
-
-    /// The broker with this key. None if this build doesn't support it.
-    #[must_use]
-    pub fn transport(&self, key: &str) -> Option<&TransportFacts> {
-        self.transports.iter().find(|one| one.key == key)
-    }
-
-    pub(crate) fn has(&self, key: &str) -> bool {
-        self.transport(key).is_some()
-    }
-
-    pub(crate) fn names(&self) -> Vec<&'static str> {
-        self.transports.iter().map(|one| one.key).collect()
-    }
-}
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// A valid configuration with its warnings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,19 +29,19 @@ pub struct Loaded {
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
 pub fn load(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
-    let text = read_file(path).map_err(|problem| unreadable(path, problem))?;
-    read(&text, path, build, review::files)
+    parse_and_check(&read_text(path)?, path, build, check_certificates)
 }
 
 /// Does the same as [`load`], and also checks the component files.
 ///
 /// # Errors
-/// Those of [`load`], and also component files that are missing or too large.
+/// Those of [`load`], and also missing component files.
 pub fn check(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
-    let text = read_file(path).map_err(|problem| unreadable(path, problem))?;
-    read(&text, path, build, |review| {
-        review::files(review);
-        review::components(review);
+    parse_and_check(&read_text(path)?, path, build, |config, report| {
+        check_certificates(config, report);
+        for handler in config.handlers.values() {
+            check_file(&handler.key_path("component"), Some(&handler.component), report);
+        }
     })
 }
 
@@ -114,72 +50,75 @@ pub fn check(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
 pub fn parse(text: &str, path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
-    read(text, path, build, |_| {})
+    parse_and_check(text, path, build, |_, _| {})
 }
 
-fn read(
+fn parse_and_check(
     text: &str,
     path: &Path,
     build: &Build,
-    files: impl FnOnce(&Review<'_>),
+    check_files: fn(&Config, &Report<'_>),
 ) -> Result<Loaded, Diagnostics> {
     let report = Report::new(path, text);
-    let document = match toml_span::parse(text) {
-        Ok(document) => document,
-        Err(error) => {
-            syntax::report(&error, text, &report);
-            return Err(report.finish());
-        }
+    let Some(document) = syntax::parse(text, &report) else { return Err(report.finish()) };
+    let root = Table::new(&report, String::new(), Some(&document));
+    let mut config = Config::read(&root, build);
+    root.finish();
+    config.complete_sources();
+    rules::check(&config, build, &report);
+    findings::check(&config, &report);
+    check_files(&config, &report);
+    let diagnostics = report.finish();
+    if diagnostics.errors() > 0 {
+        return Err(diagnostics);
+    }
+    Ok(Loaded { config, warnings: diagnostics })
+}
+
+fn check_certificates(config: &Config, report: &Report<'_>) {
+    check_file("host.http.ca_file", config.host.http_ca_file.as_ref(), report);
+    if let Some(tls) = config.rocketmq.as_ref().and_then(|it| it.settings.tls.as_ref()) {
+        check_file("rocketmq.tls.ca_file", tls.ca_file.as_ref(), report);
+        check_file("rocketmq.tls.cert_file", tls.cert_file.as_ref(), report);
+        check_file("rocketmq.tls.key_file", tls.key_file.as_ref(), report);
+    }
+}
+
+fn check_file(key: &str, path: Option<&impl AsRef<Path>>, report: &Report<'_>) {
+    let Some(path) = path.map(AsRef::as_ref) else { return };
+    if !path.is_file() && report.is_set(key) && !report.has_error(key) {
+        let message = format!(
+            "there is no file {}; a relative path begins at the configuration's directory",
+            path.display()
+        );
+        report.error(key, Problem::new(Code::MissingFile, message));
+    }
+}
+
+fn read_text(path: &Path) -> Result<String, Diagnostics> {
+    let fail = |message: &str, text: &str, offset| {
+        let report = Report::new(path, text);
+        report.add(Severity::Error, "", offset..offset, Problem::new(Code::Unreadable, message));
+        report.finish()
     };
-    let Some(root) = document.as_table() else { return Err(report.finish()) };
-    Walk { report: &report, build }.all(root);
-    let config = assemble(&Section::root(&report, root), directory(path));
-    let review = Review { config: &config, report: &report, build };
-    review.all();
-    files(&review);
-    let found = report.finish();
-    if found.errors() > 0 { Err(found) } else { Ok(Loaded { config, warnings: found }) }
-}
-
-fn directory(path: &Path) -> &Path {
-    path.parent().unwrap_or_else(|| Path::new(""))
-}
-
-/// Why the file can't be read. `at` is the position in `text`.
-struct Problem {
-    message: String,
-    text: String,
-    at: usize,
-}
-
-fn read_file(path: &Path) -> Result<String, Problem> {
-    let shown = path.display();
-    let failed =
-        |error: std::io::Error| plain(format!("the configuration {shown} can't be read: {error}"));
-    // Check before opening: opening a pipe would block until something writes to it.
-    if !std::fs::metadata(path).map_err(failed)?.is_file() {
-        return Err(plain("the configuration can't be read: it is not a file".to_owned()));
-    }
-    let file = std::fs::File::open(path).map_err(failed)?;
-    let mut bytes = Vec::new();
-    file.take(LONGEST_FILE_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
-    if bytes.len() as u64 > LONGEST_FILE_BYTES {
-        return Err(plain(format!("the configuration {shown} is longer than 16 MiB")));
-    }
-    String::from_utf8(bytes).map_err(|error| Problem {
-        message: "the configuration is not UTF-8 from here on".to_owned(),
-        at: error.utf8_error().valid_up_to(),
-        text: String::from_utf8_lossy(error.as_bytes()).into_owned(),
+    let bytes = read_bytes(path).map_err(|error| {
+        fail(&format!("the configuration {} can't be read: {error}", path.display()), "", 0)
+    })?;
+    String::from_utf8(bytes).map_err(|error| {
+        let text = String::from_utf8_lossy(error.as_bytes());
+        fail("invalid UTF-8", &text, error.utf8_error().valid_up_to())
     })
 }
 
-fn plain(message: String) -> Problem {
-    Problem { message, text: String::new(), at: 0 }
-}
-
-fn unreadable(path: &Path, problem: Problem) -> Diagnostics {
-    let report = Report::new(path, &problem.text);
-    let note = Note::new(Code::Unreadable, problem.message);
-    report.add(Severity::Error, "", problem.at..problem.at, note);
-    report.finish()
+fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
+    // Check before opening: opening a pipe would block until something writes to it.
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("it is not a file"));
+    }
+    let mut bytes = Vec::new();
+    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(io::Error::other("it is longer than 16 MiB"));
+    }
+    Ok(bytes)
 }

@@ -17,5 +17,5 @@ mod target;
 mod wasi;
 
 pub use client::{HttpClient, HttpClients};
-pub use grant::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
+pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use wasi::{HttpState, add_to_linker};

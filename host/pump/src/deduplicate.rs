@@ -7,7 +7,7 @@ use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, StateError};
 use pumphouse_contract::{Clock, Message, Timestamp};
 use tokio::sync::watch;
 
-use crate::settings::{Deduplicate, KeySource, Subscription};
+use crate::settings::{Deduplicate, DeduplicationKey, Subscription};
 
 pub(crate) struct Deduplicator {
     settings: Deduplicate,
@@ -33,9 +33,9 @@ impl Deduplicator {
 
     pub(crate) fn key(&self, message: &Message) -> MarkKey {
         let key = match &self.settings.key {
-            KeySource::Id => message.id.as_str(),
+            DeduplicationKey::Id => message.id.as_str(),
             // An empty header would make unrelated messages duplicates of each other.
-            KeySource::Header(name) => {
+            DeduplicationKey::Header(name) => {
                 message.headers.text(name).filter(|key| !key.is_empty()).unwrap_or(&message.id)
             }
         };

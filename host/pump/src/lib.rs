@@ -25,5 +25,5 @@ pub use clock::SystemClock;
 pub use crash_guard::CrashGuard;
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::RateLimiter;
-pub use settings::{Deduplicate, KeySource, Settings, Sinks, Subscription};
+pub use settings::{Deduplicate, DeduplicationKey, Settings, Sinks, Subscription};
 pub use shared_limit::SharedLimit;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Handler, Observer, Sink, Source, State};
+pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Policy, Reason};
 
 use crate::crash_guard::CrashGuard;
@@ -52,15 +53,6 @@ impl Sinks {
     }
 }
 
-/// What identifies duplicates.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum KeySource {
-    /// The message id.
-    Id,
-    /// A header, or the message id if the header is missing.
-    Header(String),
-}
-
 /// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
@@ -69,7 +61,7 @@ pub struct Deduplicate {
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
     /// What identifies duplicates.
-    pub key: KeySource,
+    pub key: DeduplicationKey,
     /// How long a mark lasts.
     pub ttl: Duration,
 }

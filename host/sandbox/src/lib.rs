@@ -49,7 +49,7 @@ mod worlds;
 pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use handler::{Fallback, LoadedHandler, LoadedVersion};
-pub use pumphouse_http::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
+pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use sandbox::Sandbox;
 pub use settings::{
     CompileMode, CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings,

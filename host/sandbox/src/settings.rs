@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use pumphouse_contract::settings::{Limits, TenantLimits};
 use pumphouse_http::HttpGrant;
 
 const MIB: u64 = 1024 * 1024;
@@ -149,45 +150,6 @@ impl InstancePolicy {
     /// The default for reuse: 1,000 messages or 60 seconds, and at most 8 idle instances.
     pub const REUSED: Self =
         Self::Reused { max_messages: 1_000, max_age: Duration::from_secs(60), max_idle: 8 };
-}
-
-/// Limits for each call of a handler. Each one has its own kind of fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// `limits.memory`: the linear memory of the instance, in bytes.
-    pub memory: u64,
-    /// `limits.cpu`: processor time. Without it, only the deadline limits the call.
-    pub cpu: Option<Duration>,
-    /// `limits.deadline`: time from the guest's start to its answer, including host calls and waiting for a processor.
-    pub deadline: Duration,
-    /// `limits.concurrency`: maximum number of concurrent calls. Further calls wait.
-    pub concurrency: usize,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self { memory: 64 * MIB, cpu: None, deadline: Duration::from_secs(30), concurrency: 32 }
-    }
-}
-
-/// Limits that all handlers of a tenant share. Tenants without configuration have the defaults.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TenantLimits {
-    /// `limits.weight`: the tenant's share of processor time, relative to other tenants. At least 1.
-    pub weight: u32,
-    /// `limits.max_running`: maximum number of calls that compute concurrently. At least 1. Further calls wait.
-    pub max_running: usize,
-    /// `limits.concurrency`: maximum number of concurrent instances in each pool. At least 1; by default a quarter of
-    /// the pool. Further calls wait.
-    pub instances: Option<usize>,
-    /// `limits.log_rate`: average log output per second, in bytes.
-    pub log_bytes_per_second: u64,
-}
-
-impl Default for TenantLimits {
-    fn default() -> Self {
-        Self { weight: 100, max_running: 4, instances: None, log_bytes_per_second: 256 * 1024 }
-    }
 }
 
 /// What a handler can access in addition to its message. By default nothing.

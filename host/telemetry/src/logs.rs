@@ -5,24 +5,13 @@ mod text;
 
 use std::io::IsTerminal;
 
+pub use pumphouse_contract::settings::LogFormat;
 use tracing::Subscriber;
 use tracing_subscriber::filter::ParseError;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
-
-/// The format of log lines.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum LogFormat {
-    /// Text if standard error is a terminal, else JSON.
-    #[default]
-    Auto,
-    /// One line of text for each event.
-    Text,
-    /// One line of JSON for each event.
-    Json,
-}
 
 /// What to log, and in which format.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -61,7 +61,7 @@ impl<'a> Bench<'a> {
         let load = async |name: &str| {
             let mut spec = HandlerSpec::new(name, component(GUEST)?);
             spec.grants.logging = true;
-            spec.limits.concurrency = SandboxSettings::default().max_instances;
+            spec.limits.concurrency = Some(SandboxSettings::default().max_instances);
             spec.limits.deadline = Duration::from_secs(600);
             anyhow::Ok(sandbox.load(spec).await?)
         };

@@ -48,7 +48,7 @@ async fn measure(sandbox: &Sandbox, options: &Options) -> Result<Vec<Line>> {
 
 async fn load(sandbox: &Sandbox, guest: Guest) -> Result<Arc<LoadedHandler>> {
     let mut spec = HandlerSpec::new(format!("bench/{}", guest.label()), guest.component()?);
-    spec.limits.concurrency = CONCURRENCY;
+    spec.limits.concurrency = Some(CONCURRENCY);
     Ok(sandbox.load(spec).await?)
 }
 

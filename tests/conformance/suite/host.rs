@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{Capabilities, Sink, Source, State};
 use pumphouse_contract::{Backoff, Budget, Jitter, LeaseBudget, OnFault, Policy};
 use pumphouse_pump::{
-    CrashGuard, Deduplicate, KeySource, Pump, Settings, SharedLimit, Sinks, Subscription,
+    CrashGuard, Deduplicate, DeduplicationKey, Pump, Settings, SharedLimit, Sinks, Subscription,
 };
 use tracing::Level;
 
@@ -66,7 +66,7 @@ pub(crate) struct HostOptions {
     pub(crate) short_lease: bool,
     /// Whether the first response with messages is lost.
     pub(crate) loses_first_response: bool,
-    pub(crate) deduplicate: Option<(Arc<dyn State>, KeySource)>,
+    pub(crate) deduplicate: Option<(Arc<dyn State>, DeduplicationKey)>,
     /// The store that records calls in progress, to detect messages that kill the host (C-17).
     pub(crate) state: Option<Arc<dyn State>>,
     /// Limits shared with other hosts.

@@ -102,7 +102,7 @@ impl Shared {
 fn spec(guest: &str, has_config: bool) -> HandlerSpec {
     HandlerSpec {
         limits: Limits {
-            concurrency: MAX_CALLS,
+            concurrency: Some(MAX_CALLS),
             deadline: Duration::from_secs(60),
             ..Limits::default()
         },

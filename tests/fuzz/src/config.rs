@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use pumphouse_config::{Build, TransportFacts, parse};
-use pumphouse_contract::ports::Counter;
+use pumphouse_config::{Build, Transport, parse};
+use pumphouse_contract::ports::{Capabilities, Counter};
 
 /// Parses any text as a configuration.
 ///
@@ -17,8 +17,12 @@ pub fn config(data: &[u8]) {
     match parse(&text, Path::new("fuzzed.toml"), &build) {
         Ok(loaded) => {
             assert_eq!(loaded.warnings.errors(), 0);
-            let rows: Vec<_> =
-                loaded.config.effective(&build).iter().map(|one| one.rows()).collect();
+            let rows: Vec<_> = loaded
+                .config
+                .effective_subscriptions(&build)
+                .iter()
+                .map(|one| one.rows())
+                .collect();
             std::hint::black_box((rows, loaded.config.facts()));
             assert!(pumphouse_config::Config::changes(&loaded.config, &loaded.config).is_empty());
         }
@@ -32,18 +36,13 @@ pub fn config(data: &[u8]) {
 }
 
 fn build() -> Build {
-    let facts = |key, counter| TransportFacts {
-        key,
-        longest_lease: Duration::from_secs(43_200),
-        longest_delay: Duration::from_secs(43_200),
-        delay_counts_from_receive: key == "sqs",
-        counter,
-        native_policy: key != "embedded",
-    };
-    Build::new(vec![
-        TransportFacts::new("embedded", &pumphouse_broker::CAPABILITIES, false),
-        facts("sqs", Counter::Approximate),
-        facts("pubsub", Counter::Approximate),
-        facts("rocketmq", Counter::Approximate),
+    let embedded = pumphouse_broker::CAPABILITIES;
+    let max_delay = Duration::from_secs(43_200);
+    let external = Capabilities { max_delay, counter: Counter::Approximate, ..embedded };
+    Build(vec![
+        (Transport::Embedded, embedded),
+        (Transport::Sqs, Capabilities { delay_counts_from_receive: true, ..external }),
+        (Transport::Pubsub, external),
+        (Transport::Rocketmq, external),
     ])
 }

@@ -1,7 +1,7 @@
 //! `pumphouse check`: shows the errors and warnings of a configuration, and its effective settings.
 
 use anyhow::Result;
-use pumphouse_config::{Config, Diagnostic, Effective};
+use pumphouse_config::{Config, Diagnostic, EffectiveSubscription};
 use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
 use serde_json::{Value, json};
 
@@ -16,10 +16,10 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         Err(findings) => (findings, None),
     };
     let exit = if config.is_some() { Exit::Done } else { Exit::Configuration };
-    let settings = config.as_ref().map(|config| EffectiveSettings::of(config, &build));
+    let settings = config.as_ref().map(|config| EffectiveSettings::new(config, &build));
     let settings = settings.unwrap_or_default();
     if arguments.json {
-        print(settings.json(findings.iter().map(diagnostic).collect()));
+        print(settings.to_json(findings.iter().map(diagnostic_to_json).collect()));
         return Ok(exit);
     }
     if !findings.is_empty() {
@@ -29,9 +29,9 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         settings.tenants.iter().for_each(print);
         settings.handlers.iter().for_each(print);
     }
-    for one in &settings.subscriptions {
-        print(one);
-        let rows = one.rows().into_iter().filter(|_| arguments.verbose);
+    for subscription in &settings.subscriptions {
+        print(subscription);
+        let rows = subscription.rows().into_iter().filter(|_| arguments.verbose);
         rows.for_each(|(name, value)| print(format!("  {name:<22}{value}")));
     }
     print(format!("{} errors, {} warnings", findings.errors(), findings.warnings()));
@@ -43,56 +43,60 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
 struct EffectiveSettings<'a> {
     tenants: Vec<EffectiveTenant>,
     handlers: Vec<EffectiveHandler>,
-    subscriptions: Vec<Effective<'a>>,
+    subscriptions: Vec<EffectiveSubscription<'a>>,
 }
 
 impl<'a> EffectiveSettings<'a> {
-    fn of(config: &'a Config, build: &'a pumphouse_config::Build) -> Self {
+    fn new(config: &'a Config, build: &'a pumphouse_config::Build) -> Self {
         let (tenants, handlers) = (config.tenants.keys(), config.handlers.keys());
         Self {
-            tenants: tenants.filter_map(|name| config.tenant_terms(name)).collect(),
-            handlers: handlers.filter_map(|name| config.handler_terms(name)).collect(),
-            subscriptions: config.effective(build),
+            tenants: tenants.filter_map(|name| config.effective_tenant(name)).collect(),
+            handlers: handlers.filter_map(|name| config.effective_handler(name)).collect(),
+            subscriptions: config.effective_subscriptions(build),
         }
     }
 
-    fn json(&self, findings: Vec<Value>) -> Value {
+    fn to_json(&self, findings: Vec<Value>) -> Value {
         json!({
             "findings": findings,
-            "tenants": self.tenants.iter().map(tenant).collect::<Vec<_>>(),
-            "handlers": self.handlers.iter().map(handler).collect::<Vec<_>>(),
-            "subscriptions": self.subscriptions.iter().map(subscription).collect::<Vec<_>>(),
+            "tenants": self.tenants.iter().map(tenant_to_json).collect::<Vec<_>>(),
+            "handlers": self.handlers.iter().map(handler_to_json).collect::<Vec<_>>(),
+            "subscriptions": self.subscriptions.iter().map(subscription_to_json).collect::<Vec<_>>(),
         })
     }
 }
 
-fn tenant(one: &EffectiveTenant) -> Value {
-    json!({ "tenant": one.name, "handlers": one.handlers, "limits": limits(&one.limits) })
+fn tenant_to_json(tenant: &EffectiveTenant) -> Value {
+    json!({ "tenant": tenant.name, "handlers": tenant.handlers, "limits": limits_to_json(&tenant.limits) })
 }
 
-fn handler(one: &EffectiveHandler) -> Value {
+fn handler_to_json(handler: &EffectiveHandler) -> Value {
     json!({
-        "handler": one.name,
-        "component": one.component,
-        "instances": one.instances,
-        "limits": limits(&one.limits),
-        "grants": one.grants,
+        "handler": handler.name,
+        "component": handler.component,
+        "instances": handler.instances,
+        "limits": limits_to_json(&handler.limits),
+        "grants": handler.grants,
     })
 }
 
-fn limits(limits: &[Limit]) -> Value {
+fn limits_to_json(limits: &[Limit]) -> Value {
     Value::Object(limits.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect())
 }
 
-fn diagnostic(one: &Diagnostic) -> Value {
+fn diagnostic_to_json(diagnostic: &Diagnostic) -> Value {
     Value::Object(
-        one.fields().into_iter().map(|(name, value)| (name.to_owned(), json!(value))).collect(),
+        diagnostic
+            .fields()
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), json!(value)))
+            .collect(),
     )
 }
 
-fn subscription(one: &Effective<'_>) -> Value {
+fn subscription_to_json(effective: &EffectiveSubscription<'_>) -> Value {
     let mut fields: serde_json::Map<String, Value> =
-        one.rows().into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
-    fields.insert("subscription".to_owned(), one.subscription.name.clone().into());
+        effective.rows().into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
+    fields.insert("subscription".to_owned(), effective.subscription.name.clone().into());
     Value::Object(fields)
 }

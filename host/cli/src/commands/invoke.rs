@@ -12,7 +12,8 @@ use pumphouse_config::Secret;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{CallReport, Count, Message, Outcome, Timestamp};
 use pumphouse_sandbox::{
-    CompileMode, Grants, HandlerSpec, HttpGrant, Limits, Sandbox, SandboxSettings, SecretText,
+    CompileMode, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, Sandbox, SandboxSettings,
+    SecretText,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -129,7 +130,7 @@ fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
         };
         Ok((name, secret))
     });
-    host::grants::secrets(&references.collect::<Result<_>>()?)
+    host::grants::resolve_secrets(&references.collect::<Result<_>>()?)
 }
 
 /// The hosts that the handler may call. All allow the same methods.
@@ -137,12 +138,12 @@ fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
     let methods: Vec<String> =
         arguments.methods.iter().map(|method| method.to_ascii_uppercase()).collect();
     let grant = |host: &String| {
-        let endpoint = host.parse().with_context(|| format!("--http {host}"))?;
+        let rule = HttpRule::parse(host).with_context(|| format!("--http {host}"))?;
         let methods = methods.clone();
-        Ok(pumphouse_config::HttpGrant { endpoint, methods, private: arguments.private })
+        Ok(HttpRule { methods, private: arguments.private, ..rule })
     };
     let grants: Vec<_> = arguments.http.iter().map(grant).collect::<Result<_>>()?;
-    host::grants::http(&grants, Duration::from_millis(arguments.deadline))
+    Ok(host::grants::allow_http(&grants, Duration::from_millis(arguments.deadline)))
 }
 
 fn describe(report: &CallReport, digest: &str) -> Value {

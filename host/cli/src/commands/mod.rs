@@ -30,7 +30,7 @@ use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn version(arguments: &Version) -> Result<Exit> {
-    let (version, transports) = (env!("CARGO_PKG_VERSION"), host::TRANSPORTS);
+    let (version, transports) = (env!("CARGO_PKG_VERSION"), host::build().keys());
     if arguments.json {
         print(
             serde_json::json!({ "version": version, "transports": transports, "wit": host::WIT }),

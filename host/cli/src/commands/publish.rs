@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use pumphouse_config::{Config, Place};
+use pumphouse_config::{Config, SourceConfig};
 use pumphouse_contract::copy::reserved_names;
 use pumphouse_contract::{Headers, Outgoing};
 use serde_json::{Value, json};
@@ -19,9 +19,9 @@ use crate::host;
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     let config = host::load(&arguments.config)?.config;
-    let place = source(&config, &arguments.subscription)?;
+    let source = find_source(&config, &arguments.subscription)?;
     let template = template(arguments)?;
-    let mut publisher = Publisher::new(&config, place)?;
+    let mut publisher = Publisher::new(&config, source)?;
     let mut published = 0u64;
     for body in bodies(arguments)? {
         let body = Bytes::from(body?);
@@ -37,12 +37,12 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
         }
     }
     if !arguments.json {
-        print(format!("published {published} to {place}"));
+        print(format!("published {published} to {}", source.endpoint()));
     }
     Ok(Exit::Done)
 }
 
-fn source<'a>(config: &'a Config, name: &str) -> Result<&'a Place> {
+fn find_source<'a>(config: &'a Config, name: &str) -> Result<&'a SourceConfig> {
     let subscription = config.subscriptions.iter().find(|subscription| subscription.name == name);
     let names = || {
         config
@@ -99,14 +99,14 @@ enum Publisher {
 }
 
 impl Publisher {
-    fn new(config: &Config, place: &Place) -> Result<Self> {
-        match place {
-            Place::Embedded { queue } => {
+    fn new(config: &Config, source: &SourceConfig) -> Result<Self> {
+        match source {
+            SourceConfig::Embedded(queue) => {
                 Ok(Self::Host { client: Client::from_config(config)?, queue: queue.clone() })
             }
-            Place::Sqs(_) | Place::Pubsub(_) | Place::Rocketmq(_) => {
+            _ => {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-                let (sink, transports) = runtime.block_on(host::sink_alone(config, place))?;
+                let (sink, transports) = runtime.block_on(host::open_publisher(config, source))?;
                 Ok(Self::Broker { runtime, sink, transports: Box::new(transports) })
             }
         }

@@ -11,7 +11,7 @@ use pumphouse_pump::{RateLimiter, SharedLimit};
 use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
 
-use crate::host::handlers::Loaded;
+use crate::host::handlers::LoadedHandlers;
 use crate::host::transports::Transports;
 
 /// Parts of the host that survive a reload.
@@ -32,7 +32,7 @@ pub(crate) struct Services {
 pub(crate) struct ActiveConfig {
     pub(crate) config: Config,
     pub(crate) transports: Transports,
-    pub(crate) handlers: Loaded,
+    pub(crate) handlers: LoadedHandlers,
     /// The limits on concurrent calls, by the name of the tenant or handler.
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
     /// The limits on messages per second, by tenant.
@@ -45,21 +45,22 @@ impl ActiveConfig {
     pub(crate) fn new(
         config: Config,
         transports: Transports,
-        handlers: Loaded,
+        handlers: LoadedHandlers,
         old: Option<&Self>,
     ) -> Arc<Self> {
-        let of_tenants = config.tenants.keys().map(|name| (name, config.concurrency_of(name)));
+        let of_tenants =
+            config.tenants.iter().map(|(name, tenant)| (name, tenant.limits.instances));
         let of_handlers =
             config.handlers.iter().map(|(name, handler)| (name, handler.limits.concurrency));
         let limits = of_tenants.chain(of_handlers).filter_map(|(name, max)| {
-            let max = max? as usize;
+            let max = max?;
             let reused = old.and_then(|old| old.limits.get(name)).cloned();
             let limit = reused.unwrap_or_else(|| Arc::new(SharedLimit::new(max)));
             limit.set_max(max);
             Some((name.clone(), limit))
         });
         let rate_limiters = config.tenants.keys().filter_map(|tenant| {
-            let rate = config.rate_of(tenant)?;
+            let rate = config.tenants.get(tenant)?.messages_per_second?;
             let reused = old.and_then(|old| old.rate_limiters.get(tenant));
             let reused = reused.filter(|limiter| limiter.per_second() == rate).cloned();
             Some((tenant.clone(), reused.unwrap_or_else(|| Arc::new(RateLimiter::new(rate)))))

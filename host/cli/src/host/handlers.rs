@@ -1,4 +1,4 @@
-//! Converts tenants and handlers from the configuration, and loads them into the sandbox.
+//! Loads the configured tenants and handlers into the sandbox.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,30 +7,30 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use futures_util::StreamExt;
 use futures_util::stream;
-use pumphouse_config::{Config, HandlerConfig, Tenant};
+use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, Fallback, HandlerSpec, InstancePolicy, Limits, LoadedHandler,
-    Sandbox, SandboxSettings, TenantLimits,
+    CompileMode, CompileWorker, Fallback, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox,
+    SandboxSettings,
 };
 
 use crate::host::grants;
 
 /// Maximum number of handlers that are loaded concurrently.
-const LOADED_AT_ONCE: usize = 64;
+const MAX_CONCURRENT_LOADS: usize = 64;
 /// How long a start or reload waits for components. One that compiles slowly must not delay the other handlers.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Loaded handlers by full name.
-pub(crate) type Loaded = BTreeMap<String, Arc<LoadedHandler>>;
+pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
 
-pub(crate) fn settings(config: &Config) -> SandboxSettings {
+pub(crate) fn sandbox_settings(config: &Config) -> SandboxSettings {
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
         compile_mode: CompileMode::Worker(compile_worker()),
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
-        max_instances: config.host.max_instances as usize,
-        max_heavy_instances: (config.host.max_instances as usize / 8).max(1),
-        max_memory: config.largest_memory_bytes(),
+        max_instances: config.host.max_instances,
+        max_heavy_instances: (config.host.max_instances / 8).max(1),
+        max_memory: config.max_memory(),
         ..SandboxSettings::default()
     }
 }
@@ -47,16 +47,10 @@ pub(crate) fn set_tenants<'a>(
     names: impl IntoIterator<Item = &'a String>,
 ) {
     for name in names {
-        sandbox.set_tenant(name, config.tenants.get(name).map(tenant_limits).unwrap_or_default());
-    }
-}
-
-fn tenant_limits(tenant: &Tenant) -> TenantLimits {
-    TenantLimits {
-        weight: tenant.share.weight,
-        max_running: tenant.share.max_running as usize,
-        instances: tenant.limits.concurrency.map(|limit| limit as usize),
-        log_bytes_per_second: tenant.share.log_bytes_per_second,
+        sandbox.set_tenant(
+            name,
+            config.tenants.get(name).map(|tenant| tenant.limits).unwrap_or_default(),
+        );
     }
 }
 
@@ -66,22 +60,22 @@ pub(crate) async fn load(
     sandbox: &Sandbox,
     config: &Config,
     names: &[String],
-    before: &Loaded,
-) -> Result<Loaded> {
+    previous: &LoadedHandlers,
+) -> Result<LoadedHandlers> {
     let handlers = names.iter().filter_map(|name| config.handlers.get(name));
-    let began = Instant::now();
+    let started = Instant::now();
     let loads = handlers.map(|handler| async move {
         let fallback = Fallback {
-            timeout: LOAD_TIMEOUT.saturating_sub(began.elapsed()),
-            version: before.get(&handler.name).and_then(|handler| handler.current()),
+            timeout: LOAD_TIMEOUT.saturating_sub(started.elapsed()),
+            version: previous.get(&handler.name).and_then(|handler| handler.current()),
         };
-        let loaded = load_one(sandbox, handler.clone(), config.host.max_instances, fallback).await;
+        let loaded = load_one(sandbox, handler.clone(), fallback).await;
         loaded
             .map(|loaded| (handler.name.clone(), loaded))
             .with_context(|| format!("handler {}", handler.name))
     });
-    let all: Vec<_> = stream::iter(loads).buffered(LOADED_AT_ONCE).collect().await;
-    let (loaded, failed): (Vec<_>, Vec<_>) = all.into_iter().partition(Result::is_ok);
+    let results: Vec<_> = stream::iter(loads).buffered(MAX_CONCURRENT_LOADS).collect().await;
+    let (loaded, failed): (Vec<_>, Vec<_>) = results.into_iter().partition(Result::is_ok);
     let problems: Vec<String> = failed
         .into_iter()
         .filter_map(Result::err)
@@ -96,26 +90,19 @@ pub(crate) async fn load(
 async fn load_one(
     sandbox: &Sandbox,
     handler: HandlerConfig,
-    slots: u32,
     fallback: Fallback,
 ) -> Result<Arc<LoadedHandler>> {
     // This may read secrets from files.
-    let spec = tokio::task::spawn_blocking(move || spec(&handler, slots)).await??;
+    let spec = tokio::task::spawn_blocking(move || to_spec(&handler)).await??;
     Ok(sandbox.load_with_fallback(spec, fallback).await?)
 }
 
-fn spec(handler: &HandlerConfig, slots: u32) -> Result<HandlerSpec> {
-    let limits = handler.limits;
+fn to_spec(handler: &HandlerConfig) -> Result<HandlerSpec> {
     Ok(HandlerSpec {
         name: handler.name.clone(),
         component: handler.component.clone(),
-        limits: Limits {
-            memory: limits.memory_bytes,
-            cpu: limits.cpu,
-            deadline: limits.deadline,
-            concurrency: limits.concurrency.unwrap_or(slots) as usize,
-        },
-        grants: grants::of(handler)?,
+        limits: handler.limits,
+        grants: grants::resolve(handler)?,
         watch: true,
         instances: handler
             .reuse_instances

@@ -28,7 +28,7 @@ pub(crate) use crypto::choose as choose_crypto;
 pub(crate) use handlers::compile_worker;
 pub(crate) use reload::Watch;
 pub(crate) use run::run;
-pub(crate) use transports::{TRANSPORTS, Transports, build, sink_alone};
+pub(crate) use transports::{Transports, build, open_publisher};
 
 /// The interface that handlers implement.
 pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
@@ -49,12 +49,8 @@ pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
 
 /// Sets up logging as configured.
 pub(crate) fn log(config: &Config) -> Result<()> {
-    let format = match config.host.log.format {
-        pumphouse_config::LogFormat::Auto => LogFormat::Auto,
-        pumphouse_config::LogFormat::Text => LogFormat::Text,
-        pumphouse_config::LogFormat::Json => LogFormat::Json,
-    };
-    let filter = filter(config.host.log.level.word());
+    let format = config.host.log.format;
+    let filter = filter(config.host.log.level);
     Ok(init_logs(&LogSettings { format, filter, library_filter: QUIET.to_owned() })?)
 }
 

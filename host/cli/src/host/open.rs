@@ -4,27 +4,29 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
-use pumphouse_config::{Config, Subscription, UNCOUNTED};
+use pumphouse_config::{Config, NO_DELIVERY_COUNT, Subscription};
 use pumphouse_contract::{Rule, SubscriptionFacts, review};
 
-use crate::host::transports::{OpenSource, SharedSinks, Transports, WireError, Wired};
+use crate::host::transports::{BrokerFacts, Endpoints, OpenError, SharedSinks, Transports};
 
 /// Maximum duration of one attempt to open a subscription.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A subscription, and the result of opening it.
-pub(crate) type Attempt = (Subscription, Result<Wired, WireError>);
+pub(crate) type Attempt = (Subscription, Result<Endpoints, OpenError>);
 
 /// Tries once to open a subscription's source and destinations.
 pub(crate) async fn try_open(
-    config: &Config,
     subscription: &Subscription,
     transports: &Transports,
     shared: &SharedSinks,
-) -> Result<Wired, WireError> {
-    let wired = transports.wire(config, subscription, shared);
-    tokio::time::timeout(OPEN_TIMEOUT, wired).await.unwrap_or_else(|_| {
-        Err(WireError { away: true, text: "its broker did not answer in time".to_owned() })
+) -> Result<Endpoints, OpenError> {
+    let endpoints = transports.open_endpoints(subscription, shared);
+    tokio::time::timeout(OPEN_TIMEOUT, endpoints).await.unwrap_or_else(|_| {
+        Err(OpenError {
+            is_retryable: true,
+            message: "its broker did not answer in time".to_owned(),
+        })
     })
 }
 
@@ -39,12 +41,12 @@ pub(crate) async fn open_all(
         config.subscriptions.iter().filter(|subscription| names.contains(&subscription.name));
     let shared = &SharedSinks::default();
     let attempts = subscriptions.map(|subscription| async move {
-        (subscription.clone(), try_open(config, subscription, transports, shared).await)
+        (subscription.clone(), try_open(subscription, transports, shared).await)
     });
     let attempts = join_all(attempts).await;
-    let problem = |(subscription, wired): &Attempt| match wired {
-        Err(error) if !error.away => {
-            Some(format!("subscription {}: {}", subscription.name, error.text))
+    let problem = |(subscription, endpoints): &Attempt| match endpoints {
+        Err(error) if !error.is_retryable => {
+            Some(format!("subscription {}: {}", subscription.name, error.message))
         }
         Ok(_) | Err(_) => None,
     };
@@ -62,9 +64,10 @@ pub(crate) fn log_broker_findings(config: &Config, attempts: &[Attempt]) {
     let facts: Vec<_> = offline
         .iter()
         .map(|facts| {
-            let wired = attempts.iter().find(|(subscription, _)| subscription.name == facts.name);
-            match wired {
-                Some((_, Ok(wired))) => with_broker_facts(facts, wired),
+            let endpoints =
+                attempts.iter().find(|(subscription, _)| subscription.name == facts.name);
+            match endpoints {
+                Some((_, Ok(endpoints))) => with_broker_facts(facts, endpoints),
                 Some((_, Err(_))) | None => facts.clone(),
             }
         })
@@ -83,12 +86,15 @@ pub(crate) fn log_broker_findings(config: &Config, attempts: &[Attempt]) {
 
 /// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether deliveries are
 /// counted, not the configuration: the broker's dead-letter policy may differ from the configured one.
-pub(crate) fn with_broker_facts(facts: &SubscriptionFacts, wired: &Wired) -> SubscriptionFacts {
-    let OpenSource { source, native_limit, advisory_limit, retention } = &wired.opened;
-    let counts = source.capabilities().count_advances;
+pub(crate) fn with_broker_facts(
+    facts: &SubscriptionFacts,
+    endpoints: &Endpoints,
+) -> SubscriptionFacts {
+    let BrokerFacts { native_limit, advisory_limit, retention } = &endpoints.broker_facts;
+    let counts = endpoints.source.capabilities().count_advances;
     SubscriptionFacts {
         native_limit: native_limit.or(facts.native_limit).filter(|_| counts),
-        count_stands_still: (!counts).then(|| UNCOUNTED.to_owned()),
+        count_stands_still: (!counts).then(|| NO_DELIVERY_COUNT.to_owned()),
         advisory_limit: advisory_limit.or(facts.advisory_limit),
         retention: retention.or(facts.retention),
         ..facts.clone()
@@ -117,11 +123,11 @@ mod tests {
         loaded.expect("a valid configuration").config
     }
 
-    async fn wired(config: &Config) -> Wired {
+    async fn endpoints(config: &Config) -> Endpoints {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let transports = Transports::open(config, &clock).await.expect("a client");
         let subscription = config.subscriptions.first().expect("one");
-        try_open(config, subscription, &transports, &SharedSinks::default())
+        try_open(subscription, &transports, &SharedSinks::default())
             .await
             .expect("no request is made")
     }
@@ -137,22 +143,14 @@ mod tests {
             (&with, &without, vec![Rule::F3]),
         ] {
             let facts = in_file.facts();
-            let known = with_broker_facts(facts.first().expect("one"), &wired(at_broker).await);
+            let known = with_broker_facts(facts.first().expect("one"), &endpoints(at_broker).await);
             let reported: Vec<Rule> =
                 review(std::slice::from_ref(&known)).iter().map(|finding| finding.rule).collect();
             assert_eq!(reported, rules);
             assert_eq!(
                 known.native_limit.is_some(),
-                in_file.subscriptions[0].native.is_some() && rules.is_empty()
+                in_file.subscriptions[0].native_limit.is_some() && rules.is_empty()
             );
         }
-    }
-
-    /// A pull uses the subscription's lease, so the source needs it when it is created.
-    #[test]
-    fn the_lease_is_that_of_the_handler_and_its_destinations() {
-        let config = config(NATIVE);
-        let lease = config.lease_of(&config.subscriptions[0]);
-        assert_eq!(lease.map(|lease| lease.length()), Some(Duration::from_secs(40)));
     }
 }

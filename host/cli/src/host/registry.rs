@@ -94,11 +94,11 @@ impl Subscriptions for Registry {
 
 impl EffectiveLimits for Registry {
     fn tenant(&self, name: &str) -> Option<EffectiveTenant> {
-        self.active().config.tenant_terms(name)
+        self.active().config.effective_tenant(name)
     }
 
     fn handler(&self, name: &str) -> Option<EffectiveHandler> {
-        self.active().config.handler_terms(name)
+        self.active().config.effective_handler(name)
     }
 }
 

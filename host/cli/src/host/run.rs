@@ -96,7 +96,8 @@ async fn start(config: Config) -> Result<(Services, Arc<Registry>)> {
 /// Creates the sandbox. Warns if the system's limits are too low for the configured handlers.
 fn create_sandbox(config: &Config) -> Result<Sandbox> {
     pumphouse_sandbox::raise_open_files();
-    let sandbox = Sandbox::new(handlers::settings(config)).context("the sandbox can't start")?;
+    let sandbox =
+        Sandbox::new(handlers::sandbox_settings(config)).context("the sandbox can't start")?;
     let loaded = config.handlers.len().min(SandboxSettings::default().max_loaded);
     for warning in pumphouse_sandbox::check_system_limits(loaded) {
         tracing::warn!(finding = %warning, "system limit too low");

@@ -3,17 +3,17 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use pumphouse_config::{DeduplicationKey, Provision};
 use pumphouse_contract::findings::budget_unenforceable;
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{Backoff, Jitter};
-use pumphouse_pump::{CrashGuard, Deduplicate, KeySource, Settings, Subscription};
+use pumphouse_pump::{CrashGuard, Deduplicate, Settings, Subscription};
+use pumphouse_transport::Provision;
 
 use crate::host::active::{ActiveConfig, Services};
 use crate::host::depths;
 use crate::host::open::{Attempt, try_open, with_broker_facts};
 use crate::host::subscription::SubscriptionState;
-use crate::host::transports::{SharedSinks, WireError, Wired};
+use crate::host::transports::{Endpoints, OpenError, SharedSinks};
 
 /// Delay between attempts to open a subscription while its broker is unavailable.
 const OPEN_BACKOFF: Backoff =
@@ -50,25 +50,25 @@ struct Starter {
 
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
-    async fn run(self, first_attempt: Result<Wired, WireError>) -> Option<()> {
-        let wired = self.wait_for_broker(first_attempt).await?;
+    async fn run(self, first_attempt: Result<Endpoints, OpenError>) -> Option<()> {
+        let endpoints = self.wait_for_broker(first_attempt).await?;
         self.wait_for_handler().await?;
-        self.warn_if_uncounted(&wired);
+        self.warn_if_uncounted(&endpoints);
         let (metrics, stop) = (self.services.metrics.clone(), self.state.stopping.clone());
-        tokio::spawn(depths::watch(self.name().to_owned(), wired.sinks.clone(), metrics, stop));
-        self.state.start_pump(self.assemble(wired)?);
-        if self.active.config.provision_of(&self.subscription.source) == Provision::Create {
+        tokio::spawn(depths::watch(self.name().to_owned(), endpoints.sinks.clone(), metrics, stop));
+        self.state.start_pump(self.assemble(endpoints)?);
+        if self.subscription.source.endpoint().provision == Provision::Create {
             self.recreate_source_when_missing().await;
         }
         Some(())
     }
 
-    async fn wait_for_broker(&self, mut result: Result<Wired, WireError>) -> Option<Wired> {
+    async fn wait_for_broker(&self, mut result: Result<Endpoints, OpenError>) -> Option<Endpoints> {
         let mut failures = 0;
         loop {
             let problem = match result {
-                Ok(wired) => return Some(wired),
-                Err(error) => error.text,
+                Ok(endpoints) => return Some(endpoints),
+                Err(error) => error.message,
             };
             if self.state.set_problem(problem.clone()) {
                 tracing::warn!(subscription = self.name(), problem, "subscription not started");
@@ -111,7 +111,7 @@ impl Starter {
                 ),
                 Err(error) => tracing::debug!(
                     subscription,
-                    problem = error.text,
+                    problem = error.message,
                     "missing source not created"
                 ),
             }
@@ -119,10 +119,10 @@ impl Starter {
     }
 
     /// Logs finding F-3 with what the broker reported, once per subscription and process.
-    fn warn_if_uncounted(&self, wired: &Wired) {
+    fn warn_if_uncounted(&self, endpoints: &Endpoints) {
         let all = &self.active.facts;
         let Some(facts) = all.iter().find(|facts| facts.name == self.name()) else { return };
-        let Some(finding) = budget_unenforceable(&with_broker_facts(facts, wired), all) else {
+        let Some(finding) = budget_unenforceable(&with_broker_facts(facts, endpoints), all) else {
             return;
         };
         let mut warned =
@@ -133,11 +133,11 @@ impl Starter {
     }
 
     /// Collects everything that the pump needs.
-    fn assemble(&self, wired: Wired) -> Option<Subscription> {
+    fn assemble(&self, endpoints: Endpoints) -> Option<Subscription> {
         let Self { subscription, services, active, .. } = self;
         let pumphouse_config::Subscription { name, tenant, handler, .. } = subscription;
-        let system = wired.opened.source.capabilities().system;
-        let source = subscription.source.spelled();
+        let system = endpoints.source.capabilities().system;
+        let source = subscription.source.endpoint().name;
         let labels = pumphouse_telemetry::Subscription { name, tenant, handler, system, source };
         // Separates the subscription's entries in the state store from those of others.
         let scope: Arc<str> = format!("{tenant}/{name}/{handler}").into();
@@ -146,9 +146,9 @@ impl Starter {
             name: name.as_str().into(),
             source_name: source.into(),
             settings: self.settings()?,
-            source: wired.opened.source,
+            source: endpoints.source,
             handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
-            sinks: wired.sinks,
+            sinks: endpoints.sinks,
             deduplicate: self.deduplicate(&scope),
             crash_guard: Some(CrashGuard {
                 state: services.state.clone(),
@@ -165,10 +165,10 @@ impl Starter {
     fn settings(&self) -> Option<Settings> {
         let subscription = &self.subscription;
         Some(Settings {
-            concurrency: subscription.concurrency as usize,
+            concurrency: subscription.concurrency,
             policy: subscription.policy.clone(),
             reads_dead_letters: subscription.reads_dead_letters,
-            lease: self.active.config.lease_of(subscription)?,
+            lease: self.active.config.handlers.get(&subscription.handler)?.lease(),
             // A drain waits for the open receive request, and then needs time for the messages it returns.
             receive_wait: RECEIVE_WAIT.min(self.services.shutdown_timeout / 2),
             receive_margin: RECEIVE_MARGIN,
@@ -180,17 +180,13 @@ impl Starter {
         Some(Deduplicate {
             state: self.services.state.clone(),
             scope: scope.clone(),
-            key: match &settings.key {
-                DeduplicationKey::Id => KeySource::Id,
-                DeduplicationKey::Header(name) => KeySource::Header(name.clone()),
-            },
+            key: settings.key.clone(),
             ttl: settings.ttl,
         })
     }
 
-    async fn open(&self) -> Result<Wired, WireError> {
-        let ActiveConfig { config, transports, .. } = &*self.active;
-        try_open(config, &self.subscription, transports, &SharedSinks::default()).await
+    async fn open(&self) -> Result<Endpoints, OpenError> {
+        try_open(&self.subscription, &self.active.transports, &SharedSinks::default()).await
     }
 
     async fn sleep(&self, delay: Duration) -> Option<()> {

@@ -1,48 +1,35 @@
 //! Opens sources and destinations. Only this module knows the concrete transports.
 
-#[cfg(feature = "pubsub")]
-mod pubsub;
+mod error;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
 mod shared;
-#[cfg(feature = "sqs")]
-mod sqs;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use pumphouse_broker::Broker;
-use pumphouse_config::{Build, Config, Place, Provision, Store, Subscription, TransportFacts};
+use pumphouse_config::{Build, Config, SinkConfig, SourceConfig, Store, Subscription, Transport};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Queues, Sink, Source};
 use pumphouse_pump::Sinks;
-use pumphouse_transport::ProvisionError;
+use pumphouse_transport::{self as specs, Provision};
 
+pub(crate) use error::OpenError;
 pub(crate) use shared::SharedSinks;
 
-/// The transports in this build, by their configuration keys.
-pub(crate) const TRANSPORTS: &[&str] = &[
-    "embedded",
-    #[cfg(feature = "sqs")]
-    "sqs",
-    #[cfg(feature = "pubsub")]
-    "pubsub",
-    #[cfg(feature = "rocketmq")]
-    "rocketmq",
-];
-
-/// The capabilities of the transports in this build.
+/// The transports in this build. The limits that the configuration checks are the same for all their modes.
 pub(crate) fn build() -> Build {
-    Build::new(vec![
-        TransportFacts::new("embedded", &pumphouse_broker::CAPABILITIES, false),
+    Build(vec![
+        (Transport::Embedded, pumphouse_broker::CAPABILITIES),
         #[cfg(feature = "sqs")]
-        TransportFacts::new("sqs", &pumphouse_sqs::CAPABILITIES, true),
+        (Transport::Sqs, pumphouse_sqs::CAPABILITIES),
         #[cfg(feature = "pubsub")]
-        pubsub::facts(),
+        (Transport::Pubsub, pumphouse_pubsub::capabilities(specs::pubsub::Mode::Stream, false)),
         #[cfg(feature = "rocketmq")]
-        rocketmq::facts(),
+        (Transport::Rocketmq, pumphouse_rocketmq::capabilities(specs::rocketmq::Kind::Normal)),
     ])
 }
 
@@ -51,66 +38,28 @@ pub(crate) fn broker_directory(config: &Config) -> PathBuf {
     config.host.state.join("broker")
 }
 
-/// Why a subscription's source or destinations couldn't be opened.
-#[derive(Debug, Clone)]
-pub(crate) struct WireError {
-    /// Whether a retry may help, because the broker is unavailable.
-    pub(crate) away: bool,
-    /// The problem and how to solve it.
-    pub(crate) text: String,
-}
-
-impl From<ProvisionError> for WireError {
-    fn from(error: ProvisionError) -> Self {
-        Self { away: error.is_retryable(), text: error.to_string() }
-    }
-}
-
-impl WireError {
-    fn fatal(text: impl std::fmt::Display) -> Self {
-        Self { away: false, text: text.to_string() }
-    }
-
-    #[cfg(not(all(feature = "sqs", feature = "pubsub", feature = "rocketmq")))]
-    fn absent(transport: &str) -> Self {
-        Self::fatal(format_args!("this build has no transport `{transport}`"))
-    }
-}
-
-/// An open source, and what its broker reported.
-pub(crate) struct OpenSource {
-    pub(crate) source: Arc<dyn Source>,
-    /// The broker's own delivery limit. `None` if it has none or wasn't asked.
-    pub(crate) native_limit: Option<u32>,
-    /// The number of deliveries after which other clients of the source give up. `None` if unknown.
-    pub(crate) advisory_limit: Option<u32>,
-    /// How long the broker keeps a message. `None` if unknown.
-    pub(crate) retention: Option<Duration>,
-}
-
-impl OpenSource {
-    /// A source whose broker wasn't asked.
-    fn unasked(source: Arc<dyn Source>) -> Self {
-        Self { source, native_limit: None, advisory_limit: None, retention: None }
-    }
-}
-
 /// The open source and destinations of a subscription.
-pub(crate) struct Wired {
-    pub(crate) opened: OpenSource,
+pub(crate) struct Endpoints {
+    pub(crate) source: Arc<dyn Source>,
+    pub(crate) broker_facts: BrokerFacts,
     pub(crate) sinks: Sinks,
 }
 
-/// The connections that all subscriptions share.
-#[derive(Clone)]
-pub(crate) struct Transports {
-    broker: Option<Broker>,
-    clouds: Clouds,
+/// The settings that the broker reported for a source. Each is `None` if it isn't set or is unknown.
+#[derive(Default)]
+pub(crate) struct BrokerFacts {
+    /// The broker's own delivery limit.
+    pub(crate) native_limit: Option<u32>,
+    /// The number of deliveries after which other clients of the source give up.
+    pub(crate) advisory_limit: Option<u32>,
+    /// How long the broker keeps a message.
+    pub(crate) retention: Option<Duration>,
 }
 
-/// The clients of the external brokers. `None` for those that the configuration doesn't use.
-#[derive(Clone)]
-struct Clouds {
+/// The connections that all subscriptions share. `None` for brokers that the configuration doesn't use.
+#[derive(Clone, Default)]
+pub(crate) struct Transports {
+    embedded: Option<Broker>,
     #[cfg(feature = "sqs")]
     sqs: Option<pumphouse_sqs::Sqs>,
     #[cfg(feature = "pubsub")]
@@ -119,188 +68,155 @@ struct Clouds {
     rocketmq: Option<Arc<rocketmq::Client>>,
 }
 
-impl Clouds {
-    /// Creates the clients. `before` contains those of the previous configuration.
-    #[cfg_attr(
-        not(feature = "rocketmq"),
-        expect(unused_variables, reason = "only RocketMQ's client is kept over a reload")
-    )]
-    async fn connect(
-        config: &Config,
-        clock: &Arc<dyn Clock>,
-        before: Option<&Self>,
-    ) -> Result<Self> {
-        Ok(Self {
-            #[cfg(feature = "sqs")]
-            sqs: sqs::connect(config, clock).await?,
-            #[cfg(feature = "pubsub")]
-            pubsub: pubsub::connect(config, clock).await?,
-            #[cfg(feature = "rocketmq")]
-            rocketmq: {
-                let before = before.and_then(|before| before.rocketmq.as_ref());
-                rocketmq::connect(config, clock, before).await?
-            },
-        })
-    }
-}
-
-impl Clouds {
-    async fn close(&self) {
-        #[cfg(feature = "rocketmq")]
-        if let Some(client) = &self.rocketmq {
-            client.close().await;
-        }
-    }
-}
-
 impl Transports {
-    /// Opens the embedded broker if the configuration uses it, and creates the clients of the other brokers.
+    /// Connects to the brokers that the configuration uses.
     pub(crate) async fn open(config: &Config, clock: &Arc<dyn Clock>) -> Result<Self> {
-        Ok(Self {
-            broker: embedded(config, clock).await?,
-            clouds: Clouds::connect(config, clock, None).await?,
-        })
+        Self::default().reopen(config, clock).await
     }
 
     /// Creates the connections for a new configuration. Keeps the embedded broker open, because its store can't be
     /// opened twice.
     pub(crate) async fn reopen(&self, config: &Config, clock: &Arc<dyn Clock>) -> Result<Self> {
+        let embedded = match &self.embedded {
+            Some(broker) => Some(broker.clone()),
+            None => open_embedded(config, clock).await?,
+        };
+        self.connect(embedded, config, clock).await
+    }
+
+    /// Creates the clients of the external brokers. `self` has those of the previous configuration.
+    #[cfg_attr(
+        not(any(feature = "sqs", feature = "pubsub", feature = "rocketmq")),
+        expect(unused_variables, reason = "this build has no external brokers")
+    )]
+    async fn connect(
+        &self,
+        embedded: Option<Broker>,
+        config: &Config,
+        clock: &Arc<dyn Clock>,
+    ) -> Result<Self> {
         Ok(Self {
-            broker: match &self.broker {
-                Some(broker) => Some(broker.clone()),
-                None => embedded(config, clock).await?,
+            embedded,
+            #[cfg(feature = "sqs")]
+            sqs: match config.sqs.clone() {
+                Some(settings) => Some(pumphouse_sqs::Sqs::connect(settings, clock.clone()).await?),
+                None => None,
             },
-            clouds: Clouds::connect(config, clock, Some(&self.clouds)).await?,
+            #[cfg(feature = "pubsub")]
+            pubsub: match config.pubsub.clone() {
+                Some(settings) => {
+                    Some(pumphouse_pubsub::Pubsub::connect(settings, clock.clone()).await?)
+                }
+                None => None,
+            },
+            #[cfg(feature = "rocketmq")]
+            rocketmq: rocketmq::connect(config, clock, self.rocketmq.as_ref()).await?,
         })
     }
 
     /// The embedded queues, for the admin interface.
     pub(crate) fn queues(&self) -> Option<Arc<dyn Queues>> {
-        self.broker.clone().map(|broker| Arc::new(broker) as Arc<dyn Queues>)
+        self.embedded.clone().map(|broker| Arc::new(broker) as Arc<dyn Queues>)
     }
 
     /// Closes the embedded broker and the clients. Call it after all pumps have stopped.
     pub(crate) async fn close(&self) {
-        if let Some(broker) = &self.broker {
+        if let Some(broker) = &self.embedded {
             broker.close().await;
         }
-        self.clouds.close().await;
+        #[cfg(feature = "rocketmq")]
+        if let Some(client) = &self.rocketmq {
+            client.connection.close().await;
+        }
     }
 
     /// Provisions and opens a subscription's source and destinations.
-    pub(crate) async fn wire(
+    pub(crate) async fn open_endpoints(
         &self,
-        config: &Config,
         subscription: &Subscription,
         shared: &SharedSinks,
-    ) -> Result<Wired, WireError> {
-        // Boxed because the clients' futures are large, and every async function around them would contain another
-        // copy.
-        let opened = Box::pin(self.source(config, subscription)).await?;
-        let sinks = Sinks {
-            dead_letter: self
-                .optional_sink(subscription.dead_letter.as_ref(), config, shared)
-                .await?,
-            invalid_message: self
-                .optional_sink(subscription.invalid_message.as_ref(), config, shared)
-                .await?,
-        };
-        Ok(Wired { opened, sinks })
+    ) -> Result<Endpoints, OpenError> {
+        // Boxed because the clients' futures are large, and every async caller would contain another copy.
+        let (source, broker_facts) = Box::pin(self.open_source(&subscription.source)).await?;
+        let dead_letter = self.share_sink(subscription.dead_letter.as_ref(), shared).await?;
+        let invalid_message =
+            self.share_sink(subscription.invalid_message.as_ref(), shared).await?;
+        Ok(Endpoints { source, broker_facts, sinks: Sinks { dead_letter, invalid_message } })
     }
 
-    #[cfg_attr(
-        not(any(feature = "sqs", feature = "pubsub", feature = "rocketmq")),
-        expect(unused_variables, reason = "embedded queues need no configuration")
-    )]
-    async fn source(
+    async fn open_source(
         &self,
-        config: &Config,
-        subscription: &Subscription,
-    ) -> Result<OpenSource, WireError> {
-        match &subscription.source {
-            Place::Embedded { queue } => {
-                let broker = self.embedded(queue).await?;
-                Ok(OpenSource::unasked(broker.source(queue).map_err(WireError::fatal)?))
+        config: &SourceConfig,
+    ) -> Result<(Arc<dyn Source>, BrokerFacts), OpenError> {
+        let unknown = BrokerFacts::default();
+        match (config, self) {
+            (SourceConfig::Embedded(queue), Self { embedded: Some(broker), .. }) => {
+                broker.create(queue).await.map_err(OpenError::fatal)?;
+                Ok((broker.source(queue).map_err(OpenError::fatal)?, unknown))
             }
             #[cfg(feature = "sqs")]
-            Place::Sqs(place) => {
-                sqs::source(self.clouds.sqs.as_ref(), place, config, subscription).await
+            (SourceConfig::Sqs(spec), Self { sqs: Some(sqs), .. }) => {
+                let (source, facts) = sqs.source_with_facts(spec.clone()).await?;
+                let (native_limit, retention) = (facts.native_limit, facts.retention);
+                Ok((source, BrokerFacts { native_limit, retention, ..unknown }))
             }
-            #[cfg(not(feature = "sqs"))]
-            Place::Sqs(_) => Err(WireError::absent("sqs")),
             #[cfg(feature = "pubsub")]
-            Place::Pubsub(_) => {
-                pubsub::source(self.clouds.pubsub.as_ref(), config, subscription).await
+            (SourceConfig::Pubsub(spec), Self { pubsub: Some(pubsub), .. }) => {
+                let source = pubsub.source(spec.clone()).await?;
+                if spec.provision == Provision::Assume {
+                    return Ok((source, unknown));
+                }
+                let facts = pubsub.facts(spec).await?;
+                let (native_limit, retention) = (facts.native_limit, facts.retention);
+                Ok((source, BrokerFacts { native_limit, retention, ..unknown }))
             }
-            #[cfg(not(feature = "pubsub"))]
-            Place::Pubsub(_) => Err(WireError::absent("pubsub")),
             #[cfg(feature = "rocketmq")]
-            Place::Rocketmq(place) => {
-                rocketmq::source(self.clouds.rocketmq.as_deref(), place, config, subscription).await
+            (SourceConfig::Rocketmq(spec), Self { rocketmq: Some(client), .. }) => {
+                let source = client.connection.source(spec.clone()).await?;
+                if spec.provision == Provision::Assume {
+                    return Ok((source, unknown));
+                }
+                let advisory_limit = client.connection.facts(spec).await?.retry_limit;
+                Ok((source, BrokerFacts { advisory_limit, ..unknown }))
             }
-            #[cfg(not(feature = "rocketmq"))]
-            Place::Rocketmq(_) => Err(WireError::absent("rocketmq")),
+            _ => Err(OpenError::not_connected(config.endpoint())),
         }
     }
 
-    async fn optional_sink(
+    async fn share_sink(
         &self,
-        place: Option<&Place>,
-        config: &Config,
+        config: Option<&SinkConfig>,
         shared: &SharedSinks,
-    ) -> Result<Option<Arc<dyn Sink>>, WireError> {
-        let Some(place) = place else { return Ok(None) };
-        let provision = config.provision_of(place);
-        shared.get(place, Box::pin(self.sink(place, provision))).await.map(Some)
+    ) -> Result<Option<Arc<dyn Sink>>, OpenError> {
+        let Some(config) = config else { return Ok(None) };
+        shared.get_or_open(config, Box::pin(self.open_sink(config))).await.map(Some)
     }
 
-    #[cfg_attr(
-        not(any(feature = "sqs", feature = "pubsub", feature = "rocketmq")),
-        expect(unused_variables, reason = "embedded queues are always created")
-    )]
-    async fn sink(&self, place: &Place, provision: Provision) -> Result<Arc<dyn Sink>, WireError> {
-        match place {
-            Place::Embedded { queue } => {
-                let broker = self.embedded(queue).await?;
-                broker.sink(queue).map_err(WireError::fatal)
+    async fn open_sink(&self, config: &SinkConfig) -> Result<Arc<dyn Sink>, OpenError> {
+        match (config, self) {
+            (SinkConfig::Embedded(queue), Self { embedded: Some(broker), .. }) => {
+                broker.create(queue).await.map_err(OpenError::fatal)?;
+                broker.sink(queue).map_err(OpenError::fatal)
             }
             #[cfg(feature = "sqs")]
-            Place::Sqs(place) => sqs::sink(self.clouds.sqs.as_ref(), place, provision).await,
-            #[cfg(not(feature = "sqs"))]
-            Place::Sqs(_) => Err(WireError::absent("sqs")),
+            (SinkConfig::Sqs(spec), Self { sqs: Some(sqs), .. }) => {
+                Ok(sqs.sink(spec.clone()).await?)
+            }
             #[cfg(feature = "pubsub")]
-            Place::Pubsub(place) => {
-                pubsub::sink(self.clouds.pubsub.as_ref(), place, provision).await
+            (SinkConfig::Pubsub(spec), Self { pubsub: Some(pubsub), .. }) => {
+                Ok(pubsub.sink(spec.clone()).await?)
             }
-            #[cfg(not(feature = "pubsub"))]
-            Place::Pubsub(_) => Err(WireError::absent("pubsub")),
             #[cfg(feature = "rocketmq")]
-            Place::Rocketmq(place) => {
-                rocketmq::sink(self.clouds.rocketmq.as_deref(), place, provision).await
+            (SinkConfig::Rocketmq(spec), Self { rocketmq: Some(client), .. }) => {
+                Ok(client.connection.sink(spec.clone()).await?)
             }
-            #[cfg(not(feature = "rocketmq"))]
-            Place::Rocketmq(_) => Err(WireError::absent("rocketmq")),
+            _ => Err(OpenError::not_connected(config.endpoint())),
         }
-    }
-
-    /// The embedded broker. Creates the queue if it doesn't exist.
-    async fn embedded(&self, queue: &str) -> Result<&Broker, WireError> {
-        let broker = self
-            .broker
-            .as_ref()
-            .ok_or_else(|| WireError::fatal("the embedded broker is not open"))?;
-        broker.create(queue).await.map_err(WireError::fatal)?;
-        Ok(broker)
     }
 }
 
-async fn embedded(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Broker>> {
-    let places = config.subscriptions.iter().flat_map(|one| {
-        [Some(&one.source), one.dead_letter.as_ref(), one.invalid_message.as_ref()]
-            .into_iter()
-            .flatten()
-    });
-    if !places.into_iter().any(|place| matches!(place, Place::Embedded { .. })) {
+async fn open_embedded(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Broker>> {
+    if !config.subscriptions.iter().any(|subscription| subscription.uses(Transport::Embedded)) {
         return Ok(None);
     }
     Ok(Some(match config.embedded.store {
@@ -311,19 +227,40 @@ async fn embedded(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Brok
     }))
 }
 
-/// Opens a sink without a running host. The caller must close the transports afterwards. Fails for embedded queues,
-/// because only the host can open their store.
-pub(crate) async fn sink_alone(
+/// Opens a sink that publishes to a source, without a running host. The caller must close the transports afterwards.
+/// Fails for embedded queues, because only the host can open their store.
+pub(crate) async fn open_publisher(
     config: &Config,
-    place: &Place,
+    source: &SourceConfig,
 ) -> Result<(Arc<dyn Sink>, Transports)> {
     let clock: Arc<dyn Clock> = Arc::new(pumphouse_pump::SystemClock::new());
-    let clouds = Clouds::connect(config, &clock, None).await?;
-    let transports = Transports { broker: None, clouds };
-    let sink = transports.sink(place, Provision::Assume).await;
-    Ok((sink.map_err(|error| anyhow::anyhow!(error.text))?, transports))
+    let transports = Transports::default().connect(None, config, &clock).await?;
+    let sink = transports.open_sink(&to_sink(source)?).await;
+    Ok((sink.map_err(|error| anyhow!(error.message))?, transports))
+}
+
+/// The queue or topic from which a source gets its messages.
+fn to_sink(source: &SourceConfig) -> Result<SinkConfig> {
+    let provision = Provision::Assume;
+    Ok(match source {
+        SourceConfig::Embedded(queue) => SinkConfig::Embedded(queue.clone()),
+        SourceConfig::Sqs(spec) => {
+            SinkConfig::Sqs(specs::sqs::SinkSpec::new(&spec.queue, provision))
+        }
+        SourceConfig::Pubsub(spec) => {
+            let name = &spec.subscription;
+            let topic = spec.topic.as_ref().with_context(|| {
+                format!("the topic of subscription {name} is unknown: set source.pubsub.topic")
+            })?;
+            SinkConfig::Pubsub(specs::pubsub::SinkSpec::new(topic, provision))
+        }
+        SourceConfig::Rocketmq(spec) => SinkConfig::Rocketmq(specs::rocketmq::SinkSpec {
+            kind: spec.kind,
+            ..specs::rocketmq::SinkSpec::new(&spec.topic, provision)
+        }),
+    })
 }
 
 #[cfg(test)]
-#[cfg(all(feature = "sqs", feature = "pubsub", feature = "rocketmq"))]
+#[cfg(feature = "rocketmq")]
 mod tests;

@@ -26,7 +26,7 @@ use pumphouse_contract::{
     Message, Outcome, Outgoing, Policy, Receipt,
 };
 use pumphouse_pump::{
-    CrashGuard, Deduplicate, KeySource, Pump, Settings, Sinks, Subscription, SystemClock,
+    CrashGuard, Deduplicate, DeduplicationKey, Pump, Settings, Sinks, Subscription, SystemClock,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -461,7 +461,7 @@ impl Setup {
         self.subscription.deduplicate = Some(Deduplicate {
             state: self.state.clone(),
             scope: "tenant/sub/leg".into(),
-            key: KeySource::Id,
+            key: DeduplicationKey::Id,
             ttl: Duration::from_secs(3600),
         });
         self

@@ -220,7 +220,7 @@ impl Drop for LoadingGuard<'_> {
 }
 
 fn max_concurrency(spec: &HandlerSpec) -> usize {
-    spec.limits.concurrency.clamp(1, Semaphore::MAX_PERMITS)
+    spec.limits.concurrency.unwrap_or(usize::MAX).clamp(1, Semaphore::MAX_PERMITS)
 }
 
 impl Handler for LoadedHandler {

@@ -15,7 +15,7 @@ use crate::common::{
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_wait_when_the_pool_is_full() {
     let sandbox = Sandbox::new(SandboxSettings { max_instances: 4, ..common::settings() }).unwrap();
-    let limits = Limits { concurrency: 64, ..Limits::default() };
+    let limits = Limits { concurrency: Some(64), ..Limits::default() };
     let spec = HandlerSpec { limits, ..common::spec("pool", &guest("conformance")) };
     let handler = sandbox.load(spec).await.unwrap();
     assert_eq!(handler.max_calls(), Some(4));
@@ -39,7 +39,7 @@ async fn calls_wait_when_the_pool_is_full() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_handlers_concurrency_limit_does_not_block_other_handlers() {
     let sandbox = Sandbox::new(SandboxSettings { max_instances: 4, ..common::settings() }).unwrap();
-    let limits = Limits { concurrency: 1, ..deadline_ms(5_000) };
+    let limits = Limits { concurrency: Some(1), ..deadline_ms(5_000) };
     let limited = HandlerSpec { limits, ..common::spec("narrow", &guest("conformance")) };
     let limited = sandbox.load(limited).await.unwrap();
     let other = sandbox.load(common::spec("other", &guest("bench"))).await.unwrap();
@@ -61,7 +61,7 @@ async fn a_handlers_concurrency_limit_does_not_block_other_handlers() {
 /// A call that waited for the handler's only instance still has its whole deadline.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_wait_for_an_instance_is_not_part_of_the_deadline() {
-    let limits = Limits { concurrency: 1, ..deadline_ms(1_000) };
+    let limits = Limits { concurrency: Some(1), ..deadline_ms(1_000) };
     let handler = common::load("full", &guest("conformance"), limits).await.unwrap();
     let sleep = r#"{"do":"sleep","ms":600}"#;
     let (first, second) = tokio::join!(call(&handler, sleep), call(&handler, sleep));
@@ -70,7 +70,7 @@ async fn the_wait_for_an_instance_is_not_part_of_the_deadline() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dropped_call_ends_and_frees_its_slot() {
-    let limits = Limits { concurrency: 1, ..deadline_ms(60_000) };
+    let limits = Limits { concurrency: Some(1), ..deadline_ms(60_000) };
     let handler = common::load("dropped", &guest("conformance"), limits).await.unwrap();
     for body in [r#"{"do":"loop"}"#, r#"{"do":"sleep","ms":60000}"#] {
         let aborted = tokio::time::timeout(Duration::from_millis(50), call(&handler, body)).await;

@@ -153,7 +153,7 @@ async fn dropped_calls_release_their_slots_and_instances() {
     let mut handlers = Vec::new();
     for name in ["a", "b", "c"] {
         sandbox.set_tenant(name, TenantLimits { instances: Some(9), ..TenantLimits::default() });
-        let limits = Limits { concurrency: 24, ..deadline_ms(60_000) };
+        let limits = Limits { concurrency: Some(24), ..deadline_ms(60_000) };
         handlers.push(load(&sandbox, &format!("{name}/any"), "conformance", limits).await);
         handlers.push(load(&sandbox, &format!("{name}/busy"), "hostile", limits).await);
     }

@@ -116,7 +116,7 @@ async fn the_maximum_delay_is_passed_on_unchanged() {
 async fn a_neighbour_keeps_running_next_to_endless_guests() {
     let sandbox = common::small();
     let looping = HandlerSpec {
-        limits: Limits { concurrency: 16, ..deadline_ms(3_000) },
+        limits: Limits { concurrency: Some(16), ..deadline_ms(3_000) },
         ..common::spec("loops", &guest("hostile"))
     };
     let looping = sandbox.load(looping).await.unwrap();

@@ -5,10 +5,14 @@
 //! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format for those that don't
 //!   fit.
+//! - [`sqs`], [`pubsub`] and [`rocketmq`] contain the settings of each transport.
 
 pub mod attributes;
 mod error;
 pub mod packed;
+pub mod pubsub;
+pub mod rocketmq;
+pub mod sqs;
 
 use std::fmt;
 use std::time::Duration;

@@ -81,7 +81,10 @@ impl Pubsub {
     ///
     /// # Errors
     /// There are no credentials, or the endpoint isn't an HTTP URL.
-    pub async fn connect(settings: PubsubSettings) -> Result<Self, PubsubError> {
+    pub async fn connect(
+        settings: PubsubSettings,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Self, PubsubError> {
         credentials::install_crypto_provider();
         let endpoint = resolve_endpoint(&settings);
         let is_emulator = endpoint.starts_with("http://");
@@ -93,7 +96,7 @@ impl Pubsub {
             None => credentials::from_environment().map_err(PubsubError::Credentials)?,
         };
         let project = project::find(&settings, is_emulator).await;
-        let PubsubSettings { timeouts, clock, resource_manager, .. } = settings;
+        let PubsubSettings { timeouts, resource_manager, .. } = settings;
         Ok(Self {
             receive_channel,
             channel,

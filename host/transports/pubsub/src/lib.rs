@@ -20,25 +20,24 @@ mod outgoing;
 mod project;
 mod provision;
 mod pull;
-mod settings;
 mod settle;
 mod sink;
-mod spec;
 mod stream;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Capabilities, Counter, Ordering, Sink, Source};
+pub use pumphouse_transport::pubsub::{
+    Mode, NativeDeadLetter, PubsubSettings, SinkSpec, SourceSpec, SubscriptionFacts,
+};
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
 pub use crate::client::{Pubsub, PubsubError};
 pub use crate::incoming::broker_count;
 use crate::pull::PullSource;
-pub use crate::settings::PubsubSettings;
 use crate::settle::{MAX_BATCH, MAX_DELAY, Settler};
 use crate::sink::PubsubSink;
-pub use crate::spec::{Mode, NativeDeadLetter, SinkSpec, SourceSpec, SubscriptionFacts};
 use crate::stream::StreamSource;
 
 /// The maximum number of messages per receive.

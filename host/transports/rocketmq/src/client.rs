@@ -72,7 +72,10 @@ impl Rocketmq {
     ///
     /// # Errors
     /// There is no name server in the settings, or the client can't start.
-    pub async fn connect(settings: RocketmqSettings) -> Result<Self, RocketmqError> {
+    pub async fn connect(
+        settings: RocketmqSettings,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Self, RocketmqError> {
         if settings.name_servers.is_empty() {
             return Err(RocketmqError::NoNameServer);
         }
@@ -82,7 +85,7 @@ impl Rocketmq {
             client.create_handle().map_err(|error| RocketmqError::Client(with_causes(&error)))?;
         first.start().await.map_err(|error| RocketmqError::Client(with_causes(&error)))?;
         client.return_handle(first);
-        let RocketmqSettings { namespace, timeouts, clock, .. } = settings;
+        let RocketmqSettings { namespace, timeouts, .. } = settings;
         Ok(Self { client: Arc::new(client), namespace: namespace.map(Into::into), timeouts, clock })
     }
 
@@ -222,10 +225,10 @@ fn client_config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
 fn configure_tls(config: &mut ClientConfig, tls: &Tls) {
     config.set_use_tls(true);
     config.set_tls_client_auth_server(true);
-    if let Some(path) = &tls.trust {
+    if let Some(path) = &tls.ca_file {
         config.set_tls_client_trust_cert_path(path);
     }
-    if let (Some(certificate), Some(key)) = (&tls.certificate, &tls.key) {
+    if let (Some(certificate), Some(key)) = (&tls.cert_file, &tls.key_file) {
         config.set_tls_client_cert_path(certificate);
         config.set_tls_client_key_path(key);
     }

@@ -16,23 +16,22 @@ pub mod fuzzing;
 mod names;
 mod provision;
 mod routing;
-mod settings;
 mod sink;
 mod source;
-mod spec;
 mod wire;
 
 use std::sync::Arc;
 
 use pumphouse_contract::ports::{Sink, Source};
+pub use pumphouse_transport::rocketmq::{
+    Access, GroupFacts, Kind, RocketmqSettings, SinkSpec, SourceSpec, Tls,
+};
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
 pub use crate::capabilities::capabilities;
 pub use crate::client::{Rocketmq, RocketmqError};
-pub use crate::settings::{Access, RocketmqSettings, Tls};
 use crate::sink::TopicSink;
 use crate::source::PopSource;
-pub use crate::spec::{GroupFacts, Kind, SinkSpec, SourceSpec};
 pub use crate::wire::incoming::broker_count;
 
 impl Rocketmq {

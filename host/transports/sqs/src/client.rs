@@ -54,7 +54,7 @@ impl Sqs {
     ///
     /// # Errors
     /// No region is configured, or the endpoint isn't an HTTP URL.
-    pub async fn connect(settings: SqsSettings) -> Result<Self, SqsError> {
+    pub async fn connect(settings: SqsSettings, clock: Arc<dyn Clock>) -> Result<Self, SqsError> {
         if let Some(invalid) = settings.endpoint.as_deref().filter(|url| !is_http_url(url)) {
             return Err(SqsError::Endpoint(invalid.to_owned()));
         }
@@ -68,7 +68,7 @@ impl Sqs {
             sns: sns_client(&shared, &settings, is_plain_http),
             timeouts: settings.timeouts,
             region,
-            clock: settings.clock,
+            clock,
         })
     }
 }

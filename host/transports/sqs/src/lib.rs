@@ -15,25 +15,24 @@ mod client;
 pub mod fuzzing;
 mod name;
 mod provision;
-mod settings;
 mod settle;
 mod sink;
 mod source;
-mod spec;
 mod wire;
 
 use std::sync::Arc;
 
 use pumphouse_contract::ports::{Sink, Source};
 pub use pumphouse_transport::attributes::{ENCODING, PACKED};
+pub use pumphouse_transport::sqs::{
+    Envelope, NativeRedrive, QueueFacts, SinkSpec, SourceSpec, SqsSettings, StaticCredentials,
+};
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
 pub use crate::client::{Sqs, SqsError};
-pub use crate::settings::{SqsSettings, StaticCredentials};
 use crate::sink::SqsSink;
 pub use crate::source::CAPABILITIES;
 use crate::source::SqsSource;
-pub use crate::spec::{Envelope, NativeRedrive, QueueFacts, SinkSpec, SourceSpec};
 pub use crate::wire::incoming::broker_count;
 
 impl Sqs {

@@ -71,7 +71,7 @@ impl Bench {
         let server = Server::start().await?;
         let library = library::client(&server.endpoint()).await?;
         let plain = Client::connect(&server.endpoint()).await?;
-        let pubsub = Pubsub::connect(server.settings(clock())).await?;
+        let pubsub = Pubsub::connect(server.settings(), clock()).await?;
         Ok(Self { server, library, plain, pubsub })
     }
 

@@ -1,6 +1,5 @@
 //! A local emulator, and subscriptions filled with messages.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -11,7 +10,6 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
     DeleteSubscriptionRequest, DeleteTopicRequest, PublishRequest, PubsubMessage, Subscription,
     Topic,
 };
-use pumphouse_contract::Clock;
 use pumphouse_pubsub::PubsubSettings;
 use pumphouse_test_brokers::PubsubEmulator;
 use tonic::transport::{Channel, Endpoint};
@@ -47,11 +45,11 @@ impl Server {
     }
 
     /// The settings for the product's client.
-    pub(super) fn settings(&self, clock: Arc<dyn Clock>) -> PubsubSettings {
+    pub(super) fn settings(&self) -> PubsubSettings {
         PubsubSettings {
             project: Some(PROJECT.to_owned()),
             endpoint: Some(self.endpoint()),
-            ..PubsubSettings::new(clock)
+            ..PubsubSettings::default()
         }
     }
 

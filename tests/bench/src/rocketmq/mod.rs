@@ -90,8 +90,8 @@ impl Bench {
     async fn start() -> Result<Self> {
         let server = Server::start().await?;
         let plain = Client::connect(&server.namesrv()).await?;
-        let settings = RocketmqSettings::new(vec![server.namesrv()], clock());
-        let rocketmq = Rocketmq::connect(settings).await?;
+        let settings = RocketmqSettings::new(vec![server.namesrv()]);
+        let rocketmq = Rocketmq::connect(settings, clock()).await?;
         Ok(Self { server, plain, rocketmq })
     }
 

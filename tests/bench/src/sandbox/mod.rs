@@ -37,7 +37,7 @@ impl LoadedGuest {
         let component = guest.component()?;
         let sandbox = Sandbox::new(SandboxSettings::default())?;
         let mut spec = HandlerSpec::new("bench/sandbox", &component);
-        spec.limits.concurrency = SandboxSettings::default().max_instances;
+        spec.limits.concurrency = Some(SandboxSettings::default().max_instances);
         let handler = sandbox.load(spec).await?;
         let version = handler.current().context("no version")?;
         let bare = Bare::new(&component)?;

@@ -48,7 +48,7 @@ async fn load(guest: Guest, threads: usize) -> Result<(Sandbox, Arc<LoadedHandle
     let settings = SandboxSettings { guest_threads: Some(threads), ..SandboxSettings::default() };
     let sandbox = Sandbox::new(settings)?;
     let mut spec = HandlerSpec::new("bench/threads", guest.component()?);
-    spec.limits.concurrency = CALLERS;
+    spec.limits.concurrency = Some(CALLERS);
     let handler = sandbox.load(spec).await?;
     Ok((sandbox, handler))
 }

@@ -33,7 +33,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
 async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> {
     let server = Server::start().await?;
     cores.inspect(|cores| cores.move_servers());
-    let sqs = Sqs::connect(server.settings(clock())).await?;
+    let sqs = Sqs::connect(server.settings(), clock()).await?;
     let client = server.client();
     let messages = options.scaled(MESSAGES);
     let [mut plain, mut pumped] = [(); 2].map(|()| Series::default());

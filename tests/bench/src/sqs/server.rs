@@ -1,14 +1,11 @@
 //! A local server, and queues filled with messages.
 
-use std::sync::Arc;
-
 use anyhow::{Context, Result, ensure};
 use aws_sdk_sqs::Client;
 use aws_sdk_sqs::config::{Config, Credentials, Region};
 use aws_sdk_sqs::types::{MessageAttributeValue, SendMessageBatchRequestEntry};
 use aws_smithy_http_client::Builder;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use pumphouse_contract::Clock;
 use pumphouse_sqs::{SqsSettings, StaticCredentials};
 use pumphouse_test_brokers::Fauxqs;
 
@@ -32,7 +29,7 @@ impl Server {
     }
 
     /// The settings for the product's client.
-    pub(super) fn settings(&self, clock: Arc<dyn Clock>) -> SqsSettings {
+    pub(super) fn settings(&self) -> SqsSettings {
         SqsSettings {
             region: Some(REGION.to_owned()),
             endpoint: Some(self.fauxqs.endpoint()),
@@ -41,7 +38,7 @@ impl Server {
                 secret_access_key: KEY.to_owned(),
                 session_token: None,
             }),
-            ..SqsSettings::new(clock)
+            ..SqsSettings::default()
         }
     }
 

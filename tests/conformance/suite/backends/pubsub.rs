@@ -284,9 +284,9 @@ async fn connect(shared: &Shared, endpoint: String) -> Result<pumphouse_pubsub::
     let settings = PubsubSettings {
         project: Some(PROJECT.to_owned()),
         endpoint: Some(endpoint),
-        ..PubsubSettings::new(shared.clock.clone())
+        ..PubsubSettings::default()
     };
-    Ok(pumphouse_pubsub::Pubsub::connect(settings).await?)
+    Ok(pumphouse_pubsub::Pubsub::connect(settings, shared.clock.clone()).await?)
 }
 
 /// Counts the allocations when the transport reads the delivery count of a Pub/Sub message.

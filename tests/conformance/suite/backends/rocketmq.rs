@@ -71,8 +71,8 @@ async fn connect(
     name_server: String,
     clock: Arc<dyn Clock>,
 ) -> Result<pumphouse_rocketmq::Rocketmq> {
-    let settings = RocketmqSettings::new(vec![name_server], clock);
-    Ok(pumphouse_rocketmq::Rocketmq::connect(settings).await?)
+    let settings = RocketmqSettings::new(vec![name_server]);
+    Ok(pumphouse_rocketmq::Rocketmq::connect(settings, clock).await?)
 }
 
 /// Boxed, because the compiler can't handle the client's deeply nested future inside other futures.

@@ -256,9 +256,9 @@ async fn connect(shared: &Shared, endpoint: String) -> Result<pumphouse_sqs::Sqs
         region: Some(REGION.to_owned()),
         endpoint: Some(endpoint),
         credentials: Some(credentials),
-        ..SqsSettings::new(shared.clock.clone())
+        ..SqsSettings::default()
     };
-    Ok(pumphouse_sqs::Sqs::connect(settings).await?)
+    Ok(pumphouse_sqs::Sqs::connect(settings, shared.clock.clone()).await?)
 }
 
 /// A message as another program sends it. A body that isn't text is base64, and an attribute says so.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
 use pumphouse_contract::{Headers, Outgoing, Timestamp};
-use pumphouse_pump::KeySource;
+use pumphouse_pump::DeduplicationKey;
 use pumphouse_state::SqliteState;
 use serde_json::json;
 use tempfile::TempDir;
@@ -55,7 +55,7 @@ impl Store {
     }
 
     fn options(&self, budget: i64) -> HostOptions {
-        let key = KeySource::Header("idempotency-key".to_owned());
+        let key = DeduplicationKey::Header("idempotency-key".to_owned());
         let deduplicate = Some((self.state.clone() as Arc<dyn State>, key));
         HostOptions { deduplicate, ..HostOptions::budget(budget) }
     }

@@ -4,30 +4,34 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use pumphouse_config::Place;
+use pumphouse_config::SinkConfig;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-use super::WireError;
+use super::error::OpenError;
 
 /// How long a depth is reused. Shorter than the interval at which one subscription measures it.
 const MAX_DEPTH_AGE: Duration = Duration::from_secs(10);
 
-type Opened = Result<Arc<dyn Sink>, WireError>;
+type OpenResult = Result<Arc<dyn Sink>, OpenError>;
 
 /// The destinations of subscriptions that are opened together. Each is checked only once, even if the check fails. A
 /// retry starts with an empty set.
 #[derive(Default)]
-pub(crate) struct SharedSinks(Mutex<HashMap<Place, Arc<OnceCell<Opened>>>>);
+pub(crate) struct SharedSinks(Mutex<HashMap<SinkConfig, Arc<OnceCell<OpenResult>>>>);
 
 impl SharedSinks {
     /// Returns the destination. Only the first caller runs `open`.
-    pub(super) async fn get(&self, place: &Place, open: BoxFuture<'_, Opened>) -> Opened {
+    pub(super) async fn get_or_open(
+        &self,
+        config: &SinkConfig,
+        open: BoxFuture<'_, OpenResult>,
+    ) -> OpenResult {
         let cell = {
             let mut cells = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(cells.entry(place.clone()).or_default())
+            Arc::clone(cells.entry(config.clone()).or_default())
         };
         let open = async { open.await.map(SharedSink::wrap) };
         cell.get_or_init(|| open).await.clone()
@@ -58,7 +62,9 @@ impl Sink for SharedSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             let mut last = self.depth.lock().await;
-            if let Some((_, depth)) = last.filter(|(asked, _)| asked.elapsed() < MAX_DEPTH_AGE) {
+            if let Some((_, depth)) =
+                last.filter(|(measured_at, _)| measured_at.elapsed() < MAX_DEPTH_AGE)
+            {
                 return Ok(depth);
             }
             let depth = self.sink.depth().await?;

@@ -1,4 +1,4 @@
-//! Clients over a reload.
+//! Which clients a reload keeps.
 
 use super::*;
 
@@ -15,14 +15,16 @@ async fn a_reload_keeps_rocketmqs_client_if_its_section_is_the_same() {
         handler = "acme/orders"
     "#;
     let loaded = pumphouse_config::parse(text, std::path::Path::new("p.toml"), &build());
-    let config = loaded.unwrap_or_else(|found| panic!("{found}")).config;
+    let config = loaded.unwrap_or_else(|errors| panic!("{errors}")).config;
     let clock: Arc<dyn Clock> = Arc::new(pumphouse_pump::SystemClock::new());
     let first = Transports::open(&config, &clock).await.expect("clients");
     let same = first.reopen(&config, &clock).await.expect("clients");
     let mut changed = config.clone();
-    changed.rocketmq.as_mut().expect("there").namespace = Some("acme".to_owned());
+    changed.rocketmq.as_mut().expect("RocketMQ is configured").settings.namespace =
+        Some("acme".to_owned());
     let other = same.reopen(&changed, &clock).await.expect("clients");
-    let client = |transports: &Transports| transports.clouds.rocketmq.clone().expect("there");
+    let client =
+        |transports: &Transports| transports.rocketmq.clone().expect("RocketMQ is configured");
     assert!(Arc::ptr_eq(&client(&first), &client(&same)));
     assert!(!Arc::ptr_eq(&client(&first), &client(&other)));
     tokio::join!(first.close(), other.close());

@@ -216,9 +216,9 @@ mod tests {
             endpoint: Some("https://127.0.0.1:9".into()),
             credentials: Some(credentials.to_string()),
             timeouts: Timeouts { admin, ..Timeouts::default() },
-            ..PubsubSettings::new(Arc::new(SystemClock::new()))
+            ..PubsubSettings::default()
         };
-        Pubsub::connect(settings).await.expect("a connection")
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection")
     }
 
     #[tokio::test]

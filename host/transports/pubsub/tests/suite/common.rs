@@ -36,16 +36,18 @@ pub(crate) async fn emulator() -> String {
 pub(crate) fn settings(endpoint: &str) -> PubsubSettings {
     // Must come before the first log line.
     crate::logs::listen();
-    let mut settings = PubsubSettings::new(Arc::new(SystemClock::new()));
-    settings.project = Some(PROJECT.into());
-    settings.endpoint = Some(endpoint.to_owned());
+    let mut settings = PubsubSettings {
+        project: Some(PROJECT.into()),
+        endpoint: Some(endpoint.to_owned()),
+        ..PubsubSettings::default()
+    };
     // The emulator may be slow while other tests run.
     settings.timeouts.admin = Duration::from_secs(30);
     settings
 }
 
 pub(crate) async fn connect(endpoint: &str) -> Pubsub {
-    Pubsub::connect(settings(endpoint)).await.expect("a connection")
+    Pubsub::connect(settings(endpoint), Arc::new(SystemClock::new())).await.expect("a connection")
 }
 
 /// A subscription for pulls, whose topic has the same name.

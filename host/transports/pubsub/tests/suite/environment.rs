@@ -6,9 +6,11 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_pubsub::{Provision, ProvisionError, Pubsub, PubsubError, PubsubSettings, SinkSpec};
+use pumphouse_pump::SystemClock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
@@ -47,7 +49,8 @@ fn from_environment() -> PubsubSettings {
 
 /// Checks the project of ids without one, without calling Pub/Sub.
 async fn has_project(settings: PubsubSettings, expected: &str) {
-    let pubsub = Pubsub::connect(settings).await.expect("a connection");
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     let sink = pubsub.sink(SinkSpec::new("orders", Provision::Assume)).await;
     if expected == NONE {
         let error = sink.err().expect("no project");
@@ -78,7 +81,9 @@ fn file(folder: &Path, name: &str, text: &str) -> String {
 #[tokio::test]
 async fn the_usual_variables_are_enough_for_the_emulator() {
     if expected().is_some() {
-        let pubsub = Pubsub::connect(from_environment()).await.expect("a connection");
+        let pubsub = Pubsub::connect(from_environment(), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection");
         let name = unique("usual");
         let (source, sink) = (open(&pubsub, spec(&name)).await, sink(&pubsub, &name).await);
         sink.publish(outgoing("hello")).await.expect("published");
@@ -190,8 +195,9 @@ async fn the_metadata_server_provides_the_project() {
 
 #[tokio::test]
 async fn invalid_settings_are_errors() {
-    let connect =
-        |settings: PubsubSettings| async { Pubsub::connect(settings).await.expect_err("refused") };
+    let connect = |settings: PubsubSettings| async {
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect_err("refused")
+    };
     for endpoint in ["pubsub.googleapis.com", "ftp://pubsub", "http://"] {
         let error = connect(settings(endpoint)).await;
         assert_eq!(error, PubsubError::Endpoint(endpoint.trim_end_matches('/').to_owned()));
@@ -211,6 +217,7 @@ async fn a_secret_is_never_shown() {
     settings.credentials = Some(r#"{"private_key":"very secret"}"#.to_owned());
     let shown = format!("{settings:?}");
     assert!(shown.contains("http://unused") && !shown.contains("secret"), "{shown}");
-    let pubsub = Pubsub::connect(settings).await.expect("a connection");
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     assert!(!format!("{pubsub:?}").contains("secret"));
 }

@@ -1,4 +1,5 @@
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1 as api;
@@ -6,6 +7,7 @@ use pumphouse_contract::Outgoing;
 use pumphouse_contract::copy::{is_rejected_copy, publish_copy};
 use pumphouse_contract::ports::{Depth, PublishError};
 use pumphouse_pubsub::{Provision, Pubsub, SinkSpec, SourceSpec};
+use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::grpc::{GrpcProxy, code};
 
 use crate::common::{
@@ -172,7 +174,8 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let proxy = GrpcProxy::start(&endpoint).await.expect("a proxy");
     let mut settings = settings(&proxy.endpoint());
     settings.timeouts.publish = Duration::from_secs(2);
-    let pubsub = Pubsub::connect(settings).await.expect("a connection");
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     let name = unique("unknown");
     let (source, sink) = (open(&pubsub, spec(&name)).await, sink(&pubsub, &name).await);
     let keyed = || Outgoing { ordering_key: Some("key".into()), ..outgoing("body") };

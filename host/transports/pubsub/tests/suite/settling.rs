@@ -1,7 +1,9 @@
+use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::Receipt;
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
+use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::grpc::{GrpcProxy, code};
 
 use crate::common::{
@@ -76,7 +78,9 @@ async fn c_9_a_lost_or_late_answer_is_a_failed_settlement() {
     let proxy = GrpcProxy::start(&endpoint).await.expect("a proxy");
     let mut settings = settings(&proxy.endpoint());
     settings.timeouts.settle = Duration::from_secs(2);
-    let pubsub = pumphouse_pubsub::Pubsub::connect(settings).await.expect("a connection");
+    let pubsub = pumphouse_pubsub::Pubsub::connect(settings, Arc::new(SystemClock::new()))
+        .await
+        .expect("a connection");
     let name = unique("lost");
     let source = open(&pubsub, spec(&name)).await;
     sink(&pubsub, &name).await.publish(outgoing("body")).await.expect("published");

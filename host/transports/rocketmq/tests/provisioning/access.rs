@@ -1,5 +1,8 @@
+use std::sync::Arc;
+
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::PublishError;
+use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Access, Kind, Provision, ProvisionError, Rocketmq};
 use pumphouse_test_brokers::{RocketMq, Setup};
 
@@ -11,7 +14,7 @@ const SECRET: &str = "a secret of 16 or more";
 async fn signed(server: &RocketMq, secret: &str) -> Rocketmq {
     let mut settings = settings(&server.namesrv());
     settings.access = Some(Access { key: KEY.into(), secret: secret.into() });
-    Rocketmq::connect(settings).await.expect("a connection")
+    Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection")
 }
 
 /// The correct key can create, publish and read. A missing or wrong key is denied, which isn't retryable.

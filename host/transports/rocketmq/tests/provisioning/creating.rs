@@ -1,5 +1,7 @@
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Kind, Provision, ProvisionError, Rocketmq, SourceSpec};
 use pumphouse_test_brokers::remoting::{RemotingProxy, code};
 use pumphouse_test_brokers::{RocketMq, Setup};
@@ -108,13 +110,16 @@ async fn assert_unavailable(rocketmq: &Rocketmq, provision: Provision) {
 async fn unavailable_servers_are_a_retryable_error() {
     let mut settings = settings("127.0.0.1:9");
     settings.timeouts.admin = Duration::from_secs(2);
-    let rocketmq = Rocketmq::connect(settings.clone()).await.expect("a connection");
+    let rocketmq = Rocketmq::connect(settings.clone(), Arc::new(SystemClock::new()))
+        .await
+        .expect("a connection");
     assert_unavailable(&rocketmq, Provision::Validate).await;
     assert_unavailable(&rocketmq, Provision::Create).await;
     rocketmq.close().await;
     let mut server = start_server(Setup::default()).await;
     settings.name_servers = vec![server.namesrv()];
-    let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
+    let rocketmq =
+        Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     rocketmq.source(spec("any", Kind::Normal, Provision::Create)).await.expect("created");
     server.kill_broker(0);
     assert_unavailable(&rocketmq, Provision::Validate).await;
@@ -151,7 +156,8 @@ async fn a_namespace_is_part_of_every_name() {
     let (server, name): (&RocketMq, _) = (server().await, unique("spaced"));
     let mut settings = settings(&server.namesrv());
     settings.namespace = Some("acme".into());
-    let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
+    let rocketmq =
+        Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     rocketmq.source(spec(&name, Kind::Normal, Provision::Create)).await.expect("created");
     let broker = &server.brokers()[0];
     let spaced = format!("acme%{name}");

@@ -1,6 +1,8 @@
+use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
+use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Kind, Provision, ProvisionError, Rocketmq, Tls};
 use pumphouse_test_brokers::{Certificate, RocketMq, Setup};
 
@@ -11,7 +13,8 @@ async fn publish_over_tls(server: &RocketMq, tls: Tls) -> Result<String, Provisi
     let mut settings = settings(&server.namesrv());
     settings.timeouts.admin = Duration::from_secs(10);
     settings.tls = Some(tls);
-    let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
+    let rocketmq =
+        Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     let sink = rocketmq.sink(destination("secret", Kind::Normal, Provision::Create)).await;
     let message = Outgoing { body: "body".into(), ..Outgoing::default() };
     let result = match sink {
@@ -30,21 +33,21 @@ async fn mutual_tls_verifies_both_sides() {
     let (server_certificate, other) = (created("theirs"), created("other"));
     let server = start_server(Setup::default().mutual_tls(&server_certificate)).await;
     let known = Tls {
-        trust: Some(server_certificate.certificate.clone()),
-        certificate: Some(server_certificate.certificate),
-        key: Some(server_certificate.key),
+        ca_file: Some(server_certificate.certificate.clone()),
+        cert_file: Some(server_certificate.certificate),
+        key_file: Some(server_certificate.key),
     };
     publish_over_tls(&server, known.clone()).await.expect("trusted both ways");
-    let distrusting = Tls { trust: Some(other.certificate.clone()), ..known.clone() };
-    let system = Tls { trust: None, ..known.clone() };
+    let distrusting = Tls { ca_file: Some(other.certificate.clone()), ..known.clone() };
+    let system = Tls { ca_file: None, ..known.clone() };
     for tls in [distrusting, system] {
         let error = publish_over_tls(&server, tls).await.expect_err("not trusted");
         assert!(error.to_string().contains("invalid peer certificate"), "{error}");
         assert!(error.is_retryable(), "{error}");
     }
     let unauthorized =
-        Tls { certificate: Some(other.certificate), key: Some(other.key), ..known.clone() };
-    let without_certificate = Tls { certificate: None, key: None, ..known };
+        Tls { cert_file: Some(other.certificate), key_file: Some(other.key), ..known.clone() };
+    let without_certificate = Tls { cert_file: None, key_file: None, ..known };
     for tls in [unauthorized, without_certificate] {
         let error = publish_over_tls(&server, tls).await.expect_err("client not trusted");
         assert!(matches!(error, ProvisionError::Unavailable { .. }), "{error}");

@@ -3,6 +3,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{Action, Source};
+use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, RocketmqSettings, SourceSpec, Timeouts};
 use pumphouse_test_brokers::remoting::{call, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
@@ -59,7 +60,8 @@ impl Fixture {
         server.create_topic(&name, queues, topic).await.expect("a topic");
         server.create_group(&name, is_fifo).await.expect("a group");
         wait_for_route(server, &name, server.brokers().len()).await;
-        let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
+        let rocketmq =
+            Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
         let source = open(&rocketmq, &name, kind).await;
         Self { name, rocketmq, source, brokers: server.brokers() }
     }

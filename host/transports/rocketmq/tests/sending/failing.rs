@@ -1,7 +1,9 @@
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::{Depth, PublishError};
 use pumphouse_contract::{Headers, Outgoing};
+use pumphouse_pump::SystemClock;
 use pumphouse_rocketmq::{Kind, Provision, Rocketmq, SinkSpec};
 use pumphouse_test_brokers::remoting::{RemotingProxy, call, code};
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
@@ -90,7 +92,8 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let proxy = RemotingProxy::start(server).await.expect("a proxy");
     let mut settings = settings(&proxy.namesrv());
     settings.timeouts.publish = Duration::from_secs(2);
-    let rocketmq = Rocketmq::connect(settings).await.expect("a connection");
+    let rocketmq =
+        Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     let sink = sink(&rocketmq, &name, Kind::Normal).await;
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
     // A new server may be slow to answer the first request.

@@ -21,8 +21,7 @@ pub(crate) async fn start_server(setup: Setup) -> RocketMq {
 }
 
 pub(crate) fn settings(namesrv: &str) -> RocketmqSettings {
-    let mut settings =
-        RocketmqSettings::new(vec![namesrv.to_owned()], Arc::new(SystemClock::new()));
+    let mut settings = RocketmqSettings::new(vec![namesrv.to_owned()]);
     // Brokers may be slow while other tests run.
     settings.timeouts.admin = Duration::from_secs(30);
     settings
@@ -48,7 +47,7 @@ pub(crate) async fn receive_with_lease(source: &dyn Source, lease: Duration) -> 
 }
 
 pub(crate) async fn connect(namesrv: &str) -> Rocketmq {
-    Rocketmq::connect(settings(namesrv)).await.expect("a connection")
+    Rocketmq::connect(settings(namesrv), Arc::new(SystemClock::new())).await.expect("a connection")
 }
 
 /// Waits until the topic's route has this number of brokers.

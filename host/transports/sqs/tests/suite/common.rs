@@ -54,12 +54,12 @@ pub(crate) fn settings(endpoint: &str) -> SqsSettings {
             secret_access_key: "test".into(),
             session_token: None,
         }),
-        ..SqsSettings::new(Arc::new(SystemClock::new()))
+        ..SqsSettings::default()
     }
 }
 
 pub(crate) async fn connect(endpoint: &str) -> Sqs {
-    Sqs::connect(settings(endpoint)).await.expect("a connection")
+    Sqs::connect(settings(endpoint), Arc::new(SystemClock::new())).await.expect("a connection")
 }
 
 pub(crate) async fn source(sqs: &Sqs, queue: &str) -> Arc<dyn Source> {

@@ -4,7 +4,9 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
+use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{
     Provision, SinkSpec, SourceSpec, Sqs, SqsError, SqsSettings, StaticCredentials,
 };
@@ -42,7 +44,9 @@ async fn round_trip(sqs: &Sqs, queue: &str) {
 #[tokio::test]
 async fn the_usual_variables_are_enough() {
     if let Ok(queue) = std::env::var(CHILD) {
-        let sqs = Sqs::connect(from_environment()).await.expect("a connection");
+        let sqs = Sqs::connect(from_environment(), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection");
         return round_trip(&sqs, &queue).await;
     }
     let endpoint = common::fauxqs().await;
@@ -61,7 +65,9 @@ async fn the_usual_variables_are_enough() {
 async fn the_configuration_comes_before_the_environment() {
     if let Ok(queue) = std::env::var(CHILD) {
         let endpoint = std::env::var("PUMPHOUSE_TEST_ENDPOINT").expect("an endpoint");
-        let sqs = Sqs::connect(settings(&endpoint)).await.expect("a connection");
+        let sqs = Sqs::connect(settings(&endpoint), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection");
         return round_trip(&sqs, &queue).await;
     }
     let endpoint = common::fauxqs().await;
@@ -76,7 +82,9 @@ async fn the_configuration_comes_before_the_environment() {
 #[tokio::test]
 async fn a_missing_region_is_an_error() {
     if std::env::var_os(CHILD).is_some() {
-        let error = Sqs::connect(from_environment()).await.expect_err("no region");
+        let error = Sqs::connect(from_environment(), Arc::new(SystemClock::new()))
+            .await
+            .expect_err("no region");
         assert_eq!(error, SqsError::NoRegion);
         return;
     }
@@ -87,7 +95,9 @@ async fn a_missing_region_is_an_error() {
 #[tokio::test]
 async fn credentials_of_the_default_chain_are_renewed() {
     if let Ok(queue) = std::env::var(CHILD) {
-        let sqs = Sqs::connect(from_environment()).await.expect("a connection");
+        let sqs = Sqs::connect(from_environment(), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection");
         return round_trip(&sqs, &queue).await;
     }
     let endpoint = common::fauxqs().await;

@@ -7,6 +7,7 @@ use pumphouse_contract::BrokerCount;
 use pumphouse_contract::ports::{
     Action, PublishError, ReceiveError, SettleFailure, Settlement, Sink, Source,
 };
+use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, Timeouts};
 use pumphouse_test_brokers::proxy::{Proxy, edit};
 
@@ -41,7 +42,7 @@ impl Fixture {
         let short = Duration::from_secs(1);
         settings.timeouts =
             Timeouts { poll_margin: short, settle: short, publish: short, ..Timeouts::default() };
-        let sqs = Sqs::connect(settings).await.expect("a connection");
+        let sqs = Sqs::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
         let source =
             sqs.source(SourceSpec::new(&queue, Provision::Assume)).await.expect("a source");
         let sink = sqs.sink(SinkSpec::new(&queue, Provision::Assume)).await.expect("a sink");

@@ -1,7 +1,9 @@
 //! Creating and checking queues, against both servers.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{
     NativeRedrive, Provision, ProvisionError, QueueFacts, SinkSpec, SourceSpec, Sqs, SqsError,
 };
@@ -158,7 +160,7 @@ async fn an_unavailable_broker_is_retryable_and_an_invalid_configuration_is_not(
     let mut settings = settings(unreachable);
     settings.endpoint = Some("localhost:9324".into());
     assert_eq!(
-        Sqs::connect(settings).await.err(),
+        Sqs::connect(settings, Arc::new(SystemClock::new())).await.err(),
         Some(SqsError::Endpoint("localhost:9324".into()))
     );
 }

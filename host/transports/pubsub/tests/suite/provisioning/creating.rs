@@ -1,8 +1,10 @@
 //! What is created, what stays unchanged, and when nothing is called.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_pubsub::{Mode, Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec};
+use pumphouse_pump::SystemClock;
 use tokio::net::TcpListener;
 
 use super::{
@@ -153,7 +155,8 @@ async fn an_unreachable_or_silent_broker_is_a_retryable_error() {
     for endpoint in [UNREACHABLE, &silent] {
         let mut settings = settings(endpoint);
         settings.timeouts.admin = Duration::from_millis(300);
-        let pubsub = Pubsub::connect(settings).await.expect("a connection");
+        let pubsub =
+            Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
         for provision in [Provision::Create, Provision::Validate] {
             let error = pubsub.source(spec("orders", provision)).await.err().expect("unavailable");
             assert!(error.is_retryable(), "{error}");

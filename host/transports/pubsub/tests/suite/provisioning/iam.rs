@@ -1,12 +1,14 @@
 //! C-16: which errors the host tolerates when it grants roles.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use googleapis_tonic_google_iam_v1::google::iam::v1::{Binding, Policy};
 use googleapis_tonic_google_iam_v1::google::r#type::Expr;
 use pumphouse_pubsub::{
     Mode, NativeDeadLetter, Provision, ProvisionError, Pubsub, PubsubSettings, SourceSpec,
 };
+use pumphouse_pump::SystemClock;
 use tonic::Code;
 
 use super::iam_server::{Call, IamServer, Role};
@@ -63,7 +65,7 @@ fn role_name(role: Role) -> &'static str {
 async fn connect_to(server: &IamServer) -> Pubsub {
     let resource_manager = Some(server.endpoint.clone());
     let settings = PubsubSettings { resource_manager, ..settings(&server.endpoint) };
-    Pubsub::connect(settings).await.expect("a connection")
+    Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection")
 }
 
 /// Checks every field of the warning.
@@ -246,7 +248,10 @@ async fn c_16_a_client_that_cannot_be_built_is_tolerated_and_one_that_is_unreach
     let endpoint = emulator().await;
     let with = |address: &str| {
         let resource_manager = Some(address.to_owned());
-        Pubsub::connect(PubsubSettings { resource_manager, ..settings(&endpoint) })
+        Pubsub::connect(
+            PubsubSettings { resource_manager, ..settings(&endpoint) },
+            Arc::new(SystemClock::new()),
+        )
     };
     let pubsub = with("no address").await.expect("a connection");
     pubsub.source(Names::new().spec()).await.expect("a source");

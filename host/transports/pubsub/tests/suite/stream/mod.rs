@@ -66,9 +66,10 @@ impl Reader {
             project: Some("project".to_owned()),
             endpoint: Some(endpoint.to_owned()),
             timeouts: Timeouts { poll_margin: S(3), settle: S(1), ..Timeouts::default() },
-            ..PubsubSettings::new(clock.clone())
+            ..PubsubSettings::default()
         };
-        let source = Pubsub::connect(settings).await.unwrap().source(spec).await.unwrap();
+        let source =
+            Pubsub::connect(settings, clock.clone()).await.unwrap().source(spec).await.unwrap();
         Self { source, clock }
     }
 

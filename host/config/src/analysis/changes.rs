@@ -1,0 +1,117 @@
+//! Compares two configurations for a reload.
+
+use std::collections::BTreeMap;
+
+use crate::sections::root::Config;
+use crate::sections::subscription::Subscription;
+use crate::sections::transport::Transport;
+
+/// The names of the added, removed and changed entries.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Delta {
+    /// Only in the new configuration.
+    pub started: Vec<String>,
+    /// Only in the old one.
+    pub stopped: Vec<String>,
+    /// In both, but different.
+    pub restarted: Vec<String>,
+}
+
+impl Delta {
+    /// Whether nothing was added, removed or changed.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.started.is_empty() && self.stopped.is_empty() && self.restarted.is_empty()
+    }
+}
+
+/// The effects of a reload.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Changes {
+    /// The subscriptions. One is also restarted if its handler, its tenant's limits or its broker's section changed.
+    /// A new component file isn't a change of the configuration.
+    pub subscriptions: Delta,
+    /// The handlers, by full name.
+    pub handlers: Delta,
+    /// The tenants that were added or removed, or whose shared limits changed. This restarts subscriptions only
+    /// if `messages_rate` changed, or if `concurrency` was added or removed.
+    pub tenants: Vec<String>,
+    /// The changed keys that take effect only when the process restarts. `limits.memory` is one of them if a handler
+    /// now needs more memory than the pool's slots have.
+    pub at_restart: Vec<&'static str>,
+}
+
+impl Changes {
+    /// Whether the reload changes nothing.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.subscriptions.is_empty()
+            && self.handlers.is_empty()
+            && self.tenants.is_empty()
+            && self.at_restart.is_empty()
+    }
+}
+
+impl Config {
+    /// Compares the running configuration with a new one.
+    #[must_use]
+    pub fn changes(old: &Self, new: &Self) -> Changes {
+        let tenants = diff(&index_tenants(old), &index_tenants(new));
+        let mut tenants = [tenants.started, tenants.stopped, tenants.restarted].concat();
+        tenants.sort();
+        let mut keys = old.host.compare(&new.host);
+        keys.push(("embedded.store", old.embedded.store != new.embedded.store));
+        keys.push(("limits.memory", new.max_memory() > old.max_memory()));
+        keys.retain(|(_, is_changed)| *is_changed);
+        Changes {
+            subscriptions: diff(&index_subscriptions(old), &index_subscriptions(new)),
+            handlers: diff(&index_handlers(old), &index_handlers(new)),
+            tenants,
+            at_restart: keys.into_iter().map(|(key, _)| key).collect(),
+        }
+    }
+}
+
+fn diff<T: PartialEq>(old: &BTreeMap<&String, T>, new: &BTreeMap<&String, T>) -> Delta {
+    let mut delta = Delta::default();
+    for (&name, inputs) in new {
+        match old.get(name) {
+            None => delta.started.push(name.clone()),
+            Some(old_inputs) if old_inputs != inputs => delta.restarted.push(name.clone()),
+            Some(_) => {}
+        }
+    }
+    delta.stopped = old.keys().copied().filter(|name| !new.contains_key(name)).cloned().collect();
+    delta
+}
+
+fn index_tenants(config: &Config) -> BTreeMap<&String, impl PartialEq> {
+    config.tenants.iter().map(|(name, it)| (name, (it.limits, it.messages_per_second))).collect()
+}
+
+fn index_handlers(config: &Config) -> BTreeMap<&String, impl PartialEq> {
+    config.handlers.keys().map(|name| (name, handler_inputs(name, config))).collect()
+}
+
+fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
+    config.subscriptions.iter().map(|it| (&it.name, subscription_inputs(it, config))).collect()
+}
+
+/// A handler restarts if one of these changes. An existing concurrency limit of its tenant changes without a restart.
+fn handler_inputs(name: &str, config: &Config) -> Option<impl PartialEq> {
+    let handler = config.handlers.get(name)?;
+    let tenant = config.tenants.get(&handler.tenant)?;
+    Some((handler, tenant.handler_defaults, tenant.limits.instances.is_some()))
+}
+
+/// A subscription restarts if one of these changes.
+fn subscription_inputs(subscription: &Subscription, config: &Config) -> impl PartialEq {
+    (
+        subscription,
+        handler_inputs(&subscription.handler, config),
+        config.tenants.get(&subscription.tenant).map(|tenant| tenant.messages_per_second),
+        subscription.uses(Transport::Sqs).then_some(&config.sqs),
+        subscription.uses(Transport::Pubsub).then_some(&config.pubsub),
+        subscription.uses(Transport::Rocketmq).then_some(&config.rocketmq),
+    )
+}

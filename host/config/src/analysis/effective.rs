@@ -1,0 +1,160 @@
+//! What a subscription's settings mean together with its handler's and its broker's (S-1). `pumphouse check` prints it.
+
+use std::fmt;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{Capabilities, Counter, Ordering};
+use pumphouse_contract::{Budget, Jitter};
+
+use crate::reader::units::format_duration;
+use crate::sections::endpoint::SinkConfig;
+use crate::sections::root::Config;
+use crate::sections::subscription::Subscription;
+use crate::sections::tenant::HandlerConfig;
+use crate::sections::transport::Build;
+
+/// A subscription with its handler and its broker. Its [`Display`](fmt::Display) is one sentence.
+#[derive(Debug, Clone, Copy)]
+pub struct EffectiveSubscription<'a> {
+    /// The subscription.
+    pub subscription: &'a Subscription,
+    pub(super) handler: &'a HandlerConfig,
+    pub(super) capabilities: &'a Capabilities,
+}
+
+impl Config {
+    /// The subscriptions in the order of their names. Omits those whose handler or transport doesn't exist.
+    #[must_use]
+    pub fn effective_subscriptions<'a>(
+        &'a self,
+        build: &'a Build,
+    ) -> Vec<EffectiveSubscription<'a>> {
+        let resolve = |subscription: &'a Subscription| {
+            let handler = self.handlers.get(&subscription.handler)?;
+            let capabilities = build.capabilities(subscription.source.endpoint().transport)?;
+            Some(EffectiveSubscription { subscription, handler, capabilities })
+        };
+        self.subscriptions.iter().filter_map(resolve).collect()
+    }
+}
+
+impl EffectiveSubscription<'_> {
+    /// Number of deliveries after which the host or the broker stops, whichever is lower (C-15).
+    #[must_use]
+    pub fn delivery_limit(&self) -> Option<u32> {
+        let budget = match self.subscription.policy.budget {
+            Budget::Unlimited => None,
+            // Without a count, only the first deferral can be recognized.
+            Budget::Deliveries(2..) if !self.subscription.counts_deliveries() => None,
+            Budget::Deliveries(max) => Some(max),
+            Budget::Suspicious(_) => Some(1),
+        };
+        [budget, self.subscription.native_limit].into_iter().flatten().min()
+    }
+
+    /// All settings by name, as `pumphouse check --verbose` shows them.
+    #[must_use]
+    pub fn rows(&self) -> Vec<(&'static str, String)> {
+        let Subscription { source, policy, dead_letter, invalid_message, .. } = self.subscription;
+        let none = || "none".to_owned();
+        let describe = |sink: Option<&SinkConfig>| match sink {
+            Some(sink) => sink.endpoint().to_string(),
+            None => "none: messages are discarded".to_owned(),
+        };
+        let ordering = if source.ordering() == Ordering::Key { "by key" } else { "none" };
+        vec![
+            ("source", source.endpoint().to_string()),
+            ("handler", self.handler.name.clone()),
+            ("concurrency", self.subscription.concurrency.to_string()),
+            ("lease", format_duration(self.handler.lease().length())),
+            ("guarantee", self.describe_guarantee()),
+            ("ordering", ordering.to_owned()),
+            ("delivery_count", self.describe_delivery_count().to_owned()),
+            ("max_deliveries", self.delivery_limit().map_or_else(none, |max| max.to_string())),
+            ("backoff", self.describe_backoff()),
+            ("window", policy.window.map_or_else(none, format_duration)),
+            ("dead_letter", describe(dead_letter.as_ref())),
+            ("invalid_message", describe(invalid_message.as_ref().or(dead_letter.as_ref()))),
+            ("provision", source.endpoint().provision.to_string()),
+        ]
+    }
+
+    fn describe_guarantee(&self) -> String {
+        match &self.subscription.deduplicate {
+            Some(deduplicate) => format!(
+                "at least once, without duplicates of the same {} for {}",
+                deduplicate.key,
+                format_duration(deduplicate.ttl)
+            ),
+            None => "at least once".to_owned(),
+        }
+    }
+
+    fn describe_delivery_count(&self) -> &'static str {
+        match (self.subscription.counts_deliveries(), self.capabilities.counter) {
+            (false, _) => "none",
+            (true, Counter::Exact) => "exact",
+            (true, Counter::Approximate) => "approximate: a message may get fewer deliveries",
+        }
+    }
+
+    fn describe_backoff(&self) -> String {
+        let backoff = self.subscription.policy.backoff;
+        if backoff.base.is_zero() {
+            return "none".to_owned();
+        }
+        let jitter = match backoff.jitter {
+            Jitter::Full => "full jitter",
+            Jitter::None => "no jitter",
+        };
+        format!("{} to {}, {jitter}", format_duration(backoff.base), format_duration(backoff.max))
+    }
+
+    /// The sum of the delays before the last delivery, without jitter.
+    fn retry_time(&self, deliveries: u32) -> Duration {
+        let backoff = self.subscription.policy.backoff;
+        let delay = |retry: u32| backoff.base.saturating_mul(1 << retry.min(31)).min(backoff.max);
+        // After 32 retries the delay doesn't grow any more.
+        let growing: Duration = (0..(deliveries.saturating_sub(1)).min(32)).map(delay).sum();
+        growing + backoff.max.saturating_mul(deliveries.saturating_sub(33))
+    }
+
+    fn describe_deliveries(&self) -> String {
+        let window = self.subscription.policy.window.map(format_duration);
+        match (self.delivery_limit(), window) {
+            (Some(1), _) => "1 delivery".to_owned(),
+            (Some(max), Some(window)) => format!("up to {max} deliveries within {window}"),
+            (Some(max), None) => {
+                format!(
+                    "up to {max} deliveries within about {}",
+                    format_rounded(self.retry_time(max))
+                )
+            }
+            (None, Some(window)) => format!("retried for up to {window}"),
+            (None, None) => "retried until it succeeds".to_owned(),
+        }
+    }
+}
+
+/// Rounds to whole seconds, minutes, hours or days.
+fn format_rounded(time: Duration) -> String {
+    let seconds = time.as_secs_f64();
+    let unit = [86_400.0, 3_600.0, 60.0].into_iter().find(|unit| seconds >= 2.0 * unit);
+    let unit = unit.unwrap_or(1.0);
+    format_duration(Duration::from_secs_f64((seconds / unit).round().max(1.0) * unit))
+}
+
+impl fmt::Display for EffectiveSubscription<'_> {
+    /// `orders: SQS orders → acme/orders, up to 3 deliveries within about 3s, then SQS orders-dead-letter`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Subscription { name, source, handler, dead_letter, .. } = self.subscription;
+        write!(f, "{name}: {} → {handler}, {}", source.endpoint(), self.describe_deliveries())?;
+        let then =
+            if self.delivery_limit().is_some() { ", then" } else { "; rejected messages go to" };
+        match dead_letter {
+            Some(sink) => write!(f, "{then} {}", sink.endpoint()),
+            None if self.delivery_limit().is_some() => f.write_str(", then discarded"),
+            None => f.write_str("; rejected messages are discarded"),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Applies the contract's rules F-1 to F-7, and shows each finding at the key that causes it.
+
+use pumphouse_contract::{Rule, Severity, SubscriptionFacts, review};
+
+use super::address::Addresses;
+use crate::diagnostics::{Code, Problem, Report, join};
+use crate::sections::endpoint::{SinkConfig, SourceConfig};
+use crate::sections::root::Config;
+use crate::sections::subscription::{NO_DELIVERY_COUNT, Subscription};
+
+impl Config {
+    /// The subscriptions in the form that the rules need. The native limit comes from `native`. A caller that knows the
+    /// broker's real settings, such as its limit or retention, can fill them in.
+    #[must_use]
+    pub fn facts(&self) -> Vec<SubscriptionFacts> {
+        let addresses = Addresses::new(self);
+        self.subscriptions.iter().map(|subscription| to_facts(subscription, &addresses)).collect()
+    }
+
+    /// Fills in the settings of each source that depend on other parts of the configuration.
+    pub(crate) fn complete_sources(&mut self) {
+        let facts = self.facts();
+        let destinations = facts.iter().flat_map(|it| [&it.dead_letter, &it.invalid_message]);
+        let destinations: Vec<_> = destinations.flatten().collect();
+        for (subscription, facts) in self.subscriptions.iter_mut().zip(&facts) {
+            let reads_dead_letters =
+                subscription.reads_dead_letters || destinations.contains(&&facts.source);
+            subscription.reads_dead_letters = reads_dead_letters;
+            match &mut subscription.source {
+                SourceConfig::Embedded(_) => {}
+                SourceConfig::Sqs(spec) => spec.reads_dead_letters = reads_dead_letters,
+                SourceConfig::Rocketmq(spec) => spec.reads_dead_letters = reads_dead_letters,
+                SourceConfig::Pubsub(spec) => {
+                    let handler = self.handlers.get(&subscription.handler);
+                    spec.lease = handler.map_or(spec.lease, |handler| handler.lease().length());
+                    spec.concurrency = subscription.concurrency;
+                    spec.reads_dead_letters = reads_dead_letters;
+                }
+            }
+        }
+    }
+}
+
+fn to_facts<'a>(subscription: &'a Subscription, addresses: &Addresses<'a>) -> SubscriptionFacts {
+    let resolve = |sink: &'a SinkConfig| addresses.resolve(sink.endpoint());
+    SubscriptionFacts {
+        name: subscription.name.clone(),
+        source: addresses.resolve_source(&subscription.source),
+        rejected: subscription.reads_dead_letters,
+        budget: subscription.policy.budget,
+        native_limit: subscription.native_limit,
+        advisory_limit: None,
+        count_stands_still: (!subscription.counts_deliveries()).then(|| NO_DELIVERY_COUNT.into()),
+        backoff: subscription.policy.backoff.base,
+        max_backoff: subscription.policy.backoff.max,
+        window: subscription.policy.window,
+        dead_letter: subscription.dead_letter.as_ref().map(resolve),
+        invalid_message: subscription.invalid_message.as_ref().map(resolve),
+        deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),
+        retention: None,
+    }
+}
+
+/// Reports the findings. Omits a finding if one of its keys already has an error, which may be the cause.
+pub(crate) fn check(config: &Config, report: &Report<'_>) {
+    let facts = config.facts();
+    for finding in review(&facts) {
+        let table = join("subscriptions", &finding.subscription);
+        let mut keys = related_keys(finding.rule).iter().map(|key| format!("{table}.{key}"));
+        if keys.clone().any(|key| report.has_error(&key)) {
+            continue;
+        }
+        let problem = Problem::new(Code::Rule(finding.rule), finding.text);
+        match (finding.severity, finding.rule) {
+            // The only error is a loop.
+            (Severity::Error, _) => {
+                let key = find_loop_key(&facts, &finding.subscription);
+                report.error(&format!("{table}.{key}"), problem);
+            }
+            // These warnings are about keys that are missing.
+            (Severity::Warning, Rule::F4 | Rule::F5) => report.warn(&table, problem),
+            (Severity::Warning, _) => {
+                let key = keys.find(|key| report.is_set(key));
+                report.warn(key.as_ref().unwrap_or(&table), problem);
+            }
+        }
+    }
+}
+
+/// The keys of a subscription that can cause a finding, the most likely one first.
+fn related_keys(rule: Rule) -> &'static [&'static str] {
+    match rule {
+        Rule::F1 => &["max_deliveries"],
+        Rule::F2 => &["max_deliveries", "native"],
+        Rule::F3 => &["max_deliveries", "reads_dead_letters", "native"],
+        Rule::F4 => &["max_deliveries", "retry", "native"],
+        Rule::F5 => &["dead_letter", "invalid_message"],
+        Rule::F6 => &["retry.backoff", "max_deliveries", "retry"],
+        Rule::F7 => &["deduplicate.ttl", "deduplicate", "retry"],
+    }
+}
+
+/// The destination that closes a loop: `dead_letter` if a subscription reads it, otherwise `invalid_message`.
+fn find_loop_key(facts: &[SubscriptionFacts], subscription: &str) -> &'static str {
+    let subscription = facts.iter().find(|it| it.name == subscription);
+    let dead_letter = subscription.and_then(|it| it.dead_letter.as_ref());
+    let is_read = facts.iter().any(|reader| Some(&reader.source) == dead_letter);
+    if is_read { "dead_letter" } else { "invalid_message" }
+}

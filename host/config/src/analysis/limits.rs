@@ -1,0 +1,71 @@
+//! The effective limits of tenants and handlers, for `check` and the admin API.
+
+use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
+
+use crate::reader::units::{format_duration, format_size};
+use crate::sections::root::Config;
+use crate::sections::tenant::{HandlerConfig, Tenant};
+
+impl Config {
+    /// The effective limits of a tenant. None if it isn't in the configuration.
+    #[must_use]
+    pub fn effective_tenant(&self, name: &str) -> Option<EffectiveTenant> {
+        let Tenant { limits, messages_per_second, .. } = self.tenants.get(name)?;
+        let prefix = format!("{name}/");
+        let handlers = self.handlers.range(prefix.clone()..);
+        let rate = |limit: Option<u32>| limit.map_or_else(none, |limit| format!("{limit}/s"));
+        let quarter = (self.host.max_instances / 4).max(1);
+        Some(EffectiveTenant {
+            name: name.to_owned(),
+            handlers: handlers.take_while(|(name, _)| name.starts_with(&prefix)).count(),
+            limits: vec![
+                ("concurrency", limits.instances.unwrap_or(quarter).to_string()),
+                ("weight", limits.weight.to_string()),
+                ("max_running", limits.max_running.to_string()),
+                ("messages_rate", rate(*messages_per_second)),
+                ("log_rate", format!("{}/s", format_size(limits.log_bytes_per_second))),
+            ],
+        })
+    }
+
+    /// The effective limits and grants of a handler, by its full name. None if it isn't in the configuration.
+    #[must_use]
+    pub fn effective_handler(&self, name: &str) -> Option<EffectiveHandler> {
+        let handler = self.handlers.get(name)?;
+        Some(EffectiveHandler {
+            name: handler.name.clone(),
+            component: handler.component.display().to_string(),
+            instances: match handler.reuse_instances {
+                Some(true) => "reused",
+                Some(false) => "a fresh one for each message",
+                None => "reused if the component includes an interpreter",
+            },
+            limits: list_limits(handler),
+            grants: list_grants(handler),
+        })
+    }
+}
+
+fn none() -> String {
+    "none".to_owned()
+}
+
+fn list_limits(handler: &HandlerConfig) -> Vec<Limit> {
+    let limits = &handler.limits;
+    vec![
+        ("memory", format_size(limits.memory)),
+        ("cpu", limits.cpu.map_or_else(none, format_duration)),
+        ("deadline", format_duration(limits.deadline)),
+        ("concurrency", limits.concurrency.map_or_else(none, |max| max.to_string())),
+    ]
+}
+
+/// Shows only names, because even a plain-text setting may be secret.
+fn list_grants(handler: &HandlerConfig) -> Vec<String> {
+    let grants = &handler.grants;
+    let mut names: Vec<String> = grants.logging.then(|| "logging".to_owned()).into_iter().collect();
+    names.extend(grants.config.keys().map(|name| format!("config.{name}")));
+    names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
+    names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
+    names
+}

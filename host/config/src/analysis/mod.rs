@@ -1,0 +1,8 @@
+//! Examines a configuration after it has been read.
+
+mod address;
+pub(crate) mod changes;
+pub(crate) mod effective;
+pub(crate) mod findings;
+mod limits;
+pub(crate) mod rules;

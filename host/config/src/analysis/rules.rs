@@ -1,0 +1,183 @@
+//! Checks that involve several keys: references, contradictions, and the limits of each broker.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use pumphouse_contract::Rule;
+use pumphouse_contract::ports::Ordering;
+
+use super::address::Addresses;
+use super::effective::EffectiveSubscription;
+use crate::diagnostics::{Code, Problem, Report, join, list_names, nearest};
+use crate::reader::units::format_duration;
+use crate::sections::endpoint::{SinkConfig, SourceConfig};
+use crate::sections::root::Config;
+use crate::sections::sqs;
+use crate::sections::subscription::{Semantics, Subscription};
+use crate::sections::transport::{Build, Transport};
+
+pub(crate) fn check(config: &Config, build: &Build, report: &Report<'_>) {
+    check_admin_listener(config, report);
+    check_topic_kinds(config, report);
+    let addresses = Addresses::new(config);
+    for subscription in &config.subscriptions {
+        check_handler(subscription, config, report);
+        check_guarantees(subscription, report);
+        check_backoff(subscription, report);
+        check_fifo(subscription, report);
+        check_native_loop(subscription, &addresses, report);
+    }
+    for effective in config.effective_subscriptions(build) {
+        check_max_delay(effective, report);
+        check_max_lease(effective, report);
+    }
+}
+
+fn check_admin_listener(config: &Config, report: &Report<'_>) {
+    if let Some(address) = config.host.admin_listen.filter(|it| !it.ip().is_loopback()) {
+        let message = format!(
+            "{address} isn't on loopback, and the admin listener has no authentication: put it behind an authenticating proxy"
+        );
+        report.warn("host.admin.listen", Problem::new(Code::Exposed, message));
+    }
+}
+
+/// A RocketMQ topic must have the same kind everywhere.
+fn check_topic_kinds(config: &Config, report: &Report<'_>) {
+    let mut first_uses = HashMap::new();
+    let mut check = |key: String, topic, kind| {
+        let (first_key, first_kind) = first_uses.entry(topic).or_insert((key.clone(), kind));
+        if *first_kind != kind {
+            let message = format!(
+                "topic {topic} has a different `kind` at `{first_key}`; use the same in both"
+            );
+            report.error(&format!("{key}.kind"), Problem::new(Code::Contradiction, message));
+        }
+    };
+    for subscription in &config.subscriptions {
+        if let SourceConfig::Rocketmq(spec) = &subscription.source {
+            check(subscription.key_path("source.rocketmq"), &spec.topic, spec.kind);
+        }
+        for (key, sink) in subscription.sinks() {
+            if let SinkConfig::Rocketmq(spec) = sink {
+                check(subscription.key_path(&format!("{key}.rocketmq")), &spec.topic, spec.kind);
+            }
+        }
+    }
+}
+
+fn check_handler(subscription: &Subscription, config: &Config, report: &Report<'_>) {
+    let name = &subscription.handler;
+    // An empty name stands for a missing or invalid one, which is already reported.
+    if name.is_empty() || config.handlers.contains_key(name) {
+        return;
+    }
+    let allowed = if config.handlers.is_empty() {
+        "a handler that is defined in `[tenants.TENANT.handlers.HANDLER]`".to_owned()
+    } else {
+        list_names(config.handlers.keys().take(10))
+    };
+    let problem = Problem::new(Code::UnknownName, format!("there is no handler {name:?}"))
+        .with_nearest(nearest(name, config.handlers.keys().map(String::as_str)));
+    report.error(&subscription.key_path("handler"), problem.with_allowed(allowed));
+}
+
+/// S-1: the subscription must provide the declared `semantics` and `ordering`.
+fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
+    let Subscription { source, semantics, ordering, deduplicate, .. } = subscription;
+    if *semantics == Some(Semantics::Deduplicated) && deduplicate.is_none() {
+        let message = "`semantics = \"deduplicated\"` needs `deduplicate`";
+        report.error(&subscription.key_path("semantics"), Problem::new(Code::S1, message));
+    }
+    if *ordering == Some(Ordering::Key) && source.ordering() == Ordering::None {
+        let source = source.endpoint();
+        let remedy = match source.transport {
+            Transport::Pubsub => "set `source.pubsub.ordered = true`",
+            Transport::Rocketmq => "set `source.rocketmq.kind = \"fifo\"`",
+            Transport::Sqs | Transport::Embedded => "use a FIFO queue, whose name ends in `.fifo`",
+        };
+        let message = format!("{source} is unordered; for `ordering = \"key\"`, {remedy}");
+        report.error(&subscription.key_path("ordering"), Problem::new(Code::S1, message));
+    }
+}
+
+fn check_backoff(subscription: &Subscription, report: &Report<'_>) {
+    let backoff = subscription.policy.backoff;
+    if backoff.base > backoff.max {
+        let (base, max) = (format_duration(backoff.base), format_duration(backoff.max));
+        let message = format!("retry.backoff = {base} is longer than retry.max_backoff = {max}");
+        let problem = Problem::new(Code::Contradiction, message);
+        report.error(&subscription.key_path("retry.backoff"), problem);
+    }
+}
+
+/// On SQS, a FIFO queue needs FIFO destinations, and a standard queue needs standard ones.
+fn check_fifo(subscription: &Subscription, report: &Report<'_>) {
+    let SourceConfig::Sqs(source) = &subscription.source else { return };
+    let sinks = subscription.sinks().map(|(key, sink)| (key, sink.endpoint()));
+    let native = subscription.source.native_dead_letter().map(|it| ("native.dead_letter", it));
+    for (key, sink) in sinks.chain(native).filter(|(_, sink)| sink.transport == Transport::Sqs) {
+        let (source, sink) = (sqs::short_name(&source.queue), sqs::short_name(sink.name));
+        if sqs::is_fifo(source) != sqs::is_fifo(sink) {
+            let message = format!(
+                "source {source} and {key} {sink} must both be FIFO queues, ending in `.fifo`, or neither"
+            );
+            report.error(&subscription.key_path(key), Problem::new(Code::Contradiction, message));
+        }
+    }
+}
+
+fn check_native_loop(subscription: &Subscription, addresses: &Addresses<'_>, report: &Report<'_>) {
+    let Some(destination) = subscription.source.native_dead_letter() else { return };
+    if addresses.resolve(destination) == addresses.resolve_source(&subscription.source) {
+        let kind = if destination.transport == Transport::Sqs { "queue" } else { "topic" };
+        let key = subscription.key_path(&format!("native.dead_letter.{kind}"));
+        let message = "the native policy would move messages back to their own source";
+        report.error(&key, Problem::new(Code::Rule(Rule::F5), message));
+    }
+}
+
+/// S-2: the broker must support the maximum retry delay.
+fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
+    let EffectiveSubscription { subscription, handler, capabilities } = effective;
+    let (elapsed, reason) = if capabilities.delay_counts_from_receive {
+        (handler.limits.deadline, ", because the handler's deadline counts towards its limit")
+    } else {
+        (Duration::ZERO, "")
+    };
+    let max_delay = capabilities.max_delay.saturating_sub(elapsed);
+    let backoff = subscription.policy.backoff;
+    if backoff.max > max_delay {
+        let message = format!(
+            "{} can't delay a message for {}: at most {}{reason}",
+            subscription.source.endpoint().transport.key(),
+            format_duration(backoff.max),
+            format_duration(max_delay)
+        );
+        let key = if backoff.base > max_delay { "retry.backoff" } else { "retry.max_backoff" };
+        report.error(&subscription.key_path(key), Problem::new(Code::S2, message));
+    }
+}
+
+fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
+    let EffectiveSubscription { subscription, handler, capabilities } = effective;
+    let lease = handler.lease();
+    if lease.length() <= capabilities.max_lease {
+        return;
+    }
+    let margin = lease.length().saturating_sub(lease.deadline);
+    let message = format!(
+        "a deadline of {} needs a lease of {} for subscription `{}`, but {} allows at most {}: the deadline can be at most {}",
+        format_duration(lease.deadline),
+        format_duration(lease.length()),
+        subscription.name,
+        subscription.source.endpoint().transport.key(),
+        format_duration(capabilities.max_lease),
+        format_duration(capabilities.max_lease.saturating_sub(margin))
+    );
+    let mut key = handler.key_path("limits.deadline");
+    if !report.is_set(&key) {
+        key = format!("{}.limits.deadline", join("tenants", &handler.tenant));
+    }
+    report.error(&key, Problem::new(Code::Lease, message));
+}

@@ -1,0 +1,205 @@
+//! Collects errors and warnings while a configuration is read.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use pumphouse_contract::Severity;
+
+use super::diagnostic::{Code, Diagnostic, Diagnostics};
+
+/// The positions of a key and its value, in bytes.
+pub(crate) struct KeySpan {
+    pub(crate) key: Range<usize>,
+    pub(crate) value: Range<usize>,
+}
+
+/// An error or warning without its position.
+pub(crate) struct Problem {
+    code: Code,
+    message: String,
+    allowed: Option<String>,
+    nearest: Option<String>,
+    is_secret: bool,
+}
+
+impl Problem {
+    pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
+        Self { code, message: message.into(), allowed: None, nearest: None, is_secret: false }
+    }
+
+    pub(crate) fn wrong_value(message: impl Into<String>) -> Self {
+        Self::new(Code::WrongValue, message)
+    }
+
+    pub(crate) fn with_allowed(self, allowed: impl Into<String>) -> Self {
+        Self { allowed: Some(allowed.into()), ..self }
+    }
+
+    pub(crate) fn with_nearest(self, nearest: Option<&str>) -> Self {
+        Self { nearest: nearest.map(str::to_owned), ..self }
+    }
+
+    /// Hides the value in all snippets, because it may be a secret.
+    pub(crate) fn redact(self) -> Self {
+        Self { is_secret: true, ..self }
+    }
+}
+
+/// The errors and warnings so far. Keys are full paths, such as `host.log.level`.
+pub(crate) struct Report<'a> {
+    file: &'a Path,
+    text: &'a str,
+    spans: RefCell<HashMap<String, KeySpan>>,
+    diagnostics: RefCell<Vec<Diagnostic>>,
+    secrets: RefCell<Vec<Range<usize>>>,
+}
+
+impl<'a> Report<'a> {
+    pub(crate) fn new(file: &'a Path, text: &'a str) -> Self {
+        let (spans, diagnostics, secrets) = Default::default();
+        Self { file, text, spans, diagnostics, secrets }
+    }
+
+    /// The directory of the configuration file.
+    pub(crate) fn directory(&self) -> PathBuf {
+        self.file.parent().map(Path::to_owned).unwrap_or_default()
+    }
+
+    pub(crate) fn record_span(&self, key: String, span: KeySpan) {
+        self.spans.borrow_mut().insert(key, span);
+    }
+
+    /// Adds an error that underlines the key's value.
+    pub(crate) fn error(&self, key: &str, problem: Problem) {
+        self.add(Severity::Error, key, self.value_span(key), problem);
+    }
+
+    /// Adds an error that underlines the key itself.
+    pub(crate) fn key_error(&self, key: &str, problem: Problem) {
+        self.add(Severity::Error, key, self.key_span(key), problem);
+    }
+
+    pub(crate) fn warn(&self, key: &str, problem: Problem) {
+        self.add(Severity::Warning, key, self.value_span(key), problem);
+    }
+
+    pub(crate) fn add(&self, severity: Severity, key: &str, span: Range<usize>, problem: Problem) {
+        if problem.is_secret {
+            self.secrets.borrow_mut().push(span.clone());
+        }
+        let (line, column) = position(self.text, span.start);
+        self.diagnostics.borrow_mut().push(Diagnostic {
+            severity,
+            code: problem.code,
+            file: self.file.to_owned(),
+            line,
+            column,
+            key: key.to_owned(),
+            message: problem.message,
+            allowed: problem.allowed,
+            nearest: problem.nearest,
+            span,
+        });
+    }
+
+    /// Whether the file sets this key.
+    pub(crate) fn is_set(&self, key: &str) -> bool {
+        self.spans.borrow().contains_key(key)
+    }
+
+    /// Whether there is an error at this key, below it, or at a misspelling of it.
+    pub(crate) fn has_error(&self, key: &str) -> bool {
+        let diagnostics = self.diagnostics.borrow();
+        diagnostics.iter().filter(|it| it.severity == Severity::Error).any(|error| {
+            let intended = error.nearest.as_deref().map(|name| sibling(&error.key, name));
+            is_within(&error.key, key) || intended.is_some_and(|path| is_within(&path, key))
+        })
+    }
+
+    pub(crate) fn finish(self) -> Diagnostics {
+        let text = redact(self.text, &self.secrets.borrow());
+        Diagnostics::new(self.diagnostics.into_inner(), text.into())
+    }
+
+    fn value_span(&self, key: &str) -> Range<usize> {
+        self.spans.borrow().get(key).map_or_else(|| self.key_span(key), |span| span.value.clone())
+    }
+
+    /// Falls back to the enclosing table if the file doesn't set the key.
+    fn key_span(&self, key: &str) -> Range<usize> {
+        match self.spans.borrow().get(key) {
+            Some(span) => span.key.clone(),
+            None => key.rsplit_once('.').map_or(0..0, |(parent, _)| self.key_span(parent)),
+        }
+    }
+}
+
+fn is_within(key: &str, parent: &str) -> bool {
+    key.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+fn sibling(key: &str, name: &str) -> String {
+    key.rsplit_once('.').map_or_else(|| name.to_owned(), |(parent, _)| format!("{parent}.{name}"))
+}
+
+/// Replaces each byte of the secrets by `*`, except line breaks, so that all positions stay the same.
+fn redact(text: &str, secrets: &[Range<usize>]) -> String {
+    let mut bytes = text.as_bytes().to_vec();
+    for secret in secrets {
+        let secret = bytes.get_mut(secret.clone()).unwrap_or_default();
+        secret.iter_mut().filter(|byte| !b"\r\n".contains(byte)).for_each(|byte| *byte = b'*');
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The line and column of a byte, both starting at 1.
+pub(super) fn position(text: &str, offset: usize) -> (usize, usize) {
+    let before = text.get(..text.floor_char_boundary(offset)).unwrap_or_default();
+    let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
+    let last_line = before.rsplit('\n').next().unwrap_or_default();
+    (line, last_line.chars().count() + 1)
+}
+
+/// Whether TOML allows this key without quotes.
+pub(crate) fn is_bare_key(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
+}
+
+/// Appends a name to a key's path, in quotes if TOML needs them.
+pub(crate) fn join(path: &str, name: &str) -> String {
+    let name = if is_bare_key(name) { name.to_owned() } else { format!("{name:?}") };
+    if path.is_empty() { name } else { format!("{path}.{name}") }
+}
+
+/// Puts each name in backticks, and commas between them.
+pub(crate) fn list_names(names: impl IntoIterator<Item = impl std::fmt::Display>) -> String {
+    names.into_iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_counts_characters() {
+        let text = "a = 1\nä = \"ö\" # x\n";
+        assert_eq!(position(text, 0), (1, 1));
+        assert_eq!(position(text, 6), (2, 1));
+        assert_eq!(position(text, text.find('#').expect("a comment")), (2, 9));
+        assert_eq!(position(text, 999), (3, 1));
+    }
+
+    #[test]
+    fn redaction_keeps_all_positions() {
+        assert_eq!(redact("k = \"sé\"\nx", std::slice::from_ref(&(4..9))), "k = *****\nx");
+    }
+
+    #[test]
+    fn a_name_with_special_characters_is_quoted() {
+        assert_eq!(join("a", "b-c_1"), "a.b-c_1");
+        assert_eq!(join("a", "b.c"), "a.\"b.c\"");
+        assert_eq!(join("", "x"), "x");
+    }
+}

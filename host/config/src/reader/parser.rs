@@ -1,0 +1,164 @@
+//! Parsers for single values.
+
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use toml_span::Value;
+
+use super::units::{format_duration, format_size, parse_duration, parse_size};
+use crate::diagnostics::{Code, Problem, list_names, nearest};
+
+/// Converts a TOML value to `T`.
+pub(crate) struct Parser<T> {
+    /// Describes the allowed values in errors. `docs/configuration.md` has the same text.
+    pub(super) allowed: String,
+    parse: Box<dyn Fn(&Value<'_>) -> Result<T, Problem>>,
+}
+
+impl<T> Parser<T> {
+    pub(crate) fn new(
+        allowed: impl Into<String>,
+        parse: impl Fn(&Value<'_>) -> Result<T, Problem> + 'static,
+    ) -> Self {
+        Self { allowed: allowed.into(), parse: Box::new(parse) }
+    }
+
+    pub(crate) fn parse(&self, value: &Value<'_>) -> Result<T, Problem> {
+        (self.parse)(value).map_err(|problem| problem.with_allowed(&self.allowed))
+    }
+}
+
+pub(crate) fn boolean() -> Parser<bool> {
+    let allowed = "`true` or `false`";
+    Parser::new(allowed, |value| value.as_bool().ok_or_else(|| wrong_type(allowed, value)))
+}
+
+pub(crate) fn integer<T>(range: RangeInclusive<T>) -> Parser<T>
+where
+    T: TryFrom<i64> + PartialOrd + Display + 'static,
+{
+    Parser::new(format!("integer from {} to {}", range.start(), range.end()), move |value| {
+        let number = as_integer(value)?;
+        T::try_from(number).ok().filter(|it| range.contains(it)).ok_or_else(|| out_of_range(number))
+    })
+}
+
+pub(crate) fn duration(range: RangeInclusive<Duration>) -> Parser<Duration> {
+    let (min, max) = (format_duration(*range.start()), format_duration(*range.end()));
+    Parser::new(format!("duration from {min} to {max}"), move |value| {
+        let expected = "a duration with its unit, such as `\"30s\"`";
+        let text = value.as_str().ok_or_else(|| wrong_type(expected, value))?;
+        match parse_duration(text) {
+            Some(duration) if range.contains(&duration) => Ok(duration),
+            Some(_) => Err(out_of_range(text)),
+            None => Err(Problem::wrong_value(format!(
+                "invalid duration {text:?}; use whole numbers with `ms`, `s`, `m`, `h` or `d`, such as `\"1h30m\"`"
+            ))),
+        }
+    })
+}
+
+/// A size in bytes.
+pub(crate) fn size(range: RangeInclusive<u64>) -> Parser<u64> {
+    let (min, max) = (format_size(*range.start()), format_size(*range.end()));
+    Parser::new(format!("size from {min} to {max}"), move |value| {
+        let expected = "a size with its unit, such as `\"64MiB\"`";
+        let text = value.as_str().ok_or_else(|| wrong_type(expected, value))?;
+        match parse_size(text) {
+            Some(size) if range.contains(&size) => Ok(size),
+            Some(_) => Err(out_of_range(text)),
+            None => Err(Problem::wrong_value(format!(
+                "invalid size {text:?}; use a whole number with `B`, `KiB`, `MiB`, `GiB`, `KB`, `MB` or `GB`"
+            ))),
+        }
+    })
+}
+
+/// One of these words, each with the value that it stands for.
+pub(crate) fn one_of<T: Copy + 'static, const N: usize>(
+    choices: [(&'static str, T); N],
+) -> Parser<T> {
+    let words = choices.map(|(word, _)| word);
+    Parser::new(list_names(words.map(|word| format!("{word:?}"))), move |value| {
+        let text = as_str(value)?;
+        let choice = choices.iter().find(|(word, _)| *word == text);
+        choice.map(|(_, value)| *value).ok_or_else(|| {
+            Problem::wrong_value(format!("unknown value {text:?}"))
+                .with_nearest(nearest(text, words))
+        })
+    })
+}
+
+/// A string that isn't empty. `parse` converts it or returns an error message.
+pub(crate) fn string<T>(
+    allowed: &str,
+    parse: impl Fn(&str) -> Result<T, String> + 'static,
+) -> Parser<T> {
+    Parser::new(allowed, move |value| parse(as_str(value)?).map_err(Problem::wrong_value))
+}
+
+/// A path. A relative one starts at `directory`.
+pub(crate) fn path(directory: PathBuf) -> Parser<PathBuf> {
+    string("path", move |text| Ok(directory.join(text)))
+}
+
+/// A URL without credentials. Removes a trailing slash.
+pub(crate) fn url() -> Parser<String> {
+    Parser::new("http or https URL", |value| {
+        let text = as_str(value)?;
+        let Some(("http" | "https", rest)) = text.split_once("://") else {
+            let message =
+                format!("invalid URL {text:?}; it must start with `http://` or `https://`");
+            return Err(Problem::wrong_value(message));
+        };
+        if rest.contains('@') {
+            let message =
+                "remove the user and the password from the URL: this file must not contain secrets";
+            return Err(Problem::new(Code::LiteralSecret, message).redact());
+        }
+        let is_invalid = |c: char| c.is_whitespace() || c.is_control() || matches!(c, '?' | '#');
+        if rest.starts_with(['/', ':']) || rest.is_empty() || rest.contains(is_invalid) {
+            return Err(Problem::wrong_value(format!("invalid URL {text:?}")));
+        }
+        Ok(text.trim_end_matches('/').to_owned())
+    })
+}
+
+pub(crate) fn as_integer(value: &Value<'_>) -> Result<i64, Problem> {
+    value.as_integer().ok_or_else(|| wrong_type("an integer", value))
+}
+
+fn as_str<'a>(value: &'a Value<'_>) -> Result<&'a str, Problem> {
+    match value.as_str() {
+        Some("") => Err(Problem::wrong_value("the string is empty")),
+        Some(text) => Ok(text),
+        None => Err(wrong_type("a string", value)),
+    }
+}
+
+/// A list of at least one string.
+pub(crate) fn as_strings(value: &Value<'_>) -> Result<Vec<String>, Problem> {
+    let items = value.as_array().ok_or_else(|| wrong_type("a list of strings", value))?;
+    if items.is_empty() {
+        return Err(Problem::wrong_value("the list is empty; add at least one entry"));
+    }
+    items.iter().map(|item| as_str(item).map(str::to_owned)).collect()
+}
+
+/// Whether the name has 1 to `max_len` characters, all of them ASCII letters, digits or `punctuation`.
+pub(crate) fn is_name(name: &str, punctuation: &str, max_len: usize) -> bool {
+    (1..=max_len).contains(&name.len())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c))
+}
+
+pub(crate) fn wrong_type(expected: &str, value: &Value<'_>) -> Problem {
+    let found = value.as_ref().type_str();
+    let article = if found.starts_with(['a', 'i']) { "an" } else { "a" };
+    Problem::new(Code::WrongType, format!("expected {expected}, found {article} {found}"))
+}
+
+fn out_of_range(value: impl Display) -> Problem {
+    Problem::wrong_value(format!("{value} is out of range"))
+}

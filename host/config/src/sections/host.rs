@@ -1,0 +1,92 @@
+//! `[host]`.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use pumphouse_contract::settings::LogFormat;
+
+use crate::reader::parser::{duration, integer, one_of, string};
+use crate::reader::units::{HOUR, SECOND};
+use crate::reader::{Parser, Table};
+
+const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
+
+/// `[host]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Host {
+    /// The state directory.
+    pub state: PathBuf,
+    /// `admin.listen`. `None` if it's `off`.
+    pub admin_listen: Option<SocketAddr>,
+    /// How long running handlers may finish after SIGTERM.
+    pub shutdown_timeout: Duration,
+    /// The format and level of the log.
+    pub log: Log,
+    /// Maximum number of handler instances, for all tenants together.
+    pub max_instances: usize,
+    /// `http.ca_file`.
+    pub http_ca_file: Option<PathBuf>,
+}
+
+impl Host {
+    pub(super) fn read(table: &Table<'_>) -> Self {
+        Self {
+            state: table.optional_path("state").unwrap_or_else(|| table.directory().join("state")),
+            admin_listen: table
+                .table("admin")
+                .optional("listen", listen_address())
+                .unwrap_or(Some(DEFAULT_LISTEN)),
+            shutdown_timeout: table
+                .optional("shutdown_timeout", duration(SECOND..=HOUR))
+                .unwrap_or(30 * SECOND),
+            log: Log::read(&table.table("log")),
+            max_instances: table.optional("max_instances", integer(1..=10_000)).unwrap_or(512),
+            http_ca_file: table.table("http").optional_path("ca_file"),
+        }
+    }
+
+    /// Each key, and whether `new` changes it. A change takes effect only after a restart.
+    pub(crate) fn compare(&self, new: &Self) -> Vec<(&'static str, bool)> {
+        let Self { state, admin_listen, shutdown_timeout, log, max_instances, http_ca_file } = self;
+        vec![
+            ("host.state", *state != new.state),
+            ("host.admin.listen", *admin_listen != new.admin_listen),
+            ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),
+            ("host.log", *log != new.log),
+            ("host.max_instances", *max_instances != new.max_instances),
+            ("host.http.ca_file", *http_ca_file != new.http_ca_file),
+        ]
+    }
+}
+
+/// `host.log`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Log {
+    /// The format of log lines.
+    pub format: LogFormat,
+    /// The lowest severity that is logged, as in `RUST_LOG`.
+    pub level: &'static str,
+}
+
+impl Log {
+    fn read(table: &Table<'_>) -> Self {
+        let formats =
+            [("auto", LogFormat::Auto), ("text", LogFormat::Text), ("json", LogFormat::Json)];
+        let levels = ["error", "warn", "info", "debug", "trace"].map(|level| (level, level));
+        Self {
+            format: table.optional("format", one_of(formats)).unwrap_or_default(),
+            level: table.optional("level", one_of(levels)).unwrap_or("info"),
+        }
+    }
+}
+
+fn listen_address() -> Parser<Option<SocketAddr>> {
+    string("IP address and port, or `\"off\"`", |text| match text.parse() {
+        Ok(address) => Ok(Some(address)),
+        Err(_) if text == "off" => Ok(None),
+        Err(_) => Err(format!(
+            "invalid address {text:?}; use an IP address with a port, such as `\"{DEFAULT_LISTEN}\"`"
+        )),
+    })
+}

@@ -1,0 +1,17 @@
+//! The keys, with one file for each part of the configuration. Start at `root.rs`.
+//!
+//! A key exists because a function here reads it. A wrong value is reported and replaced by the default, so that the
+//! rest of the file is checked too. Read all keys of a table before returning: the others are reported as unknown.
+
+pub(crate) mod embedded;
+pub(crate) mod endpoint;
+pub(crate) mod host;
+mod native;
+pub(crate) mod pubsub;
+pub(crate) mod rocketmq;
+pub(crate) mod root;
+pub(crate) mod secret;
+pub(crate) mod sqs;
+pub(crate) mod subscription;
+pub(crate) mod tenant;
+pub(crate) mod transport;

@@ -1,0 +1,176 @@
+//! `[rocketmq]`, and sources and destinations on RocketMQ.
+
+use std::net::Ipv6Addr;
+
+use pumphouse_transport::Provision;
+use pumphouse_transport::rocketmq::{Kind, RocketmqSettings, SinkSpec, SourceSpec, Tls};
+
+use super::secret::{Secret, Setting};
+use crate::diagnostics::{Code, Problem};
+use crate::reader::parser::{as_strings, is_name, one_of, string};
+use crate::reader::{Parser, Table};
+
+const MAX_TOPIC_LEN: usize = 127;
+const MAX_GROUP_LEN: usize = 120;
+const MAX_HOST_LEN: usize = 253;
+const RESERVED_TOPICS: [&str; 7] = [
+    "TBW102",
+    "SCHEDULE_TOPIC_XXXX",
+    "BenchmarkTest",
+    "SELF_TEST_TOPIC",
+    "OFFSET_MOVED_EVENT",
+    "TRANS_CHECK_MAX_TIME_TOPIC",
+    "CHECKPOINT_TOPIC",
+];
+
+/// `[rocketmq]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rocketmq {
+    /// The connection settings, without credentials: a configuration never contains secrets.
+    pub settings: RocketmqSettings,
+    /// Where to find the credentials. `None` if requests aren't signed.
+    pub access_keys: Option<AccessKeys>,
+}
+
+/// References to the keys that sign requests to RocketMQ.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccessKeys {
+    /// `access_key`.
+    pub key: Setting,
+    /// `secret_key`.
+    pub secret: Secret,
+}
+
+pub(super) fn read_section(table: &Table<'_>) -> Rocketmq {
+    let name_servers = table.required("name_servers", name_servers()).unwrap_or_default();
+    let namespace = string("namespace", |name| parse_name(name, "namespace", MAX_TOPIC_LEN));
+    let settings = RocketmqSettings {
+        namespace: table.optional("namespace", namespace),
+        tls: read_tls(&table.table("tls")),
+        ..RocketmqSettings::new(name_servers)
+    };
+    Rocketmq { settings, access_keys: read_access_keys(table) }
+}
+
+fn read_access_keys(table: &Table<'_>) -> Option<AccessKeys> {
+    require_both_or_neither(table, "access_key", "secret_key");
+    let key = table.optional("access_key", Setting::parser(table.directory()));
+    let secret = table.optional("secret_key", Secret::parser(table.directory()));
+    Some(AccessKeys { key: key?, secret: secret? })
+}
+
+fn read_tls(table: &Table<'_>) -> Option<Tls> {
+    require_both_or_neither(table, "cert_file", "key_file");
+    let path = |key| table.optional_path(key).map(|path| path.display().to_string());
+    let tls =
+        Tls { ca_file: path("ca_file"), cert_file: path("cert_file"), key_file: path("key_file") };
+    table.exists().then_some(tls)
+}
+
+fn require_both_or_neither(table: &Table<'_>, first: &str, second: &str) {
+    for (key, other) in [(first, second), (second, first)] {
+        if table.has(other) && !table.has(key) {
+            let message = format!("`{key}` is missing: `{other}` needs it");
+            table.error(key, Problem::new(Code::Missing, message));
+        }
+    }
+}
+
+pub(super) fn read_source(
+    table: &Table<'_>,
+    provision: Provision,
+    namespace: Option<&str>,
+) -> Option<SourceSpec> {
+    let topic = read_topic(table, namespace);
+    let group = table
+        .required("group", string("consumer group", parse_group))
+        .inspect(|group| check_length(table, "group", namespace, group, MAX_GROUP_LEN));
+    let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
+    Some(SourceSpec {
+        kind: table.optional("kind", kinds).unwrap_or_default(),
+        tags: table.optional("tags", string("tags, two vertical bars between them", parse_tags)),
+        ..SourceSpec::new(topic?, group?, provision)
+    })
+}
+
+pub(super) fn read_sink(
+    table: &Table<'_>,
+    provision: Provision,
+    namespace: Option<&str>,
+) -> Option<SinkSpec> {
+    Some(SinkSpec::new(read_topic(table, namespace)?, provision))
+}
+
+fn read_topic(table: &Table<'_>, namespace: Option<&str>) -> Option<String> {
+    let topic = table.required("topic", string("topic name", parse_topic));
+    topic.inspect(|topic| check_length(table, "topic", namespace, topic, MAX_TOPIC_LEN))
+}
+
+/// The name as the broker knows it.
+pub(crate) fn full_name(namespace: Option<&str>, name: &str) -> String {
+    namespace.map_or_else(|| name.to_owned(), |namespace| format!("{namespace}%{name}"))
+}
+
+/// The broker counts the namespace as part of a name.
+fn check_length(table: &Table<'_>, key: &str, namespace: Option<&str>, name: &str, max: usize) {
+    let name = full_name(namespace, name);
+    if name.len() > max {
+        let message = format!("`{name}` has {} characters; the broker allows {max}", name.len());
+        table.error(key, Problem::wrong_value(message));
+    }
+}
+
+fn parse_topic(name: &str) -> Result<String, String> {
+    if RESERVED_TOPICS.contains(&name) || name.to_ascii_lowercase().starts_with("rmq_sys_") {
+        return Err(format!("{name:?} is reserved by the broker"));
+    }
+    parse_name(name, "topic", MAX_TOPIC_LEN)
+}
+
+fn parse_group(name: &str) -> Result<String, String> {
+    parse_name(name, "consumer group", MAX_GROUP_LEN)
+}
+
+fn parse_name(name: &str, kind: &str, max_len: usize) -> Result<String, String> {
+    if name.contains('%') {
+        Err(format!("invalid {kind} {name:?}; set the namespace with `rocketmq.namespace` instead"))
+    } else if is_name(name, "-_", max_len) {
+        Ok(name.to_owned())
+    } else {
+        Err(format!("invalid {kind} {name:?}; use letters, digits, `-` and `_`, at most {max_len}"))
+    }
+}
+
+/// Normalizes tags to `a || b`.
+fn parse_tags(text: &str) -> Result<String, String> {
+    let tags: Vec<&str> = text.split("||").map(str::trim).collect();
+    if tags.contains(&"*") {
+        return Err("`*` means every tag; remove `tags`".to_owned());
+    }
+    let is_invalid = |c: char| c.is_whitespace() || c.is_control() || c == '|';
+    if tags.iter().any(|tag| tag.is_empty() || tag.contains(is_invalid)) {
+        return Err(format!("invalid tags {text:?}; separate them with `||`"));
+    }
+    Ok(tags.join(" || "))
+}
+
+fn name_servers() -> Parser<Vec<String>> {
+    Parser::new("list of `\"HOST:PORT\"`", |value| {
+        let addresses = as_strings(value)?;
+        match addresses.iter().find(|address| !is_host_and_port(address)) {
+            None => Ok(addresses),
+            Some(address) => Err(Problem::wrong_value(format!(
+                "invalid address {address:?}; use a host with a port, such as `\"127.0.0.1:9876\"`"
+            ))),
+        }
+    })
+}
+
+fn is_host_and_port(address: &str) -> bool {
+    let Some((host, port)) = address.rsplit_once(':') else { return false };
+    let is_host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(ip) => ip.parse::<Ipv6Addr>().is_ok(),
+        None => is_name(host, "-._", MAX_HOST_LEN),
+    };
+    is_host && port.parse::<u16>().is_ok_and(|port| port != 0)
+}

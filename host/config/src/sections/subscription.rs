@@ -1,0 +1,165 @@
+//! `[subscriptions.<subscription>]`.
+
+use std::time::Duration;
+
+use pumphouse_contract::ports::Ordering;
+use pumphouse_contract::settings::DeduplicationKey;
+use pumphouse_contract::{Backoff, Budget, Jitter, OnFault, Policy};
+
+use super::endpoint::{Context, SinkConfig, SourceConfig};
+use super::native;
+use super::transport::Transport;
+use crate::diagnostics::join;
+use crate::reader::parser::{as_integer, boolean, duration, integer, one_of, string};
+use crate::reader::units::{DAY, MILLISECOND};
+use crate::reader::{Parser, Table};
+
+/// Why a Pub/Sub subscription has no delivery count. The message of F-3 ends with this text.
+pub const NO_DELIVERY_COUNT: &str = "a Pub/Sub subscription without a dead-letter policy reports no delivery count; set `native`, or use `retry.window`";
+
+/// `[subscriptions.<subscription>]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Subscription {
+    /// Its name.
+    pub name: String,
+    /// The tenant of its handler.
+    pub tenant: String,
+    /// Where its messages come from.
+    pub source: SourceConfig,
+    /// The handler's full name, `tenant/handler`.
+    pub handler: String,
+    /// Maximum number of messages that are handled concurrently.
+    pub concurrency: usize,
+    /// `max_deliveries`, `retry` and `on_fault`.
+    pub policy: Policy,
+    /// The destination of rejected messages.
+    pub dead_letter: Option<SinkConfig>,
+    /// The destination of messages that are rejected as `unacceptable`.
+    pub invalid_message: Option<SinkConfig>,
+    /// `None` if duplicates are handled like other messages.
+    pub deduplicate: Option<Deduplicate>,
+    /// Whether the source contains rejected messages, which keep their delivery counts (C-7). True if the key is set,
+    /// or if the source is a destination of a subscription.
+    pub reads_dead_letters: bool,
+    /// The declared delivery guarantee.
+    pub semantics: Option<Semantics>,
+    /// The declared order.
+    pub ordering: Option<Ordering>,
+    /// The maximum number of deliveries according to `native`, including the first.
+    pub native_limit: Option<u32>,
+}
+
+impl Subscription {
+    /// `None` if the source is missing or wrong.
+    pub(super) fn read(name: &str, table: &Table<'_>, context: &Context<'_>) -> Option<Self> {
+        let mut source = SourceConfig::read(table, context);
+        let handler = table.required("handler", handler_name()).unwrap_or_default();
+        let semantics =
+            [("at-least-once", Semantics::AtLeastOnce), ("deduplicated", Semantics::Deduplicated)];
+        let orderings = [("none", Ordering::None), ("key", Ordering::Key)];
+        Some(Self {
+            name: name.to_owned(),
+            tenant: handler.split('/').next().unwrap_or_default().to_owned(),
+            handler,
+            concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
+            policy: read_policy(table),
+            dead_letter: SinkConfig::read(table, "dead_letter", source.as_ref(), context),
+            invalid_message: SinkConfig::read(table, "invalid_message", source.as_ref(), context),
+            deduplicate: Deduplicate::read(&table.table("deduplicate")),
+            reads_dead_letters: table.optional("reads_dead_letters", boolean()).unwrap_or(false),
+            semantics: table.optional("semantics", one_of(semantics)),
+            ordering: table.optional("ordering", one_of(orderings)),
+            native_limit: native::read(table, source.as_mut()),
+            // Keep this last, so that all keys are read even if the source is wrong.
+            source: source?,
+        })
+    }
+
+    /// Whether its source or one of its destinations uses this transport.
+    #[must_use]
+    pub fn uses(&self, transport: Transport) -> bool {
+        self.source.endpoint().transport == transport
+            || self.sinks().any(|(_, sink)| sink.endpoint().transport == transport)
+    }
+
+    /// Its destinations, each with its key.
+    pub(crate) fn sinks(&self) -> impl Iterator<Item = (&'static str, &SinkConfig)> {
+        let sinks =
+            [("dead_letter", &self.dead_letter), ("invalid_message", &self.invalid_message)];
+        sinks.into_iter().filter_map(|(key, sink)| Some((key, sink.as_ref()?)))
+    }
+
+    /// Whether the source reports a delivery count, as far as the configuration shows (C-8).
+    pub(crate) fn counts_deliveries(&self) -> bool {
+        !matches!(self.source, SourceConfig::Pubsub(_)) || self.native_limit.is_some()
+    }
+
+    /// The full path of one of its keys.
+    pub(crate) fn key_path(&self, key: &str) -> String {
+        format!("{}.{key}", join("subscriptions", &self.name))
+    }
+}
+
+fn read_policy(table: &Table<'_>) -> Policy {
+    let defaults = Policy::default();
+    let max_deliveries = table.optional("max_deliveries", Parser::new("integer", as_integer));
+    let retry = table.table("retry");
+    let delay = || duration(Duration::ZERO..=7 * DAY);
+    let jitters = one_of([("full", Jitter::Full), ("none", Jitter::None)]);
+    let actions = one_of([("defer", OnFault::Defer), ("reject", OnFault::Reject)]);
+    Policy {
+        budget: max_deliveries.map_or(defaults.budget, Budget::from_configured),
+        backoff: Backoff {
+            base: retry.optional("backoff", delay()).unwrap_or(defaults.backoff.base),
+            max: retry.optional("max_backoff", delay()).unwrap_or(defaults.backoff.max),
+            jitter: retry.optional("jitter", jitters).unwrap_or(defaults.backoff.jitter),
+        },
+        window: retry.optional("window", duration(MILLISECOND..=365 * DAY)),
+        on_fault: table.optional("on_fault", actions).unwrap_or(defaults.on_fault),
+    }
+}
+
+fn handler_name() -> Parser<String> {
+    string("`\"TENANT/HANDLER\"`", |text| match *text.split('/').collect::<Vec<_>>() {
+        [tenant, name] if !tenant.is_empty() && !name.is_empty() => Ok(text.to_owned()),
+        _ => Err(format!("invalid handler {text:?}")),
+    })
+}
+
+/// `semantics`: the delivery guarantee that the configuration asks for (S-1).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Semantics {
+    /// A message may be handled more than once.
+    AtLeastOnce,
+    /// Duplicates are acknowledged without a call, for as long as the host remembers the first message.
+    Deduplicated,
+}
+
+/// `deduplicate` (S-5).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Deduplicate {
+    /// What identifies duplicates.
+    pub key: DeduplicationKey,
+    /// How long a handled message is remembered.
+    pub ttl: Duration,
+}
+
+impl Deduplicate {
+    fn read(table: &Table<'_>) -> Option<Self> {
+        let settings = Self {
+            key: table.optional("key", deduplication_key()).unwrap_or(DeduplicationKey::Id),
+            ttl: table.optional("ttl", duration(MILLISECOND..=365 * DAY)).unwrap_or(DAY),
+        };
+        table.exists().then_some(settings)
+    }
+}
+
+fn deduplication_key() -> Parser<DeduplicationKey> {
+    string("`\"id\"` or `\"header:NAME\"`", |text| {
+        match text.strip_prefix("header:").map(str::trim) {
+            None if text == "id" => Ok(DeduplicationKey::Id),
+            Some(name) if !name.is_empty() => Ok(DeduplicationKey::Header(name.to_owned())),
+            _ => Err(format!("unknown value {text:?}")),
+        }
+    })
+}

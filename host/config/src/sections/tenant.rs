@@ -1,0 +1,190 @@
+//! `[tenants]`: tenants, their handlers, limits and grants.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use pumphouse_contract::LeaseBudget;
+use pumphouse_contract::http_rule::HttpRule;
+use pumphouse_contract::settings::{Limits, TenantLimits};
+
+use super::secret::{Secret, Setting};
+use crate::diagnostics::{Code, Problem, join, nearest};
+use crate::reader::parser::{as_strings, boolean, duration, integer, path, size, string};
+use crate::reader::units::{GIB, HOUR, KIB, MILLISECOND, SECOND, format_duration};
+use crate::reader::{Parser, Table};
+
+const HTTP_METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
+const PLANNED_GRANTS: [&str; 2] = ["publish", "key_value"];
+
+/// `[tenants.<tenant>.limits]`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tenant {
+    /// The limits that each handler inherits.
+    pub handler_defaults: Limits,
+    /// The limits for all handlers of the tenant together.
+    pub limits: TenantLimits,
+    /// `messages_rate`: the limit for all subscriptions of the tenant together.
+    pub messages_per_second: Option<u32>,
+}
+
+impl Tenant {
+    pub(super) fn read(table: &Table<'_>) -> Self {
+        let limits = read_limits(table, Limits::default());
+        let defaults = TenantLimits::default();
+        Self {
+            handler_defaults: Limits { concurrency: None, ..limits },
+            limits: TenantLimits {
+                instances: limits.concurrency,
+                weight: table.optional("weight", integer(1..=10_000)).unwrap_or(defaults.weight),
+                max_running: table
+                    .optional("max_running", integer(1..=10_000))
+                    .unwrap_or(defaults.max_running),
+                log_bytes_per_second: table
+                    .optional("log_rate", size(KIB..=GIB))
+                    .unwrap_or(defaults.log_bytes_per_second),
+            },
+            messages_per_second: table.optional("messages_rate", integer(1..=1_000_000)),
+        }
+    }
+}
+
+/// Reads the limits that both tenants and handlers have.
+fn read_limits(table: &Table<'_>, defaults: Limits) -> Limits {
+    let time = || duration(MILLISECOND..=12 * HOUR);
+    let limits = Limits {
+        memory: table.optional("memory", size(64 * KIB..=4 * GIB)).unwrap_or(defaults.memory),
+        cpu: table.optional("cpu", time()).or(defaults.cpu),
+        deadline: table.optional("deadline", time()).unwrap_or(defaults.deadline),
+        concurrency: table.optional("concurrency", integer(1..=10_000)),
+    };
+    // If a handler inherits both values, its tenant already has this error.
+    if let Some(cpu) = limits.cpu.filter(|cpu| *cpu > limits.deadline)
+        && let Some(key) = ["cpu", "deadline"].into_iter().find(|key| table.has(key))
+    {
+        let (cpu, deadline) = (format_duration(cpu), format_duration(limits.deadline));
+        let message = format!("limits.cpu = {cpu} is longer than limits.deadline = {deadline}");
+        let problem = Problem::new(Code::Contradiction, message);
+        table.error(key, problem.with_allowed(format!("duration up to {deadline}")));
+    }
+    limits
+}
+
+/// `[tenants.<tenant>.handlers.<handler>]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HandlerConfig {
+    /// `tenant/handler`.
+    pub name: String,
+    /// The tenant's name.
+    pub tenant: String,
+    /// The component's file.
+    pub component: PathBuf,
+    /// Whether an instance handles many messages. `None`: only if the component includes an interpreter.
+    pub reuse_instances: Option<bool>,
+    /// Its limits, including those inherited from the tenant.
+    pub limits: Limits,
+    /// What it can use in addition to its message.
+    pub grants: Grants,
+}
+
+impl HandlerConfig {
+    pub(super) fn read(tenant: &str, name: &str, table: &Table<'_>, defaults: Limits) -> Self {
+        Self {
+            name: format!("{tenant}/{name}"),
+            tenant: tenant.to_owned(),
+            component: table.required("component", path(table.directory())).unwrap_or_default(),
+            reuse_instances: table.optional("reuse_instances", boolean()),
+            limits: read_limits(&table.table("limits"), defaults),
+            grants: Grants::read(&table.table("grants")),
+        }
+    }
+
+    /// The lease of its messages.
+    #[must_use]
+    pub fn lease(&self) -> LeaseBudget {
+        LeaseBudget {
+            deadline: self.limits.deadline,
+            // Time to start the call, to publish a rejected copy and to settle.
+            margin: 10 * SECOND,
+            settle_timeout: 5 * SECOND,
+            settle_tries: 3,
+        }
+    }
+
+    /// The full path of one of its keys.
+    pub(crate) fn key_path(&self, key: &str) -> String {
+        let (_, name) = self.name.split_once('/').unwrap_or_default();
+        format!("{}.{}.{key}", join("tenants", &self.tenant), join("handlers", name))
+    }
+}
+
+/// `grants`. Contains references to secrets, not their values. Nothing is granted by default.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Grants {
+    /// Whether the handler may log.
+    pub logging: bool,
+    /// Settings by name.
+    pub config: BTreeMap<String, Setting>,
+    /// Secrets by name.
+    pub secrets: BTreeMap<String, Secret>,
+    /// The allowed outgoing requests.
+    pub http: Vec<HttpRule>,
+}
+
+impl Grants {
+    fn read(table: &Table<'_>) -> Self {
+        let grants = Self {
+            logging: table.optional("logging", boolean()).unwrap_or(false),
+            config: table.named_values("config", Setting::parser(table.directory())),
+            secrets: table.named_values("secrets", Secret::parser(table.directory())),
+            http: read_http_rules(table),
+        };
+        for key in table.keys() {
+            if let Some(planned) = nearest(key, PLANNED_GRANTS) {
+                let message = format!("`grants.{planned}` doesn't exist yet");
+                table.reject_key(key, Problem::new(Code::Unsupported, message));
+            }
+        }
+        grants
+    }
+}
+
+fn read_http_rules(grants: &Table<'_>) -> Vec<HttpRule> {
+    let mut rules: Vec<HttpRule> = Vec::new();
+    grants.table_list("http", |table| {
+        let Some(rule) = read_http_rule(table) else { return };
+        let origin = rule.origin();
+        if rules.iter().any(|earlier| earlier.origin() == origin) {
+            let message = format!("{origin} is granted twice: put all its methods into one entry");
+            grants.error("http", Problem::new(Code::Contradiction, message));
+        }
+        rules.push(rule);
+    });
+    rules
+}
+
+fn read_http_rule(table: &Table<'_>) -> Option<HttpRule> {
+    let parse = |text: &str| HttpRule::parse(text).map_err(|error| error.to_string());
+    let rule = table.required("host", string("`\"[SCHEME://]HOST[:PORT]\"`", parse));
+    let methods = table.optional("methods", http_methods());
+    let private = table.optional("private", boolean()).unwrap_or(false);
+    rule.map(|rule| HttpRule { methods: methods.unwrap_or(rule.methods), private, ..rule })
+}
+
+fn http_methods() -> Parser<Vec<String>> {
+    Parser::new("list of methods, such as `[\"GET\", \"POST\"]`", |value| {
+        let mut methods = Vec::new();
+        for method in as_strings(value)? {
+            if !HTTP_METHODS.contains(&method.as_str()) {
+                let expected = HTTP_METHODS.join(", ");
+                let message = format!("unknown method {method:?}; expected one of {expected}");
+                let nearest = nearest(&method, HTTP_METHODS);
+                return Err(Problem::wrong_value(message).with_nearest(nearest));
+            }
+            if methods.contains(&method) {
+                return Err(Problem::wrong_value(format!("{method} is listed twice")));
+            }
+            methods.push(method);
+        }
+        Ok(methods)
+    })
+}

@@ -1,0 +1,148 @@
+//! The effects of a reload.
+
+use pumphouse_config::{Changes, Config, Delta};
+
+use crate::common::{parse_valid, with_pubsub, with_rocketmq, with_subscription};
+
+fn names(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
+}
+
+fn changes(old: &str, new: &str) -> Changes {
+    Config::changes(&parse_valid(old), &parse_valid(new))
+}
+
+fn restarted(subscriptions: &[&str], handlers: &[&str]) -> Changes {
+    Changes {
+        subscriptions: Delta { restarted: names(subscriptions), ..Delta::default() },
+        handlers: Delta { restarted: names(handlers), ..Delta::default() },
+        ..Changes::default()
+    }
+}
+
+const SECOND: &str =
+    "[subscriptions.second]\nsource = { sqs.queue = \"q\" }\nhandler = \"acme/orders\"\n";
+
+#[test]
+fn a_reload_affects_only_changed_subscriptions() {
+    let base = with_subscription("");
+    let extended = format!("{base}{SECOND}");
+    assert!(changes(&base, &base).is_empty());
+    assert!(changes(&extended, &format!("# a comment\n{extended}")).is_empty());
+    assert_eq!(changes(&base, &extended).subscriptions.started, ["second"]);
+    assert_eq!(changes(&extended, &base).subscriptions.stopped, ["second"]);
+    assert_eq!(
+        changes(&extended, &extended.replace("max_deliveries = 3", "max_deliveries = 4")),
+        restarted(&["orders"], &[])
+    );
+    let region = format!("{extended}[sqs]\nregion = \"eu-west-1\"\n");
+    assert_eq!(changes(&extended, &region), restarted(&["second"], &[]));
+}
+
+#[test]
+fn a_changed_handler_restarts_its_subscriptions() {
+    let base = with_subscription("");
+    let with_grant = format!("{base}[tenants.acme.handlers.orders.grants]\nlogging = true\n");
+    assert_eq!(changes(&base, &with_grant), restarted(&["orders"], &["acme/orders"]));
+    let tenants = format!("{base}[tenants.acme.limits]\nconcurrency = 3\n");
+    let both = restarted(&["orders"], &["acme/orders"]);
+    assert_eq!(changes(&base, &tenants), Changes { tenants: names(&["acme"]), ..both });
+    let other = format!("{base}[tenants.acme.handlers.other]\ncomponent = \"other.wasm\"\n");
+    let change = changes(&base, &other);
+    assert_eq!(
+        (change.subscriptions, change.handlers.started),
+        (Delta::default(), names(&["acme/other"]))
+    );
+}
+
+/// The exceptions are a new rate, and the first limit of concurrent calls.
+#[test]
+fn a_tenants_shared_limits_change_without_a_restart() {
+    let base = with_subscription("");
+    let change_limit =
+        |line: &str| changes(&base, &format!("{base}[tenants.acme.limits]\n{line}\n"));
+    for line in ["weight = 7", "max_running = 2", "log_rate = \"1KiB\""] {
+        let change = change_limit(line);
+        assert_eq!(change, Changes { tenants: names(&["acme"]), ..Changes::default() }, "{line}");
+        assert!(!change.is_empty());
+    }
+    // Adding the first limit restarts the subscription. Changing the limit doesn't.
+    let first = change_limit("concurrency = 9");
+    assert_eq!(first.subscriptions, restarted(&["orders"], &[]).subscriptions);
+    let limited = |number: u32| format!("{base}[tenants.acme.limits]\nconcurrency = {number}\n");
+    let other = Changes { tenants: names(&["acme"]), ..Changes::default() };
+    assert_eq!(changes(&limited(9), &limited(8)), other);
+    let rate = change_limit("messages_rate = 10");
+    assert_eq!(rate, Changes { tenants: names(&["acme"]), ..restarted(&["orders"], &[]) });
+    // `cpu` applies to each call, not to all handlers together.
+    assert_eq!(change_limit("cpu = \"1s\""), restarted(&["orders"], &["acme/orders"]));
+}
+
+#[test]
+fn a_grant_that_changed_restarts_the_handler() {
+    let with = |grants: &str| {
+        with_subscription(&format!("[tenants.acme.handlers.orders.grants]\n{grants}\n"))
+    };
+    let wide = with(
+        "http = [{ host = \"a.example.com\" }, { host = \"b.example.com\" }]\nsecrets.token = { env = \"A\" }",
+    );
+    for narrow in [
+        "http = [{ host = \"a.example.com\" }]\nsecrets.token = { env = \"A\" }",
+        "http = [{ host = \"a.example.com\" }, { host = \"b.example.com\" }]",
+        "http = [{ host = \"a.example.com\" }, { host = \"b.example.com\", methods = [\"GET\"] }]\nsecrets.token = { env = \"A\" }",
+        "",
+    ] {
+        assert_eq!(
+            changes(&wide, &with(narrow)),
+            restarted(&["orders"], &["acme/orders"]),
+            "{narrow}"
+        );
+    }
+}
+
+#[test]
+fn keys_that_need_a_restart_are_listed() {
+    let at_restart =
+        |lines: &str| changes(&with_subscription(""), &with_subscription(lines)).at_restart;
+    assert_eq!(
+        at_restart("[host]\nstate = \"other\"\nadmin.listen = \"off\"\n"),
+        ["host.state", "host.admin.listen"]
+    );
+    assert_eq!(
+        at_restart("[host]\nshutdown_timeout = \"5s\"\nlog.level = \"debug\"\n"),
+        ["host.shutdown_timeout", "host.log"]
+    );
+    assert_eq!(
+        at_restart("[host]\nmax_instances = 1\nhttp.ca_file = \"ca.pem\"\n"),
+        ["host.max_instances", "host.http.ca_file"]
+    );
+    assert_eq!(at_restart("[embedded]\nstore = \"memory\"\n"), ["embedded.store"]);
+    assert_eq!(at_restart("[tenants.acme]\nlimits = { memory = \"65MiB\" }\n"), ["limits.memory"]);
+    assert!(at_restart("[tenants.acme]\nlimits = { memory = \"1MiB\" }\n").is_empty());
+}
+
+/// The pool's slots always have room for the default limit.
+#[test]
+fn a_memory_limit_up_to_the_default_needs_no_restart() {
+    let with = |memory: &str| {
+        with_subscription(&format!("[tenants.acme]\nlimits = {{ memory = \"{memory}\" }}\n"))
+    };
+    assert!(changes(&with("1MiB"), &with("64MiB")).at_restart.is_empty());
+    assert_eq!(changes(&with("1MiB"), &with("65MiB")).at_restart, ["limits.memory"]);
+}
+
+#[test]
+fn a_brokers_section_and_a_sources_keys_restart_the_subscription() {
+    let pubsub = with_pubsub("subscription = \"work\"", "");
+    let rocketmq = with_rocketmq("topic = \"orders\", group = \"work\"", "");
+    for (old, new) in [
+        (&pubsub, format!("{pubsub}[pubsub]\nproject = \"p\"\n")),
+        (&pubsub, format!("{pubsub}[pubsub]\nprovision = \"assume\"\n")),
+        (&pubsub, pubsub.replace("\"work\"", "\"work\", mode = \"pull\"")),
+        (&rocketmq, rocketmq.replace("[rocketmq]", "[rocketmq]\nnamespace = \"acme\"")),
+        (&rocketmq, rocketmq.replace("\"work\"", "\"work\", tags = \"a\"")),
+    ] {
+        assert!(changes(old, old).is_empty());
+        assert_eq!(changes(old, &new), restarted(&["orders"], &[]), "{new}");
+    }
+}

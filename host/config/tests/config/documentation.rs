@@ -1,0 +1,91 @@
+//! `docs/configuration.md` lists every key with its allowed values and its default.
+
+use crate::common::parse_valid;
+use crate::keys::{ANY_NAME, KEYS, assignment};
+
+const REFERENCE: &str = include_str!("../../../../docs/configuration.md");
+
+struct Row {
+    path: String,
+    allowed: &'static str,
+    default: &'static str,
+}
+
+fn read_rows() -> Vec<Row> {
+    let mut section = "";
+    let mut rows = Vec::new();
+    for line in REFERENCE.lines() {
+        if let Some(heading) = line.strip_prefix("## ") {
+            section = heading.trim_matches(['`', '[', ']']);
+        } else if let Some(row) = line.strip_prefix("| `") {
+            let cells: Vec<&str> = row.split(" | ").collect();
+            let names = section.split('.').chain(cells[0].trim_matches('`').split('.'));
+            let names = names.map(|name| if name.starts_with('<') { ANY_NAME } else { name });
+            let path = names.collect::<Vec<_>>().join(".").replace("[]", "[0]");
+            rows.push(Row { path, allowed: cells[1], default: cells[2] });
+        }
+    }
+    rows
+}
+
+#[test]
+fn the_reference_has_a_row_for_each_key() {
+    let rows = read_rows();
+    for key in KEYS.iter() {
+        assert!(
+            rows.iter().any(|row| row.path == key.path && row.allowed == key.allowed),
+            "docs/configuration.md needs a row for `{}` with this in the column \"value\": {}",
+            key.path,
+            key.allowed
+        );
+    }
+    for row in &rows {
+        assert!(KEYS.iter().any(|key| key.path == row.path), "`{}` doesn't exist", row.path);
+    }
+    assert_eq!(rows.len(), KEYS.len(), "a key has two rows");
+}
+
+#[test]
+fn setting_a_key_to_its_documented_default_changes_nothing() {
+    for Row { path, default, .. } in read_rows() {
+        let value = default.trim_matches('`');
+        // Some defaults are described in words.
+        if toml_span::parse(&assignment("key", value)).is_err() {
+            continue;
+        }
+        let (implicit, line) = match path.split_once("[0].") {
+            Some((list, key)) => (
+                format!("{}[[{list}]]\nhost = \"example.com\"\n", minimal_config(&path)),
+                assignment(key, value),
+            ),
+            None => (minimal_config(&path), assignment(&path, value)),
+        };
+        let explicit = match path.as_str() {
+            // Any key of `deduplicate` switches it on, so compare with the empty table.
+            path if path.contains(".deduplicate.") => implicit.replace(DEDUPLICATE, &line),
+            _ => format!("{implicit}{line}"),
+        };
+        assert_eq!(parse_valid(&explicit), parse_valid(&implicit), "{path}");
+    }
+}
+
+const DEDUPLICATE: &str = "subscriptions.NAME.deduplicate = {}\n";
+
+/// A valid configuration in which this key has an effect.
+fn minimal_config(path: &str) -> String {
+    let source_keys: &[&str] = match path {
+        _ if path.contains("sqs.") => &["sqs.queue"],
+        _ if path.contains("pubsub.") => &["pubsub.subscription"],
+        _ if path.contains("rocketmq.") => &["rocketmq.topic", "rocketmq.group"],
+        _ => &["embedded.queue"],
+    };
+    let mut text = format!(
+        "rocketmq.name_servers = [\"mq:9876\"]\n\
+         tenants.NAME.handlers.NAME.component = \"orders.wasm\"\n\
+         subscriptions.NAME.handler = \"NAME/NAME\"\n{DEDUPLICATE}"
+    );
+    for key in source_keys {
+        text += &format!("subscriptions.NAME.source.{key} = \"orders\"\n");
+    }
+    text
+}

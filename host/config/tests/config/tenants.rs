@@ -1,0 +1,198 @@
+//! Tenants: their limits, the grants of their handlers, and the errors.
+
+use std::time::Duration;
+
+use pumphouse_config::{Code, Config, Secret, Setting};
+use pumphouse_contract::settings::TenantLimits;
+
+use crate::common::{diagnostics, errors, parse_valid, single_error, try_parse, with_handler};
+
+const SECONDS: fn(u64) -> Duration = Duration::from_secs;
+
+#[test]
+fn a_tenant_without_limits_has_the_defaults() {
+    let config = parse_valid(&with_handler(""));
+    let limits = TenantLimits {
+        weight: 100,
+        max_running: 4,
+        log_bytes_per_second: 256 << 10,
+        instances: None,
+    };
+    assert_eq!(config.tenants["acme"].messages_per_second, None);
+    assert_eq!(config.tenants["acme"].limits, limits);
+    let handler = &config.handlers["acme/orders"];
+    assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
+    assert_eq!(handler.grants, pumphouse_config::Grants::default(), "nothing is granted");
+}
+
+const EVERYTHING: &str = r#"
+[tenants.acme.limits]
+weight = 300
+max_running = 2
+log_rate = "64KiB"
+messages_rate = 50
+cpu = "1s"
+
+[tenants.acme.handlers.orders]
+component = "orders.wasm"
+reuse_instances = true
+
+[tenants.acme.handlers.orders.grants]
+logging = true
+config = { currency = "EUR", "api.key" = { env = "API_KEY" } }
+secrets = { token = { env = "TOKEN" }, "signing key" = { file = "keys/sign" } }
+http = [
+  { host = "API.example.com", methods = ["GET", "POST"] },
+  { host = "http://*.internal.example:8080", private = true },
+]
+"#;
+
+#[test]
+fn every_key_of_tenants_is_read() {
+    let config = parse_valid(EVERYTHING);
+    let limits =
+        TenantLimits { weight: 300, max_running: 2, log_bytes_per_second: 65_536, instances: None };
+    assert_eq!(config.tenants["acme"].messages_per_second, Some(50));
+    assert_eq!(config.tenants["acme"].limits, limits);
+    let handler = &config.handlers["acme/orders"];
+    assert_eq!((handler.limits.cpu, handler.reuse_instances), (Some(SECONDS(1)), Some(true)));
+    let secrets = &handler.grants.secrets;
+    assert_eq!(secrets["token"], Secret::Env("TOKEN".into()));
+    assert_eq!(secrets["signing key"], Secret::File("conf/keys/sign".into()));
+    assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
+    let http: Vec<String> = handler.grants.http.iter().map(ToString::to_string).collect();
+    let expected = [
+        "GET, POST https://api.example.com",
+        "GET, HEAD http://*.internal.example:8080 (private addresses too)",
+    ];
+    assert_eq!(http, expected);
+}
+
+/// `check` and the admin API show limits and the names of grants, but no values.
+#[test]
+fn effective_settings_show_no_granted_values() {
+    let config = parse_valid(EVERYTHING);
+    let tenant = config.effective_tenant("acme").expect("a tenant");
+    let handler = config.effective_handler("acme/orders").expect("a handler");
+    let reported = format!("{tenant}{handler}");
+    assert!(
+        !reported.contains("EUR") && !reported.contains("TOKEN") && !reported.contains("keys/sign"),
+        "{reported}"
+    );
+    insta::assert_snapshot!(reported);
+    assert_eq!((config.effective_tenant("acm"), config.effective_handler("acme")), (None, None));
+    let bare = parse_valid(&with_handler("[tenants.acme2]\n"));
+    assert_eq!(
+        bare.effective_tenant("acme").map(|it| it.handlers),
+        Some(1),
+        "acme2 is another tenant"
+    );
+    assert_eq!(bare.effective_tenant("acme2").map(|it| it.handlers), Some(0));
+    assert!(bare.effective_handler("acme/orders").expect("a handler").to_string().contains("none"));
+}
+
+#[test]
+fn every_error_about_tenants_is_reported() {
+    let text = r#"
+[tenants.acme.limits]
+weight = 0
+max_running = 0
+messages_rate = "10"
+log_rate = "0B"
+
+[tenants.acme.handlers.a]
+component = "a.wasm"
+limits = { cpu = "3s", deadline = "2s" }
+
+[tenants.acme.handlers.b]
+component = "b.wasm"
+
+[tenants.acme.handlers.b.grants]
+publish = ["orders"]
+key-value = true
+loging = true
+secrets = { token = "hunter2", other = { env = "A", file = "B" } }
+http = [
+  { hots = "a.example.com" },
+  { host = "https://a.example.com/x", methods = ["get"] },
+  { host = "a.example.com", methods = ["GET", "GET"] },
+  { host = "a.example.com", methods = [] },
+  7,
+]
+"#;
+    let report = diagnostics(text);
+    insta::assert_snapshot!(report.render(false));
+    let reported = errors(text);
+    for (key, code) in [
+        ("limits.weight", Code::WrongValue),
+        ("limits.max_running", Code::WrongValue),
+        ("limits.messages_rate", Code::WrongType),
+        ("limits.log_rate", Code::WrongValue),
+        ("handlers.a.limits.cpu", Code::Contradiction),
+        ("handlers.b.grants.publish", Code::Unsupported),
+        ("handlers.b.grants.key-value", Code::Unsupported),
+        ("handlers.b.grants.loging", Code::UnknownKey),
+        ("handlers.b.grants.secrets.token", Code::LiteralSecret),
+        ("handlers.b.grants.secrets.other", Code::WrongValue),
+        ("handlers.b.grants.http[0].hots", Code::UnknownKey),
+        ("handlers.b.grants.http[0].host", Code::Missing),
+        ("handlers.b.grants.http[1].host", Code::WrongValue),
+        ("handlers.b.grants.http[1].methods", Code::WrongValue),
+        ("handlers.b.grants.http[2].methods", Code::WrongValue),
+        ("handlers.b.grants.http[3].methods", Code::WrongValue),
+        ("handlers.b.grants.http[4]", Code::WrongType),
+    ] {
+        assert!(
+            reported.contains(&(format!("tenants.acme.{key}"), code)),
+            "{key} {code} in {report}"
+        );
+    }
+    let output = format!("{}{report:?}", report.render(true));
+    assert!(!output.contains("hunter2"), "a secret is not repeated");
+}
+
+fn with_grants(grants: &str) -> String {
+    with_handler(&format!("[tenants.acme.handlers.orders.grants]\n{grants}\n"))
+}
+
+#[test]
+fn the_same_host_twice_is_a_contradiction() {
+    let twice = "http = [{ host = \"a.example.com\" }, { host = \"https://A.example.com:443\", methods = [\"PUT\"] }]";
+    let error = single_error(&with_grants(twice));
+    assert_eq!(error.code, Code::Contradiction);
+    assert_eq!(error.key, "tenants.acme.handlers.orders.grants.http");
+    let ports = "http = [{ host = \"a.example.com\" }, { host = \"a.example.com:8443\" }]";
+    assert!(try_parse(&with_grants(ports)).is_ok());
+}
+
+/// A handler inherits its tenant's `cpu`. The error is shown at the tenant or the handler, whichever causes it.
+#[test]
+fn the_cpu_limit_cannot_exceed_the_deadline() {
+    let cpu = |tenant: &str, handler: &str| {
+        errors(&format!(
+            "[tenants.acme.limits]\n{tenant}\n[tenants.acme.handlers.orders]\ncomponent = \"o.wasm\"\n[tenants.acme.handlers.orders.limits]\n{handler}\n"
+        ))
+    };
+    assert_eq!(cpu("cpu = \"5s\"\ndeadline = \"10s\"", ""), []);
+    let tenants = ("tenants.acme.limits.cpu".to_owned(), Code::Contradiction);
+    assert_eq!(cpu("cpu = \"5s\"\ndeadline = \"1s\"", ""), [tenants]);
+    let handlers = ("tenants.acme.handlers.orders.limits.deadline".to_owned(), Code::Contradiction);
+    assert_eq!(cpu("cpu = \"5s\"\ndeadline = \"10s\"", "deadline = \"1s\""), [handlers]);
+}
+
+#[test]
+fn ten_thousand_handlers_are_read_quickly() {
+    let mut text = String::new();
+    for tenant in 0..100 {
+        for handler in 0..100 {
+            text.push_str(&format!(
+                "[tenants.t{tenant}.handlers.h{handler}]\ncomponent = \"x.wasm\"\n"
+            ));
+        }
+    }
+    let started = std::time::Instant::now();
+    let config: Config = parse_valid(&text);
+    assert_eq!(config.handlers.len(), 10_000);
+    let elapsed = started.elapsed();
+    assert!(elapsed < SECONDS(20), "{elapsed:?}");
+}

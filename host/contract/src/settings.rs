@@ -1,0 +1,74 @@
+//! Settings that the configuration reads and other crates apply.
+
+use std::fmt;
+use std::time::Duration;
+
+/// Limits for each call of a handler. Each one has its own kind of fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// `limits.memory`: the linear memory of the instance, in bytes.
+    pub memory: u64,
+    /// `limits.cpu`: processor time. Without it, only the deadline limits the call.
+    pub cpu: Option<Duration>,
+    /// `limits.deadline`: time from the guest's start to its answer, including host calls and waiting for a processor.
+    pub deadline: Duration,
+    /// `limits.concurrency`: maximum number of concurrent calls. Further calls wait. Without it, only the tenant's
+    /// limit applies.
+    pub concurrency: Option<usize>,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { memory: 64 << 20, cpu: None, deadline: Duration::from_secs(30), concurrency: None }
+    }
+}
+
+/// Limits that all handlers of a tenant share. Tenants without configuration have the defaults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TenantLimits {
+    /// `limits.weight`: the tenant's share of processor time, relative to other tenants. At least 1.
+    pub weight: u32,
+    /// `limits.max_running`: maximum number of calls that compute concurrently. At least 1. Further calls wait.
+    pub max_running: usize,
+    /// `limits.concurrency`: maximum number of concurrent instances in each pool. At least 1; by default a quarter of
+    /// the pool. Further calls wait.
+    pub instances: Option<usize>,
+    /// `limits.log_rate`: average log output per second, in bytes.
+    pub log_bytes_per_second: u64,
+}
+
+impl Default for TenantLimits {
+    fn default() -> Self {
+        Self { weight: 100, max_running: 4, instances: None, log_bytes_per_second: 256 * 1024 }
+    }
+}
+
+/// The format of log lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum LogFormat {
+    /// Text if standard error is a terminal, else JSON.
+    #[default]
+    Auto,
+    /// One line of text for each event.
+    Text,
+    /// One line of JSON for each event.
+    Json,
+}
+
+/// What identifies duplicates.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DeduplicationKey {
+    /// The message id.
+    Id,
+    /// A header, or the message id if the header is missing.
+    Header(String),
+}
+
+impl fmt::Display for DeduplicationKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Id => f.write_str("id"),
+            Self::Header(name) => write!(f, "header:{name}"),
+        }
+    }
+}
