@@ -75,7 +75,8 @@ impl Gap {
     }
 
     /// Returns whether an arriving message may be buffered. The first missing message always may. A later one may once
-    /// the first is overdue: the service keeps the order, so the earlier ones were dead-lettered or went to another host.
+    /// the first is overdue: the service keeps the order, so the earlier ones were dead-lettered or went to another
+    /// host.
     fn accept(&mut self, id: &str, now: Mono) -> bool {
         if self.is_expired(now) {
             self.missing.clear();

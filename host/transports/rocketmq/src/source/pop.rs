@@ -32,8 +32,8 @@ pub(crate) struct Popper {
 }
 
 impl Popper {
-    /// Receives up to `request.max` messages from one broker, and waits up to `request.wait` for the first. If the response is
-    /// lost, the messages on a normal topic stay leased. On a FIFO topic, the next pop gets them.
+    /// Receives up to `request.max` messages from one broker, and waits up to `request.wait` for the first. If the
+    /// response is lost, the messages on a normal topic stay leased. On a FIFO topic, the next pop gets them.
     pub(crate) async fn pop(
         &self,
         broker: &Broker,

@@ -15,7 +15,7 @@
 //!    U+0001 or U+0002 or more than 1,024 bytes is replaced by its hash, and `orderingKey` has the original. On a FIFO
 //!    topic, the copy of a message without a group gets the original's id as its group, and `orderingKey` is empty.
 //! 4. If the properties are still too large, the largest headers are packed as well. `KEYS`, `TAGS`, `content-type`,
-//!    `type`, `traceparent` and `tracestate` are packed last. The JSON then follows the body, and the property `pumphouse` is
+//!    `type`, `traceparent` and `tracestate` are packed last. The JSON then follows the body, and `pumphouse` is
 //!    `{"behindBody": n}` with its length in bytes.
 //!
 //! A source that reads rejected copies (C-7) restores everything that wasn't shortened, replaced or omitted. Other

@@ -142,7 +142,7 @@ async fn errors_contain_the_brokers_message() {
     for (request, response, expected) in cases {
         let rule = proxy.on(request).times(1).answer(response, "scripted error");
         let error =
-            failure(&rocketmq, spec(&unique("told"), Kind::Normal, Provision::Create)).await;
+            failure(&rocketmq, spec(&unique("deny"), Kind::Normal, Provision::Create)).await;
         let text = error.to_string();
         assert!(text.contains(expected) && text.contains("scripted error"), "{request}: {text}");
         assert!(text.contains("broker-0") && rule.count() == 1, "{request}: {text}");

@@ -54,7 +54,7 @@ impl Fixture {
         kind: Kind,
         queues: u32,
     ) -> Self {
-        let name = crate::shared::unique("room");
+        let name = crate::shared::unique("work");
         let is_fifo = kind == Kind::Fifo;
         let topic = if is_fifo { TopicKind::Fifo } else { TopicKind::Normal };
         server.create_topic(&name, queues, topic).await.expect("a topic");
