@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use pumphouse_contract::ports::{PublishError, ReceiveError, SettleFailure};
 
 /// What a failed request to a broker means.
@@ -106,11 +107,13 @@ impl<S> CallError<S> {
 ///
 /// # Errors
 /// The call failed or timed out.
-pub async fn with_timeout<T, S>(
+pub fn with_timeout<T, S>(
     timeout: Duration,
     call: impl Future<Output = Result<T, CallError<S>>>,
-) -> Result<T, CallError<S>> {
-    tokio::time::timeout(timeout, call).await.unwrap_or_else(|_| Err(CallError::timed_out(timeout)))
+) -> impl Future<Output = Result<T, CallError<S>>> {
+    // An `async fn` would store the call twice, and the futures of some clients are large enough to overflow the stack.
+    tokio::time::timeout(timeout, call)
+        .map(move |result| result.unwrap_or_else(|_| Err(CallError::timed_out(timeout))))
 }
 
 /// Returns `None` if a call failed because its resource doesn't exist.

@@ -48,11 +48,11 @@ fn classify(code: Code) -> ErrorKind {
 }
 
 /// Waits for a gRPC call. A timeout drops the call and resets its stream.
-pub(crate) async fn call_grpc<T>(
+pub(crate) fn call_grpc<T>(
     timeout: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, CallError> {
-    with_timeout(timeout, call.map_err(from_status)).await.map(Response::into_inner)
+) -> impl Future<Output = Result<T, CallError>> {
+    with_timeout(timeout, call.map_err(from_status)).map_ok(Response::into_inner)
 }
 
 /// Classifies an error of Google's library.

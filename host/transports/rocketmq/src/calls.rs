@@ -57,11 +57,11 @@ pub(crate) fn classify(code: i32) -> ErrorKind {
 }
 
 /// Limits how long the caller waits. The client doesn't cancel the request when the time is up.
-async fn call_client<T>(
+fn call_client<T>(
     timeout: Duration,
     call: impl Future<Output = ClientResult<T>>,
-) -> Result<T, CallError> {
-    with_timeout(timeout, call.map_err(from_client)).await
+) -> impl Future<Output = Result<T, CallError>> {
+    with_timeout(timeout, call.map_err(from_client))
 }
 
 /// Sends a request and returns the response, even if it has an error code. The client's own receive methods report every

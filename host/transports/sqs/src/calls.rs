@@ -13,14 +13,14 @@ use pumphouse_transport::{ErrorKind, with_timeout};
 pub(crate) type CallError = pumphouse_transport::CallError<String>;
 
 /// Waits for a call of the SDK. A timeout drops the call and closes its connection.
-pub(crate) async fn call_aws<T, E>(
+pub(crate) fn call_aws<T, E>(
     timeout: Duration,
     call: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
-) -> Result<T, CallError>
+) -> impl Future<Output = Result<T, CallError>>
 where
     E: ProvideErrorMetadata + Error + 'static,
 {
-    with_timeout(timeout, call.map_err(|error| from_sdk(&error))).await
+    with_timeout(timeout, call.map_err(|error| from_sdk(&error)))
 }
 
 fn from_sdk<E>(error: &SdkError<E, HttpResponse>) -> CallError
