@@ -24,10 +24,11 @@ macro_rules! tests_on {
         )
     };
     ($module:ident::$broker:ident, $($name:ident),+) => {
-        &[$((
-            concat!(module_path!(), "::", stringify!($module), "::", stringify!($name)),
-            lifecycle::$name::<$module::$broker>,
-        )),+]
+        &[$(pumphouse_e2e::Test {
+            path: concat!(module_path!(), "::", stringify!($module), "::", stringify!($name)),
+            run: lifecycle::$name::<$module::$broker>,
+            runs_alone: false,
+        }),+]
     };
 }
 pub(crate) use tests_on;

@@ -1,6 +1,6 @@
 //! Runs the host with Apache RocketMQ.
 
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -18,11 +18,12 @@ use crate::common::{
 pumphouse_e2e::tests! {
     the_host_finds_a_broker_that_joins,
     a_running_host_needs_no_name_server,
-    an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down,
     requests_are_signed_and_use_tls,
     assume_waits_for_missing_topics,
     requests_have_the_configured_namespace_and_lease,
     the_example_works,
+    // Runs alone.
+    [an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down],
 }
 
 static SERVER: LazyLock<RocketMq> = LazyLock::new(|| start(Setup::default()));
@@ -103,9 +104,8 @@ impl Rocketmq {
     }
 }
 
-fn start(setup: Setup) -> RocketMq {
-    block_on(RocketMq::start(setup)).unwrap()
-}
+/// Starts one server at a time, because a start takes much CPU time from the other tests.
+fn start(setup: Setup) -> RocketMq { static STARTING: Mutex<()> = Mutex::new(()); let _guard = STARTING.lock(); block_on(RocketMq::start(setup)).unwrap() }
 
 fn send(broker: &str, topic: &str, key: &str, body: &Value) -> String {
     let body = body.to_string();

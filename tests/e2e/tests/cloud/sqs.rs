@@ -18,7 +18,8 @@ pumphouse_e2e::tests! {
     a_shutdown_with_failed_settlements_exits_with_1,
     the_example_works,
     an_enveloped_source_unwraps_sns_notifications,
-    a_shared_dead_letter_queue_is_checked_once,
+    // Runs alone.
+    [a_shared_dead_letter_queue_is_checked_once],
 }
 
 static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());

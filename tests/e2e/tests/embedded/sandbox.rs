@@ -9,10 +9,11 @@ use serde_json::json;
 use crate::common::{header, originals, set};
 
 pumphouse_e2e::tests! {
-    a_busy_tenant_starves_nobody,
     the_memory_limit_bounds_the_process,
     messages_wait_for_a_free_instance,
     a_guest_cannot_read_the_environment,
+    // Runs alone.
+    [a_busy_tenant_starves_nobody],
 }
 
 /// A tenant, handler and subscription with the same name.

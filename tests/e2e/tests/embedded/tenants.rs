@@ -10,13 +10,14 @@ use serde_json::{Value, json};
 use crate::common::header;
 
 pumphouse_e2e::tests! {
-    usage_is_reported_for_each_tenant,
     a_handler_waits_until_its_imports_are_granted,
     secrets_are_never_shown,
     removing_a_grant_affects_the_next_call,
     c_18_a_tenant_receives_no_faster_than_its_rate,
     check_prints_limits_and_grants,
     invoke_takes_grants_from_the_command_line,
+    // Runs alone.
+    [usage_is_reported_for_each_tenant],
 }
 
 /// Enough time to compile components at low priority.
