@@ -243,8 +243,10 @@ impl Host {
         let is_acked = |call: &crate::recorder::Call| {
             call.ended.as_ref().is_some_and(|(_, result)| result == "Ok(Ack)")
         };
-        wait_until(&format!("{tag} is acknowledged"), || self.calls.of(tag).iter().any(is_acked))
-            .await
+        wait_until(&format!("{tag} is acknowledged"), || {
+            self.calls.for_tag(tag).iter().any(is_acked)
+        })
+        .await
     }
 
     /// Waits until the pump reported `times` events whose text starts with `prefix`.

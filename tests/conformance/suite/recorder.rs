@@ -35,7 +35,7 @@ impl Calls {
         self.calls().len()
     }
 
-    pub(crate) fn of(&self, tag: &str) -> Vec<Call> {
+    pub(crate) fn for_tag(&self, tag: &str) -> Vec<Call> {
         self.calls().iter().filter(|call| call.tag == tag).cloned().collect()
     }
 

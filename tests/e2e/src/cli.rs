@@ -77,8 +77,8 @@ pub fn run_within(limit: Duration, command: &mut Command, input: &str) -> Output
 /// The exit code, or 128 plus the signal's number, as in a shell. Kills the command and returns `None` after `limit`.
 fn wait_for_exit(child: &mut Child, limit: Duration) -> Option<i32> {
     use std::os::unix::process::ExitStatusExt;
-    let every = Duration::from_millis(10);
-    let status = poll(limit, every, || child.try_wait().expect("a child"));
+    let interval = Duration::from_millis(10);
+    let status = poll(limit, interval, || child.try_wait().expect("a child"));
     if status.is_none() {
         let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
         let _ = child.wait();

@@ -16,7 +16,7 @@ pub fn wait_until(limit: Duration, what: &str, mut condition: impl FnMut() -> bo
 /// Calls `check` until it returns a value. Returns `None` after `limit`.
 pub(crate) fn poll<T>(
     limit: Duration,
-    every: Duration,
+    interval: Duration,
     mut check: impl FnMut() -> Option<T>,
 ) -> Option<T> {
     let end = Instant::now() + limit;
@@ -25,6 +25,6 @@ pub(crate) fn poll<T>(
         if found.is_some() || Instant::now() > end {
             return found;
         }
-        std::thread::sleep(every);
+        std::thread::sleep(interval);
     }
 }

@@ -101,7 +101,7 @@ impl<R: Clone> RequestLog<R> {
     pub(crate) async fn wait_for(&self, operation: &str, count: u64, limit: Duration) -> bool {
         let mut arrivals = self.arrivals.subscribe();
         let wait = async {
-            // The sender exists as long as this journal, so `changed` can't fail.
+            // The sender exists as long as this log, so `changed` can't fail.
             while self.count(operation) < count && arrivals.changed().await.is_ok() {}
         };
         timeout(limit, wait).await.is_ok()

@@ -272,7 +272,7 @@ impl Rocketmq {
         let counts = self.proxy.counts().into_iter();
         counts
             .filter(|(code, _)| !PERIODIC_CALLS.contains(code))
-            .map(|(code, n)| (name(code), n))
+            .map(|(code, n)| (operation_name(code), n))
             .collect()
     }
 
@@ -301,7 +301,7 @@ impl Rocketmq {
 }
 
 /// Returns RocketMQ's own name for a request code.
-fn name(code: i32) -> String {
+fn operation_name(code: i32) -> String {
     match code {
         code::POP_MESSAGE => "POP_MESSAGE".to_owned(),
         code::ACK_MESSAGE => "ACK_MESSAGE".to_owned(),

@@ -139,7 +139,7 @@ async fn other_client(fixture: Fixture) -> Result<Verdict> {
             queues.start_host(HostOptions { budget: -1, ..dead_letter_reader(-1) }).await?;
         reader.wait_for_calls("m", 2).await?;
         reader.stop().await?;
-        let call = reader.calls.of("m").remove(0);
+        let call = reader.calls.for_tag("m").remove(0);
         let reason = call.message.headers.text(names::REJECTION_REASON);
         ensure_eq("the reason", reason, Some("DeliveryError"))?;
         return Ok(NotApplicable);

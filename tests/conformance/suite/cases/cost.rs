@@ -38,7 +38,7 @@ pub(super) const CASES: &[Case] = &[
         same_message,
         "a deferral doesn't republish the message: its id and publish time stay the same"
     ),
-    case!("C-6", "quiet", quiet, "ordinary deliveries and deferrals aren't logged"),
+    case!("C-6", "quiet", no_log_lines, "ordinary deliveries and deferrals aren't logged"),
 ];
 
 async fn counter_attribute(fixture: Fixture) -> Result<Verdict> {
@@ -63,7 +63,7 @@ async fn counter_attribute(fixture: Fixture) -> Result<Verdict> {
         .await?;
     host.wait_for_ack("m").await?;
     host.stop().await?;
-    let calls = host.calls.of("m");
+    let calls = host.calls.for_tag("m");
     ensure_eq("the first count", calls.first().map(|call| call.count), Some(0))?;
     ensure_increasing(&host.calls.counts("m"))?;
     let actual = calls.first().map(|call| {
@@ -90,8 +90,8 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
     for delivery in &deliveries {
         let read = || {
             let headers = &delivery.message.headers;
-            let stamped = is_rejected_copy(headers).then(|| count_in_copy(headers));
-            stamped.unwrap_or_else(|| delivery.broker_count.count())
+            let copy_count = is_rejected_copy(headers).then(|| count_in_copy(headers));
+            copy_count.unwrap_or_else(|| delivery.broker_count.count())
         };
         let (count, allocated) = allocations::count(read);
         ensure_eq(&format!("allocations for count {}", count.0), allocated, 0)?;
@@ -234,7 +234,7 @@ fn check_first_receive_time(fixture: &Fixture, deliveries: &[Delivery]) -> Resul
     ensure_eq(&format!("times of the first receive, {times:?}"), times.len(), 1)
 }
 
-async fn quiet(fixture: Fixture) -> Result<Verdict> {
+async fn no_log_lines(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::budget(9)).await?;
     for number in 0..4 {

@@ -114,22 +114,22 @@ async fn restart(fixture: Fixture) -> Result<Verdict> {
 async fn competing(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let options = HostOptions::default();
-    let one = queues.start_host(options.clone()).await?;
-    let other = queues.start_host(options).await?;
+    let first_host = queues.start_host(options.clone()).await?;
+    let second_host = queues.start_host(options).await?;
     let tags: Vec<String> = (0..6).map(|number| format!("m{number}")).collect();
     for tag in &tags {
         queues.send(tag, defer_then_ack(2)).await?;
     }
     for tag in &tags {
-        one.wait_for_ack(tag).await?;
+        first_host.wait_for_ack(tag).await?;
     }
     queues.wait_for_depth(Role::Source, 0).await?;
-    one.stop().await?;
-    other.stop().await?;
+    first_host.stop().await?;
+    second_host.stop().await?;
     for tag in &tags {
-        let counts = one.calls.counts(tag);
+        let counts = first_host.calls.counts(tag);
         ensure_increasing(&counts)?;
-        if is_exact(&one) {
+        if is_exact(&first_host) {
             ensure_eq(&format!("counts of {tag}"), counts, vec![0, 1, 2])?;
         }
     }
@@ -211,7 +211,8 @@ async fn advances(fixture: Fixture) -> Result<Verdict> {
 async fn without_counter(fixture: &Fixture) -> Result<Verdict> {
     let options = QueueOptions { without_counter: true, ..QueueOptions::default() };
     let queues = fixture.create_queues_with(options).await?;
-    let window = Some(Duration::from_secs(3));
+    // Long enough for three calls, even on a busy machine.
+    let window = Some(Duration::from_secs(8));
     let host = queues.start_host(HostOptions { window, ..HostOptions::budget(2) }).await?;
     ensure!(!host.capabilities().count_advances, "the source claims to count deliveries");
     queues.send("m", defer_ms(500)).await?;

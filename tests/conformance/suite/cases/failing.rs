@@ -74,7 +74,8 @@ pub(super) const SETTLEMENT_FAILED: &str = "settlement failed; the message may b
 /// Returns the host's errors with this text, and checks that each names the message.
 fn errors(host: &Host, text: &str, tag: &str) -> Result<Vec<Line>> {
     let lines = host.lines(Level::ERROR, text);
-    let call = host.calls.of(tag).into_iter().next().context("the message was never handled")?;
+    let call =
+        host.calls.for_tag(tag).into_iter().next().context("the message was never handled")?;
     for line in &lines {
         ensure_eq("the message that the error names", line.field("message_id"), &call.message.id)?;
     }

@@ -1,7 +1,5 @@
 //! S-6: order within a key, including redeliveries.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::Ordering;
 
@@ -20,6 +18,9 @@ pub(super) const CASES: &[Case] = &[
     ),
     case!("S-6", "other keys", other_keys_continue, "a deferred message blocks only its own key"),
 ];
+
+/// Long enough to handle another message meanwhile, even on a busy machine.
+const DELAY_MS: u64 = 8_000;
 
 /// Sends four messages for each of three keys. Half of them are deferred once or twice.
 async fn keeps_order(fixture: Fixture) -> Result<Verdict> {
@@ -70,7 +71,7 @@ fn check_order(host: &Host, key: &str) -> Result<()> {
 async fn unordered(fixture: &Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::default()).await?;
-    queues.send_keyed("k", "head", steps([defer_ms(3_000), ack()])).await?;
+    queues.send_keyed("k", "head", steps([defer_ms(DELAY_MS), ack()])).await?;
     host.wait_for_calls("head", 1).await?;
     queues.send_keyed("k", "next", ack()).await?;
     host.wait_for_ack("next").await?;
@@ -83,9 +84,7 @@ async fn unordered(fixture: &Fixture) -> Result<Verdict> {
 async fn other_keys_continue(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::default()).await?;
-    let delay = Duration::from_secs(3);
-    let delay_ms = u64::try_from(delay.as_millis())?;
-    queues.send_keyed("a", "a0", steps([defer_ms(delay_ms), ack()])).await?;
+    queues.send_keyed("a", "a0", steps([defer_ms(DELAY_MS), ack()])).await?;
     queues.send_keyed("a", "a1", ack()).await?;
     host.wait_for_calls("a0", 1).await?;
     queues.send_keyed("b", "b0", ack()).await?;
@@ -94,8 +93,9 @@ async fn other_keys_continue(fixture: Fixture) -> Result<Verdict> {
     }
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
-    let started =
-        |tag: &str| -> Result<_> { Ok(host.calls.of(tag).last().context("not handled")?.started) };
+    let started = |tag: &str| -> Result<_> {
+        Ok(host.calls.for_tag(tag).last().context("not handled")?.started)
+    };
     ensure!(started("b0")? < started("a0")?, "another key waited for the deferred message");
     if host.capabilities().ordering == Ordering::None {
         ensure!(started("a1")? < started("a0")?, "an unordered source delayed a message");

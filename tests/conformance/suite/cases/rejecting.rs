@@ -126,7 +126,7 @@ async fn discarding(fixture: Fixture) -> Result<Verdict> {
     let lines = host.lines(Level::WARN, DISCARDED);
     ensure_eq("warnings", lines.len(), 3)?;
     for (reason, _) in REASONS {
-        let call = host.calls.of(reason).into_iter().next().context("not handled")?;
+        let call = host.calls.for_tag(reason).into_iter().next().context("not handled")?;
         let warnings: Vec<_> =
             lines.iter().filter(|line| line.field("message_id") == call.message.id).collect();
         ensure_eq(&format!("warnings about {reason}"), warnings.len(), 1)?;

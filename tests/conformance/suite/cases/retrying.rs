@@ -53,7 +53,7 @@ pub(super) const CASES: &[Case] = &[
 
 /// Returns the pauses between a message's calls.
 fn gaps(host: &Host, tag: &str) -> Vec<Duration> {
-    let calls = host.calls.of(tag);
+    let calls = host.calls.for_tag(tag);
     let ended = |index: usize| -> Option<Instant> { Some(calls.get(index)?.ended.as_ref()?.0) };
     let gap = |(index, next): (usize, &crate::recorder::Call)| Some(next.started - ended(index)?);
     calls.iter().skip(1).enumerate().filter_map(gap).collect()
@@ -159,7 +159,7 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     ensure_eq("the reason", metadata(&copy, names::REJECTION_REASON), "DeliveryError")?;
     let description = metadata(&copy, names::REJECTION_MESSAGE);
     ensure!(description.contains("retry.window is over"), "the text is {description:?}");
-    let calls = host.calls.of("m");
+    let calls = host.calls.for_tag("m");
     let (first, last) = calls.first().zip(calls.last()).context("not handled")?;
     // If the broker doesn't report the first delivery, the window begins with the publish.
     let has_first_receive =

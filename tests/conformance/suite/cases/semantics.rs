@@ -1,10 +1,10 @@
 //! S-1, S-7: the capabilities of a source, and the depth of a destination.
 
-use std::time::{Duration, Instant};
+use std::delays_and_leases::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Action, Depth, Settlement, Source};
-use tokio::time::sleep;
+use tokio::delays_and_leases::sleep;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, reject};
 use crate::backends::Role;
@@ -22,7 +22,7 @@ pub(super) const CASES: &[Case] = &[
     case!(
         "S-1",
         "times",
-        time,
+        delays_and_leases,
         "the broker accepts the maximum delay and lease, and doesn't end either early"
     ),
     case!(
@@ -78,10 +78,10 @@ async fn batches(fixture: Fixture) -> Result<Verdict> {
     let source = queues.source().await?;
     let capabilities = *source.capabilities();
     let started = Instant::now();
-    let nothing = source.receive(request(1, Duration::ZERO)).await?;
-    ensure!(nothing.is_empty(), "an empty queue returned {nothing:?}");
-    let nothing = source.receive(request(1, Duration::from_secs(1))).await?;
-    ensure!(nothing.is_empty(), "an empty queue returned {nothing:?}");
+    let received = source.receive(request(1, Duration::ZERO)).await?;
+    ensure!(received.is_empty(), "an empty queue returned {received:?}");
+    let received = source.receive(request(1, Duration::from_secs(1))).await?;
+    ensure!(received.is_empty(), "an empty queue returned {received:?}");
     let max = capabilities.max_wait.min(Duration::from_secs(20));
     ensure!(started.elapsed() < max, "two waits of a second took {:?}", started.elapsed());
     long_poll(&queues, &*source).await?;
@@ -138,7 +138,7 @@ async fn settle_together(
     Ok(())
 }
 
-async fn time(fixture: Fixture) -> Result<Verdict> {
+async fn delays_and_leases(fixture: Fixture) -> Result<Verdict> {
     max_delay(&fixture.create_queues().await?).await?;
     let queues = fixture.create_short_lease_queues().await?;
     let source = queues.source().await?;
@@ -148,16 +148,16 @@ async fn time(fixture: Fixture) -> Result<Verdict> {
         queues.send("m", ack()).await?;
     }
     let lease = fixture.configuration().min_lease();
-    let delivery = next(&*source, lease).await?;
+    let delivery = receive_with_lease(&*source, lease).await?;
     let delay = Duration::from_secs(2);
     let from = Instant::now();
     settle(&*source, &delivery, Action::Release(delay)).await?;
-    let delivery = next(&*source, lease).await?;
+    let delivery = receive_with_lease(&*source, lease).await?;
     check_elapsed("a delay", from, delay)?;
     // Let the lease expire.
     drop(delivery);
     let from = Instant::now();
-    let delivery = next(&*source, lease).await?;
+    let delivery = receive_with_lease(&*source, lease).await?;
     check_elapsed("a lease", from, lease - Duration::from_millis(500))?;
     settle(&*source, &delivery, Action::Ack).await?;
     source.close().await;
@@ -174,7 +174,10 @@ fn check_elapsed(what: &str, from: Instant, length: Duration) -> Result<()> {
 }
 
 /// Receives the next message with this lease.
-async fn next(source: &dyn Source, lease: Duration) -> Result<pumphouse_contract::Delivery> {
+async fn receive_with_lease(
+    source: &dyn Source,
+    lease: Duration,
+) -> Result<pumphouse_contract::Delivery> {
     let started = Instant::now();
     loop {
         let mut request = request(1, Duration::from_secs(1));
@@ -191,14 +194,14 @@ async fn max_delay(queues: &Queues) -> Result<()> {
     let capabilities = *source.capabilities();
     queues.send("m", ack()).await?;
     // This also tests the maximum lease.
-    let delivery = next(&*source, capabilities.max_lease).await?;
+    let delivery = receive_with_lease(&*source, capabilities.max_lease).await?;
     let mut max = capabilities.max_delay;
     if capabilities.delay_counts_from_receive {
         max = max.saturating_sub(Duration::from_secs(2));
     }
     settle(&*source, &delivery, Action::Release(max)).await?;
-    let nothing = source.receive(request(1, Duration::from_secs(1))).await?;
-    ensure!(nothing.is_empty(), "a delayed message came back: {nothing:?}");
+    let received = source.receive(request(1, Duration::from_secs(1))).await?;
+    ensure!(received.is_empty(), "a delayed message came back: {received:?}");
     queues.wait_for_depth(Role::Source, 1).await
 }
 

@@ -105,7 +105,11 @@ impl Rocketmq {
 }
 
 /// Starts one server at a time, because a start takes much CPU time from the other tests.
-fn start(setup: Setup) -> RocketMq { static STARTING: Mutex<()> = Mutex::new(()); let _guard = STARTING.lock(); block_on(RocketMq::start(setup)).unwrap() }
+fn start(setup: Setup) -> RocketMq {
+    static STARTING: Mutex<()> = Mutex::new(());
+    let _guard = STARTING.lock();
+    block_on(RocketMq::start(setup)).unwrap()
+}
 
 fn send(broker: &str, topic: &str, key: &str, body: &Value) -> String {
     let body = body.to_string();

@@ -51,23 +51,23 @@ fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
 }
 
 fn a_new_c_project_builds_and_runs() {
-    try_build("c", "python3", "3 passed, 0 failed");
+    build_if_installed("c", "python3", "3 passed, 0 failed");
 }
 
 fn a_new_go_project_builds_and_runs() {
-    try_build("go", "go", "ok  \torders");
+    build_if_installed("go", "go", "ok  \torders");
 }
 
 fn a_new_javascript_project_builds_and_runs() {
-    try_build("js", "npm", "# pass 3");
+    build_if_installed("js", "npm", "# pass 3");
 }
 
 fn a_new_typescript_project_builds_and_runs() {
-    try_build("ts", "npm", "# pass 3");
+    build_if_installed("ts", "npm", "# pass 3");
 }
 
 fn a_new_python_project_builds_and_runs() {
-    try_build("python", "python3", "Ran 3 tests");
+    build_if_installed("python", "python3", "Ran 3 tests");
 }
 
 /// The code blocks of `docs/handlers.md` in this language.
@@ -103,7 +103,7 @@ fn replace(env: &TestEnv, host: &Host, deployed: &Path) {
 }
 
 #[expect(clippy::print_stderr, reason = "says what is skipped")]
-fn try_build(language: &str, tool: &str, test_summary: &str) {
+fn build_if_installed(language: &str, tool: &str, test_summary: &str) {
     if is_installed(tool) {
         build(&TestEnv::new(""), language, test_summary);
     } else {

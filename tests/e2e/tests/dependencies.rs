@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The workspace crates on which each crate of the host may depend.
-const MAP: [(&str, &[&str]); 14] = [
+const ALLOWED: [(&str, &[&str]); 14] = [
     ("pumphouse-contract", &[]),
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-broker", &["pumphouse-contract"]),
@@ -41,7 +41,7 @@ const MAP: [(&str, &[&str]); 14] = [
 ];
 
 /// Dependencies that only some crates may have.
-const CONFINED: [(&str, &[&str]); 9] = [
+const RESTRICTED: [(&str, &[&str]); 9] = [
     ("wasmtime", &["pumphouse-http", "pumphouse-sandbox"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
     ("google-cloud-pubsub", &["pumphouse-pubsub"]),
@@ -69,7 +69,7 @@ const CONFINED: [(&str, &[&str]); 9] = [
 ];
 
 /// The direct dependencies of every crate of the host, without those of its tests and build scripts.
-fn leanings() -> BTreeMap<String, BTreeSet<String>> {
+fn dependencies_by_crate() -> BTreeMap<String, BTreeSet<String>> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--no-deps"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
@@ -77,42 +77,44 @@ fn leanings() -> BTreeMap<String, BTreeSet<String>> {
         .unwrap();
     let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
     let packages = metadata["packages"].as_array().unwrap().iter();
-    let of_the_host =
-        packages.filter(|one| one["manifest_path"].as_str().unwrap().contains("/host/"));
-    of_the_host
-        .map(|one| {
-            let leans = one["dependencies"].as_array().unwrap().iter();
-            let leans = leans.filter(|on| on["kind"].is_null());
-            let leans = leans.map(|on| on["name"].as_str().unwrap().to_owned()).collect();
-            (one["name"].as_str().unwrap().to_owned(), leans)
+    let host_packages =
+        packages.filter(|package| package["manifest_path"].as_str().unwrap().contains("/host/"));
+    host_packages
+        .map(|package| {
+            let dependencies = package["dependencies"].as_array().unwrap().iter();
+            let dependencies = dependencies.filter(|dependency| dependency["kind"].is_null());
+            let dependencies = dependencies
+                .map(|dependency| dependency["name"].as_str().unwrap().to_owned())
+                .collect();
+            (package["name"].as_str().unwrap().to_owned(), dependencies)
         })
         .collect()
 }
 
 #[test]
-fn every_arrow_is_on_the_map() {
-    let leanings = leanings();
-    let known: BTreeSet<&str> = MAP.iter().map(|(name, _)| *name).collect();
-    assert_eq!(leanings.keys().map(String::as_str).collect::<BTreeSet<_>>(), known);
-    for (name, allowed) in MAP {
-        let off = leanings[name]
-            .iter()
-            .filter(|on| on.starts_with("pumphouse") && !allowed.contains(&on.as_str()));
+fn crates_depend_only_on_allowed_crates() {
+    let crates = dependencies_by_crate();
+    let known: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).collect();
+    assert_eq!(crates.keys().map(String::as_str).collect::<BTreeSet<_>>(), known);
+    for (name, allowed) in ALLOWED {
+        let forbidden = crates[name].iter().filter(|dependency| {
+            dependency.starts_with("pumphouse") && !allowed.contains(&dependency.as_str())
+        });
         assert_eq!(
-            off.collect::<Vec<_>>(),
+            forbidden.collect::<Vec<_>>(),
             Vec::<&String>::new(),
-            "{name} leans on what is not on the map"
+            "{name} has dependencies that aren't allowed"
         );
     }
 }
 
 #[test]
-fn what_is_confined_stays_where_it_belongs() {
-    for (what, allowed) in CONFINED {
-        for (name, leans) in leanings() {
+fn restricted_libraries_stay_in_their_crates() {
+    for (library, allowed) in RESTRICTED {
+        for (name, dependencies) in dependencies_by_crate() {
             assert!(
-                !leans.contains(what) || allowed.contains(&name.as_str()),
-                "{name} leans on {what}, which belongs to {allowed:?}"
+                !dependencies.contains(library) || allowed.contains(&name.as_str()),
+                "{name} depends on {library}, but only {allowed:?} may"
             );
         }
     }
