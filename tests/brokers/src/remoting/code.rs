@@ -28,8 +28,6 @@ pub const GET_SUBSCRIPTIONGROUP_CONFIG: i32 = 352;
 pub const HEART_BEAT: i32 = 34;
 /// Unregisters the client from the broker.
 pub const UNREGISTER_CLIENT: i32 = 35;
-/// Reads the state of a broker.
-pub const GET_BROKER_RUNTIME_INFO: i32 = 28;
 /// Asks the name server for the brokers and queues of a topic.
 pub const GET_ROUTEINFO_BY_TOPIC: i32 = 105;
 /// Asks the name server for all brokers.

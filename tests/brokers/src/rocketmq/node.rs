@@ -42,10 +42,10 @@ impl Node {
         self.process = None;
     }
 
-    /// Accepts any answer, because a broker with authentication rejects this request.
+    /// Accepts any answer, even an error. The request is cheap, so repeating it doesn't slow down the start.
     pub(super) async fn wait_for_answer(&mut self) -> Result<(), Error> {
         let host = self.host();
-        let probe = async || call(&host, code::GET_BROKER_RUNTIME_INFO, &[], &[]).await.is_ok();
+        let probe = async || call(&host, code::GET_BROKER_CLUSTER_INFO, &[], &[]).await.is_ok();
         self.wait(probe, "no answer").await
     }
 

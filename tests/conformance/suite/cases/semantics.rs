@@ -1,10 +1,10 @@
 //! S-1, S-7: the capabilities of a source, and the depth of a destination.
 
-use std::delays_and_leases::{Duration, Instant};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Action, Depth, Settlement, Source};
-use tokio::delays_and_leases::sleep;
+use tokio::time::sleep;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, reject};
 use crate::backends::Role;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_e2e::script::{reject, sequence};
 use pumphouse_e2e::{Host, TIMEOUT};
-use pumphouse_test_brokers::remoting::{self, Message, RemotingProxy, code};
+use pumphouse_test_brokers::remoting::{self, Message, RemotingProxy, Request, code};
 use pumphouse_test_brokers::{Certificate, Network, RocketMq, Setup, TopicKind, unique};
 use serde_json::{Value, json};
 
@@ -93,6 +93,17 @@ impl Rocketmq {
     fn on(server: &RocketMq) -> Self {
         let proxy = block_on(RemotingProxy::start(server)).unwrap();
         Self { broker: server.brokers().remove(0), prefix: unique("test"), proxy }
+    }
+
+    /// The properties of the first message that a host sent to this topic.
+    fn sent_properties(&self, topic: &str) -> Value {
+        // In this request, the field `b` is the topic and `i` has the properties.
+        let is_send = |request: &Request| {
+            request.code == code::SEND_MESSAGE_V2 && request.field("b") == Some(topic)
+        };
+        let request = self.proxy.requests().into_iter().find(is_send).unwrap();
+        let properties = request.field("i").unwrap().split('\u{2}');
+        properties.filter_map(|property| property.split_once('\u{1}')).collect()
     }
 
     /// Creates the topics and groups of the sources on every broker.
@@ -242,23 +253,22 @@ fn requests_have_the_configured_namespace_and_lease() {
     }
 }
 
-/// RocketMQ's Java client reads the copies.
 fn the_example_works() {
+    let rocketmq = Rocketmq::new();
     let env = new_env("", "");
     let host = start_example(
         &env,
-        &read_example("rocketmq.toml").replace("127.0.0.1:9876", &SERVER.namesrv()),
+        &read_example("rocketmq.toml").replace("127.0.0.1:9876", &rocketmq.proxy.namesrv()),
     );
-    let metadata = |topic: String| {
-        block_on(SERVER.create_group(&topic, false)).unwrap();
-        let copies = block_on(SERVER.java_client().receive(&topic, &topic, 1, TIMEOUT)).unwrap();
-        json!(copies[0].properties)
-    };
     for (subscription, topic) in [("normal", "orders"), ("fifo", "orders-fifo")] {
-        let ids = example_orders().map(|(key, body)| send(&SERVER.brokers()[0], topic, key, &body));
+        let ids = example_orders().map(|(key, body)| send(&rocketmq.broker, topic, key, &body));
         wait_for_example_orders(&host, subscription);
-        let dead_letter = metadata(format!("{topic}-dead-letter"));
-        assert_example_copies(&ids, &dead_letter, &metadata(format!("{topic}-invalid")));
+        let dead_letter = rocketmq.sent_properties(&format!("{topic}-dead-letter"));
+        assert_example_copies(
+            &ids,
+            &dead_letter,
+            &rocketmq.sent_properties(&format!("{topic}-invalid")),
+        );
         assert_eq!(dead_letter["originalTopic"], topic);
     }
     assert_eq!(host.stop(), 0);
