@@ -25,7 +25,7 @@ const STEP: Duration = Duration::from_secs(600);
 const ALL: &str = "PUMPHOUSE_ALL_GUESTS";
 
 fn a_newcomer_gets_from_nothing_to_a_replaced_handler() {
-    let scene = Scene::new(&documented("toml").concat());
+    let scene = Scene::new(&documented("toml")[0]);
     build(&scene, "rust", "3 passed");
     let deployed = scene.path("handlers/orders.wasm");
     fs::create_dir_all(scene.path("handlers")).unwrap();
