@@ -12,10 +12,11 @@ use crate::programs;
 use crate::run::{cargo, run, target};
 
 /// Packages whose tests need only Rust. They don't compile the cloud SDKs.
-const EMBEDDED: [&str; 9] = [
+const EMBEDDED: [&str; 10] = [
     "pumphouse-contract",
     "pumphouse-pump",
     "pumphouse-broker",
+    "pumphouse-http",
     "pumphouse-sandbox",
     "pumphouse-state",
     "pumphouse-config",
@@ -28,7 +29,7 @@ const INSTALL: [&str; 2] = ["install", "all"];
 /// Builds the program that installs the servers, and one small test. Without a test, cargo would choose other features
 /// for the dependencies and compile them again later.
 const SERVERS: [&str; 6] =
-    ["build", "--workspace", "--bin", "pumphouse-test-brokers", "--test", "grpc"];
+    ["build", "--workspace", "--bin", "pumphouse-test-brokers", "--test", "servers"];
 /// Packages that can be built without the cloud transports.
 const TRANSPORTS_OPTIONAL: [&str; 4] =
     ["pumphouse-conformance", "pumphouse-e2e", "pumphouse-fuzzing", "pumphouse-hostile"];

@@ -1,7 +1,0 @@
-//! Tests the metrics of a host from a scraper's point of view.
-
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
-
-mod alerts;
-mod metrics;
-mod scrape;

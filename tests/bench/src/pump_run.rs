@@ -1,0 +1,112 @@
+//! Runs a pump like a host does, until it has settled a number of messages.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use pumphouse_contract::ports::{Event, Handler, Observer, Source};
+use pumphouse_contract::{Clock, LeaseBudget, Policy};
+use pumphouse_pump::{Pump, Settings, Sinks, Subscription};
+use pumphouse_telemetry::Metrics;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
+
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+
+const LEASE: LeaseBudget = LeaseBudget {
+    deadline: Duration::from_secs(30),
+    margin: Duration::from_secs(20),
+    settle_timeout: Duration::from_secs(5),
+    settle_tries: 3,
+};
+
+/// The source, handler and settings of a pump.
+pub(crate) struct PumpRun {
+    pub(crate) source: Arc<dyn Source>,
+    pub(crate) handler: Arc<dyn Handler>,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// Maximum number of concurrent calls.
+    pub(crate) concurrency: usize,
+    /// Number of messages in the source.
+    pub(crate) messages: usize,
+}
+
+impl PumpRun {
+    /// Handles and removes all messages. Returns the cost per message.
+    pub(crate) async fn run(self) -> Result<Sample> {
+        let countdown = AckCountdown::new(self.messages, &*self.source);
+        let messages = self.messages;
+        let subscription = self.subscription(countdown.clone());
+        let watch = Stopwatch::start();
+        let pump = Pump::start(subscription);
+        timeout(ROUND_TIMEOUT, countdown.done.notified()).await.context("the pump timed out")?;
+        let sample = watch.stop(messages);
+        ensure!(pump.stop(SHUTDOWN_TIMEOUT).await.clean, "the pump did not stop cleanly");
+        Ok(sample)
+    }
+
+    /// Prepares a subscription without messages. Each receive waits for `receive_wait`.
+    pub(crate) fn into_idle_subscription(self, receive_wait: Duration) -> Subscription {
+        let observer = AckCountdown::new(1, &*self.source);
+        let mut subscription = self.subscription(observer);
+        subscription.settings.receive_wait = receive_wait;
+        subscription
+    }
+
+    fn subscription(self, observer: Arc<dyn Observer>) -> Subscription {
+        Subscription {
+            name: "bench".into(),
+            source_name: "bench".into(),
+            source: self.source,
+            handler: self.handler,
+            sinks: Sinks::default(),
+            deduplicate: None,
+            crash_guard: None,
+            limits: Vec::new(),
+            rate_limiter: None,
+            observer,
+            clock: self.clock,
+            settings: Settings {
+                concurrency: self.concurrency,
+                policy: Policy::default(),
+                reads_dead_letters: false,
+                lease: LEASE,
+                receive_wait: Duration::from_secs(1),
+                receive_margin: Duration::from_secs(10),
+            },
+        }
+    }
+}
+
+/// Counts the removed messages, and passes all events to the host's metrics.
+struct AckCountdown {
+    metrics: Arc<dyn Observer>,
+    remaining: AtomicUsize,
+    done: Notify,
+}
+
+impl AckCountdown {
+    fn new(messages: usize, source: &dyn Source) -> Arc<Self> {
+        let metrics = Metrics::new().subscription(pumphouse_telemetry::Subscription {
+            name: "bench",
+            tenant: "bench",
+            handler: "bench/handler",
+            system: source.capabilities().system,
+            source: "bench",
+        });
+        Arc::new(Self { metrics, remaining: AtomicUsize::new(messages), done: Notify::new() })
+    }
+}
+
+impl Observer for AckCountdown {
+    fn record(&self, event: Event<'_>) {
+        let is_ack = matches!(event, Event::Settled { action: "ack", failure: None, .. });
+        self.metrics.record(event);
+        if is_ack && self.remaining.fetch_sub(1, Ordering::AcqRel) == 1 {
+            self.done.notify_one();
+        }
+    }
+}
