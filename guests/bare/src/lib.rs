@@ -5,6 +5,7 @@
 
 extern crate alloc;
 
+use alloc::string::String;
 use core::alloc::{GlobalAlloc, Layout};
 use core::ffi::c_void;
 use core::panic::PanicInfo;
@@ -17,8 +18,8 @@ wit_bindgen::generate!({ path: "../sdk/wit", world: "handler", generate_all });
 struct Bare;
 
 impl Guest for Bare {
-    fn handle(_message: Message) -> Outcome {
-        Outcome::Ack
+    fn handle(_message: Message) -> Result<Outcome, String> {
+        Ok(Outcome::Ack)
     }
 }
 

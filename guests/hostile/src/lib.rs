@@ -17,7 +17,7 @@
 //! | `panic-in-drop` | panics while it drops its variables |
 //! | `exit` | exits with status 0, which isn't an answer |
 //! | `log` | writes 100,000 log lines |
-//! | `print` | prints 160 MB, which needs no grant |
+//! | `print` | prints 160 MB |
 //! | `forge` | tries to forge lines in the operator's log |
 //! | `clocks` | asks for the time and for random bytes 300,000 times |
 //! | `random` | asks for a tebibyte of random bytes in one call |
@@ -26,7 +26,7 @@
 //! | `look` | looks for everything that a handler must not see, and rejects with what it found |
 //! | `clock-steps` | rejects with the smallest steps that it can measure |
 //!
-//! It imports logging, so it needs `grants.logging = true`. What Rust can't express is in `wat/`.
+//! What Rust can't express is in `wat/`.
 
 #![cfg(target_family = "wasm")]
 

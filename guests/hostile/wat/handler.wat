@@ -50,7 +50,7 @@
   (core instance $gated (instantiate $gate (with "guest" (instance $instance))))
   (alias core export $gated "post" (core func $post))
   (alias core export $gated "handle" (core func $handle'))
-  (func $handle (param "message" $message) (result $outcome)
+  (func $handle (param "message" $message) (result (result $outcome (error string)))
     (canon lift (core func $handle')
       (memory $memory)
       (realloc $realloc)

@@ -21,6 +21,9 @@ const MILLION: u64 = 1_000_000;
 #[derive(Deserialize)]
 struct Plan {
     requests: Vec<Request>,
+    /// Sends only the first request, with `fetch` instead of `wasi:http`.
+    #[serde(default)]
+    fetch: bool,
 }
 
 #[derive(Deserialize, Clone)]
@@ -73,11 +76,22 @@ impl Answer {
 
 fn handle(message: Message) -> Result<Outcome, Failure> {
     let plan: Plan = message.json()?;
+    if plan.fetch {
+        return fetch(plan.requests[0].clone());
+    }
     let begun: Vec<_> = plan.requests.iter().map(begin).collect();
     let answers = plan.requests.iter().zip(begun).map(|(request, begun)| end(request, begun));
     let answers =
         serde_json::to_string(&answers.collect::<Vec<_>>()).map_err(Failure::unacceptable)?;
     Ok(Outcome::delivery_error(answers))
+}
+
+fn fetch(request: Request) -> Result<Outcome, Failure> {
+    let Request { method, scheme, authority, path, headers, body, .. } = request;
+    let (url, body) = (format!("{scheme}://{authority}{path}"), vec![b'x'; body]);
+    let response = pumphouse_sdk::fetch(pumphouse_sdk::Request { method, url, headers, body })?;
+    let (status, content_type) = (response.status, response.header("Content-Type").unwrap_or("-"));
+    Ok(Outcome::delivery_error(format!("{status} {content_type} {}", response.text()?)))
 }
 
 fn end(request: &Request, begun: Result<FutureIncomingResponse, String>) -> Answer {

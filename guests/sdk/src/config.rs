@@ -4,6 +4,19 @@
 
 use std::fmt;
 
+use crate::Failure;
+
+/// Returns a setting that the handler requires. For an optional one, use [`get`].
+///
+/// # Errors
+///
+/// Fails if the configuration doesn't contain it.
+#[track_caller]
+pub fn setting(name: &str) -> Result<String, Failure> {
+    let missing = || format!("the setting is missing; add `grants.config.{name} = \"value\"`");
+    Ok(get(name)?.ok_or_else(missing)?)
+}
+
 /// Why a setting can't be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {

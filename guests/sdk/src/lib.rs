@@ -22,20 +22,21 @@
 //! - [`Failure::unacceptable`] rejects the message because it is invalid. [`Message::body_str`] and `Message::json`
 //!   return this error.
 //! - [`Failure::delivery_error`] rejects the message because handling it failed and another try won't help.
-//! - Any other error counts as temporary. It is printed to standard error, and the message is tried again later.
-//! - After a panic, the message is tried again later, too, unless the subscription says `on_fault = "reject"`.
+//! - With any other error or a panic, the handler has failed. Pumphouse logs the text with its file and line, and tries
+//!   the message again later, unless the subscription says `on_fault = "reject"`.
 //!
 //! # Permissions
 //!
-//! [`log`], [`config`] and [`secrets`] need a grant in the handler's configuration, but only if you call them. For HTTP,
-//! use a crate for `wasi:http` and grant `grants.http`. A handler has no files, sockets, environment variables or
-//! arguments.
+//! `println!` and [`log`] write to the host's log. [`setting`], [`secret`] and [`fetch`] need a grant in the handler's
+//! configuration; without it, their error names the line to add. A handler has no files, sockets, environment variables
+//! or arguments.
 
 // The bindings refer to this crate by its name.
 #[cfg(target_family = "wasm")]
 extern crate self as pumphouse_sdk;
 
 pub mod config;
+pub mod http;
 pub mod log;
 mod message;
 mod outcome;
@@ -44,8 +45,11 @@ pub mod secrets;
 #[doc(hidden)]
 pub mod wit;
 
+pub use config::setting;
+pub use http::{Request, Response, fetch};
 pub use message::Message;
 pub use outcome::{Failure, IntoOutcome, Outcome, Reason};
+pub use secrets::secret;
 
 /// Makes a function the component's handler. Call it once in a crate.
 ///
@@ -58,8 +62,8 @@ macro_rules! handler {
             struct Component;
 
             impl $crate::wit::Guest for Component {
-                fn handle(message: $crate::wit::Message) -> $crate::wit::Outcome {
-                    $crate::IntoOutcome::into_outcome($handle(message.into())).into()
+                fn handle(message: $crate::wit::Message) -> $crate::wit::Answer {
+                    $crate::IntoOutcome::into_outcome($handle(message.into())).map(Into::into)
                 }
             }
 
@@ -67,7 +71,9 @@ macro_rules! handler {
         };
 
         #[cfg(not(target_family = "wasm"))]
-        const _: fn($crate::Message) -> $crate::Outcome =
+        const _: fn(
+            $crate::Message,
+        ) -> ::std::result::Result<$crate::Outcome, ::std::string::String> =
             |message| $crate::IntoOutcome::into_outcome($handle(message));
     };
 }

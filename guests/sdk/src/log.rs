@@ -1,4 +1,4 @@
-//! Writes to the host's log. Needs `grants.logging = true`.
+//! Writes to the host's log. Unlike printed lines, these have a level.
 //!
 //! The host adds the handler's name and version and the message's ID to each line. If a handler logs too much, the
 //! host drops lines. In tests, lines go to standard error.

@@ -1,6 +1,7 @@
 //! The answers that a handler can give.
 
 use std::fmt::Display;
+use std::panic::Location;
 use std::time::Duration;
 
 /// The handler's answer.
@@ -72,12 +73,12 @@ impl Outcome {
 
 /// An error that decides what happens to the message.
 ///
-/// `?` turns any other error into [`Failure::Defer`].
+/// `?` turns any other error into [`Failure::Error`], and adds its own file and line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// A temporary problem: the text is printed to standard error, and the message is tried again after the
-    /// subscription's `retry` delay.
-    Defer(String),
+    /// The handler failed. Pumphouse logs the text and tries the message again later, unless the subscription says
+    /// `on_fault = "reject"`.
+    Error(String),
 
     /// The message is rejected.
     Reject {
@@ -101,33 +102,41 @@ impl Failure {
 }
 
 impl<E: Display> From<E> for Failure {
+    #[track_caller]
     fn from(error: E) -> Self {
-        Self::Defer(format!("{error:#}")) // `#` adds the causes of an anyhow error
+        let mut text = format!("{error:#}"); // `#` adds the causes of an anyhow error
+        let caller = Location::caller();
+        let end_of_line = text.find(['\r', '\n']).unwrap_or(text.len());
+        text.insert_str(end_of_line, &format!(" ({}:{})", caller.file(), caller.line()));
+        Self::Error(text)
     }
 }
 
 /// The types that a handler may return: [`Outcome`], or a `Result` of it.
 pub trait IntoOutcome {
-    /// Converts the value into an answer.
-    fn into_outcome(self) -> Outcome;
+    /// Converts the value into what Pumphouse receives: an outcome, or the text of an error.
+    fn into_outcome(self) -> Result<Outcome, String>;
 }
 
 impl IntoOutcome for Outcome {
-    fn into_outcome(self) -> Outcome {
-        self
+    fn into_outcome(self) -> Result<Outcome, String> {
+        Ok(self)
     }
 }
 
-impl<E: Into<Failure>> IntoOutcome for Result<Outcome, E> {
-    fn into_outcome(self) -> Outcome {
-        match self.map_err(Into::into) {
-            Ok(outcome) => outcome,
-            Err(Failure::Reject { reason, description }) => Outcome::Reject { reason, description },
-            Err(Failure::Defer(text)) => {
-                eprintln!("deferred: {text}");
-                Outcome::defer()
-            }
-        }
+impl IntoOutcome for Result<Outcome, Failure> {
+    fn into_outcome(self) -> Result<Outcome, String> {
+        self.or_else(|failure| match failure {
+            Failure::Reject { reason, description } => Ok(Outcome::Reject { reason, description }),
+            Failure::Error(text) => Err(text),
+        })
+    }
+}
+
+/// Errors of other types don't record their file and line.
+impl<E: Display> IntoOutcome for Result<Outcome, E> {
+    fn into_outcome(self) -> Result<Outcome, String> {
+        self.map_err(|error| format!("{error:#}"))
     }
 }
 
@@ -135,45 +144,24 @@ impl<E: Into<Failure>> IntoOutcome for Result<Outcome, E> {
 mod tests {
     use super::*;
 
-    fn outcome_of(result: impl IntoOutcome) -> Outcome {
-        result.into_outcome()
+    #[test]
+    fn the_question_mark_adds_its_place_to_the_first_line() {
+        let handle = || -> Result<Outcome, Failure> { Err("boom\nmore")? };
+        let expected = format!("boom ({}:{})\nmore", file!(), line!() - 1);
+        assert_eq!(handle().into_outcome(), Err(expected));
     }
 
     #[test]
-    fn an_outcome_stays_what_it_is() {
-        assert_eq!(outcome_of(Outcome::ack()), Outcome::Ack);
-        assert_eq!(outcome_of(Ok::<_, Failure>(Outcome::defer())), Outcome::Defer(None));
-    }
-
-    #[test]
-    fn any_error_is_a_deferral_with_the_subscriptions_backoff() {
-        let parse = "x".parse::<u8>().map(|_| Outcome::ack());
-        assert_eq!(outcome_of(parse), Outcome::Defer(None));
-        assert_eq!(outcome_of(Err::<Outcome, _>("text")), Outcome::Defer(None));
+    fn an_error_of_another_type_keeps_its_text() {
         let boxed: Box<dyn std::error::Error> = "boxed".into();
-        assert_eq!(outcome_of(Err::<Outcome, _>(boxed)), Outcome::Defer(None));
+        assert_eq!(Err(boxed).into_outcome(), Err("boxed".into()));
     }
 
     #[test]
-    fn a_failure_that_rejects_is_never_a_deferral() {
+    fn a_failure_that_rejects_is_an_outcome() {
         let failure = Failure::unacceptable("no number");
-        assert_eq!(outcome_of(Err(failure)), Outcome::unacceptable("no number"));
+        assert_eq!(Err(failure).into_outcome(), Ok(Outcome::unacceptable("no number")));
         let failure = Failure::delivery_error("gone");
-        assert_eq!(outcome_of(Err(failure)), Outcome::delivery_error("gone"));
-    }
-
-    #[test]
-    fn the_question_mark_keeps_the_three_failures_distinct() {
-        fn handle(text: &str) -> Result<Outcome, Failure> {
-            let seconds: u64 = text.parse().map_err(Failure::unacceptable)?;
-            let factor: u64 = if seconds == 1 { "not a number".parse()? } else { 1 };
-            Ok(Outcome::defer_for(Duration::from_secs(seconds * factor)))
-        }
-        assert!(matches!(
-            outcome_of(handle("x")),
-            Outcome::Reject { reason: Reason::Unacceptable, .. }
-        ));
-        assert_eq!(outcome_of(handle("1")), Outcome::Defer(None));
-        assert_eq!(outcome_of(handle("2")), Outcome::Defer(Some(Duration::from_secs(2))));
+        assert_eq!(Err(failure).into_outcome(), Ok(Outcome::delivery_error("gone")));
     }
 }

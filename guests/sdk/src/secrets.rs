@@ -1,7 +1,21 @@
 //! Reads the handler's secrets. Needs `grants.secrets.NAME = { env = "VARIABLE" }`.
 //!
-//! If a secret appears in a log line, a panic or a rejection, the host replaces it with `[secret NAME]`. It doesn't
+//! If a secret appears in a log line, an error or a rejection, the host replaces it with `[secret NAME]`. It doesn't
 //! recognize a secret that you have encoded or split. In tests, set secrets with `secrets::set_for_test`.
+
+use crate::Failure;
+
+/// Returns a secret that the handler requires. For an optional one, use [`get`].
+///
+/// # Errors
+///
+/// Fails if the configuration doesn't grant it.
+#[track_caller]
+pub fn secret(name: &str) -> Result<String, Failure> {
+    Ok(get(name).ok_or_else(|| {
+        format!("the secret is missing; add `grants.secrets.{name} = {{ env = \"VARIABLE\" }}`")
+    })?)
+}
 
 /// Returns the secret with this name, or `None` if the configuration doesn't grant it.
 pub fn get(name: &str) -> Option<String> {

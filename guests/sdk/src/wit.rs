@@ -23,8 +23,11 @@ pub use bindings::exports::pumphouse::handler::incoming_handler::Guest;
 pub use bindings::pumphouse::handler::types::{Message, Outcome};
 pub use wit_bindgen::rt as runtime;
 
+use bindings::pumphouse::handler::http;
 use bindings::pumphouse::handler::types::{Rejection, RejectionReason};
 use bindings::wasi::{config::store, logging::logging};
+
+pub type Answer = Result<Outcome, String>;
 
 impl From<Message> for crate::Message {
     fn from(message: Message) -> Self {
@@ -82,6 +85,12 @@ pub(crate) fn log(level: Level, context: &str, text: &str) {
         Level::Critical => logging::Level::Critical,
     };
     logging::log(level, context, text);
+}
+
+pub(crate) fn fetch(request: crate::Request) -> Result<crate::Response, String> {
+    let crate::Request { method, url, headers, body } = request;
+    let response = http::fetch(&http::Request { method, url, headers, body })?;
+    Ok(crate::Response { status: response.status, headers: response.headers, body: response.body })
 }
 
 pub(crate) use bindings::pumphouse::handler::secrets;

@@ -1,25 +1,31 @@
 //! Reads the secret `token` and leaks it in the way that its message names.
 
-use pumphouse_sdk::{Failure, Message, Outcome, config, log, secrets};
+use pumphouse_sdk::{Failure, Message, Outcome, config, log, secret, secrets};
 
 pumphouse_sdk::handler!(handle);
 
 fn handle(message: Message) -> Result<Outcome, Failure> {
-    let token = secrets::get("token").ok_or(Failure::unacceptable("no token"))?;
+    let token = secret("token")?;
     match message.body_str()? {
         "length" => return Ok(Outcome::delivery_error(token.len().to_string())),
         "other" => {
             let other = secrets::get("other").unwrap_or_else(|| "none".to_owned());
             return Ok(Outcome::delivery_error(other));
         }
+        "guess" => (0..100).for_each(|number| drop(secrets::get(&format!("guess.{number}")))),
         "log" => log::info(format!("the token is {token}!")),
         "context" => log::line(log::Level::Warn, &token, "the token is there"),
         "setting" => {
             let url = config::get("url").map_err(Failure::unacceptable)?.unwrap_or_default();
             log::info(format!("the url is {url}!"));
         }
-        "print" => println!("printed {token}"),
+        "print" => {
+            // Without a line break, the host must log the line when the call ends.
+            print!("printed {token}");
+            std::io::Write::flush(&mut std::io::stdout())?;
+        }
         "long" => println!("{}{token}", "x".repeat(1020)),
+        "error" => Err(format!("failed with {token}\n{}{token}", "x".repeat(190)))?,
         "panic" => panic!("panicked with {token}"),
         "exit" => {
             eprintln!("left with {token}");

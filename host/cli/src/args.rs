@@ -66,9 +66,6 @@ pub(crate) struct Invoke {
     /// A file with the message as JSON: { "body": "…" or "body_base64": "…", "id", "source", "delivery_count", "headers",
     /// "content_type", "ordering_key" }; `-` reads standard input
     pub(crate) message: PathBuf,
-    /// Let the handler log; the lines go to standard error
-    #[arg(long)]
-    pub(crate) logging: bool,
     /// Give the handler a setting; can be repeated
     #[arg(long = "config", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,

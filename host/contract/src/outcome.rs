@@ -69,7 +69,7 @@ pub struct Fault {
     pub kind: FaultKind,
     /// Explains the fault to the handler's author in one or two sentences.
     pub detail: String,
-    /// The guest's function names, innermost first. Empty if the component has no names.
+    /// The guest's function names, innermost first, or the stack trace that came with its error. May be empty.
     pub backtrace: Vec<String>,
     /// The last lines that the handler logged or printed.
     pub last_logs: Vec<String>,
@@ -86,6 +86,8 @@ impl Fault {
 /// The kinds of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FaultKind {
+    /// The handler returned an error or threw an exception.
+    Error,
     /// The guest trapped: a panic, an unreachable instruction, a division by zero.
     Trap,
     /// The guest called `exit`.
@@ -114,7 +116,8 @@ pub enum FaultKind {
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
+        Self::Error,
         Self::Trap,
         Self::Exit,
         Self::Deadline,
@@ -133,6 +136,7 @@ impl FaultKind {
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
+            Self::Error => "error",
             Self::Trap => "trap",
             Self::Exit => "exit",
             Self::Deadline => "deadline",
@@ -161,7 +165,8 @@ impl FaultKind {
             Self::Deadline => Some("deadline"),
             Self::Cpu => Some("cpu"),
             Self::Memory => Some("memory"),
-            Self::Trap
+            Self::Error
+            | Self::Trap
             | Self::Exit
             | Self::Starved
             | Self::Table

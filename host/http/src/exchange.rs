@@ -35,6 +35,9 @@ const MAX_HOST_LEN: usize = 253;
 /// Keeps the connection running while the response is read.
 pub(crate) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;
 
+/// Reports a request that the grant doesn't allow.
+pub(crate) type OnDenied = Arc<dyn Fn(&str) + Send + Sync>;
+
 /// A request, with everything needed to send it.
 pub(crate) struct Exchange {
     pub(crate) client: Arc<HttpClient>,
@@ -45,6 +48,7 @@ pub(crate) struct Exchange {
     pub(crate) options: RequestOptions,
     /// The deadline of the call.
     pub(crate) deadline: Instant,
+    pub(crate) on_denied: OnDenied,
 }
 
 impl Exchange {
@@ -57,7 +61,14 @@ impl Exchange {
         // The `http` crate allows only visible ASCII in both, so they need no escaping.
         let method = shorten(request.method().as_str(), MAX_METHOD_LEN);
         let host = request.uri().host().map(|host| shorten(host, MAX_HOST_LEN));
-        let result = self.send(request).await;
+        let result = match Target::parse(&request) {
+            Ok(target) => self.send(request, &target).await.inspect_err(|error| {
+                if matches!(error, Error::HttpRequestDenied | Error::DestinationIpProhibited) {
+                    (self.on_denied)(&errors::explain(error, &method, &target, &client.grant));
+                }
+            }),
+            Err(error) => Err(error),
+        };
         if request_count.fetch_add(1, Ordering::Relaxed) < MAX_LOGGED_REQUESTS {
             let outcome = match &result {
                 Ok((response, _)) => response.status().as_u16().to_string(),
@@ -72,16 +83,16 @@ impl Exchange {
     async fn send(
         &mut self,
         request: Request<WasiBody>,
+        target: &Target,
     ) -> Result<(Response<WasiBody>, Driver), Error> {
         let permit = self.permit.take().ok_or(Error::ConnectionLimitReached)?;
-        let target = Target::parse(&request)?;
         let client = self.client.clone();
         let rule = target.find_rule(&client.grant, request.method().as_str());
         let rule = rule.ok_or(Error::HttpRequestDenied)?;
-        let request = self.prepare(request, &target)?;
+        let request = self.prepare(request, target)?;
         let deadline = deadline_after(Some(client.grant.timeout), self.deadline);
         let connect_deadline = deadline_after(self.options.connect_timeout, deadline);
-        let stream = self.connect(&target, rule, connect_deadline).await?;
+        let stream = self.connect(target, rule, connect_deadline).await?;
         let exceeded = request.body().exceeded();
         let (response, driver) = self.exchange(request, stream, deadline, &exceeded).await?;
         let timeouts = Timeouts { deadline, between_bytes: self.options.between_bytes_timeout };

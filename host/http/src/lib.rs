@@ -1,9 +1,11 @@
 //! Outgoing HTTP for handlers. The host checks every request against the handler's grant.
 //!
-//! Guests use `wasi:http`. For each request, the host finds the matching rule (`target`), looks up the server's
-//! addresses (`dns`), checks all of them (`address`) and connects to one of them (`connect`). There is no second
-//! lookup that could return another address. The host doesn't follow redirects: a guest that follows one sends a new
-//! request, which is checked again. Size and time are limited (`body`), and all requests end with the call.
+//! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`).
+//!
+//! For each request, the host finds the matching rule (`target`), looks up the server's addresses (`dns`), checks all
+//! of them (`address`) and connects to one of them (`connect`). There is no second lookup that could return another
+//! address. The host doesn't follow redirects: a guest that follows one sends a new request, which is checked again.
+//! Size and time are limited (`body`), and all requests end with the call.
 
 mod address;
 mod body;
@@ -12,10 +14,12 @@ mod connect;
 mod dns;
 mod errors;
 mod exchange;
+mod fetch;
 mod grant;
 mod target;
 mod wasi;
 
 pub use client::{HttpClient, HttpClients};
+pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
 pub use wasi::{HttpState, add_to_linker};

@@ -31,12 +31,14 @@ impl Target {
     /// Returns the rule that allows the request.
     pub(crate) fn find_rule<'a>(&self, grant: &'a HttpGrant, method: &str) -> Option<&'a HttpRule> {
         let matches = |rule: &&HttpRule| {
-            rule.scheme == self.scheme
-                && rule.port == self.port
-                && rule.methods.iter().any(|allowed| allowed == method)
-                && rule.host.matches(&self.host)
+            self.matches(rule) && rule.methods.iter().any(|allowed| allowed == method)
         };
         grant.rules.iter().find(matches).filter(|_| method != "CONNECT")
+    }
+
+    /// Whether the rule is for this server.
+    pub(crate) fn matches(&self, rule: &HttpRule) -> bool {
+        rule.scheme == self.scheme && rule.port == self.port && rule.host.matches(&self.host)
     }
 
     /// The `host` header for the checked destination. It replaces the guest's own header.

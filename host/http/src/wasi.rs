@@ -20,7 +20,8 @@ use wasmtime_wasi_http::{
 use crate::body::Traffic;
 use crate::client::HttpClient;
 use crate::errors;
-use crate::exchange::{Driver, Exchange};
+use crate::exchange::{Driver, Exchange, OnDenied};
+use crate::fetch::{self, FetchRequest, FetchResponse};
 
 const TRACESTATE: &str = "tracestate";
 
@@ -29,7 +30,7 @@ const MAX_TRACESTATE_LEN: usize = 512;
 
 /// Maximum size of the headers in one resource, and of the part of a body that waits to be sent. A guest can hold about
 /// a thousand of each.
-const MAX_FIELD_BYTES: usize = 32 * 1024;
+const MAX_FIELD_BYTES: usize = errors::MAX_HEADER_BYTES;
 const BODY_CHUNK: usize = 64 * 1024;
 
 /// The interface, with the library's version.
@@ -42,17 +43,18 @@ pub struct HttpState {
 }
 
 impl HttpState {
-    /// Requests carry the message's trace context, are logged in `span`, and end at `deadline`. Without a client, all
-    /// are denied.
+    /// Requests carry the message's trace context, are logged in `span`, and end at `deadline`. If the grant
+    /// doesn't allow a request, `on_denied` gets a text that says what to change.
     pub fn new(
-        client: Option<Arc<HttpClient>>,
+        client: Arc<HttpClient>,
         message: &Message,
         span: Span,
         deadline: Instant,
+        on_denied: impl Fn(&str) + Send + Sync + 'static,
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(MAX_FIELD_BYTES);
-        let max_requests = client.as_ref().map_or(0, |client| client.grant.max_concurrent_requests);
+        let max_requests = client.grant.max_concurrent_requests;
         let hooks = Hooks {
             client,
             deadline: deadline.into(),
@@ -61,6 +63,7 @@ impl HttpState {
             request_count: Arc::default(),
             trace: trace_headers(message),
             span,
+            on_denied: Arc::new(on_denied),
         };
         Self { ctx, hooks }
     }
@@ -70,6 +73,19 @@ impl HttpState {
         WasiHttpCtxView { ctx: &mut self.ctx, table, hooks: &mut self.hooks }
     }
 
+    /// Sends a request and reads the whole response, whose body must fit into `max_memory` bytes.
+    ///
+    /// # Errors
+    /// There is no complete response. The text tells the handler's author why.
+    pub async fn fetch(
+        &self,
+        request: FetchRequest,
+        max_memory: u64,
+    ) -> Result<FetchResponse, String> {
+        let exchange = self.hooks.exchange(RequestOptions::default());
+        fetch::fetch(exchange, request, max_memory).instrument(self.hooks.span.clone()).await
+    }
+
     /// Returns the sent and the received bytes.
     pub fn traffic(&self) -> (u64, u64) {
         self.hooks.traffic.totals()
@@ -77,13 +93,29 @@ impl HttpState {
 }
 
 struct Hooks {
-    client: Option<Arc<HttpClient>>,
+    client: Arc<HttpClient>,
     deadline: tokio::time::Instant,
     open_requests: Arc<Semaphore>,
     traffic: Arc<Traffic>,
     request_count: Arc<AtomicUsize>,
     trace: Vec<(HeaderName, HeaderValue)>,
     span: Span,
+    on_denied: OnDenied,
+}
+
+impl Hooks {
+    fn exchange(&self, options: RequestOptions) -> Exchange {
+        Exchange {
+            client: self.client.clone(),
+            permit: self.open_requests.clone().try_acquire_owned().ok(),
+            traffic: self.traffic.clone(),
+            request_count: self.request_count.clone(),
+            trace: self.trace.clone(),
+            options,
+            deadline: self.deadline,
+            on_denied: self.on_denied.clone(),
+        }
+    }
 }
 
 type SendResult = Result<(Response<WasiBody>, Driver), Error>;
@@ -95,18 +127,7 @@ impl WasiHttpHooks for Hooks {
         options: Option<RequestOptions>,
         _response_read: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = SendResult> + Send> {
-        let Some(client) = self.client.clone() else {
-            return Box::new(std::future::ready(Err(Error::HttpRequestDenied)));
-        };
-        let exchange = Exchange {
-            client,
-            permit: self.open_requests.clone().try_acquire_owned().ok(),
-            traffic: self.traffic.clone(),
-            request_count: self.request_count.clone(),
-            trace: self.trace.clone(),
-            options: options.unwrap_or_default(),
-            deadline: self.deadline,
-        };
+        let exchange = self.exchange(options.unwrap_or_default());
         Box::new(exchange.run(request).instrument(self.span.clone()))
     }
 

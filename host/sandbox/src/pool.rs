@@ -1,6 +1,6 @@
 //! Limits the number of instances, and reuses them if the handler's policy allows it.
 //!
-//! An instance belongs to one version of one handler. It is kept only after a successful call: faults, deadlines and
+//! An instance belongs to one version of one handler. It is kept only after its call has returned: faults, deadlines and
 //! cancellations drop it. An idle instance keeps its slot in the pool until another call needs the slot. See
 //! docs/adr/0014.
 
@@ -179,7 +179,7 @@ impl WarmPool {
         }
     }
 
-    /// Keeps an instance after a successful call, if the policy allows it and no other call needs its slot.
+    /// Keeps an instance after its call has returned, if the policy allows it and no other call needs its slot.
     pub(crate) fn release(&self, instance: Instance) {
         let InstancePolicy::Reused { max_messages, max_age, max_idle } = self.policy else {
             return;

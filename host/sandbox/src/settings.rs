@@ -115,7 +115,7 @@ pub struct HandlerSpec {
 }
 
 impl HandlerSpec {
-    /// Creates a watched handler with the default limits and without grants.
+    /// Creates a watched handler with the default limits and grants.
     pub fn new(name: impl Into<String>, component: impl Into<PathBuf>) -> Self {
         Self {
             name: name.into(),
@@ -133,8 +133,8 @@ impl HandlerSpec {
 pub enum InstancePolicy {
     /// A new instance for every message, so no state is left from the previous one.
     Fresh,
-    /// An instance is reused after a successful call, until it reaches one of these limits. It is dropped after a
-    /// fault.
+    /// An instance is reused after it returned an outcome or an error, until it reaches one of these limits. It is
+    /// dropped after any other fault.
     Reused {
         /// Maximum number of messages.
         max_messages: u32,
@@ -190,8 +190,8 @@ impl Default for TenantLimits {
     }
 }
 
-/// What a handler can access in addition to its message. By default nothing.
-#[derive(Clone, PartialEq, Eq, Default)]
+/// What a handler can access in addition to its message. By default only the log.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Grants {
     /// `grants.logging`: writing to the operator's log.
     pub logging: bool,
@@ -201,8 +201,20 @@ pub struct Grants {
     pub config_references: BTreeSet<String>,
     /// `grants.secrets`: secrets by name. An empty map grants nothing.
     pub secrets: BTreeMap<String, SecretText>,
-    /// `grants.http`: outgoing HTTP. Without it, components that import the interface are rejected.
+    /// `grants.http`: outgoing HTTP. Without it, every request is denied.
     pub http: Option<HttpGrant>,
+}
+
+impl Default for Grants {
+    fn default() -> Self {
+        Self {
+            logging: true,
+            config: None,
+            config_references: BTreeSet::new(),
+            secrets: BTreeMap::new(),
+            http: None,
+        }
+    }
 }
 
 impl fmt::Debug for Grants {

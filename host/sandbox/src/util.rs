@@ -51,8 +51,8 @@ pub(crate) fn sha256(bytes: impl AsRef<[u8]>) -> String {
     hex::encode(Sha256::digest(bytes))
 }
 
-/// Escapes characters that could start a new line, control a terminal or change the reading direction. Uses at most
-/// `max_bytes` bytes of the text.
+/// Escapes characters that could start a new line, control a terminal or change the reading direction. The result has
+/// at most `max_bytes` bytes.
 pub(crate) fn escape(text: &str, max_bytes: usize) -> String {
     let short = shorten(text, max_bytes);
     if !short.chars().any(needs_escaping) {
@@ -66,7 +66,7 @@ pub(crate) fn escape(text: &str, max_bytes: usize) -> String {
             safe.push(c);
         }
     }
-    safe
+    shorten(&safe, max_bytes)
 }
 
 /// Whether a character has an effect other than being displayed.
@@ -98,6 +98,7 @@ mod tests {
     #[test]
     fn a_long_text_is_shortened() {
         assert_eq!(escape(&"x".repeat(50), 10), "xxxxxxx…");
+        assert_eq!(escape(&"\n".repeat(9), 9), "\\n\\n\\n…");
     }
 
     #[test]

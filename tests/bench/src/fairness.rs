@@ -60,7 +60,6 @@ impl<'a> Bench<'a> {
     async fn load(sandbox: &'a Sandbox) -> Result<Self> {
         let load = async |name: &str| {
             let mut spec = HandlerSpec::new(name, component(GUEST)?);
-            spec.grants.logging = true;
             spec.limits.concurrency = SandboxSettings::default().max_instances;
             spec.limits.deadline = Duration::from_secs(600);
             anyhow::Ok(sandbox.load(spec).await?)

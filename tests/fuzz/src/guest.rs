@@ -43,7 +43,8 @@ pub fn guest(data: &[u8]) {
     };
     let report = FIXTURE.runtime.block_on(async { FIXTURE.handler.version().call(call).await });
     if let Err(fault) = report.result {
-        let guest_faults = [FaultKind::InvalidResult, FaultKind::ResultSize, FaultKind::Trap];
+        let guest_faults =
+            [FaultKind::Error, FaultKind::InvalidResult, FaultKind::ResultSize, FaultKind::Trap];
         assert!(guest_faults.contains(&fault.kind), "{fault:?}");
     }
 }

@@ -188,7 +188,6 @@ impl Setup {
     async fn busy(&self, tenant: &str) -> Result<Arc<LoadedHandler>> {
         let mut spec = HandlerSpec::new(format!("{tenant}/busy"), guest("hostile")?);
         spec.watch = false;
-        spec.grants.logging = true;
         spec.limits.deadline = Duration::from_secs(60);
         Ok(self.sandbox.load(spec).await?)
     }

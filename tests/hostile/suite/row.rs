@@ -103,11 +103,6 @@ impl Row {
         self
     }
 
-    pub(crate) fn with_logging(mut self) -> Self {
-        self.grants.logging = true;
-        self
-    }
-
     pub(crate) fn with_grants(mut self, grants: impl FnOnce(&mut Grants)) -> Self {
         grants(&mut self.grants);
         self

@@ -236,8 +236,7 @@ fn flip(bytes: &mut [u8]) {
 }
 
 async fn check_handler_runs(sandbox: &Sandbox) -> Result<()> {
-    let mut spec = HandlerSpec::new("acme/cached", guest("hostile")?);
-    spec.grants.logging = true;
+    let spec = HandlerSpec::new("acme/cached", guest("hostile")?);
     let subscription = TestSubscription::start(sandbox.load(spec).await?).await?;
     check_next_succeeds(&subscription).await?;
     subscription.stop().await?;

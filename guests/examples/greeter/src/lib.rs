@@ -13,12 +13,11 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pumphouse_sdk::IntoOutcome;
 
     #[test]
     fn a_text_is_accepted() {
         config::set_for_test("greeting", "Good morning");
-        assert_eq!(handle(Message::test("Ada")).into_outcome(), Outcome::ack());
+        assert_eq!(handle(Message::test("Ada")), Ok(Outcome::ack()));
     }
 
     #[test]

@@ -50,7 +50,7 @@ mod tests {
     use pumphouse_sdk::IntoOutcome;
 
     fn outcome(body: &str) -> Outcome {
-        handle(Message::test(body)).into_outcome()
+        handle(Message::test(body)).into_outcome().unwrap()
     }
 
     #[test]

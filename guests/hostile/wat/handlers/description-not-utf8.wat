@@ -1,8 +1,8 @@
 ;; Rejects with a description that isn't UTF-8.
 (core module $guest
   (memory (export "memory") 1)
-  ;; The outcome: case 2, the reason, the description's address and length.
-  (data (i32.const 16) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
+  ;; The outcome, after 8 zeros for `ok`: case 2, the reason, the description's address and length.
+  (data (i32.const 24) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
   (data (i32.const 64) "\ff\fe\c0\80")
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)
     (i32.const 1024))

@@ -1,8 +1,8 @@
 ;; Rejects with a description that ends far beyond its memory.
 (core module $guest
   (memory (export "memory") 1)
-  ;; The outcome: case 2, the reason, the description's address and length.
-  (data (i32.const 16) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\dc\ff\00\00" "\ff\ff\ff\7f")
+  ;; The outcome, after 8 zeros for `ok`: case 2, the reason, the description's address and length.
+  (data (i32.const 24) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\dc\ff\00\00" "\ff\ff\ff\7f")
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)
     (i32.const 1024))
   (func (export "handle") (param $message i32) (result i32)

@@ -1,7 +1,7 @@
 ;; Answers with an outcome that doesn't exist.
 (core module $guest
   (memory (export "memory") 1)
-  (data (i32.const 16) "\09")
+  (data (i32.const 24) "\09")
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)
     (i32.const 1024))
   (func (export "handle") (param $message i32) (result i32)

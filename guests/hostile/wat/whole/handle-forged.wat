@@ -45,7 +45,7 @@
   (core instance $host (export "memory" (memory $memory)) (export "block" (func $block)))
   (core instance $instance (instantiate $guest (with "host" (instance $host))))
   (alias core export $instance "handle" (core func $handle'))
-  (func $handle (param "message" $message) (result $outcome)
+  (func $handle (param "message" $message) (result (result $outcome (error string)))
     (canon lift (core func $handle') (memory $memory) (realloc $realloc)))
   (instance $exports
     (export "message" (type $message))

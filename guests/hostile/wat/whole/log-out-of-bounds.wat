@@ -1,5 +1,4 @@
-;; Logs a line that ends far beyond its memory. Needs `grants.logging`. Acknowledges a message of four bytes, such as
-;; `good`.
+;; Logs a line that ends far beyond its memory. Acknowledges a message of four bytes, such as `good`.
 (component
   (import "pumphouse:handler/types@1.0.0" (instance $types
     (type $headers (list (tuple string string)))
@@ -47,7 +46,7 @@
   (core instance $host (export "memory" (memory $memory)) (export "log" (func $log)))
   (core instance $instance (instantiate $guest (with "host" (instance $host))))
   (alias core export $instance "handle" (core func $handle'))
-  (func $handle (param "message" $message) (result $outcome)
+  (func $handle (param "message" $message) (result (result $outcome (error string)))
     (canon lift (core func $handle') (memory $memory) (realloc $realloc)))
   (instance $exports
     (export "message" (type $message))

@@ -96,7 +96,6 @@ async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport,
             ..Limits::default()
         },
         grants: Grants {
-            logging: arguments.logging,
             config: (!settings.is_empty()).then_some(settings),
             secrets: secrets(&arguments.secrets)?,
             http: http(arguments)?,

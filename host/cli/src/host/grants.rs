@@ -19,7 +19,7 @@ pub(crate) fn of(handler: &HandlerConfig) -> Result<Grants> {
     })
 }
 
-/// `None` if there are no settings. The handler then can't import the interface.
+/// `None` if there are no settings.
 fn settings(settings: &BTreeMap<String, Setting>) -> Result<Option<BTreeMap<String, String>>> {
     let resolve = |(name, setting): (&String, &Setting)| {
         let value = setting.resolve().with_context(|| format!("grants.config.{name}"))?;
@@ -42,7 +42,7 @@ pub(crate) fn secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<Str
     secrets.iter().map(resolve).collect()
 }
 
-/// `None` if no host is allowed. The handler then can't import the interface.
+/// `None` if no host is allowed.
 pub(crate) fn http(
     grants: &[pumphouse_config::HttpGrant],
     deadline: Duration,

@@ -6,6 +6,6 @@ wasmtime::component::bindgen!({
     path: "../../wit",
     world: "handler",
     ownership: Borrowing { duplicate_if_necessary: true },
-    imports: { default: trappable },
+    imports: { "pumphouse:handler/http.fetch": async | trappable, default: trappable },
     exports: { default: async },
 });

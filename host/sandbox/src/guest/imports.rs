@@ -1,21 +1,21 @@
 //! The functions that guests import.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use pumphouse_http::HttpState;
+use pumphouse_http::{FetchRequest, FetchResponse, HttpState};
 use wasmtime::component::{HasSelf, Linker};
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
-use super::bindings::pumphouse::handler::secrets;
+use super::bindings::pumphouse::handler::{http, secrets};
 use super::bindings::wasi::config::store;
 use super::bindings::wasi::logging::logging::{self, Level};
 use super::log::{GuestLog, Stream};
 use super::state::Guest;
-use crate::settings::Grants;
 use crate::util::{as_nanos, truncate_to_millis};
 
 const MAX_RANDOM_BYTES: u64 = 64 * 1024;
@@ -23,42 +23,14 @@ const WRITE_CHUNK: usize = 64 * 1024;
 /// A finer clock would let a guest time the processor's caches and spy on other guests.
 const CLOCK_RESOLUTION: Duration = Duration::from_millis(1);
 
-/// The interfaces that a handler's grants allow.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub(crate) struct GrantedInterfaces {
-    pub(crate) logging: bool,
-    pub(crate) config: bool,
-    pub(crate) secrets: bool,
-    pub(crate) http: bool,
-}
-
-impl GrantedInterfaces {
-    pub(crate) fn new(grants: &Grants) -> Self {
-        Self {
-            logging: grants.logging,
-            config: grants.config.is_some(),
-            secrets: !grants.secrets.is_empty(),
-            http: grants.http.is_some(),
-        }
-    }
-
-    /// Links these interfaces. WASI is always linked, because compilers add it to most guests.
-    pub(crate) fn add_to_linker(self, linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-        wasmtime_wasi::p2::add_to_linker_async(linker)?;
-        if self.logging {
-            logging::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
-        }
-        if self.config {
-            store::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
-        }
-        if self.secrets {
-            secrets::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
-        }
-        if self.http {
-            pumphouse_http::add_to_linker(linker)?;
-        }
-        Ok(())
-    }
+/// Links all interfaces, because toolchains import many that a handler never calls. Each call checks its grant.
+pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    wasmtime_wasi::p2::add_to_linker_async(linker)?;
+    logging::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+    store::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+    secrets::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+    http::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+    pumphouse_http::add_to_linker(linker)
 }
 
 impl WasiView for Guest {
@@ -73,12 +45,33 @@ impl WasiView for Guest {
 impl WasiHttpView for Guest {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
         self.count_host_call();
-        let http = self.http.get_or_insert_with(|| {
-            let (client, context) = (self.log.services.http.clone(), self.log.context());
-            Box::new(HttpState::new(client, &context.message, context.span(), self.deadline))
-        });
+        let http = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
         http.view(&mut self.table)
     }
+}
+
+impl http::Host for Guest {
+    async fn fetch(
+        &mut self,
+        request: http::Request,
+    ) -> wasmtime::Result<Result<http::Response, String>> {
+        let http::Request { method, url, headers, body } = request;
+        let max_memory = self.services().spec.limits.memory;
+        let state = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
+        let response = state.fetch(FetchRequest { method, url, headers, body }, max_memory).await;
+        Ok(response.map(|FetchResponse { status, headers, body }| http::Response {
+            status,
+            headers,
+            body,
+        }))
+    }
+}
+
+fn http_state(log: &GuestLog, deadline: Instant) -> Box<HttpState> {
+    let (services, context) = (log.services.clone(), log.context());
+    let client = services.http.clone();
+    let on_denied = move |problem: &str| services.warn_missing_grant(problem);
+    Box::new(HttpState::new(client, &context.message, context.span(), deadline, on_denied))
 }
 
 /// Gives access to nothing: no variables, arguments, folders or network.
@@ -102,16 +95,34 @@ impl logging::Host for Guest {
     }
 }
 
+impl Guest {
+    /// Warns only if the handler has no settings at all, because a single missing one may be optional.
+    fn settings(&self, name: &str) -> Option<&BTreeMap<String, String>> {
+        let settings = self.services().spec.grants.config.as_ref();
+        if settings.is_none() {
+            let line = format!("grants.config.{} = \"value\"", toml_key(name));
+            self.services()
+                .warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
+        }
+        settings
+    }
+}
+
+/// Quotes a name if the configuration file requires it.
+fn toml_key(name: &str) -> String {
+    let is_bare = name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'_' || c == b'-');
+    if is_bare { name.to_owned() } else { format!("\"{name}\"") }
+}
+
 impl store::Host for Guest {
     fn get(&mut self, key: String) -> wasmtime::Result<Result<Option<String>, store::Error>> {
-        let config = &self.services().spec.grants.config;
-        let value = config.as_ref().and_then(|config| config.get(&key).cloned());
+        let value = self.settings(&key).and_then(|config| config.get(&key).cloned());
         self.bytes_read += value.as_ref().map_or(0, String::len);
         Ok(Ok(value))
     }
 
     fn get_all(&mut self) -> wasmtime::Result<Result<Vec<(String, String)>, store::Error>> {
-        let all = self.services().spec.grants.config.iter().flatten();
+        let all = self.settings("NAME").into_iter().flatten();
         let all: Vec<_> = all.map(|(name, value)| (name.clone(), value.clone())).collect();
         let bytes = all.iter().map(|(name, value)| name.len() + value.len());
         self.bytes_read += bytes.sum::<usize>();
@@ -122,13 +133,17 @@ impl store::Host for Guest {
 impl secrets::Host for Guest {
     fn get(&mut self, name: String) -> wasmtime::Result<Option<String>> {
         let secret = self.services().spec.grants.secrets.get(&name);
+        if secret.is_none() {
+            let line = format!("grants.secrets.{} = {{ env = \"VARIABLE\" }}", toml_key(&name));
+            self.services().warn_missing_grant(&format!("a secret is not granted; add `{line}`"));
+        }
         let secret = secret.map(|secret| secret.expose().to_owned());
         self.bytes_read += secret.as_ref().map_or(0, String::len);
         Ok(secret)
     }
 }
 
-/// Standard output or error. Writing never blocks, and only the last lines are kept.
+/// Standard output or error. Writing never blocks.
 #[derive(Clone)]
 struct StdioStream {
     log: Arc<GuestLog>,

@@ -1,7 +1,7 @@
 //! The log and output of a guest during one call.
 //!
-//! If logging is granted, log lines go to the operator's log, within the tenant's rate limit. Printing needs no grant.
-//! The last printed lines become part of a fault, and are also logged at debug level if logging is granted.
+//! Logged and printed lines go to the operator's log, within the tenant's rate limit, unless `grants.logging` is off.
+//! The last lines also become part of a fault.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -107,13 +107,19 @@ impl GuestLog {
 
     /// Returns the last lines, oldest first. Includes unfinished lines.
     pub(crate) fn tail(&self) -> Vec<String> {
+        self.finish();
+        lock(&self.state).tail.iter().cloned().collect()
+    }
+
+    /// Logs the unfinished lines at the end of a call, and returns the call's usage.
+    pub(crate) fn finish(&self) -> LogUsage {
         let mut state = lock(&self.state);
         self.finish_line(&mut state, Stream::Out);
         self.finish_line(&mut state, Stream::Err);
-        state.tail.iter().cloned().collect()
+        state.usage
     }
 
-    pub(crate) fn usage(&self) -> LogUsage {
+    pub(super) fn usage(&self) -> LogUsage {
         lock(&self.state).usage
     }
 
@@ -140,16 +146,17 @@ impl GuestLog {
         }
         let text = escape(&text, MAX_TAIL_LINE_BYTES);
         state.push_tail(&text);
-        // Most hosts don't log at debug level. Lines that aren't logged don't count.
-        let is_logged = self.services.spec.grants.logging && is_enabled(Level::Debug);
-        if is_logged && self.admit(&mut state.usage, Level::Debug, text.len()) {
+        if self.admit(&mut state.usage, Level::Info, text.len()) {
             let context = if stream == Stream::Out { "stdout" } else { "stderr" };
-            self.emit(&state.context, Level::Debug, context, &text);
+            self.emit(&state.context, Level::Info, context, &text);
         }
     }
 
-    /// Counts a line, and returns whether the tenant's rate limit allows it. Lines below the log's level are exempt.
+    /// Counts a line, and returns whether it may be logged. Lines below the log's level don't use up the rate limit.
     fn admit(&self, usage: &mut LogUsage, level: Level, bytes: usize) -> bool {
+        if !self.services.spec.grants.logging {
+            return false;
+        }
         if is_enabled(level) && !self.services.owner.tenant.may_log(Author::Handler, bytes) {
             usage.dropped += 1;
             return false;

@@ -7,8 +7,7 @@ mod log;
 mod services;
 mod state;
 
-pub(crate) use imports::GrantedInterfaces;
+pub(crate) use imports::add_to_linker;
 pub(crate) use limiter::DeniedGrowth;
-pub(crate) use log::Stream;
-pub(crate) use services::Services;
+pub(crate) use services::{Redactor, Services};
 pub(crate) use state::{DeadlinePassed, Guest, MAX_RESULT_BYTES};

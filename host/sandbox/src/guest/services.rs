@@ -1,16 +1,21 @@
-//! The HTTP client of a handler, and the removal of its secrets from logs and answers.
+//! The HTTP client of a handler, its missing grants, and the removal of its secrets from logs and answers.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use pumphouse_contract::{Fault, Outcome};
 use pumphouse_http::{HttpClient, HttpClients};
 
 use crate::settings::{Grants, HandlerSpec, SecretText};
 use crate::tenant::Owner;
+use crate::util::{escape, lock};
 
 /// Shorter secrets aren't redacted, because they would match unrelated text.
 const MIN_SECRET_BYTES: usize = 8;
+
+// Limits for the warnings about one version's missing grants. The guest chooses the names in them.
+const MAX_WARNINGS: usize = 16;
+const MAX_WARNING_BYTES: usize = 600;
 
 /// What host functions need to know about a version of a handler. All its calls share this.
 #[derive(Debug)]
@@ -18,8 +23,9 @@ pub(crate) struct Services {
     pub(crate) spec: Arc<HandlerSpec>,
     pub(crate) digest: Arc<str>,
     pub(crate) owner: Arc<Owner>,
-    pub(super) http: Option<Arc<HttpClient>>,
+    pub(super) http: Arc<HttpClient>,
     pub(crate) redactor: Redactor,
+    warnings: Mutex<Vec<String>>,
 }
 
 impl Services {
@@ -30,8 +36,8 @@ impl Services {
         owner: Arc<Owner>,
         clients: &HttpClients,
     ) -> Result<Self, String> {
-        let http = spec.grants.http.as_ref().map(|grant| clients.create(&spec.name, grant));
-        let http = http.transpose()?.map(Arc::new);
+        let grant = spec.grants.http.clone().unwrap_or_default();
+        let http = Arc::new(clients.create(&spec.name, &grant)?);
         let redactor = Redactor::from_grants(&spec.grants);
         if !redactor.too_short.is_empty() {
             tracing::warn!(
@@ -40,7 +46,17 @@ impl Services {
                 "secrets too short to be removed from logs: use at least 8 bytes"
             );
         }
-        Ok(Self { spec, digest, owner, http, redactor })
+        Ok(Self { spec, digest, owner, http, redactor, warnings: Mutex::default() })
+    }
+
+    /// Logs each problem once. The handler may hide its error, and not all interfaces have errors with a text.
+    pub(super) fn warn_missing_grant(&self, problem: &str) {
+        let problem = escape(&self.redactor.redact(problem), MAX_WARNING_BYTES);
+        let mut warnings = lock(&self.warnings);
+        if warnings.len() < MAX_WARNINGS && !warnings.contains(&problem) {
+            tracing::warn!(handler = self.spec.name, problem, "grant missing");
+            warnings.push(problem);
+        }
     }
 }
 

@@ -89,6 +89,7 @@ impl Call {
             limits: &spec.limits,
             denied: guest.limiter.denied,
             meter: &slicer.meter,
+            redactor: &services.redactor,
             last_logs: guest.log.tail(),
         };
         let mut result = match result {
@@ -98,13 +99,13 @@ impl Call {
         };
         services.redactor.redact_result(&mut result);
 
-        let (mut usage, log_usage) = (guest.usage(), guest.log.usage());
+        let (mut usage, log_usage) = (guest.usage(), guest.log.finish());
         usage.cpu = slicer.meter.cpu;
         usage.instantiation = instantiation_time.unwrap_or_default();
         usage.bytes_in += invocation_size(invocation);
         usage.bytes_out += answer_size(&result);
         match result {
-            Ok(_) => instances.release(instance),
+            Ok(_) | Err(Fault { kind: FaultKind::Error, .. }) => instances.release(instance),
             Err(_) => drop(instance),
         }
         let (report, now) = (CallReport { result, usage }, Instant::now());

@@ -10,7 +10,6 @@ use crate::cache::Compatibility;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
 use crate::file::{self, Fingerprint};
-use crate::guest::GrantedInterfaces;
 use crate::resources::LoadedComponent;
 use crate::util::{lower_thread_priority, sha256};
 use crate::worlds::compat;
@@ -128,8 +127,8 @@ fn record_compatibility(component: &LazyComponent, loaded: &LoadedComponent) {
 /// because another build may decide differently.
 fn settings_digest(component: &LazyComponent) -> String {
     let HandlerContext { resources, spec, .. } = &*component.handler;
-    let (profile, granted) = (component.pool.profile, GrantedInterfaces::new(&spec.grants));
-    sha256(format!("{}/{profile:?}/{granted:?}/{}", resources.build_id, spec.limits.memory))
+    let profile = component.pool.profile;
+    sha256(format!("{}/{profile:?}/{}", resources.build_id, spec.limits.memory))
 }
 
 fn warn_about_sockets(handler: &str, result: &Compatibility) {

@@ -8,10 +8,11 @@ use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
-use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES};
+use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor};
 use crate::schedule::{LimitedBy, Meter};
 use crate::settings::Limits;
 use crate::util::{escape, truncate_to_millis};
+use crate::worlds::HandlerError;
 use crate::worlds::messaging::MessagesTooLarge;
 
 const MAX_NAME_BYTES: usize = 200;
@@ -26,6 +27,7 @@ pub(super) struct FaultContext<'a> {
     pub(super) limits: &'a Limits,
     pub(super) denied: Option<DeniedGrowth>,
     pub(super) meter: &'a Meter,
+    pub(super) redactor: &'a Redactor,
     /// The last lines that the guest logged or printed.
     pub(super) last_logs: Vec<String>,
 }
@@ -33,12 +35,32 @@ pub(super) struct FaultContext<'a> {
 impl FaultContext<'_> {
     /// Creates the fault for an error that ended a call.
     pub(super) fn guest_fault(self, error: &Error) -> Fault {
+        if let Some(HandlerError(text)) = error.downcast_ref() {
+            return self.error_fault(text);
+        }
         let backtrace = backtrace(error);
         let (kind, detail) = match error.downcast_ref::<Trap>() {
             Some(trap) => self.explain_trap(*trap, &backtrace),
             None => self.explain_error(error),
         };
         Fault { kind, detail, backtrace, last_logs: self.last_logs }
+    }
+
+    /// Creates the fault for an error that the handler returned.
+    fn error_fault(self, text: &str) -> Fault {
+        // Redact first: a secret that is shortened or escaped can't be recognized.
+        let text = self.redactor.redact(text);
+        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        let (kind, detail) = match self.denied {
+            // Interpreters turn a failed allocation into an exception.
+            Some(denied) => self.explain_denied_growth(denied),
+            None => {
+                let line = lines.next().unwrap_or("the handler returned an error without a text");
+                (FaultKind::Error, error_detail(line))
+            }
+        };
+        let frames = lines.take(MAX_BACKTRACE_FRAMES).map(|line| escape(line, MAX_NAME_BYTES));
+        Fault { kind, detail, backtrace: frames.collect(), last_logs: self.last_logs }
     }
 
     /// Creates the fault for a call that reached its deadline while it wasn't computing.
@@ -114,6 +136,12 @@ impl FaultContext<'_> {
             explain_invalid_value(&text)
         } else if let Some(denied) = self.denied {
             self.explain_denied_growth(denied)
+        } else if is_system_error(error) {
+            let detail = format!(
+                "the operating system refused to create an instance: {text}; \
+                 check the machine's free memory and `vm.max_map_count`"
+            );
+            (FaultKind::Host, detail)
         } else {
             (FaultKind::Instantiation, format!("the component could not be instantiated: {text}"))
         }
@@ -157,6 +185,23 @@ impl FaultContext<'_> {
             }
         }
     }
+}
+
+/// Escapes the first line of an error. Shortens it in the middle, because it ends with the file and line.
+fn error_detail(line: &str) -> String {
+    let (start, end) =
+        line.split_at(line.ceil_char_boundary(line.len().saturating_sub(MAX_NAME_BYTES / 2)));
+    let end = escape(end, MAX_NAME_BYTES);
+    escape(start, MAX_DETAIL_BYTES - end.len()) + &end
+}
+
+/// Whether the operating system failed while no guest code was running. A guest must not be able to blame the host,
+/// because the host's faults don't count towards `max_deliveries`.
+fn is_system_error(error: &Error) -> bool {
+    let is_from_system = error.is::<rustix::io::Errno>()
+        || error.is::<std::io::Error>()
+        || error.is::<wasmtime::OutOfMemory>();
+    is_from_system && !error.is::<WasmBacktrace>()
 }
 
 fn explain_invalid_value(text: &str) -> (FaultKind, String) {
@@ -226,8 +271,44 @@ mod tests {
         meter: &Meter,
         denied: Option<DeniedGrowth>,
     ) -> Fault {
-        FaultContext { is_instantiated: true, limits, denied, meter, last_logs: Vec::new() }
+        let (redactor, last_logs) = (&Redactor::default(), Vec::new());
+        FaultContext { is_instantiated: false, limits, denied, meter, redactor, last_logs }
             .guest_fault(&error)
+    }
+
+    fn returned(text: &str, denied: Option<DeniedGrowth>) -> Fault {
+        explain(HandlerError(text.into()).into(), &Limits::default(), &Meter::default(), denied)
+    }
+
+    #[test]
+    fn an_error_is_split_into_its_first_line_and_its_stack_trace() {
+        let fault = returned("KeyError: '\u{1b}' (a.py:17)\r\n\tin price\n\n  in\rhandle\n", None);
+        assert_eq!(fault.kind, FaultKind::Error);
+        assert_eq!(fault.detail, "KeyError: '\\u{1b}' (a.py:17)");
+        assert_eq!(fault.backtrace, ["in price", "in\\rhandle"]);
+        assert!(returned("\n", None).detail.contains("without a text"));
+    }
+
+    #[test]
+    fn a_long_error_is_shortened_and_keeps_its_place() {
+        let fault = returned(&format!("{} (a.py:17)\n", "語".repeat(999)).repeat(99), None);
+        assert!(fault.detail.len() <= MAX_DETAIL_BYTES && fault.detail.ends_with("(a.py:17)"));
+        assert_eq!(fault.backtrace.len(), MAX_BACKTRACE_FRAMES);
+        assert!(fault.backtrace.iter().all(|line| line.len() <= MAX_NAME_BYTES));
+    }
+
+    #[test]
+    fn an_error_after_a_failed_allocation_is_a_memory_fault() {
+        let fault = returned("MemoryError", Some(DeniedGrowth::Memory { requested: 1 << 30 }));
+        assert_eq!((fault.kind, fault.backtrace), (FaultKind::Memory, lines(&["MemoryError"])));
+    }
+
+    #[test]
+    fn a_failed_system_call_during_instantiation_is_the_hosts_fault() {
+        let kind = |error| explain(error, &Limits::default(), &Meter::default(), None).kind;
+        let mmap = Error::from(rustix::io::Errno::NOMEM).context("mmap failed");
+        assert_eq!(kind(mmap), FaultKind::Host);
+        assert_eq!(kind(Error::msg("too many instances")), FaultKind::Instantiation);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use wasmtime::{Engine, error::Context};
 
 use crate::engine::HEAVY;
 use crate::errors::ComponentError;
-use crate::guest::{GrantedInterfaces, Guest};
+use crate::guest::Guest;
 use crate::util::escape;
 
 /// The supported version of the package `pumphouse:handler`.
@@ -18,6 +18,7 @@ const LOGGING: Interface<'_> = Interface { name: "wasi:logging/logging", version
 const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0.2.0-rc.1" };
 const SECRETS: Interface<'_> =
     Interface { name: "pumphouse:handler/secrets", version: WIT_VERSION };
+const FETCH: Interface<'_> = Interface { name: "pumphouse:handler/http", version: WIT_VERSION };
 const HTTP: Interface<'_> = Interface { name: "wasi:http/outgoing-handler", version: "0.2.0" };
 const HTTP_TYPES: Interface<'_> = Interface { name: "wasi:http/types", version: "0.2.0" };
 const MESSAGING_TYPES: Interface<'_> =
@@ -66,8 +67,6 @@ impl World {
 /// Why this host can't run a valid component as a handler.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Incompatibility {
-    #[error("it imports {import}, which is not granted; grant it with `{grant}`")]
-    NotGranted { import: String, grant: &'static str },
     #[error(
         "it imports {import}, which this host does not offer yet; `{grant}` is reserved for it"
     )]
@@ -97,17 +96,13 @@ impl From<Incompatibility> for ComponentError {
 }
 
 /// Checks a component's imports, exports and sizes. Returns the world that it exports, or lists the incompatibilities.
-pub(super) fn check(
-    component: &Component,
-    max_memory: u64,
-    granted: GrantedInterfaces,
-) -> Result<World, ComponentError> {
+pub(super) fn check(component: &Component, max_memory: u64) -> Result<World, ComponentError> {
     let (engine, ty) = (component.engine(), component.component_type());
     let exports: Vec<&str> = ty.exports(engine).map(|(name, _)| name).collect();
     let mut problems = Vec::new();
     let world = detect_world(&exports).map_err(|problem| problems.push(problem)).ok();
     let imports = ty.imports(engine).filter(|(_, item)| needs_linking(engine, &item.ty));
-    problems.extend(imports.filter_map(|(name, _)| check_import(name, granted, world).err()));
+    problems.extend(imports.filter_map(|(name, _)| check_import(name, world).err()));
     problems.extend(check_sizes(component, max_memory));
     world.filter(|_| problems.is_empty()).ok_or_else(|| {
         let mut texts: Vec<_> = problems.iter().take(MAX_LISTED).map(ToString::to_string).collect();
@@ -165,24 +160,11 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
     }
 }
 
-fn check_import(
-    name: &str,
-    granted: GrantedInterfaces,
-    world: Option<World>,
-) -> Result<(), Incompatibility> {
-    const GRANT_HTTP: &str = "grants.http = [{ host = \"api.example.com\", methods = [\"GET\"] }]";
+fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
-    for (supported, is_granted, grant) in [
-        (LOGGING, granted.logging, "grants.logging = true"),
-        (CONFIG, granted.config, "grants.config = { name = \"value\" }"),
-        (SECRETS, granted.secrets, "grants.secrets.NAME = { env = \"VARIABLE\" }"),
-        (HTTP, granted.http, GRANT_HTTP),
-        (HTTP_TYPES, granted.http, GRANT_HTTP),
-    ] {
+    for supported in [LOGGING, CONFIG, SECRETS, FETCH, HTTP, HTTP_TYPES] {
         if import.name == supported.name {
-            import.check_version(supported.version)?;
-            let not_granted = Incompatibility::NotGranted { import: import.to_string(), grant };
-            return if is_granted { Ok(()) } else { Err(not_granted) };
+            return import.check_version(supported.version);
         }
     }
     if WASI_PACKAGES.contains(&import.package()) {
@@ -312,35 +294,19 @@ mod tests {
     }
 
     #[test]
-    fn a_rejected_import_is_named_with_its_grant() {
-        let none = GrantedInterfaces::default();
-        let text = |name| check_import(name, none, None).err().map(|problem| problem.to_string());
-        assert_eq!(
-            text("wasi:logging/logging@0.1.0-draft").unwrap(),
-            "it imports wasi:logging/logging@0.1.0-draft, which is not granted; \
-             grant it with `grants.logging = true`"
-        );
-        let http = text("wasi:http/outgoing-handler@0.2.4").unwrap();
-        assert!(http.contains("`grants.http = [{ host = "), "{http}");
-        let secrets = text("pumphouse:handler/secrets@1.0.0").unwrap();
-        assert!(secrets.contains("`grants.secrets.NAME = "), "{secrets}");
+    fn unknown_imports_and_versions_are_rejected() {
+        let text = |name| check_import(name, None).err().map(|problem| problem.to_string());
         assert!(text("wasi:http/incoming-handler@0.2.4").unwrap().contains("does not offer"));
         assert!(text("wasi:http/types@0.3.0").unwrap().contains("supports"));
         assert!(text("pumphouse:handler/other@1.2.0").unwrap().contains("does not offer"));
         assert!(text("pumphouse:handler/other@2.0.0").unwrap().contains("supports"));
         assert!(text("wasi:clocks/wall-clock@0.3.0").unwrap().contains("supports"));
         assert_eq!(text("wasi:clocks/wall-clock@0.2.9"), None);
-        let granted = GrantedInterfaces { logging: true, ..GrantedInterfaces::default() };
-        assert_eq!(check_import("wasi:logging/logging@0.1.0-draft", granted, None), Ok(()));
     }
 
     #[test]
     fn a_future_interface_is_rejected_with_its_reserved_key() {
-        let text = |name, world| {
-            check_import(name, GrantedInterfaces::default(), world)
-                .err()
-                .map(|problem| problem.to_string())
-        };
+        let text = |name, world| check_import(name, world).err().map(|problem| problem.to_string());
         for (name, grant) in [
             ("wasi:keyvalue/store@0.2.0-draft", "`grants.key_value` is reserved"),
             ("wasi:messaging/producer@0.2.0-draft", "`grants.publish` is reserved"),

@@ -16,16 +16,16 @@ use crate::guest::bindings::{Handler, HandlerPre};
 
 /// Checks the type of the exported function, and attaches the generated bindings.
 pub(super) fn bind(pre: InstancePre<Guest>) -> wasmtime::Result<HandlerPre<Guest>> {
-    check_signature::<wit::Message<'_>, wit::Outcome>(&pre, World::Handler)?;
+    check_signature::<wit::Message<'_>, Result<wit::Outcome, String>>(&pre, World::Handler)?;
     HandlerPre::new(pre)
 }
 
-/// Passes one message to the guest and returns its answer.
+/// Passes one message to the guest and returns its answer, or the text of its error.
 pub(super) async fn call(
     exports: &Handler,
     store: &mut Store<Guest>,
     invocation: &Invocation,
-) -> wasmtime::Result<Outcome> {
+) -> wasmtime::Result<Result<Outcome, String>> {
     let message = &*invocation.message;
     let binary = encode_binary_headers(message);
     let headers = header_pairs(message, &binary);
@@ -39,7 +39,8 @@ pub(super) async fn call(
         published_at: message.published_at.map(|time| time.0),
         body: &message.body,
     };
-    exports.pumphouse_handler_incoming_handler().call_handle(store, message).await.map(to_outcome)
+    let answer = exports.pumphouse_handler_incoming_handler().call_handle(store, message).await?;
+    Ok(answer.map(to_outcome))
 }
 
 /// Encodes binary header values as base64, in order. Most messages have none.

@@ -17,30 +17,34 @@ use wasmtime::{Engine, Store};
 use crate::engine::Profile;
 use crate::errors::ComponentError;
 use crate::guest::bindings::{Handler, HandlerPre};
-use crate::guest::{GrantedInterfaces, Guest, Stream};
+use crate::guest::{self, Guest};
 use crate::settings::HandlerSpec;
 use crate::util::lock;
 use compat::{Incompatibility, World};
 use messaging::{Messaging, MessagingPre};
 use spin_sqs::{SpinSqs, SpinSqsPre};
 
-type LinkerKey = (Profile, World, GrantedInterfaces);
+/// The error that a handler returned. The text is untrusted and may contain secrets.
+#[derive(Debug, thiserror::Error)]
+#[error("the handler returned an error")]
+pub(crate) struct HandlerError(pub(crate) String);
 
-/// Linkers, shared by all handlers that use the same interfaces.
+type LinkerKey = (Profile, World);
+
+/// Linkers, shared by all handlers that use the same engine and world.
 #[derive(Default)]
 pub(crate) struct Linkers(Mutex<HashMap<LinkerKey, Arc<Linker<Guest>>>>);
 
 impl Linkers {
-    /// Checks that a component is compatible with its handler, and links the interfaces that the handler may use.
+    /// Checks that a component is compatible with its handler, and links its imports.
     pub(crate) fn link(
         &self,
         component: &Component,
         profile: Profile,
         spec: &HandlerSpec,
     ) -> Result<LinkedComponent, ComponentError> {
-        let granted = GrantedInterfaces::new(&spec.grants);
-        let world = compat::check(component, spec.limits.memory, granted)?;
-        self.get(component.engine(), (profile, world, granted))
+        let world = compat::check(component, spec.limits.memory)?;
+        self.get(component.engine(), (profile, world))
             .map_err(|error| ComponentError::Host(format!("{error:#}")))?
             .instantiate_pre(component)
             .and_then(|pre| LinkedComponent::new(pre, world))
@@ -52,9 +56,9 @@ impl Linkers {
         if let Some(linker) = linkers.get(&key) {
             return Ok(linker.clone());
         }
-        let (_, world, granted) = key;
+        let (_, world) = key;
         let mut linker = Linker::new(engine);
-        granted.add_to_linker(&mut linker)?;
+        guest::add_to_linker(&mut linker)?;
         if world == World::Messaging {
             messaging::types::add_to_linker::<_, HasSelf<_>>(&mut linker, Guest::count_host_call)?;
         }
@@ -103,16 +107,10 @@ impl Exports {
         invocation: &Invocation,
     ) -> wasmtime::Result<Outcome> {
         let answer = match self {
-            Self::Handler(exports) => Ok(handler::call(exports, store, invocation).await?),
+            Self::Handler(exports) => handler::call(exports, store, invocation).await?,
             Self::Messaging(exports) => messaging::call(exports, store, invocation).await?,
             Self::SpinSqs(exports) => spin_sqs::call(exports, store, invocation).await?,
         };
-        // A guest's error doesn't say whether a later attempt can succeed, so the message is deferred until the
-        // subscription's limits end that.
-        Ok(answer.unwrap_or_else(|error| {
-            let line = format!("the handler answered with an error: {error}\n");
-            store.data().log.print(Stream::Err, line.as_bytes());
-            Outcome::Defer(None)
-        }))
+        Ok(answer.map_err(HandlerError)?)
     }
 }

@@ -24,7 +24,7 @@ use crate::common::{self, call, description, guest, invocation};
 const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
 /// Allows a local server.
-fn rule(host: &str, port: u16) -> HttpRule {
+pub(crate) fn rule(host: &str, port: u16) -> HttpRule {
     HttpRule {
         scheme: HttpScheme::Http,
         port,
@@ -34,11 +34,11 @@ fn rule(host: &str, port: u16) -> HttpRule {
     }
 }
 
-fn grant(rules: Vec<HttpRule>) -> HttpGrant {
+pub(crate) fn grant(rules: Vec<HttpRule>) -> HttpGrant {
     HttpGrant { rules, ..HttpGrant::default() }
 }
 
-fn spec(name: &str, grant: HttpGrant) -> HandlerSpec {
+pub(crate) fn spec(name: &str, grant: HttpGrant) -> HandlerSpec {
     HandlerSpec {
         grants: Grants { http: Some(grant), ..Grants::default() },
         watch: false,
@@ -46,7 +46,7 @@ fn spec(name: &str, grant: HttpGrant) -> HandlerSpec {
     }
 }
 
-async fn load(name: &str, grant: HttpGrant) -> Arc<LoadedHandler> {
+pub(crate) async fn load(name: &str, grant: HttpGrant) -> Arc<LoadedHandler> {
     common::shared().load(spec(name, grant)).await.unwrap()
 }
 
@@ -56,12 +56,12 @@ fn plan(authority: &str, options: &str) -> String {
 }
 
 /// Sends the requests of a plan and returns the guest's report.
-async fn run(handler: &LoadedHandler, plan: &str) -> String {
+pub(crate) async fn run(handler: &LoadedHandler, plan: &str) -> String {
     description(&call(handler, plan).await).to_owned()
 }
 
 /// Starts a server that always returns `answer`. Also returns the received requests, in order.
-async fn server(answer: &'static [u8]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
+pub(crate) async fn server(answer: &'static [u8]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let requests: Arc<Mutex<Vec<String>>> = Arc::default();
     let recorded = requests.clone();
     let address = raw_server(move |mut stream, head| {
@@ -75,7 +75,7 @@ async fn server(answer: &'static [u8]) -> (SocketAddr, Arc<Mutex<Vec<String>>>) 
 }
 
 /// Starts a server that calls `answer` for each connection, after reading a request's headers.
-async fn raw_server<F, T>(answer: F) -> SocketAddr
+pub(crate) async fn raw_server<F, T>(answer: F) -> SocketAddr
 where
     F: Fn(TcpStream, String) -> T + Send + Sync + 'static,
     T: Future<Output = ()> + Send + 'static,
@@ -107,7 +107,7 @@ async fn read_head(stream: &mut TcpStream) -> String {
 }
 
 /// Starts an HTTP server that describes each request in its response.
-async fn echo_server() -> SocketAddr {
+pub(crate) async fn echo_server() -> SocketAddr {
     let app = Router::new().fallback(any(async |headers: HeaderMap, request: Request| {
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let body = axum::body::to_bytes(request.into_body(), 128 << 20).await.unwrap();
@@ -445,15 +445,19 @@ async fn the_certificate_must_match_the_host() {
     assert!(error.contains("none.pem"), "{error}");
 }
 
-/// The error for a missing grant must show the line that allows the request.
 #[tokio::test]
-async fn outgoing_http_must_be_granted() {
+async fn without_a_grant_requests_are_denied_and_the_log_names_the_line_once() {
+    let log = common::log();
     let spec = HandlerSpec { grants: Grants::default(), ..spec("http-not", HttpGrant::default()) };
-    let error = common::shared().load(spec).await.unwrap_err().to_string();
-    assert!(error.contains("wasi:http/outgoing-handler@0.2"), "{error}");
-    assert!(error.contains("`grants.http = ["), "{error}");
-    // A grant without rules provides the interface, but allows no request.
-    let closed = load("http-closed", HttpGrant::default()).await;
-    let answer = run(&closed, &plan("example.com", "")).await;
-    assert!(answer.contains("HttpRequestDenied"), "{answer}");
+    let handler = common::shared().load(spec).await.unwrap();
+    for _ in 0..2 {
+        let answer = run(&handler, &plan("example.com", r#","scheme":"https""#)).await;
+        assert!(answer.contains("HttpRequestDenied"), "{answer}");
+    }
+    let lines = log.lines_with("test/http-not").concat();
+    assert_eq!(
+        lines.matches(r#"`grants.http = [{ host = \"example.com\" }]`"#).count(),
+        1,
+        "{lines}"
+    );
 }

@@ -11,6 +11,7 @@
 #[allow(dead_code, reason = "shared with the other tests of the sandbox")]
 #[path = "../sandbox/common.rs"]
 mod common;
+mod fetch;
 mod http;
 mod secrets;
 mod worlds;

@@ -12,7 +12,6 @@ const TOKEN: &str = "s3cr3t-4711-token";
 async fn load(name: &str) -> Arc<LoadedHandler> {
     let url = format!("postgres://app:{name}-hunter2@db");
     let grants = Grants {
-        logging: true,
         config: Some([("url".to_owned(), url)].into()),
         config_references: ["url".to_owned()].into(),
         secrets: [("token".to_owned(), SecretText::new(TOKEN))].into(),
@@ -36,8 +35,7 @@ async fn tenants_cannot_read_each_others_secrets() {
         let secrets = secrets.iter();
         let secrets = secrets.map(|(name, value)| ((*name).to_owned(), SecretText::new(*value)));
         let config = Some(Default::default());
-        let grants =
-            Grants { logging: true, config, secrets: secrets.collect(), ..Grants::default() };
+        let grants = Grants { config, secrets: secrets.collect(), ..Grants::default() };
         let spec = HandlerSpec {
             grants,
             watch: false,
@@ -53,14 +51,32 @@ async fn tenants_cannot_read_each_others_secrets() {
     assert_eq!(description(&call(&evil, "length").await), "11");
 }
 
-/// The error for a missing grant must show the line that adds it.
 #[tokio::test]
-async fn secrets_must_be_granted() {
-    let grants = Grants { logging: true, config: Some(Default::default()), ..Grants::default() };
-    let spec = HandlerSpec { grants, ..common::spec("secret-not", &guest("secrets")) };
-    let error = common::shared().load(spec).await.unwrap_err().to_string();
-    assert!(error.contains("pumphouse:handler/secrets@1.0.0"), "{error}");
-    assert!(error.contains("`grants.secrets.NAME = "), "{error}");
+async fn a_missing_grant_is_denied_and_logged_once() {
+    let log = common::log();
+    let load = async |name| {
+        let spec =
+            HandlerSpec { grants: Grants::default(), ..common::spec("no-grants", &guest(name)) };
+        common::shared().load(spec).await.unwrap()
+    };
+    let (secrets, greeter) = (load("secrets").await, load("greeter").await);
+    for _ in 0..2 {
+        let detail = fault(&secrets, "length").await.detail;
+        let line = r#"add `grants.secrets.token = { env = "VARIABLE" }` (secrets/src/lib.rs:"#;
+        assert!(detail.contains(line), "{detail}");
+        assert_eq!(call(&greeter, "Ada").await.result, Ok(Outcome::Ack));
+    }
+    let lines = log.lines_with("test/no-grants").concat();
+    for grant in ["`grants.secrets.token = ", "`grants.config.greeting = "] {
+        assert_eq!(lines.matches(grant).count(), 1, "{lines}");
+    }
+}
+
+#[tokio::test]
+async fn missing_grants_cannot_fill_the_log() {
+    let log = common::log();
+    assert_eq!(call(&*load("secret-guess").await, "guess").await.result, Ok(Outcome::Ack));
+    assert_eq!(log.lines_with(r#"grants.secrets.\"guess."#).len(), 16);
 }
 
 /// However a handler reveals a secret, the host must write its name instead of its value.
@@ -76,6 +92,13 @@ async fn secrets_are_removed_from_logs_rejections_and_faults() {
     let panicked = fault(&handler, "panic").await;
     assert_eq!(panicked.kind, FaultKind::Trap);
     assert!(panicked.detail.contains("panicked with [secret token]"), "{panicked:?}");
+    let failed = fault(&handler, "error").await;
+    assert_eq!(failed.kind, FaultKind::Error);
+    assert!(
+        failed.detail.starts_with("failed with [secret token] (secrets/src/lib.rs:"),
+        "{failed:?}"
+    );
+    assert!(failed.backtrace[0].ends_with("x[secret…"), "{failed:?}");
     let exited = fault(&handler, "exit").await;
     assert_eq!(exited.last_logs, ["left with [secret token]"]);
     let output = format!("{rejected:?} {panicked:?} {exited:?}");
@@ -94,7 +117,6 @@ async fn secrets_are_removed_from_logs_rejections_and_faults() {
 async fn a_secret_that_is_too_short_causes_a_warning() {
     let log = common::log();
     let grants = Grants {
-        logging: true,
         config: Some(Default::default()),
         secrets: [("token".to_owned(), SecretText::new("1234"))].into(),
         ..Grants::default()

@@ -6,16 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{Count, FaultKind, HeaderValue, Message, Outcome, Reason, Timestamp};
-use pumphouse_sandbox::{Grants, HandlerSpec, Limits, LoadedHandler};
+use pumphouse_sandbox::{Limits, LoadedHandler};
 
 use crate::common::{self, call, component, fault, guest};
 
-/// Loads a handler that may only write to the log, where its errors appear.
 async fn load(name: &str, path: &Path) -> Arc<LoadedHandler> {
-    let grants = Grants { logging: true, ..Grants::default() };
-    let spec =
-        HandlerSpec { grants, watch: false, ..HandlerSpec::new(format!("test/{name}"), path) };
-    common::shared().load(spec).await.unwrap()
+    common::load(name, path, Limits::default()).await.unwrap()
 }
 
 /// The third delivery of a message that uses every field.
@@ -44,30 +40,25 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
 
 #[tokio::test]
 async fn a_handler_of_wasi_messaging_runs_unchanged() {
-    let log = common::log();
     let handler = load("messaging", &guest("world_messaging")).await;
     assert_eq!(call(&handler, "ack").await.result, Ok(Outcome::Ack));
     for (body, text) in [
-        ("timeout", "error: timeout"),
-        ("connection", "error: connection: the database is away"),
-        ("denied", "error: permission denied: no right"),
-        ("connect", "error: permission denied: handlers can't connect"),
+        ("timeout", "timeout"),
+        ("connection", "connection: the database is away"),
+        ("denied", "permission denied: no right"),
+        ("connect", "permission denied: handlers can't connect"),
     ] {
-        assert_eq!(call(&handler, body).await.result, Ok(Outcome::Defer(None)), "{body}");
-        let lines = log.lines_with(text);
-        assert!(lines.iter().any(|line| line.contains("test/messaging")), "{text}: {lines:?}");
+        let fault = fault(&handler, body).await;
+        assert!(fault.kind == FaultKind::Error && fault.detail.starts_with(text), "{fault:?}");
     }
     assert_eq!(fault(&handler, "panic").await.kind, FaultKind::Trap);
 }
 
 #[tokio::test]
 async fn a_handler_of_wasi_messaging_is_given_the_whole_message() {
-    let log = common::log();
     let handler = load("messaging-all", &guest("world_messaging")).await;
     let report = handler.version().call(third_delivery(b"show")).await;
-    assert_eq!(report.result, Ok(Outcome::Defer(None)));
-    let lines = log.lines_with("test/messaging-all");
-    let line = lines.iter().find(|line| line.contains("metadata")).unwrap().replace('\\', "");
+    let line = report.result.unwrap_err().detail;
     for part in [
         r#"topic Some("orders")"#,
         r#"type Some("text/plain")"#,
@@ -92,16 +83,14 @@ async fn the_total_size_of_a_guests_messages_is_limited() {
 
 #[tokio::test]
 async fn a_handler_for_spins_sqs_trigger_runs_unchanged() {
-    let log = common::log();
     let handler = load("spin", &guest("world_spin_sqs")).await;
     assert_eq!(call(&handler, "delete").await.result, Ok(Outcome::Ack));
     assert_eq!(call(&handler, "leave").await.result, Ok(Outcome::Defer(None)));
     assert_eq!(fault(&handler, "panic").await.kind, FaultKind::Trap);
     let report = handler.version().call(third_delivery(b"show")).await;
-    assert_eq!(report.result, Ok(Outcome::Defer(None)));
-    let lines = log.lines_with("test/spin");
-    let line = lines.iter().find(|line| line.contains("m-7")).unwrap();
+    let line = report.result.unwrap_err().detail;
     for part in [
+        "m-7",
         "ApproximateReceiveCount=3 SentTimestamp=1700000000000 MessageGroupId=customer-3",
         "type=order size=12 raw=[255, 254]",
     ] {

@@ -16,7 +16,8 @@ use crate::common::{
 };
 
 /// Returns a guest that defers by the number of messages that its instance handled, in milliseconds. It loops at a
-/// message's second delivery, traps at the third, and allocates memory without releasing it at the fourth.
+/// message's second delivery, traps at the third, allocates memory without releasing it at the fourth, and returns an
+/// error at the fifth.
 fn counter(by: u32) -> String {
     let guest = r#"(core module $guest
       (memory (export "memory") 1)
@@ -33,7 +34,8 @@ fn counter(by: u32) -> String {
         (i32.store8 (i32.const 32) (i32.const 1))
         (i32.store8 (i32.const 40) (i32.const 1))
         (i64.store (i32.const 48) (i64.extend_i32_u (global.get $calls)))
-        (i32.const 32))
+        (select (i32.const 64) (i32.const 24) (i32.eq (local.get $count) (i32.const 4))))
+      (data (i32.const 64) "\01")
       (func (export "post") (param i32)))"#;
     handler_with(&guest.replace("BY", &by.to_string()))
 }
@@ -45,6 +47,7 @@ fn counter_component() -> TempPath {
 const LOOPS: u32 = 1;
 const TRAPS: u32 = 2;
 const GROWS: u32 = 3;
+const FAILS: u32 = 4;
 
 fn reused(name: &str, component: &std::path::Path, instances: InstancePolicy) -> HandlerSpec {
     HandlerSpec { instances: Some(instances), ..common::spec(name, component) }
@@ -140,6 +143,16 @@ async fn policies_without_reuse_give_every_message_a_fresh_instance() {
             assert_eq!(count(&handler).await, 1, "{policy:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn an_instance_that_returned_an_error_is_reused() {
+    let component = counter_component();
+    let spec = reused("reused-error", &component, reuse_for(9));
+    let sandbox = common::small();
+    let handler = sandbox.load(spec).await.unwrap();
+    assert_eq!(redeliver(&handler, FAILS).await.unwrap_err().kind, FaultKind::Error);
+    assert_eq!(count(&handler).await, 2);
 }
 
 /// A trap, a missed deadline and a dropped call must each end the instance.

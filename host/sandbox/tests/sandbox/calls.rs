@@ -170,7 +170,6 @@ async fn tenants_cannot_read_each_others_settings() {
     let granted = |tenant: &str, greeting: Option<&str>| HandlerSpec {
         name: format!("{tenant}/greeter"),
         grants: Grants {
-            logging: true,
             config: Some(
                 greeting.map(|text| ("greeting".into(), text.into())).into_iter().collect(),
             ),

@@ -85,7 +85,6 @@ pub(crate) fn small() -> Sandbox {
 pub(crate) fn spec(name: &str, component: &Path) -> HandlerSpec {
     HandlerSpec {
         grants: Grants {
-            logging: true,
             config: Some([("greeting".into(), "Hi".into())].into()),
             ..Grants::default()
         },

@@ -40,7 +40,7 @@ async fn incompatible_components_are_rejected_with_the_reason() {
             &["pumphouse:handler/incoming-handler@2.0.0", "supports", "@1.0.0"],
         ),
         (common::read_wat("incompatible/shape.wat"), &["type mismatch", "handle"]),
-        (http, &["wasi:http/types@0.2.4", "`grants.http = ["]),
+        (http, &["wasi:http/types@0.2.4", "`go`"]),
         (
             handler_with(&common::read_wat("handlers/initial-memory.wat")),
             &["1073741824", "`limits.memory`"],
@@ -74,17 +74,6 @@ async fn a_compatible_minor_version_runs() {
     let text = handler_with(&common::read_wat("handlers/ack.wat")).replace("@1.0.0", "@1.7.2");
     let handler = common::load("minor", &component(&text), Limits::default()).await.unwrap();
     assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
-}
-
-#[tokio::test]
-async fn a_missing_grant_is_named() {
-    let logging = load_error(&guest("version_one"), Grants::default()).await;
-    assert!(logging.contains("wasi:logging/logging@0.1.0-draft"), "{logging}");
-    assert!(logging.contains("`grants.logging = true`"), "{logging}");
-    let both = load_error(&guest("greeter"), Grants::default()).await;
-    assert!(both.contains("grants.logging") && both.contains("grants.config"), "{both}");
-    let config = load_error(&guest("greeter"), Grants { logging: true, ..Grants::default() }).await;
-    assert!(!config.contains("grants.logging") && config.contains("grants.config"), "{config}");
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tempfile::TempDir;
 
 use crate::common::{self, call, description, eventually, fault, invocation};
@@ -243,7 +243,7 @@ async fn a_component_without_artifact_and_file_causes_a_host_fault() {
     }
 }
 
-/// A component that is compatible with one handler may need grants or limits that another one lacks.
+/// A component that is compatible with one handler may exceed another one's limits.
 #[tokio::test]
 async fn compatibility_is_checked_for_each_handler() {
     let fixture = Fixture::new();
@@ -254,9 +254,6 @@ async fn compatibility_is_checked_for_each_handler() {
     let handler = sandbox.load(granted()).await.unwrap();
     assert_eq!(sandbox.loaded_components(), 1);
     for _ in 0..2 {
-        let without = HandlerSpec { grants: Grants::default(), ..granted() };
-        let error = sandbox.load(without).await.unwrap_err().to_string();
-        assert!(error.contains("grants.logging"), "{error}");
         let mut small = granted();
         small.limits.memory = 64 * 1024;
         let error = sandbox.load(small).await.unwrap_err().to_string();

@@ -45,24 +45,22 @@ async fn no_line_can_be_forged() {
     }
 }
 
-/// Printed lines are always part of the fault, but appear in the log only if logging is granted.
 #[tokio::test]
-async fn printed_lines_are_in_the_fault_and_logged_only_with_a_grant() {
+async fn printed_lines_are_in_the_fault_and_in_the_log_unless_logging_is_off() {
     let log = common::log();
     let quiet = HandlerSpec {
-        grants: Grants::default(),
-        ..common::spec("quiet-panic", &guest("world_spin_sqs"))
+        grants: Grants { logging: false, ..Grants::default() },
+        ..common::spec("quiet-panic", &guest("conformance"))
     };
     let quiet = common::shared().load(quiet).await.unwrap();
-    let loud =
-        common::load("loud-panic", &guest("world_spin_sqs"), Limits::default()).await.unwrap();
+    let loud = common::load("loud-panic", &guest("conformance"), Limits::default()).await.unwrap();
     for handler in [&quiet, &loud] {
-        let fault = fault(handler, "panic").await;
+        let fault = fault(handler, r#"{"do":"trap","text":"as told"}"#).await;
         assert!(fault.last_logs.iter().any(|line| line.contains("as told")), "{fault:?}");
     }
-    let is_logged = |name| log.lines_with(name).iter().any(|line| line.contains("as told"));
-    assert!(is_logged("test/loud-panic"));
-    assert!(!is_logged("test/quiet-panic"));
+    let is_info = |line: &String| line.contains("as told") && line.contains(r#""level":"INFO""#);
+    assert!(log.lines_with("test/loud-panic").iter().any(is_info));
+    assert!(!log.lines_with("test/quiet-panic").iter().any(|line| line.contains("guest log")));
 }
 
 #[tokio::test]

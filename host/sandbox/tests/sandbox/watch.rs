@@ -19,7 +19,7 @@ pub(crate) fn version(number: u32) -> Vec<u8> {
     let text = handler_with(&format!(
         r#"(core module $guest
           (memory (export "memory") 1)
-          (data (i32.const 16) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
+          (data (i32.const 24) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
           (data (i32.const 64) "{number:04}")
           (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
           (func (export "handle") (param i32) (result i32) (i32.const 16))

@@ -158,10 +158,8 @@ impl Instance {
         let message = message(invocation, &headers);
         let handler = self.instance.pumphouse_handler_incoming_handler();
         match handler.call_handle(&mut self.store, message).await {
-            Ok(wit::Outcome::Ack) => Ok(()),
-            Ok(wit::Outcome::Defer(_) | wit::Outcome::Reject(_)) => {
-                Err(anyhow!("no acknowledgement"))
-            }
+            Ok(Ok(wit::Outcome::Ack)) => Ok(()),
+            Ok(_) => Err(anyhow!("no acknowledgement")),
             Err(error) => Err(anyhow!("{error:#}")),
         }
     }

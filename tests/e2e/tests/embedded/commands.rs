@@ -84,7 +84,7 @@ fn invoke_succeeds_for_an_outcome_and_fails_for_a_fault() {
     let component = guest("conformance");
     let component = component.to_str().unwrap();
     let invoke = |message: &Value, extra: &[&str]| {
-        let arguments = [&["invoke", component, "-", "--json", "--logging"], extra].concat();
+        let arguments = [&["invoke", component, "-", "--json"], extra].concat();
         run(&mut env.pumphouse(&arguments), &message.to_string())
     };
     let rejecting = json!({ "do": "reject", "reason": "unacceptable", "text": "no" }).to_string();

@@ -11,7 +11,7 @@ use crate::common::header;
 
 pumphouse_e2e::tests! {
     usage_is_reported_for_each_tenant,
-    a_handler_waits_until_its_imports_are_granted,
+    a_handler_waits_until_its_component_fits_its_limits,
     secrets_are_never_shown,
     removing_a_grant_affects_the_next_call,
     c_18_a_tenant_receives_no_faster_than_its_rate,
@@ -126,34 +126,33 @@ fn usage_is_reported_for_each_tenant() {
     assert!(!log.with_message("handler usage").is_empty(), "at debug level, also for each handler");
 }
 
-/// The error names the import and the grant that would allow it, at the start and after a reload that removes the
-/// grant. Messages wait meanwhile.
-fn a_handler_waits_until_its_imports_are_granted() {
-    let granted = example();
-    let refused = granted.replace("config = { greeting = \"Good morning\" }\n", "");
+/// The error names the limit, at the start and after a reload that lowers it. Messages wait meanwhile.
+fn a_handler_waits_until_its_component_fits_its_limits() {
+    let fitting = example();
+    let refused = fitting.replace("\"16MiB\"\ncpu = \"200ms\"", "\"1MiB\"\ncpu = \"200ms\"");
     let env = TestEnv::new(&refused);
     let mut host = env.spawn();
     let is_refused = || {
         let status = get(&format!("{}/readyz", env.admin())).map(|response| response.text);
         let problem = status.unwrap_or_default();
-        ["globex/greeter", "wasi:config", "grants.config"].iter().all(|part| problem.contains(part))
+        ["globex/greeter", "limits.memory"].iter().all(|part| problem.contains(part))
     };
-    host.wait_until(COMPILE_TIMEOUT, "an error that names the import", is_refused);
-    env.configure(&granted);
+    host.wait_until(COMPILE_TIMEOUT, "an error that names the limit", is_refused);
+    env.configure(&fitting);
     host.wait_ready();
     env.configure(&refused);
-    host.wait_until(TIMEOUT, "the removed grant", is_refused);
+    host.wait_until(TIMEOUT, "the lowered limit", is_refused);
     let id = env.publish("greetings", &json!("all"));
     assert_eq!(env.peek("greetings")[0]["deliveries"], 0);
-    env.configure(&granted);
+    env.configure(&fitting);
     host.wait_until(TIMEOUT, "a greeting", || {
         host.log.ids_with_text("Good morning, all!").contains(&id)
     });
     assert_eq!(host.stop(), 0);
 }
 
-/// The handler reveals its secret in its log, its settings, a panic, an exit and a rejection. Logs, copies, metrics,
-/// the API and `check` must not show the value.
+/// The handler reveals its secret in its log, its settings, an error, a panic, an exit and a rejection. Logs, copies,
+/// metrics, the API and `check` must not show the value.
 fn secrets_are_never_shown() {
     const SECRET: &str = "e2e-s3cr3t-7f3a91c0";
     let mut env = TestEnv::with_host(
@@ -182,7 +181,7 @@ dead_letter = { embedded.queue = "dead" }
     let host = env.start();
     let commands = [
         "log", "context", "setting", "print", "long", "panic", "exit", "reject", "length", "other",
-        "unknown",
+        "error", "unknown",
     ];
     let bodies: Vec<Value> = commands.iter().map(|command| json!(command)).collect();
     env.publish_all("work", &[], &bodies);
@@ -194,6 +193,11 @@ dead_letter = { embedded.queue = "dead" }
     // The handler did receive the secret, because it reports the right length.
     assert!(
         copies.iter().any(|copy| header(copy, "rejectionMessage") == SECRET.len().to_string()),
+        "{copies:#?}"
+    );
+    let error = "failed with [secret token] (secrets/src/lib.rs:";
+    assert!(
+        copies.iter().any(|copy| header(copy, "rejectionMessage").contains(error)),
         "{copies:#?}"
     );
     let outputs = [
@@ -333,7 +337,7 @@ fn invoke_takes_grants_from_the_command_line() {
     let output = invoke("http", &http, &[]);
     assert!(output.stderr.contains("grants.http"), "{output:#?}");
     // The guest doesn't know this body, because it is quoted. The answer repeats the body but not the secret.
-    let granted = ["--logging", "--config", "url=x", "--secret", "token=env:ACME_TOKEN"];
+    let granted = ["--config", "url=x", "--secret", "token=env:ACME_TOKEN"];
     let output = invoke("secrets", &json!("length"), &granted).ok();
     assert!(output.stdout.contains("unknown") && !output.stdout.contains(SECRET), "{output:#?}");
     let output = invoke("secrets", &json!("length"), &["--secret", &format!("token={SECRET}")]);

@@ -56,8 +56,7 @@ fn invalid_values() -> Vec<Row> {
             "logs a text that ends beyond its memory",
             || component("whole/log-out-of-bounds"),
             invalid(),
-        )
-        .with_logging(),
+        ),
         Row::new(
             "false address for the message",
             "asks for the message beyond the end of its memory",

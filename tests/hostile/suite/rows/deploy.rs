@@ -43,12 +43,6 @@ fn refused() -> Vec<Row> {
             Expected::Refused(&["does not offer", "and 4992 more"]),
         ),
         Row::new(
-            "missing grant",
-            "imports logging without a grant",
-            || component("whole/log-out-of-bounds"),
-            Expected::Refused(&["grants.logging = true"]),
-        ),
-        Row::new(
             "another interface",
             "exports a handler with other types",
             || component("incompatible/shape"),

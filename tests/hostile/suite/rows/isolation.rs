@@ -59,8 +59,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "somebody changed, cut and emptied its compiled code on disk",
             || built("hostile"),
             Expected::Recompiled,
-        )
-        .with_logging(),
+        ),
     ]
 }
 

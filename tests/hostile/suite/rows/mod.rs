@@ -30,9 +30,7 @@ pub(crate) fn hostile(
     command: &'static str,
     expected: Expected,
 ) -> Row {
-    Row::new(name, description, || built("hostile"), expected)
-        .with_logging()
-        .with_message(move || body(command))
+    Row::new(name, description, || built("hostile"), expected).with_message(move || body(command))
 }
 
 /// A component that `cargo xtask guests` built.

@@ -100,7 +100,7 @@ fn floods() -> Vec<Row> {
             "print flood",
             "prints 160 MB",
             "print",
-            Expected::Harmless("acknowledges; the host kept 4 KiB", Answer::Ack),
+            Expected::Harmless("acknowledges; the host shortens or drops the lines", Answer::Ack),
         ),
         hostile(
             "many cheap calls",

@@ -39,6 +39,7 @@ const RUST_SDK: Files = &[
     ("sdk/src/lib.rs", guests!("sdk/src/lib.rs")),
     ("sdk/src/message.rs", guests!("sdk/src/message.rs")),
     ("sdk/src/outcome.rs", guests!("sdk/src/outcome.rs")),
+    ("sdk/src/http.rs", guests!("sdk/src/http.rs")),
     ("sdk/src/log.rs", guests!("sdk/src/log.rs")),
     ("sdk/src/config.rs", guests!("sdk/src/config.rs")),
     ("sdk/src/secrets.rs", guests!("sdk/src/secrets.rs")),

@@ -1,0 +1,99 @@
+//! Implements `pumphouse:handler/http`: requests and responses without streams.
+
+use http::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
+use http::{Method, Request};
+use http_body_util::{BodyExt as _, Full};
+use wasmtime_wasi_http::{DEFAULT_FORBIDDEN_HEADERS, Error, WasiBody};
+
+use crate::errors::{self, MAX_HEADER_BYTES};
+use crate::exchange::Exchange;
+use crate::target::Target;
+
+/// Doesn't repeat the URL, because it may contain a password.
+const INVALID_URL: &str =
+    "invalid URL; expected one like https://api.example.com/path, without spaces or a user name";
+
+/// A request from a guest. Nothing in it has been checked.
+pub struct FetchRequest {
+    /// The method, in upper or lower case.
+    pub method: String,
+    /// The absolute URL.
+    pub url: String,
+    /// Pairs of name and value.
+    pub headers: Vec<(String, String)>,
+    /// The whole body.
+    pub body: Vec<u8>,
+}
+
+/// A complete response.
+pub struct FetchResponse {
+    /// The status code.
+    pub status: u16,
+    /// Pairs of name and value. The names are in lower case.
+    pub headers: Vec<(String, String)>,
+    /// The whole body.
+    pub body: Vec<u8>,
+}
+
+pub(crate) async fn fetch(
+    exchange: Exchange,
+    request: FetchRequest,
+    max_memory: u64,
+) -> Result<FetchResponse, String> {
+    let request = parse_request(request)?;
+    let target = Target::parse(&request).map_err(|_| INVALID_URL)?;
+    let (method, client) = (request.method().clone(), exchange.client.clone());
+    let explain = |error| errors::explain(&error, method.as_str(), &target, &client.grant);
+
+    // Dropping the driver would close the connection.
+    let (response, _driver) = exchange.run(request).await.map_err(explain)?;
+    let (head, mut frames) = response.into_parts();
+    let mut body = Vec::new();
+    while let Some(frame) = frames.frame().await {
+        let data = frame.map_err(explain)?.into_data().unwrap_or_default();
+        if (body.len() + data.len()) as u64 > max_memory {
+            return Err("the response is larger than `limits.memory`".to_owned());
+        }
+        body.extend_from_slice(&data);
+    }
+    let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    let headers = head.headers.iter().map(|(name, value)| (name.to_string(), text(value)));
+    Ok(FetchResponse { status: head.status.as_u16(), headers: headers.collect(), body })
+}
+
+fn parse_request(request: FetchRequest) -> Result<Request<WasiBody>, String> {
+    let FetchRequest { method, url, headers, body } = request;
+    let method = method.to_ascii_uppercase().parse::<Method>();
+    let method = method.map_err(|_| "invalid method; expected one like GET or POST")?;
+    let mut headers = parse_headers(&headers)?;
+    // With a false length, the server would read a part of the body as another request.
+    headers.remove(CONTENT_LENGTH);
+    if !body.is_empty() || matches!(method, Method::POST | Method::PUT | Method::PATCH) {
+        headers.insert(CONTENT_LENGTH, body.len().into());
+    }
+    let mut request = Request::new(Full::new(body.into()).map_err(Error::from).boxed_unsync());
+    *request.uri_mut() = url.parse().map_err(|_| INVALID_URL)?;
+    *request.method_mut() = method;
+    *request.headers_mut() = headers;
+    Ok(request)
+}
+
+fn parse_headers(pairs: &[(String, String)]) -> Result<HeaderMap, String> {
+    let sizes = pairs.iter().map(|(name, value)| name.len() + value.len() + ": \r\n".len());
+    if sizes.sum::<usize>() > MAX_HEADER_BYTES {
+        return Err(format!("the headers are larger than {}KiB", MAX_HEADER_BYTES / 1024));
+    }
+    let mut headers = HeaderMap::new();
+    for (name, value) in pairs {
+        let name =
+            HeaderName::try_from(name).map_err(|_| format!("invalid header name `{name}`"))?;
+        if DEFAULT_FORBIDDEN_HEADERS.contains(&name) {
+            return Err(format!("handlers can't set the header `{name}`; remove it"));
+        }
+        let value = HeaderValue::try_from(value).map_err(|_| {
+            format!("the header `{name}` contains a line break or a control character")
+        })?;
+        headers.try_append(name, value).map_err(|_| "too many headers")?;
+    }
+    Ok(headers)
+}
