@@ -21,5 +21,5 @@ mod wasi;
 
 pub use client::{HttpClient, HttpClients};
 pub use fetch::{FetchRequest, FetchResponse};
-pub use grant::{HttpGrant, HttpHost, HttpHostError, HttpRule, HttpScheme};
+pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use wasi::{HttpState, add_to_linker};
