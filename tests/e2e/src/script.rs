@@ -12,7 +12,6 @@ limits = {{ memory = "16MiB", deadline = "{deadline}" }}
 
 [tenants.acme.handlers.work]
 component = "{{guests}}/conformance.wasm"
-grants.logging = true
 "#
     )
 }

@@ -117,10 +117,10 @@ impl HandlerConfig {
     }
 }
 
-/// `grants`. Contains references to secrets, not their values. Nothing is granted by default.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+/// `grants`. Contains references to secrets, not their values. Only logging is granted by default.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grants {
-    /// Whether the handler may log.
+    /// Whether the handler may print and log.
     pub logging: bool,
     /// Settings by name.
     pub config: BTreeMap<String, Setting>,
@@ -133,7 +133,7 @@ pub struct Grants {
 impl Grants {
     fn read(table: &Table<'_>) -> Self {
         let grants = Self {
-            logging: table.optional("logging", boolean()).unwrap_or(false),
+            logging: table.optional("logging", boolean()).unwrap_or(true),
             config: table.named_values("config", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),

@@ -42,7 +42,7 @@ fn a_reload_affects_only_changed_subscriptions() {
 #[test]
 fn a_changed_handler_restarts_its_subscriptions() {
     let base = with_subscription("");
-    let with_grant = format!("{base}[tenants.acme.handlers.orders.grants]\nlogging = true\n");
+    let with_grant = format!("{base}[tenants.acme.handlers.orders.grants]\nlogging = false\n");
     assert_eq!(changes(&base, &with_grant), restarted(&["orders"], &["acme/orders"]));
     let tenants = format!("{base}[tenants.acme.limits]\nconcurrency = 3\n");
     let both = restarted(&["orders"], &["acme/orders"]);

@@ -71,7 +71,7 @@ fn a_handler_inherits_its_tenants_limits() {
         [tenants.acme.handlers.orders]
         component = "orders.wasm"
         limits = { deadline = "5s", concurrency = 4 }
-        grants = { logging = true, config = { currency = "EUR", "api.key" = { env = "API_KEY" } } }
+        grants = { logging = false, config = { currency = "EUR", "api.key" = { env = "API_KEY" } } }
         "#,
     );
     let tenant = &config.tenants["acme"];
@@ -83,7 +83,7 @@ fn a_handler_inherits_its_tenants_limits() {
     );
     assert_eq!((tenant.limits.instances, handler.limits.concurrency), (Some(32), Some(4)));
     assert_eq!(handler.component, PathBuf::from("conf/orders.wasm"));
-    assert!(handler.grants.logging);
+    assert!(!handler.grants.logging);
     assert_eq!(handler.grants.config["currency"], Setting::Text("EUR".into()));
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
 }

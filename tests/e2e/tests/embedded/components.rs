@@ -19,7 +19,6 @@ limits = {{ {limits} }}
 
 [tenants.{name}.handlers.{name}]
 component = "{name}.wasm"
-grants.logging = true
 
 [subscriptions.{name}]
 source = {{ embedded.queue = "{name}" }}

@@ -19,7 +19,6 @@ pumphouse_e2e::tests! {
 const HANDLER: &str = r#"
 [tenants.acme.handlers.versions]
 component = "versions.wasm"
-grants.logging = true
 "#;
 
 fn versions(extra: &str) -> String {

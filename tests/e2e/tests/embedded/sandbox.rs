@@ -24,7 +24,6 @@ limits = {{ {limits} }}
 
 [tenants.{name}.handlers.{name}]
 component = "{{guests}}/{guest}.wasm"
-grants.logging = true
 
 [subscriptions.{name}]
 source = {{ embedded.queue = "{name}" }}

@@ -256,7 +256,7 @@ dead_letter = {{ embedded.queue = "dead" }}
     assert!(response.contains("error") && !response.contains("alive"), "{response}");
     assert_eq!(
         api(&env, "/v1/handlers/acme/work")["grants"],
-        json!(["http GET, HEAD https://example.com"])
+        json!(["logging", "http GET, HEAD https://example.com"])
     );
     assert_eq!(host.stop(), 0);
 }
