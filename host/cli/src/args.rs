@@ -87,6 +87,9 @@ pub(crate) struct Invoke {
     /// Allow private and loopback addresses for --http
     #[arg(long = "http-private", requires = "http")]
     pub(crate) private: bool,
+    /// Allow a component that uses async functions or WASI 0.3 (experimental)
+    #[arg(long = "async")]
+    pub(crate) wasi_async: bool,
     /// The deadline, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 30_000)]
     pub(crate) deadline: u64,

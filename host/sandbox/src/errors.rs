@@ -83,7 +83,7 @@ pub enum ComponentError {
     /// The component is valid, but incompatible with this host or with its handler's settings.
     #[error("is incompatible: {0}")]
     Incompatible(String),
-    /// The pool for components with an interpreter can't be reserved.
+    /// The pool for this kind of component can't be reserved.
     #[error("can't be loaded: {0}")]
     NoPool(SandboxError),
     /// The handler's memory limit exceeds this number of bytes, which the host reserved at its start.

@@ -133,7 +133,8 @@ impl WarmPool {
     pub(crate) fn new(pool: Arc<Pool>, services: Arc<Services>) -> Self {
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         let policy = services.spec.instances.unwrap_or(match pool.profile {
-            Profile::Lean => InstancePolicy::Fresh,
+            // An async guest may leave tasks behind, which would go on during the next message.
+            Profile::Lean | Profile::Async => InstancePolicy::Fresh,
             Profile::Heavy => InstancePolicy::REUSED,
         });
         Self { pool, services, id: NEXT_ID.fetch_add(1, Relaxed), policy }

@@ -1,5 +1,6 @@
 //! The threads, pools and caches that all handlers of a sandbox share.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex};
 use std::{fmt, fs};
@@ -39,11 +40,9 @@ const THREAD_NAME: &str = "pumphouse-guest";
 pub(crate) struct Resources {
     pub(crate) settings: SandboxSettings,
     pub(crate) tenants: TenantRegistry,
-    lean_pool: Arc<Pool>,
-    /// Created for the first handler that needs it, so other hosts don't pay for it.
-    heavy_pool: Mutex<Option<Arc<Pool>>>,
+    /// Starts with the lean pool. The others are created when a handler needs them, so other hosts don't pay for them.
+    pools: Mutex<BTreeMap<Profile, Arc<Pool>>>,
     pub(crate) compiler: Compiler,
-    /// One cache serves both pools, because their engines compile the same code.
     pub(crate) disk_cache: Option<Arc<DiskCache>>,
     pub(crate) memory_cache: MemoryCache<LoadedComponent>,
     pub(crate) drop_queue: DropQueue,
@@ -67,14 +66,13 @@ impl Resources {
         let lean_pool = Pool::new(Profile::Lean, &settings, &tenants)?;
         let open_cache = |folder| DiskCache::open(folder, &lean_pool.engine).map(Arc::new);
         let disk_cache = settings.cache.as_deref().map(open_cache).transpose()?;
-        let compiler = Compiler::start(&lean_pool.engine, &settings, disk_cache.clone())?;
+        let compiler = Compiler::start(&settings, disk_cache.clone())?;
         let drop_queue = DropQueue::spawn()?;
         // Keep this last: nothing may fail after it, because a runtime can't be dropped in async code.
         let runtime = build_runtime(settings.guest_threads.unwrap_or(cores + SPARE_THREADS))?;
         Ok(Self {
             tenants,
-            lean_pool,
-            heavy_pool: Mutex::new(None),
+            pools: Mutex::new([(Profile::Lean, lean_pool)].into()),
             compiler,
             disk_cache,
             memory_cache: MemoryCache::new(settings.max_loaded),
@@ -89,25 +87,20 @@ impl Resources {
         })
     }
 
-    /// Returns the pool for a profile. Reserves the heavy pool at its first use; if that fails, the next use tries
-    /// again.
+    /// Returns the pool for a profile. Reserves it at its first use; if that fails, the next use tries again.
     pub(crate) fn pool(&self, profile: Profile) -> Result<Arc<Pool>, SandboxError> {
-        if profile == Profile::Lean {
-            return Ok(self.lean_pool.clone());
-        }
-        let mut heavy_pool = lock(&self.heavy_pool);
-        if let Some(pool) = &*heavy_pool {
+        let mut pools = lock(&self.pools);
+        if let Some(pool) = pools.get(&profile) {
             return Ok(pool.clone());
         }
         let pool = Pool::new(profile, &self.settings, &self.tenants)?;
-        tracing::info!(slots = pool.size, "pool for interpreters reserved");
-        Ok(heavy_pool.insert(pool).clone())
+        tracing::debug!(?profile, slots = pool.size, "instance pool reserved");
+        Ok(pools.entry(profile).or_insert(pool).clone())
     }
 
     /// The pools that were reserved so far.
     pub(crate) fn pools(&self) -> impl Iterator<Item = Arc<Pool>> {
-        let heavy_pool = lock(&self.heavy_pool).clone();
-        heavy_pool.into_iter().chain([self.lean_pool.clone()])
+        lock(&self.pools).clone().into_values()
     }
 
     /// Runs work on one of the loading threads.

@@ -27,7 +27,8 @@ pub struct SandboxSettings {
     pub guest_threads: Option<usize>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
-    /// The same for handlers that include an interpreter. This pool is reserved when the first of them is deployed.
+    /// The same for handlers that include an interpreter, and for async handlers. Each of the two pools is reserved
+    /// when its first handler is deployed.
     pub max_heavy_instances: usize,
     /// Maximum linear memory of one instance, in bytes. [`Limits::memory`] can't exceed it.
     pub max_memory: u64,
@@ -165,6 +166,8 @@ pub struct Grants {
     pub secrets: BTreeMap<String, SecretText>,
     /// `grants.http`: outgoing HTTP. Without it, every request is denied.
     pub http: Option<HttpGrant>,
+    /// `grants.async`: async functions and WASI 0.3. Without it, components that use them are rejected.
+    pub wasi_async: bool,
 }
 
 impl Default for Grants {
@@ -175,6 +178,7 @@ impl Default for Grants {
             config_references: BTreeSet::new(),
             secrets: BTreeMap::new(),
             http: None,
+            wasi_async: false,
         }
     }
 }
@@ -189,6 +193,7 @@ impl fmt::Debug for Grants {
             .field("config_references", &self.config_references)
             .field("secrets", &self.secrets)
             .field("http", &self.http)
+            .field("wasi_async", &self.wasi_async)
             .finish()
     }
 }

@@ -100,6 +100,7 @@ async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport,
             config: (!settings.is_empty()).then_some(settings),
             secrets: secrets(&arguments.secrets)?,
             http: http(arguments)?,
+            wasi_async: arguments.wasi_async,
             ..Grants::default()
         },
         watch: false,

@@ -16,6 +16,7 @@ pub(crate) fn resolve(handler: &HandlerConfig) -> Result<Grants> {
         config_references: list_references(&grants.config),
         secrets: resolve_secrets(&grants.secrets)?,
         http: allow_http(&grants.http, handler.limits.deadline),
+        wasi_async: grants.wasi_async,
     })
 }
 

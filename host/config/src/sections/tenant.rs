@@ -128,6 +128,8 @@ pub struct Grants {
     pub secrets: BTreeMap<String, Secret>,
     /// The allowed outgoing requests.
     pub http: Vec<HttpRule>,
+    /// Whether the component may use async functions and WASI 0.3.
+    pub wasi_async: bool,
 }
 
 impl Grants {
@@ -137,6 +139,7 @@ impl Grants {
             config: table.named_values("config", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
+            wasi_async: table.optional("async", boolean()).unwrap_or(false),
         };
         for key in table.keys() {
             if let Some(planned) = nearest(key, PLANNED_GRANTS) {

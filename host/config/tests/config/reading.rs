@@ -71,7 +71,7 @@ fn a_handler_inherits_its_tenants_limits() {
         [tenants.acme.handlers.orders]
         component = "orders.wasm"
         limits = { deadline = "5s", concurrency = 4 }
-        grants = { logging = false, config = { currency = "EUR", "api.key" = { env = "API_KEY" } } }
+        grants = { logging = false, config = { currency = "EUR", "api.key" = { env = "API_KEY" } }, async = true }
         "#,
     );
     let tenant = &config.tenants["acme"];
@@ -86,6 +86,7 @@ fn a_handler_inherits_its_tenants_limits() {
     assert!(!handler.grants.logging);
     assert_eq!(handler.grants.config["currency"], Setting::Text("EUR".into()));
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
+    assert!(handler.grants.wasi_async);
 }
 
 /// C-15: `dead_letter` doesn't create a native policy.

@@ -15,7 +15,6 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
-use wasmtime::Engine;
 
 use crate::cache::DiskCache;
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
@@ -35,7 +34,6 @@ const MAX_JOBS_PER_TENANT: usize = 10_000;
 pub(crate) struct Compiler(Arc<Shared>);
 
 struct Shared {
-    engine: Engine,
     mode: CompileMode,
     max_component_bytes: u64,
     cache: Option<Arc<DiskCache>>,
@@ -62,12 +60,10 @@ pub(crate) struct CompileOutput {
 
 impl Compiler {
     pub(crate) fn start(
-        engine: &Engine,
         settings: &SandboxSettings,
         cache: Option<Arc<DiskCache>>,
     ) -> Result<Self, SandboxError> {
         let shared = Arc::new(Shared {
-            engine: engine.clone(),
             mode: settings.compile_mode.clone(),
             max_component_bytes: settings.max_component_bytes,
             cache,
@@ -169,9 +165,9 @@ impl Shared {
     }
 
     fn compile_in_process(&self, component: &[u8]) -> Result<Vec<u8>, ComponentError> {
-        catch_unwind(AssertUnwindSafe(|| self.engine.precompile_component(component)))
+        catch_unwind(AssertUnwindSafe(|| crate::engine::compile(component)))
             .map_err(|_| ComponentError::Compiler(CompilerFailure::Crashed("panic".to_owned())))?
-            .map_err(|error| ComponentError::Invalid(format!("{error:#}")))
+            .map_err(ComponentError::Invalid)
     }
 
     fn is_cached(&self, digest: &str) -> bool {

@@ -74,8 +74,5 @@ fn set_limit(resource: Resource, soft: u64, hard: u64) -> io::Result<()> {
 fn compile(args: WorkerArgs) -> io::Result<()> {
     let mut component = vec![0; args.component_bytes.try_into().map_err(io::Error::other)?];
     io::stdin().read_exact(&mut component)?;
-    let response = engine::without_pool()
-        .and_then(|engine| engine.precompile_component(&component))
-        .map_err(|error| format!("{error:#}"));
-    write_response(io::stdout().lock(), &response)
+    write_response(io::stdout().lock(), &engine::compile(&component))
 }

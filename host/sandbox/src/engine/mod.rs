@@ -1,6 +1,7 @@
 //! Configures the engines and their instance pools. The values were measured; docs/adr/0003 and 0014 say which ones
 //! matter.
 
+mod features;
 mod profile;
 mod ticker;
 
@@ -21,20 +22,29 @@ pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 /// Stack that host functions need in addition to the guest's.
 const HOST_STACK_BYTES: usize = 1024 * 1024;
+/// Each memory reserves 4 GiB of address space. Many more than these don't fit into a process.
+const MAX_MEMORIES: u32 = 20_000;
+
+/// Compiles a component for the engine of its profile, or says why that is impossible.
+pub(crate) fn compile(component: &[u8]) -> Result<Vec<u8>, String> {
+    let engine = without_pool(Profile::choose(component)).map_err(|error| format!("{error:#}"))?;
+    let artifact = engine.precompile_component(component);
+    artifact.map_err(|error| features::explain_error(&engine, component, &error))
+}
 
 /// Creates an engine that only compiles. It has no pool, because a pool's address space would exceed the limits of the
 /// compile worker.
-pub(crate) fn without_pool() -> wasmtime::Result<Engine> {
-    Engine::new(&compiler_config())
+fn without_pool(profile: Profile) -> wasmtime::Result<Engine> {
+    Engine::new(&compiler_config(profile))
 }
 
 /// The settings that affect the compiled code.
-fn compiler_config() -> Config {
+fn compiler_config(profile: Profile) -> Config {
     let mut config = Config::new();
     config
         .cranelift_opt_level(OptLevel::Speed)
         .epoch_interruption(true)
-        .concurrency_support(false)
+        .concurrency_support(profile == Profile::Async)
         .memory_init_cow(true)
         // Compile on one core only and leave the others to guests.
         .parallel_compilation(false)
@@ -53,7 +63,7 @@ pub(crate) fn with_pool(
     settings: &SandboxSettings,
 ) -> Result<Engine, SandboxError> {
     let (instances, memory) = (profile.pool_size(settings), settings.max_memory);
-    let mut config = compiler_config();
+    let mut config = compiler_config(profile);
     config
         .max_wasm_stack(GUEST_STACK_BYTES)
         .async_stack_size(GUEST_STACK_BYTES + HOST_STACK_BYTES)
@@ -78,6 +88,9 @@ fn pool_config(
     }
     // Without pagemap scan, keeping much memory resident is slower than keeping none.
     let resident = if can_scan { limits.keep_resident_bytes } else { 0 };
+    let memories = size.saturating_mul(limits.memories);
+    // The heap for exceptions and garbage-collected types takes the place of one more memory.
+    let heaps = size.min(MAX_MEMORIES.saturating_sub(memories));
     let mut pool = PoolingAllocationConfig::new();
     pool.pagemap_scan(if can_scan { Enabled::Yes } else { Enabled::No })
         .linear_memory_keep_resident(resident)
@@ -88,8 +101,9 @@ fn pool_config(
         .max_tables_per_component(limits.tables)
         .max_core_instances_per_component(limits.core_instances)
         .total_component_instances(size)
-        .total_stacks(size)
-        .total_memories(size.saturating_mul(limits.memories))
+        .total_stacks(size.saturating_mul(limits.stacks))
+        .total_gc_heaps(size)
+        .total_memories(memories.saturating_add(heaps))
         .total_tables(size.saturating_mul(limits.tables))
         .total_core_instances(size.saturating_mul(limits.core_instances));
     Ok(pool)
@@ -115,14 +129,14 @@ mod tests {
     }
 
     #[test]
-    fn all_engines_can_share_artifacts() {
+    fn lean_and_heavy_engines_can_share_artifacts() {
         let hash = |engine: Engine| {
             let mut hasher = DefaultHasher::new();
             engine.precompile_compatibility_hash().hash(&mut hasher);
             hasher.finish()
         };
         let pooled = |profile| with_pool(profile, &SandboxSettings::default()).unwrap();
-        let compiler = hash(without_pool().unwrap());
+        let compiler = hash(without_pool(Profile::Lean).unwrap());
         assert_eq!(hash(pooled(Profile::Lean)), compiler);
         assert_eq!(hash(pooled(Profile::Heavy)), compiler);
     }

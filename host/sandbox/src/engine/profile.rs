@@ -1,7 +1,8 @@
-//! The two kinds of instance pools, and how to choose one for a component.
+//! The kinds of instance pools, and how to choose one for a component.
 
 use wasmparser::{Instance, Parser, Payload};
 
+use super::features;
 use crate::settings::SandboxSettings;
 
 const MIB: usize = 1024 * 1024;
@@ -9,14 +10,16 @@ const MIB: usize = 1024 * 1024;
 /// Compiled guests have less code and data than this, interpreters have more.
 const MAX_LEAN_BYTES: usize = MIB;
 
-/// The kind of guest that an engine's pool is made for. Both engines compile the same code, so they can share
-/// artifacts.
+/// The kind of guest that an engine's pool is made for. It depends only on the component's bytes, so a component has
+/// only one artifact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Profile {
     /// Compiled guests: many small instances.
     Lean,
     /// Guests that include an interpreter: few large instances.
     Heavy,
+    /// Guests of any size that use async functions or WASI 0.3. Supporting those slows down every call of an engine.
+    Async,
 }
 
 /// Maximum resources of one component. The pool of its profile is sized for them.
@@ -24,6 +27,7 @@ pub(crate) enum Profile {
 pub(crate) struct ProfileLimits {
     pub(crate) memories: u32,
     pub(crate) tables: u32,
+    pub(crate) stacks: u32,
     pub(crate) core_instances: u32,
     /// Maximum number of elements in one table.
     pub(crate) table_elements: u64,
@@ -34,6 +38,7 @@ pub(crate) struct ProfileLimits {
 const LEAN: ProfileLimits = ProfileLimits {
     memories: 2,
     tables: 8,
+    stacks: 1,
     core_instances: 16,
     table_elements: 20_000,
     keep_resident_bytes: 2 * MIB,
@@ -43,28 +48,40 @@ const LEAN: ProfileLimits = ProfileLimits {
 pub(crate) const HEAVY: ProfileLimits = ProfileLimits {
     memories: 2,
     tables: 16,
+    stacks: 1,
     core_instances: 64,
     table_elements: 100_000,
     keep_resident_bytes: 32 * MIB,
 };
 
+/// In a composed component, each part that blocks needs a stack.
+const ASYNC: ProfileLimits = ProfileLimits { stacks: 4, ..HEAVY };
+
 impl Profile {
     /// Returns the smallest profile that the component fits into.
     pub(crate) fn choose(component: &[u8]) -> Self {
-        if Requirements::parse(component).is_lean() { Self::Lean } else { Self::Heavy }
+        let requirements = Requirements::parse(component);
+        if requirements.is_async {
+            Self::Async
+        } else if requirements.is_lean() {
+            Self::Lean
+        } else {
+            Self::Heavy
+        }
     }
 
     pub(crate) fn limits(self) -> ProfileLimits {
         match self {
             Self::Lean => LEAN,
             Self::Heavy => HEAVY,
+            Self::Async => ASYNC,
         }
     }
 
     pub(crate) fn pool_size(self, settings: &SandboxSettings) -> usize {
         match self {
             Self::Lean => settings.max_instances,
-            Self::Heavy => settings.max_heavy_instances,
+            Self::Heavy | Self::Async => settings.max_heavy_instances,
         }
     }
 }
@@ -77,14 +94,17 @@ struct Requirements {
     core_instances: u64,
     tables: u64,
     table_elements: u64,
+    is_async: bool,
 }
 
 impl Requirements {
     /// Stops at the first invalid part. The compiler reports the error later.
     fn parse(component: &[u8]) -> Self {
         let mut requirements = Self::default();
-        let payloads = Parser::new(0).parse_all(component);
-        payloads.map_while(Result::ok).for_each(|payload| requirements.add(payload));
+        for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
+            requirements.is_async |= features::is_async(&payload, component);
+            requirements.add(payload);
+        }
         requirements
     }
 
@@ -137,7 +157,8 @@ mod tests {
                 bytes: requirements.bytes,
                 core_instances: 2,
                 tables: 1,
-                table_elements: 7
+                table_elements: 7,
+                is_async: false
             }
         );
         assert!(requirements.bytes < 10 && requirements.is_lean(), "{requirements:?}");

@@ -1,10 +1,14 @@
 //! The functions that guests import.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use pumphouse_http::{FetchRequest, FetchResponse, HttpState};
+use tokio::io::AsyncWrite;
 use wasmtime::component::{HasSelf, Linker};
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
@@ -31,6 +35,24 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> 
     secrets::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
     http::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
     pumphouse_http::add_to_linker(linker)
+}
+
+/// WASI 0.3 works on the same state as WASI 0.2, so it has the same limits and grants.
+pub(crate) fn add_wasi_0_3(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    wasmtime_wasi::p3::add_to_linker(linker)?;
+    wasmtime_wasi_http::p3::add_to_linker(linker)
+}
+
+/// Links `wasi:logging` under the name of another draft.
+pub(crate) fn add_logging_as(linker: &mut Linker<Guest>, name: &str) -> wasmtime::Result<()> {
+    let instance = &mut linker.instance(name)?;
+    logging::add_to_linker_instance::<Guest, HasSelf<Guest>>(instance, Guest::count_host_call)
+}
+
+/// Links `wasi:config` under the name of another draft.
+pub(crate) fn add_config_as(linker: &mut Linker<Guest>, name: &str) -> wasmtime::Result<()> {
+    let instance = &mut linker.instance(name)?;
+    store::add_to_linker_instance::<Guest, HasSelf<Guest>>(instance, Guest::count_host_call)
 }
 
 impl WasiView for Guest {
@@ -157,13 +179,33 @@ impl IsTerminal for StdioStream {
 }
 
 impl StdoutStream for StdioStream {
-    fn async_stream(&self) -> Box<dyn tokio::io::AsyncWrite + Send + Sync> {
-        // Only used by later versions of WASI, which aren't linked.
-        Box::new(tokio::io::sink())
+    fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
+        Box::new(self.clone())
     }
 
     fn p2_stream(&self) -> Box<dyn OutputStream> {
         Box::new(self.clone())
+    }
+}
+
+impl AsyncWrite for StdioStream {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        // The guest may pass its whole memory, and a tick can't interrupt this function.
+        let chunk = bytes.get(..WRITE_CHUNK).unwrap_or(bytes);
+        self.log.print(self.stream, chunk);
+        Poll::Ready(Ok(chunk.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -184,7 +226,7 @@ impl OutputStream for StdioStream {
 
 /// `Pollable` is declared with `async_trait`. This is the expanded form of `async fn ready`.
 impl Pollable for StdioStream {
-    fn ready<'a, 'b>(&'a mut self) -> std::pin::Pin<Box<dyn Future<Output = ()> + Send + 'b>>
+    fn ready<'a, 'b>(&'a mut self) -> Pin<Box<dyn Future<Output = ()> + Send + 'b>>
     where
         'a: 'b,
         Self: 'b,

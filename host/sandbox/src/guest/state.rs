@@ -18,6 +18,8 @@ use crate::schedule::record_yield;
 
 /// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
 const MAX_HANDLES: usize = 1_024;
+/// The same for the tasks, streams and futures of an async guest. The engine needs three entries for a stream.
+const MAX_ASYNC_ENTRIES: usize = 3 * MAX_HANDLES;
 /// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host in one call.
 pub(crate) const MAX_RESULT_BYTES: usize = 1024 * 1024;
 
@@ -103,6 +105,9 @@ impl Guest {
         let mut store = Store::new(engine, self);
         store.limiter(|guest| &mut guest.limiter);
         store.set_hostcall_fuel(MAX_RESULT_BYTES);
+        if let Some(table) = store.concurrent_resource_table() {
+            table.set_max_capacity(MAX_ASYNC_ENTRIES);
+        }
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(|store| {
             if Instant::now() >= store.data().deadline {

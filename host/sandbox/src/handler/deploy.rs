@@ -62,6 +62,7 @@ pub(super) async fn from_previous(
     previous: &LoadedVersion,
 ) -> Result<Arc<LoadedVersion>, ComponentError> {
     let previous = previous.component();
+    compat::check_profile(previous.pool.profile, &handler.spec.grants)?;
     let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
     let component = LazyComponent::new(handler, &previous.digest, previous.pool.clone());
     let link = move || {
@@ -83,7 +84,9 @@ fn inspect(
         return Ok((Content::Unchanged, fingerprint));
     }
     check_header(&bytes).map_err(ComponentError::NotAComponent)?;
-    let pool = resources.pool(Profile::choose(&bytes)).map_err(ComponentError::NoPool)?;
+    let profile = Profile::choose(&bytes);
+    compat::check_profile(profile, &spec.grants)?;
+    let pool = resources.pool(profile).map_err(ComponentError::NoPool)?;
     drop(bytes);
     let component = LazyComponent::new(handler, &digest, pool);
     // If the memory cache is full, leave loading to the first call. Otherwise load now, because the file may have

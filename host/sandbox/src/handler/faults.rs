@@ -3,7 +3,9 @@
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::{Fault, FaultKind};
 use wasmtime::component::ResourceTableError;
-use wasmtime::{Error, Trap, WasmBacktrace};
+use wasmtime::{
+    Error, GcHeapOutOfMemory, PoolConcurrencyLimitError, ThrownException, Trap, WasmBacktrace,
+};
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
@@ -85,6 +87,10 @@ impl FaultContext<'_> {
                 let limit = format_size(GUEST_STACK_BYTES as u64);
                 (FaultKind::Stack, format!("stack overflow: recursion too deep, limit {limit}"))
             }
+            Trap::CannotBlockSyncTask => {
+                let detail = "the handler waited for an async function; declare `handle: async func` in its WIT file";
+                (FaultKind::Trap, detail.to_owned())
+            }
             Trap::StringOutOfBounds
             | Trap::ListOutOfBounds
             | Trap::InvalidDiscriminant
@@ -125,6 +131,15 @@ impl FaultContext<'_> {
         } else if let Some(TotalSizeTooBig | TooManyFields) = error.downcast_ref() {
             let detail = "a request has too many headers, or they are larger than 32KiB";
             (FaultKind::ResultSize, detail.to_owned())
+        } else if error.is::<ThrownException>() {
+            self.explain_trap(Trap::UncaughtException, &[])
+        } else if error.is::<GcHeapOutOfMemory<()>>() {
+            self.explain_trap(Trap::AllocationTooLarge, &[])
+        } else if error.is::<PoolConcurrencyLimitError>() && self.is_instantiated {
+            (
+                FaultKind::Stack,
+                "too many blocked tasks in async handlers: no stack is free".to_owned(),
+            )
         } else if error.is::<MessagesTooLarge>() {
             (FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
         } else if text.contains("fuel allocated for hostcalls") {

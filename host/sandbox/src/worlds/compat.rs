@@ -1,14 +1,16 @@
 //! Checks at deployment whether a component is compatible with this host, instead of failing at its first message.
 
 use std::fmt;
+use std::sync::Arc;
 
 use wasmtime::component::types::ComponentItem;
-use wasmtime::component::{Component, InstancePre, Lift, Lower};
+use wasmtime::component::{Component, InstancePre, Lift, Linker, Lower};
 use wasmtime::{Engine, error::Context};
 
-use crate::engine::HEAVY;
+use crate::engine::{HEAVY, Profile};
 use crate::errors::ComponentError;
-use crate::guest::Guest;
+use crate::guest::{self, Guest};
+use crate::settings::Grants;
 use crate::util::escape;
 
 /// The supported version of the package `pumphouse:handler`.
@@ -19,8 +21,6 @@ const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0
 const SECRETS: Interface<'_> =
     Interface { name: "pumphouse:handler/secrets", version: WIT_VERSION };
 const FETCH: Interface<'_> = Interface { name: "pumphouse:handler/http", version: WIT_VERSION };
-const HTTP: Interface<'_> = Interface { name: "wasi:http/outgoing-handler", version: "0.2.0" };
-const HTTP_TYPES: Interface<'_> = Interface { name: "wasi:http/types", version: "0.2.0" };
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
 
@@ -28,10 +28,21 @@ const MESSAGING_TYPES: Interface<'_> =
 const RESERVED: [(&str, &str); 2] =
     [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
 
-/// Packages that compilers add to most guests. They are always linked, but give access to nothing.
-const WASI_PACKAGES: [&str; 6] =
-    ["wasi:cli", "wasi:clocks", "wasi:filesystem", "wasi:io", "wasi:random", "wasi:sockets"];
-const WASI_VERSION: &str = "0.2.0";
+/// Packages that compilers add to most guests. They are always linked, but give access to nothing without a grant.
+const WASI_PACKAGES: [&str; 7] = [
+    "wasi:cli",
+    "wasi:clocks",
+    "wasi:filesystem",
+    "wasi:http",
+    "wasi:io",
+    "wasi:random",
+    "wasi:sockets",
+];
+/// The newest releases that the engine implements.
+const WASI_0_2: &str = "0.2.12";
+const WASI_0_3: &str = "0.3.0";
+/// Only web servers offer these.
+const HTTP_SERVER: [&str; 2] = ["wasi:http/incoming-handler", "wasi:http/handler"];
 
 const PAGE_BYTES: u64 = 64 * 1024;
 /// Maximum number of exports or incompatibilities that an error lists.
@@ -75,6 +86,16 @@ pub(crate) enum Incompatibility {
     UnknownImport(String),
     #[error("it was built for {found}, but this host supports {supported}")]
     UnsupportedVersion { found: String, supported: String },
+    #[error(
+        "it was built for WASI {found}, but this host has {supported} and lacks {missing}; \
+         update the host or build with an older compiler"
+    )]
+    NewerWasi { found: String, supported: &'static str, missing: String },
+    #[error(
+        "it uses async functions or WASI 0.3, which are experimental; if you trust it, add `grants.async = true` \
+         (`invoke`: `--async`), otherwise build it for WASI 0.2 (componentize-qjs: `--sync`)"
+    )]
+    AsyncNotGranted,
     #[error("it exports {}; it must export only one of them", .0.join(" and "))]
     SeveralWorlds(Vec<String>),
     #[error("it does not export {expected}; it exports {0}", expected = World::Handler.export())]
@@ -111,6 +132,50 @@ pub(super) fn check(component: &Component, max_memory: u64) -> Result<World, Com
         }
         ComponentError::Incompatible(texts.join("; "))
     })
+}
+
+/// Checks that the handler may use the engine that its component needs.
+pub(crate) fn check_profile(profile: Profile, grants: &Grants) -> Result<(), Incompatibility> {
+    let is_allowed = profile != Profile::Async || grants.wasi_async;
+    if is_allowed { Ok(()) } else { Err(Incompatibility::AsyncNotGranted) }
+}
+
+/// Offers our drafts under the names that the component imports. Copies the linker only if there are such names.
+pub(super) fn add_other_drafts(
+    mut linker: Arc<Linker<Guest>>,
+    component: &Component,
+) -> wasmtime::Result<Arc<Linker<Guest>>> {
+    for (name, _) in component.component_type().imports(component.engine()) {
+        let import = Interface::parse(name);
+        match import.supported_draft().filter(|supported| *supported != import) {
+            Some(LOGGING) => guest::add_logging_as(Arc::make_mut(&mut linker), name)?,
+            Some(CONFIG) => guest::add_config_as(Arc::make_mut(&mut linker), name)?,
+            _ => {}
+        }
+    }
+    Ok(linker)
+}
+
+/// Blames the version if the import that didn't link is another draft or a newer WASI.
+pub(super) fn explain_link_error(error: &wasmtime::Error) -> Incompatibility {
+    let text = format!("{error:#}");
+    // The linker quotes the import first, and then the function or resource.
+    let mut quoted = text.split('`').skip(1).step_by(2);
+    let import = Interface::parse(quoted.next().unwrap_or_default());
+    if let Some(supported) = import.supported_draft().filter(|supported| *supported != import) {
+        let (found, supported) = (import.to_string(), supported.to_string());
+        return Incompatibility::UnsupportedVersion { found, supported };
+    }
+    let patch = |version: &str| version.rsplit('.').next()?.parse::<u64>().ok();
+    match import.supported_wasi() {
+        Some(supported) if patch(import.version) > patch(supported) => {
+            let missing = format!("`{}` of {}", quoted.next().unwrap_or_default(), import.name);
+            let [found, missing] =
+                [import.version, &missing].map(|text| escape(text, MAX_NAME_BYTES));
+            Incompatibility::NewerWasi { found, supported, missing }
+        }
+        _ => Incompatibility::TypeMismatch(text),
+    }
 }
 
 /// Checks that the exported function takes a `P` and returns an `R`. The generated bindings do that only at the first
@@ -162,13 +227,17 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
 
 fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
-    for supported in [LOGGING, CONFIG, SECRETS, FETCH, HTTP, HTTP_TYPES] {
+    // The linker compares the functions of drafts.
+    if import.supported_draft().is_some() {
+        return Ok(());
+    }
+    for supported in [SECRETS, FETCH] {
         if import.name == supported.name {
             return import.check_version(supported.version);
         }
     }
-    if WASI_PACKAGES.contains(&import.package()) {
-        return import.check_version(WASI_VERSION);
+    if let Some(version) = import.supported_wasi() {
+        return import.check_version(version);
     }
     if import.name == MESSAGING_TYPES.name && world == Some(World::Messaging) {
         return import.check_version(MESSAGING_TYPES.version);
@@ -218,6 +287,19 @@ impl<'a> Interface<'a> {
 
     fn package(&self) -> &'a str {
         self.name.split_once('/').map_or(self.name, |(package, _)| package)
+    }
+
+    /// The draft of this interface that the host implements.
+    fn supported_draft(&self) -> Option<Interface<'static>> {
+        // The earlier name of `store`.
+        let name = if self.name == "wasi:config/runtime" { CONFIG.name } else { self.name };
+        [LOGGING, CONFIG].into_iter().find(|draft| draft.name == name)
+    }
+
+    /// The closest version that the host implements, if this is a part of WASI.
+    fn supported_wasi(&self) -> Option<&'static str> {
+        let is_wasi = WASI_PACKAGES.contains(&self.package()) && !HTTP_SERVER.contains(&self.name);
+        is_wasi.then(|| if self.version.starts_with("0.3.") { WASI_0_3 } else { WASI_0_2 })
     }
 
     /// Whether the engine links the two versions: they have the same major version, or the same minor version before
@@ -297,10 +379,10 @@ mod tests {
     fn unknown_imports_and_versions_are_rejected() {
         let text = |name| check_import(name, None).err().map(|problem| problem.to_string());
         assert!(text("wasi:http/incoming-handler@0.2.4").unwrap().contains("does not offer"));
-        assert!(text("wasi:http/types@0.3.0").unwrap().contains("supports"));
+        assert!(text("wasi:http/types@0.4.0").unwrap().contains("supports"));
         assert!(text("pumphouse:handler/other@1.2.0").unwrap().contains("does not offer"));
         assert!(text("pumphouse:handler/other@2.0.0").unwrap().contains("supports"));
-        assert!(text("wasi:clocks/wall-clock@0.3.0").unwrap().contains("supports"));
+        assert!(text("wasi:clocks/wall-clock@0.4.0").unwrap().contains("supports"));
         assert_eq!(text("wasi:clocks/wall-clock@0.2.9"), None);
     }
 

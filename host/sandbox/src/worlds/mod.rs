@@ -20,7 +20,7 @@ use crate::guest::bindings::{Handler, HandlerPre};
 use crate::guest::{self, Guest};
 use crate::settings::HandlerSpec;
 use crate::util::lock;
-use compat::{Incompatibility, World};
+use compat::World;
 use messaging::{Messaging, MessagingPre};
 use spin_sqs::{SpinSqs, SpinSqsPre};
 
@@ -45,10 +45,11 @@ impl Linkers {
     ) -> Result<LinkedComponent, ComponentError> {
         let world = compat::check(component, spec.limits.memory)?;
         self.get(component.engine(), (profile, world))
+            .and_then(|linker| compat::add_other_drafts(linker, component))
             .map_err(|error| ComponentError::Host(format!("{error:#}")))?
             .instantiate_pre(component)
             .and_then(|pre| LinkedComponent::new(pre, world))
-            .map_err(|error| Incompatibility::TypeMismatch(format!("{error:#}")).into())
+            .map_err(|error| compat::explain_link_error(&error).into())
     }
 
     fn get(&self, engine: &Engine, key: LinkerKey) -> wasmtime::Result<Arc<Linker<Guest>>> {
@@ -56,9 +57,12 @@ impl Linkers {
         if let Some(linker) = linkers.get(&key) {
             return Ok(linker.clone());
         }
-        let (_, world) = key;
+        let (profile, world) = key;
         let mut linker = Linker::new(engine);
         guest::add_to_linker(&mut linker)?;
+        if profile == Profile::Async {
+            guest::add_wasi_0_3(&mut linker)?;
+        }
         if world == World::Messaging {
             messaging::types::add_to_linker::<_, HasSelf<_>>(&mut linker, Guest::count_host_call)?;
         }

@@ -8,10 +8,12 @@
     reason = "a panic in a helper fails the test"
 )]
 
+mod async_handlers;
 #[allow(dead_code, reason = "shared with the other tests of the sandbox")]
 #[path = "../sandbox/common.rs"]
 mod common;
 mod fetch;
 mod http;
 mod secrets;
+mod toolchains;
 mod worlds;
