@@ -97,6 +97,8 @@ pub enum RejectionCause {
         age: Duration,
         /// `retry.window`.
         window: Duration,
+        /// The fault that counted as a deferral, if there was one.
+        fault: Option<(FaultKind, String)>,
     },
     /// The call failed, and the subscription has `on_fault = "reject"`.
     Fault(FaultKind, String),
@@ -128,12 +130,17 @@ impl fmt::Display for RejectionCause {
                 }
                 Ok(())
             }
-            Self::Window { age, window } => write!(
-                f,
-                "retry.window is over: deferred at an age of {} s, the window is {} s",
-                age.as_secs(),
-                window.as_secs()
-            ),
+            Self::Window { age, window, fault } => {
+                let (age, window) = (age.as_secs(), window.as_secs());
+                write!(
+                    f,
+                    "retry.window is over: deferred at an age of {age} s, the window is {window} s"
+                )?;
+                match fault {
+                    Some((kind, detail)) => write!(f, "; handler fault {kind}: {detail}"),
+                    None => Ok(()),
+                }
+            }
             Self::Fault(kind, detail) => write!(f, "handler fault {kind}: {detail}"),
             Self::KillsHost { calls } => write!(
                 f,
@@ -208,7 +215,11 @@ fn defer(
     if let (Some(age), Some(window)) = (delivery.age, policy.window)
         && age >= window
     {
-        return Decision::Reject(Reason::DeliveryError, RejectionCause::Window { age, window });
+        let fault = fault.map(|fault| (fault.kind, fault.detail.clone()));
+        return Decision::Reject(
+            Reason::DeliveryError,
+            RejectionCause::Window { age, window, fault },
+        );
     }
     let wanted = delay.unwrap_or_else(|| backoff(delivery, policy, jitter));
     let delay = wanted.min(delivery.max_delay);
@@ -313,6 +324,22 @@ mod tests {
         ];
         for (result, policy, expected) in table {
             assert_eq!(decide(&result, &delivery(0), &policy, JITTER), expected, "{result:?}");
+        }
+    }
+
+    #[test]
+    fn every_rejection_after_an_error_contains_its_text() {
+        let error = Err(Fault::new(FaultKind::Error, "boom (handler.py:17)"));
+        let delivery = DeliveryInfo { age: Some(Duration::ZERO), ..delivery(0) };
+        for policy in [
+            policy(1),
+            Policy { window: Some(Duration::ZERO), ..policy(-1) },
+            Policy { on_fault: OnFault::Reject, ..policy(-1) },
+        ] {
+            let Decision::Reject(_, cause) = decide(&error, &delivery, &policy, JITTER) else {
+                unreachable!("not rejected")
+            };
+            assert!(cause.to_string().ends_with("error: boom (handler.py:17)"), "{cause}");
         }
     }
 

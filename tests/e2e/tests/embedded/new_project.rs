@@ -26,7 +26,7 @@ const REQUIRE_ALL_TOOLS: &str = "PUMPHOUSE_ALL_GUESTS";
 
 fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
     let env = TestEnv::new(&code_blocks("toml")[0]);
-    build(&env, "rust", "3 passed");
+    build(&env, "rust", "4 passed");
     let deployed = env.path("handlers/orders.wasm");
     fs::create_dir_all(env.path("handlers")).unwrap();
     fs::copy(component(&env), &deployed).unwrap();

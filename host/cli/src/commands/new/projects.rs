@@ -31,6 +31,7 @@ const RUST: Files = &[
     (".cargo/config.toml", guests!(".cargo/config.toml")),
     (".gitignore", "/target\n/state\n*.wasm\n"),
     ("src/lib.rs", template!("rust/lib.rs.in")),
+    ("src/pricing.rs", template!("rust/pricing.rs.in")),
     ("README.md", template!("rust/README.md.in")),
 ];
 
