@@ -1,12 +1,14 @@
-"""The messages that a Pumphouse handler receives and the answers that it gives.
+"""The messages that a Pumphouse handler receives, the answers that it gives, and the services that it can use.
 
 This module is plain Python, so you can test a handler without building it. In the built component, app.py connects it
 to Pumphouse.
 """
 
-import json
-import traceback
+import asyncio
+import json as _json
+import os
 from dataclasses import dataclass, field
+from itertools import accumulate
 from typing import Any, Callable, Optional, Union
 
 
@@ -29,6 +31,10 @@ class Defer:
 
     milliseconds: Optional[int] = None
 
+    def __post_init__(self):
+        if not isinstance(self.milliseconds, (int, float, type(None))):
+            raise TypeError(f"Defer() takes a number of milliseconds, not {self.milliseconds!r}")
+
 
 @dataclass(frozen=True)
 class Reject:
@@ -39,6 +45,27 @@ class Reject:
 
 
 Outcome = Union[Ack, Defer, Reject]
+
+
+def _refuse_constant(word: str):
+    raise ValueError(f"{word} isn't a number")
+
+
+_DECODER = _json.JSONDecoder(parse_constant=_refuse_constant)
+
+#: Keeps the decoder from overflowing the sandbox's stack, which Python can't catch.
+_MAX_DEPTH = 500
+_BRACKETS_TO_STEPS = bytes.maketrans(b"[{]}", b"\x01\x01\xff\xff")  # 1 and -1
+_OTHER_BYTES = bytes(byte for byte in range(256) if byte not in b'[{]}"')
+
+
+def _is_too_deep(document: bytes) -> bool:
+    if document.count(b"[") + document.count(b"{") <= _MAX_DEPTH:
+        return False
+    unescaped = document.replace(b"\\\\", b"").replace(b'\\"', b"")
+    steps_and_quotes = unescaped.translate(_BRACKETS_TO_STEPS, _OTHER_BYTES).replace(b'""', b"")
+    steps_outside_strings = b"".join(steps_and_quotes.split(b'"')[::2])
+    return max(accumulate(memoryview(steps_outside_strings).cast("b")), default=0) > _MAX_DEPTH
 
 
 @dataclass(frozen=True)
@@ -72,26 +99,116 @@ class Message:
 
     def json(self) -> Any:
         """Parses the body as JSON. Raises Unacceptable if it isn't JSON."""
+        if len(self.body) > _MAX_DEPTH and _is_too_deep(self.body):
+            raise Unacceptable("the body's JSON is nested too deeply")
         try:
-            return json.loads(self.text())
+            return _DECODER.decode(self.text())
         except ValueError as error:
             raise Unacceptable(f"the body isn't JSON: {error}") from error
 
 
-def answer(handle: Callable[[Message], Outcome], message: Message) -> Outcome:
-    """Calls the handler and turns an exception into an answer.
+def answer(handle: Callable, message: Message) -> Outcome:
+    """Calls the handler, which may be async, and turns Unacceptable and DeliveryError into answers.
 
-    Any exception other than Unacceptable and DeliveryError counts as temporary: the message is tried again later.
+    Any other exception means that the handler has failed.
     """
     try:
         outcome = handle(message)
         if isinstance(outcome, (Ack, Defer, Reject)):
             return outcome
-        raise TypeError(f"the handler must return Ack, Defer or Reject, not {outcome!r}")
+        if asyncio.iscoroutine(outcome):
+            return answer(lambda _: asyncio.run(outcome), message)
+        raise TypeError(f"handle() must return Ack(), Defer() or Reject(), not {outcome!r}")
     except Unacceptable as error:
         return Reject(str(error), "unacceptable")
     except DeliveryError as error:
         return Reject(str(error), "delivery-error")
-    except Exception:
-        traceback.print_exc()
-        return Defer()
+
+
+_REQUIRED: Any = object()
+
+
+def secret(name: str, default: Any = _REQUIRED) -> str:
+    """Returns a secret from `grants.secrets`. In tests, returns the environment variable with this name."""
+    value = _host.secret(str(name))
+    if value is None and default is _REQUIRED:
+        grant = 'grants.secrets.%s = { env = "VARIABLE" }' % name
+        raise LookupError(f"no secret {name!r}; add `{grant}` to the handler's configuration")
+    return default if value is None else value
+
+
+def setting(name: str, default: Any = _REQUIRED) -> str:
+    """Returns a setting from `grants.config`. In tests, returns the environment variable with this name."""
+    value = _host.setting(str(name))
+    if value is None and default is _REQUIRED:
+        grant = 'grants.config.%s = "VALUE"' % name
+        raise LookupError(f"no setting {name!r}; add `{grant}` to the handler's configuration")
+    return default if value is None else value
+
+
+class FetchError(OSError):
+    """An HTTP request has failed."""
+
+
+@dataclass(frozen=True)
+class Response:
+    """A complete HTTP response."""
+
+    status: int = 200
+    body: bytes = b""
+    #: Pairs of lowercase name and value.
+    headers: list[tuple[str, str]] = field(default_factory=list)
+
+    def header(self, name: str) -> Optional[str]:
+        """Returns the first header with this name in any case."""
+        return next((value for found, value in self.headers if found == name.lower()), None)
+
+    def text(self) -> str:
+        """Returns the body as text."""
+        return self.body.decode(errors="replace")
+
+    def json(self) -> Any:
+        """Parses the body as JSON. Raises FetchError if it isn't JSON."""
+        try:
+            return _json.loads(self.body)
+        except ValueError as error:
+            raise FetchError(f"the response with status {self.status} isn't JSON: {error}") from None
+
+    def raise_for_status(self) -> None:
+        """Raises FetchError unless the status is between 200 and 299."""
+        if not 200 <= self.status <= 299:
+            raise FetchError(f"the service answered with status {self.status}")
+
+
+def fetch(
+    url: str,
+    *,
+    method: Optional[str] = None,
+    headers: Optional[dict[str, str]] = None,
+    body: Union[bytes, str, None] = None,
+    json: Any = None,
+) -> Response:
+    """Sends a request and waits for the response. Needs `grants.http`. Raises FetchError if there is no response.
+
+    `json` is a value to send as JSON. The method defaults to GET, or to POST if there is something to send.
+    """
+    headers = {name.lower(): value for name, value in dict(headers or {}).items()}
+    if json is not None:
+        body = _json.dumps(json)
+        headers.setdefault("content-type", "application/json")
+    if isinstance(body, str):
+        body = body.encode()
+    if not isinstance(body, (bytes, bytearray, type(None))):
+        raise TypeError(f"body must be bytes or str, not {type(body).__name__}; use json= to send JSON")
+    method = method or ("GET" if body is None else "POST")
+    return _host.fetch(method.upper(), url, headers, bytes(body or b""))
+
+
+class _TestHost:
+    secret = setting = staticmethod(os.getenv)
+
+    def fetch(self, method, url, headers, body):
+        raise FetchError("tests don't send requests; replace fetch with unittest.mock.patch")
+
+
+_host = _TestHost()

@@ -200,14 +200,20 @@ impl Builder {
 }
 
 fn c(builder: &Builder, component: &Path) -> Result<()> {
+    compile_c(builder, "probe", &["probe.c", "pricing.c"], &folder().join("probe-c.wasm"))?;
+    compile_c(builder, "orders", &["orders.c"], component)
+}
+
+fn compile_c(builder: &Builder, project: &str, files: &[&str], component: &Path) -> Result<()> {
     let packages = builder.packages("host/cli/template/c/requirements.txt")?;
     let (sources, module) = (root().join("guests/c"), component.with_extension("module"));
     let mut zig = Command::new("python3");
-    zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2"]);
-    zig.args(["-Wall", "-Wextra", "-Werror", "-mexec-model=reactor"]);
-    zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152", "-Wl,--strip-debug"]);
+    zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2", "-g"]);
+    zig.args(["-Wall", "-Wextra", "-Werror", "-UNDEBUG", "-mexec-model=reactor"]);
+    zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"]);
     zig.arg("-I").arg(sources.join("sdk"));
-    for file in ["orders/orders.c", "sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {
+    zig.current_dir(sources.join(project)).args(files);
+    for file in ["sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {
         zig.arg(sources.join(file));
     }
     zig.env("PYTHONPATH", packages)

@@ -1,8 +1,12 @@
-#include "pumphouse.h"
+#include "pumphouse_abi.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#define MAX_TEXT (64 * 1024)
+#define MAX_SHORT_TEXT 300
 
 ph_outcome ph_ack(void) { return (ph_outcome){.kind = PH_ACK}; }
 
@@ -14,34 +18,26 @@ ph_outcome ph_defer_for(uint64_t ms) {
 
 static bool continues(unsigned char byte) { return (byte & 0xC0) == 0x80; }
 
-ph_outcome ph_reject(ph_reason reason, const char *format, ...) {
-    ph_outcome outcome = {.kind = PH_REJECT, .reason = reason};
-    va_list arguments;
-    va_start(arguments, format);
-    int length = vsnprintf(outcome.description, sizeof outcome.description, format, arguments);
-    va_end(arguments);
-    if (length >= (int)sizeof outcome.description) {
-        size_t end = sizeof outcome.description - 1;
-        /* Don't end in the middle of a UTF-8 character. */
-        size_t start = end;
-        while (start > 0 && continues((unsigned char)outcome.description[start - 1])) start--;
-        unsigned char lead = start > 0 ? (unsigned char)outcome.description[start - 1] : 0;
-        size_t whole = lead >= 0xF0 ? 4 : lead >= 0xE0 ? 3 : lead >= 0xC0 ? 2 : 1;
-        if (start > 0 && end - (start - 1) < whole) outcome.description[start - 1] = 0;
-    }
-    return outcome;
-}
+ph_text ph_text_of(const char *string) { return (ph_text){string, string == NULL ? 0 : strlen(string)}; }
 
 bool ph_is(ph_text text, const char *other) {
     size_t length = strlen(other);
     return text.data != NULL && text.len == length && memcmp(text.data, other, length) == 0;
 }
 
-ph_text ph_header_value(const ph_message *message, const char *name) {
-    for (size_t at = 0; at < message->header_count; at++) {
-        if (ph_is(message->headers[at].name, name)) return message->headers[at].value;
+static ph_text find_header(const ph_header *headers, size_t count, const char *name) {
+    for (size_t at = 0; at < count; at++) {
+        if (ph_is(headers[at].name, name)) return headers[at].value;
     }
     return (ph_text){NULL, 0};
+}
+
+ph_text ph_header_value(const ph_message *message, const char *name) {
+    return find_header(message->headers, message->header_count, name);
+}
+
+ph_text ph_response_header(const ph_response *response, const char *name) {
+    return find_header(response->headers, response->header_count, name);
 }
 
 /* The length of the UTF-8 character that starts here; 0 if it is invalid. */
@@ -66,4 +62,84 @@ bool ph_body_text(const ph_message *message, ph_text *text) {
     }
     *text = (ph_text){(const char *)message->body, message->body_len};
     return true;
+}
+
+static char *format_list(const char *format, va_list arguments) {
+    va_list copy;
+    va_copy(copy, arguments);
+    int length = vsnprintf(NULL, 0, format, copy);
+    va_end(copy);
+    if (length < 0) abort();
+    char *text = ph_allocate((size_t)length + 1);
+    vsnprintf(text, (size_t)length + 1, format, arguments);
+    return text;
+}
+
+/* Formats a string that the host accepts: valid UTF-8 of limited length. */
+static const char *format_for_host(const char *format, va_list arguments) {
+    char *text = format_list(format, arguments);
+    size_t length = strlen(text);
+    if (length > MAX_TEXT) length = MAX_TEXT;
+    text[length] = 0;
+    for (size_t at = 0; at < length;) {
+        size_t bytes = character((const uint8_t *)text + at, length - at);
+        if (bytes == 0) text[at] = '?';
+        at += bytes;
+    }
+    return text;
+}
+
+const char *ph_format(const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    const char *text = format_list(format, arguments);
+    va_end(arguments);
+    return text;
+}
+
+ph_outcome ph_reject(ph_reason reason, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    const char *description = format_for_host(format, arguments);
+    va_end(arguments);
+    return (ph_outcome){.kind = PH_REJECT, .reason = reason, .description = description};
+}
+
+ph_outcome ph_fail_at(const char *file, int line, const char *error) {
+    /* The host shortens a long text. Cutting it here could split a secret, which the host then wouldn't recognize. */
+    bool is_long = strlen(error) > MAX_SHORT_TEXT || strchr(error, '\n') != NULL;
+    ph_outcome outcome = is_long ? ph_reject(PH_NONE, "(%s:%d): %s", file, line, error)
+                                 : ph_reject(PH_NONE, "%s (%s:%d)", error, file, line);
+    outcome.kind = PH_FAIL;
+    return outcome;
+}
+
+void ph_log(ph_level level, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    ph_host_log(level, format_for_host(format, arguments));
+    va_end(arguments);
+}
+
+/* The host reports the last critical line before a crash as its cause. */
+static _Noreturn void missing(const char *file, int line, const char *advice) {
+    ph_log(PH_CRITICAL, "%s to the handler's configuration (%s:%d)", advice, file, line);
+    abort();
+}
+
+const char *ph_setting_at(const char *file, int line, const char *name) {
+    const char *value = ph_find_setting(name);
+    if (value != NULL) return value;
+    missing(file, line, ph_format("no setting \"%s\"; add `grants.config.%s = \"VALUE\"`", name, name));
+}
+
+const char *ph_secret_at(const char *file, int line, const char *name) {
+    const char *value = ph_find_secret(name);
+    if (value != NULL) return value;
+    missing(file, line, ph_format("no secret \"%s\"; add `grants.secrets.%s = { env = \"VARIABLE\" }`", name, name));
+}
+
+ph_response ph_fetch(ph_request request) {
+    if (request.method == NULL) request.method = request.body.data == NULL ? "GET" : "POST";
+    return ph_host_fetch(request);
 }

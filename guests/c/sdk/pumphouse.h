@@ -1,4 +1,4 @@
-/* The messages that a Pumphouse handler receives and the answers that it gives.
+/* The messages that a Pumphouse handler receives, the answers that it gives, and the services that it can use.
  *
  * Define the function `handle`. For tests, compile it together with these sources for your own machine. For Pumphouse,
  * compile it to a WebAssembly module and turn that into a component with `pumphouse wrap`. */
@@ -11,6 +11,12 @@
 
 #ifdef __cplusplus
 extern "C" {
+#endif
+
+#ifdef __GNUC__
+#define PH_PRINTF(at) __attribute__((format(printf, at, at + 1)))
+#else
+#define PH_PRINTF(at)
 #endif
 
 /* UTF-8 text of `len` bytes, without a zero at the end. `data` is NULL if an optional text is missing. */
@@ -43,7 +49,7 @@ typedef struct {
 /* Why a message is rejected: it is invalid; handling it failed and another try won't help; no reason. */
 typedef enum { PH_UNACCEPTABLE = 0, PH_DELIVERY_ERROR = 1, PH_NONE = 2 } ph_reason;
 
-typedef enum { PH_ACK = 0, PH_DEFER = 1, PH_REJECT = 2 } ph_kind;
+typedef enum { PH_ACK = 0, PH_DEFER = 1, PH_REJECT = 2, PH_FAIL = 3 } ph_kind;
 
 /* The handler's answer. Create one with the functions below. */
 typedef struct {
@@ -51,7 +57,7 @@ typedef struct {
     bool has_delay;
     uint64_t delay_ms;
     ph_reason reason;
-    char description[512];
+    const char *description;
 } ph_outcome;
 
 /* Success: the message is removed. */
@@ -60,12 +66,10 @@ ph_outcome ph_ack(void);
 ph_outcome ph_defer(void);
 /* Try again after this many milliseconds. */
 ph_outcome ph_defer_for(uint64_t ms);
-/* Give up. The description is formatted like printf and cut after 511 bytes. */
-ph_outcome ph_reject(ph_reason reason, const char *format, ...)
-#if defined(__GNUC__)
-    __attribute__((format(printf, 2, 3)))
-#endif
-    ;
+/* Give up. The description is formatted like printf. */
+ph_outcome ph_reject(ph_reason reason, const char *format, ...) PH_PRINTF(2);
+/* The handler has failed. The error is formatted like printf. Pumphouse reports it with the file and line. */
+#define ph_fail(...) ph_fail_at(__FILE__, __LINE__, ph_format(__VA_ARGS__))
 
 /* Handles one message. You define this function. */
 ph_outcome handle(const ph_message *message);
@@ -76,15 +80,56 @@ ph_text ph_header_value(const ph_message *message, const char *name);
 bool ph_is(ph_text text, const char *other);
 /* Reads the body as text. Returns false if it isn't UTF-8. */
 bool ph_body_text(const ph_message *message, ph_text *text);
+/* Makes a text from a C string. */
+ph_text ph_text_of(const char *string);
+/* Formats a string like printf. Like all memory from this library, it is freed after `handle` returns. */
+const char *ph_format(const char *format, ...) PH_PRINTF(1);
 
 typedef enum { PH_TRACE, PH_DEBUG, PH_INFO, PH_WARN, PH_ERROR, PH_CRITICAL } ph_level;
 
-/* Writes a line to the host's log. Needs `grants.logging = true`. */
-void ph_log(ph_level level, const char *text);
-/* Reads a setting. Returns false if it doesn't exist. Needs `grants.config`. */
-bool ph_config(const char *name, ph_text *value);
-/* Reads a secret. Returns false if it doesn't exist. Needs `grants.secrets`. */
-bool ph_secret(const char *name, ph_text *value);
+/* Writes a line to the host's log. It is formatted like printf. */
+void ph_log(ph_level level, const char *format, ...) PH_PRINTF(2);
+
+/* Return a setting from `grants.config` or a secret from `grants.secrets`. If there is none, the handler fails.
+ * In tests, they return the environment variable with this name. */
+#define ph_setting(name) ph_setting_at(__FILE__, __LINE__, name)
+#define ph_secret(name) ph_secret_at(__FILE__, __LINE__, name)
+/* The same, but they return NULL if there is none. */
+const char *ph_find_setting(const char *name);
+const char *ph_find_secret(const char *name);
+
+#define PH_MAX_HEADERS 16
+
+/* An HTTP request. Only `url` is required. */
+typedef struct {
+    const char *method; /* defaults to GET, or to POST if there is a body */
+    const char *url;
+    struct {
+        const char *name, *value;
+    } headers[PH_MAX_HEADERS];
+    ph_text body; /* any bytes */
+} ph_request;
+
+/* A complete HTTP response. */
+typedef struct {
+    const char *error; /* why there is no response, or NULL; a status such as 500 isn't an error */
+    int status;
+    const ph_header *headers;
+    size_t header_count;
+    ph_text body; /* any bytes */
+} ph_response;
+
+/* Sends a request and waits for the response. Needs `grants.http`. */
+ph_response ph_fetch(ph_request request);
+/* Returns the first header with this lowercase name. */
+ph_text ph_response_header(const ph_response *response, const char *name);
+/* Answers the requests of `ph_fetch` in tests. */
+extern ph_response (*ph_fetch_for_test)(ph_request request);
+
+/* For the macros above. */
+ph_outcome ph_fail_at(const char *file, int line, const char *error);
+const char *ph_setting_at(const char *file, int line, const char *name);
+const char *ph_secret_at(const char *file, int line, const char *name);
 
 #ifdef __cplusplus
 }

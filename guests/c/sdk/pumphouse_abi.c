@@ -1,17 +1,11 @@
 /* The component model's canonical ABI for `pumphouse:handler@1.0.0`. */
-#include "pumphouse.h"
+#include "pumphouse_abi.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef __wasm__
-
-#define EXPORT(name) __attribute__((export_name(name)))
-#define IMPORT(module, name) __attribute__((import_module(module), import_name(name)))
-#define HANDLE "pumphouse:handler/incoming-handler@1.0.0#handle"
-
-/* Memory that the host writes a message to. It is freed after the call. */
+/* Memory that is freed after the call. */
 typedef struct block {
     struct block *next;
     max_align_t memory[];
@@ -19,7 +13,7 @@ typedef struct block {
 
 static block *blocks;
 
-static void *take(size_t size) {
+void *ph_allocate(size_t size) {
     block *made = malloc(sizeof(block) + size);
     if (made == NULL) abort();
     made->next = blocks;
@@ -27,23 +21,35 @@ static void *take(size_t size) {
     return made->memory;
 }
 
+#ifdef __wasm__
+
+#include <wasi/api.h>
+
+#define EXPORT(name) __attribute__((export_name(name)))
+#define IMPORT(module, name) __attribute__((import_module(module), import_name(name)))
+#define HANDLE "pumphouse:handler/incoming-handler@1.0.0#handle"
+
+/* The WASI adapter keeps its state and its stack from one call to the next. */
+EXPORT("cabi_realloc_adapter")
+void *ph_abi_realloc_adapter(void *old, size_t old_size, size_t align, size_t size) {
+    (void)old_size, (void)align;
+    void *memory = realloc(old, size);
+    if (memory == NULL) abort();
+    return memory;
+}
+
 EXPORT("cabi_realloc")
 void *ph_abi_realloc(void *old, size_t old_size, size_t align, size_t size) {
     if (size == 0) return (void *)align;
     (void)align; /* at most 8, which malloc guarantees */
-    void *memory = take(size);
+    void *memory = ph_allocate(size);
     if (old_size > 0) memcpy(memory, old, old_size < size ? old_size : size);
     return memory;
 }
 
 typedef struct {
-    const char *data;
-    uint32_t len;
-} abi_text;
-
-typedef struct {
     uint8_t there;
-    abi_text text;
+    ph_text text;
 } abi_optional_text;
 
 typedef struct {
@@ -52,13 +58,9 @@ typedef struct {
 } abi_optional_number;
 
 typedef struct {
-    abi_text name, value;
-} abi_header;
-
-typedef struct {
-    abi_text id, source;
+    ph_text id, source;
     uint32_t delivery_count;
-    const abi_header *headers;
+    const ph_header *headers;
     uint32_t header_count;
     abi_optional_text content_type, ordering_key;
     abi_optional_number published_at;
@@ -72,50 +74,54 @@ typedef struct {
         abi_optional_number delay;
         struct {
             uint8_t reason;
-            abi_text description;
+            ph_text description;
         } rejection;
     } of;
 } abi_outcome;
 
+typedef struct {
+    uint8_t failed;
+    union {
+        abi_outcome outcome;
+        ph_text error;
+    } of;
+} abi_result;
+
 _Static_assert(sizeof(abi_message) == 80, "the layout of the record");
 _Static_assert(sizeof(abi_outcome) == 24, "the layout of the variant");
 
-static ph_text text(abi_text from) { return (ph_text){from.data, from.len}; }
-
 static ph_text optional(const abi_optional_text *from) {
-    return from->there ? text(from->text) : (ph_text){NULL, 0};
+    return from->there ? from->text : (ph_text){NULL, 0};
 }
 
-static const ph_header *headers(const abi_message *from) {
-    if (from->header_count == 0) return NULL;
-    ph_header *made = take(from->header_count * sizeof(ph_header));
-    for (uint32_t at = 0; at < from->header_count; at++) {
-        made[at] = (ph_header){text(from->headers[at].name), text(from->headers[at].value)};
-    }
-    return made;
+static const char *string(ph_text text) {
+    return text.data == NULL ? NULL : ph_format("%.*s", (int)text.len, text.data);
 }
 
 static void write_outcome(const ph_outcome *outcome, abi_outcome *to) {
-    memset(to, 0, sizeof *to);
     to->kind = (uint8_t)outcome->kind;
     if (outcome->kind == PH_DEFER) {
         to->of.delay = (abi_optional_number){outcome->has_delay, outcome->delay_ms};
     } else if (outcome->kind == PH_REJECT) {
         to->of.rejection.reason = (uint8_t)outcome->reason;
-        abi_text description = {outcome->description, (uint32_t)strlen(outcome->description)};
-        to->of.rejection.description = description;
+        to->of.rejection.description = ph_text_of(outcome->description);
     }
 }
 
+/* The reference is weak, so that a handler that never prints doesn't need WASI and starts faster. */
+#undef stdout
+extern FILE *const stdout __attribute__((weak));
+
 EXPORT(HANDLE)
-abi_outcome *ph_abi_handle(const abi_message *from) {
-    static ph_outcome outcome;
-    static abi_outcome answer;
+abi_result *ph_abi_handle(const abi_message *from) {
+    static abi_result answer;
+    /* An instance never exits, so nothing would flush a buffer. */
+    if (&stdout != NULL) setvbuf(stdout, NULL, _IONBF, 0);
     ph_message message = {
-        .id = text(from->id),
-        .source = text(from->source),
+        .id = from->id,
+        .source = from->source,
         .delivery_count = from->delivery_count,
-        .headers = headers(from),
+        .headers = from->headers,
         .header_count = from->header_count,
         .content_type = optional(&from->content_type),
         .ordering_key = optional(&from->ordering_key),
@@ -124,13 +130,15 @@ abi_outcome *ph_abi_handle(const abi_message *from) {
         .body = from->body,
         .body_len = from->body_len,
     };
-    outcome = handle(&message);
-    write_outcome(&outcome, &answer);
+    ph_outcome outcome = handle(&message);
+    answer.failed = outcome.kind == PH_FAIL;
+    if (answer.failed) answer.of.error = ph_text_of(outcome.description);
+    else write_outcome(&outcome, &answer.of.outcome);
     return &answer;
 }
 
 EXPORT("cabi_post_" HANDLE)
-void ph_abi_post(abi_outcome *answer) {
+void ph_abi_post(abi_result *answer) {
     (void)answer;
     while (blocks != NULL) {
         block *next = blocks->next;
@@ -142,7 +150,7 @@ void ph_abi_post(abi_outcome *answer) {
 IMPORT("wasi:logging/logging@0.1.0-draft", "log")
 void ph_abi_log(uint32_t level, const char *context, size_t context_len, const char *text, size_t len);
 
-void ph_log(ph_level level, const char *text) {
+void ph_host_log(ph_level level, const char *text) {
     ph_abi_log((uint32_t)level, "", 0, text, strlen(text));
 }
 
@@ -154,34 +162,96 @@ typedef struct {
 IMPORT("wasi:config/store@0.2.0-rc.1", "get")
 void ph_abi_config(const char *name, size_t len, abi_setting *to);
 
-bool ph_config(const char *name, ph_text *value) {
+const char *ph_find_setting(const char *name) {
     abi_setting setting;
     ph_abi_config(name, strlen(name), &setting);
-    if (setting.failed || !setting.value.there) return false;
-    *value = text(setting.value.text);
-    return true;
+    return setting.failed ? NULL : string(optional(&setting.value));
 }
 
 IMPORT("pumphouse:handler/secrets@1.0.0", "get")
 void ph_abi_secret(const char *name, size_t len, abi_optional_text *to);
 
-bool ph_secret(const char *name, ph_text *value) {
+const char *ph_find_secret(const char *name) {
     abi_optional_text secret;
     ph_abi_secret(name, strlen(name), &secret);
-    if (secret.there) *value = text(secret.text);
-    return secret.there;
+    return string(optional(&secret));
 }
 
-#else /* for tests: print log lines, read settings and secrets from the environment */
+typedef struct {
+    uint16_t status;
+    const ph_header *headers;
+    uint32_t header_count;
+    ph_text body;
+} abi_response;
 
-void ph_log(ph_level level, const char *text) { fprintf(stderr, "%d: %s\n", (int)level, text); }
+typedef struct {
+    uint8_t failed;
+    union {
+        abi_response response;
+        ph_text error;
+    } of;
+} abi_fetched;
 
-bool ph_config(const char *name, ph_text *value) {
-    const char *found = getenv(name);
-    if (found != NULL) *value = (ph_text){found, strlen(found)};
-    return found != NULL;
+IMPORT("pumphouse:handler/http@1.0.0", "fetch")
+void ph_abi_fetch(const char *method, size_t method_len, const char *url, size_t url_len, const ph_header *headers,
+                  size_t header_count, const char *body, size_t body_len, abi_fetched *to);
+
+ph_response ph_host_fetch(ph_request request) {
+    ph_header headers[PH_MAX_HEADERS];
+    size_t count = 0;
+    for (; count < PH_MAX_HEADERS && request.headers[count].name != NULL; count++) {
+        headers[count] = (ph_header){ph_text_of(request.headers[count].name), ph_text_of(request.headers[count].value)};
+    }
+    ph_text method = ph_text_of(request.method), url = ph_text_of(request.url), body = request.body;
+    abi_fetched fetched;
+    ph_abi_fetch(method.data, method.len, url.data, url.len, headers, count, body.data, body.len, &fetched);
+    if (fetched.failed) return (ph_response){.error = string(fetched.of.error)};
+    abi_response response = fetched.of.response;
+    return (ph_response){NULL, response.status, response.headers, response.header_count, response.body};
 }
 
-bool ph_secret(const char *name, ph_text *value) { return ph_config(name, value); }
+/* These replace functions of the C library. */
+
+/* The host reports the last critical line before a crash as its cause. */
+_Noreturn void __assert_fail(const char *condition, const char *file, int line, const char *function) {
+    (void)function;
+    ph_log(PH_CRITICAL, "assertion failed: %s (%s:%d)", condition, file, line);
+    abort();
+}
+
+/* With the library's fixed seed, every message would get the same numbers. */
+static uint64_t random_state;
+static bool is_seeded;
+
+void srand(unsigned seed) {
+    random_state = seed;
+    is_seeded = true;
+}
+
+int rand(void) {
+    if (!is_seeded && __wasi_random_get((uint8_t *)&random_state, sizeof random_state) != 0) abort();
+    is_seeded = true;
+    random_state = random_state * 6364136223846793005u + 1442695040888963407u; /* Knuth's MMIX generator */
+    return (int)(random_state >> 33);
+}
+
+__attribute__((weak)) void srandom(unsigned seed) { srand(seed); }
+
+__attribute__((weak)) long random(void) { return rand(); }
+
+#else /* for tests */
+
+void ph_host_log(ph_level level, const char *text) { fprintf(stderr, "%d: %s\n", (int)level, text); }
+
+const char *ph_find_setting(const char *name) { return getenv(name); }
+
+const char *ph_find_secret(const char *name) { return getenv(name); }
+
+ph_response (*ph_fetch_for_test)(ph_request request);
+
+ph_response ph_host_fetch(ph_request request) {
+    if (ph_fetch_for_test == NULL) return (ph_response){.error = "tests don't send requests; set ph_fetch_for_test"};
+    return ph_fetch_for_test(request);
+}
 
 #endif

@@ -22,6 +22,9 @@ type order struct {
 }
 
 func handle(message *pumphouse.Message) error {
+	if message.Source == "probe" {
+		return probe(message)
+	}
 	if hold, _ := message.Header("hold"); hold == "yes" {
 		return pumphouse.Defer()
 	}

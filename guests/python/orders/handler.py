@@ -1,11 +1,14 @@
 """The example handler of guests/vectors/README.md in Python."""
 
+from probe import probe
 from pumphouse import Ack, Defer, DeliveryError, Message, Reject, Unacceptable
 
 MAX_QUANTITY = 0xFFFF_FFFF
 
 
 def handle(message: Message):
+    if message.source == "probe":
+        return probe(message)
     if message.header("hold") == "yes":
         return Defer()
     order = read_order(message)

@@ -3,6 +3,7 @@
 package pumphouse
 
 import (
+	"bytes"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -31,11 +32,12 @@ type abiOptionalNumber struct {
 
 type abiHeader struct{ name, value abiText }
 
+type abiHeaders struct{ data, len uint32 }
+
 type abiMessage struct {
 	id, source    abiText
 	deliveryCount uint32
-	headers       uint32
-	headerCount   uint32
+	headers       abiHeaders
 	contentType   abiOptionalText
 	orderingKey   abiOptionalText
 	publishedAt   abiOptionalNumber
@@ -70,7 +72,7 @@ var startup struct {
 	done   bool
 }
 
-// kept keeps the memory that the host wrote to from being collected during a call.
+// kept keeps the memory that the host reads or writes from being collected during a call.
 var kept [][]byte
 
 func init() {
@@ -79,7 +81,7 @@ func init() {
 }
 
 // Go's garbage collector asks for the time. That would trap while the host writes a message into the component, so
-// automatic collection is off and each call collects at its start if the heap has doubled.
+// automatic collection is off and each call and each HTTP request collects first if the heap has doubled.
 
 const minHeap = 4 << 20
 
@@ -125,8 +127,13 @@ func allocate(align, size uint32) unsafe.Pointer {
 
 func pointer(address uint32) unsafe.Pointer { return unsafe.Pointer(uintptr(address)) }
 
+const maxText = 64 << 10
+
+// textOf makes a string that the host accepts.
 func textOf(text string) abiText {
-	return abiText{uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), uint32(len(text))}
+	block := []byte(strings.ToValidUTF8(text[:min(len(text), maxText)], "\uFFFD"))
+	kept = append(kept, block)
+	return abiText{uint32(uintptr(unsafe.Pointer(unsafe.SliceData(block)))), uint32(len(block))}
 }
 
 // These functions copy, so that the handler may keep the message.
@@ -136,6 +143,23 @@ func (t abiText) string() string {
 		return ""
 	}
 	return strings.Clone(unsafe.String((*byte)(pointer(t.data)), t.len))
+}
+
+func (t abiText) bytes() []byte {
+	if t.len == 0 {
+		return []byte{}
+	}
+	return bytes.Clone(unsafe.Slice((*byte)(pointer(t.data)), t.len))
+}
+
+func (h abiHeaders) headers() (headers []Header) {
+	if h.len == 0 {
+		return nil
+	}
+	for _, header := range unsafe.Slice((*abiHeader)(pointer(h.data)), h.len) {
+		headers = append(headers, Header{header.name.string(), header.value.string()})
+	}
+	return headers
 }
 
 func (t abiOptionalText) string() string {
@@ -152,60 +176,57 @@ func (m *abiMessage) message() *Message {
 		DeliveryCount: m.deliveryCount,
 		ContentType:   m.contentType.string(),
 		OrderingKey:   m.orderingKey.string(),
-		Body:          []byte(m.body.string()),
+		Body:          m.body.bytes(),
+		Headers:       m.headers.headers(),
 	}
 	if m.publishedAt.there != 0 {
 		made.PublishedAt = time.UnixMilli(int64(m.publishedAt.number))
 	}
-	if m.headerCount > 0 {
-		for _, header := range unsafe.Slice((*abiHeader)(pointer(m.headers)), m.headerCount) {
-			made.Headers = append(made.Headers, Header{header.name.string(), header.value.string()})
-		}
-	}
 	return made
 }
 
-// answer is the memory that the host reads the answer from after the call.
-var answer struct {
-	deferral    abiDeferral
-	rejection   abiRejection
-	description string
+// abiResult has room for an abiDeferral, an abiRejection or the abiText of an error.
+type abiResult struct {
+	failed  uint8
+	payload [3]uint64
 }
+
+// answer is the memory that the host reads the answer from after the call.
+var answer abiResult
 
 //go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
 func handle(from unsafe.Pointer) unsafe.Pointer {
-	if handler == nil {
-		panic("no handler: call pumphouse.Handle in an init function")
-	}
 	collect()
-	outcome := decide(handler((*abiMessage)(from).message()))
-	if outcome.kind == rejected {
-		answer.description = strings.ToValidUTF8(outcome.description, "\uFFFD")
-		answer.rejection = abiRejection{
-			kind:        rejected,
-			reason:      uint8(outcome.reason),
-			description: textOf(answer.description),
+	outcome := decide(call((*abiMessage)(from).message()))
+	answer = abiResult{}
+	payload := unsafe.Pointer(&answer.payload)
+	switch outcome.kind {
+	case failed:
+		answer.failed = 1
+		*(*abiText)(payload) = textOf(outcome.description)
+	case rejected:
+		description := textOf(outcome.description)
+		*(*abiRejection)(payload) = abiRejection{kind: rejected, reason: uint8(outcome.reason), description: description}
+	default:
+		deferral := (*abiDeferral)(payload)
+		deferral.kind = outcome.kind
+		if outcome.hasDelay {
+			deferral.delay = abiOptionalNumber{1, outcome.delayMillis}
 		}
-		return unsafe.Pointer(&answer.rejection)
 	}
-	answer.deferral = abiDeferral{kind: outcome.kind}
-	if outcome.hasDelay {
-		answer.deferral.delay = abiOptionalNumber{1, outcome.delayMillis}
-	}
-	return unsafe.Pointer(&answer.deferral)
+	return unsafe.Pointer(&answer)
 }
 
 //go:wasmexport cabi_post_pumphouse:handler/incoming-handler@1.0.0#handle
-func post(unsafe.Pointer) {
-	kept, answer.description = nil, ""
-}
+func post(unsafe.Pointer) { kept = nil }
 
 //go:wasmimport wasi:logging/logging@0.1.0-draft log
-func abiLog(level uint32, context unsafe.Pointer, contextLen uint32, text unsafe.Pointer, len uint32)
+func abiLog(level, context, contextLen, text, len uint32)
 
-// Log writes a line to the host's log. It needs `grants.logging = true`.
+// Log writes a line to the host's log.
 func Log(level Level, text string) {
-	abiLog(uint32(level), nil, 0, unsafe.Pointer(unsafe.StringData(text)), uint32(len(text)))
+	line := textOf(text)
+	abiLog(uint32(level), 0, 0, line.data, line.len)
 }
 
 type abiSetting struct {
@@ -219,8 +240,8 @@ type abiSetting struct {
 //go:wasmimport wasi:config/store@0.2.0-rc.1 get
 func abiConfig(name unsafe.Pointer, len uint32, to unsafe.Pointer)
 
-// Config returns the setting with this name, and whether it exists. It needs `grants.config`.
-func Config(name string) (string, bool) {
+// LookupSetting returns the setting with this name, and whether it exists. It needs `grants.config`.
+func LookupSetting(name string) (string, bool) {
 	setting := new(abiSetting)
 	abiConfig(unsafe.Pointer(unsafe.StringData(name)), uint32(len(name)), unsafe.Pointer(setting))
 	if setting.failed != 0 || setting.value.there == 0 {
@@ -232,9 +253,41 @@ func Config(name string) (string, bool) {
 //go:wasmimport pumphouse:handler/secrets@1.0.0 get
 func abiSecret(name unsafe.Pointer, len uint32, to unsafe.Pointer)
 
-// Secret returns the secret with this name, and whether it exists. It needs `grants.secrets`.
-func Secret(name string) (string, bool) {
+// LookupSecret returns the secret with this name, and whether it exists. It needs `grants.secrets`.
+func LookupSecret(name string) (string, bool) {
 	secret := new(abiOptionalText)
 	abiSecret(unsafe.Pointer(unsafe.StringData(name)), uint32(len(name)), unsafe.Pointer(secret))
 	return secret.string(), secret.there != 0
+}
+
+type abiFetched struct {
+	failed uint8
+	// If the request failed, the abiText of the error is here instead.
+	response struct {
+		status  uint16
+		headers abiHeaders
+		body    abiText
+	}
+}
+
+//go:wasmimport pumphouse:handler/http@1.0.0 fetch
+func abiFetch(method, methodLen, url, urlLen uint32, headers unsafe.Pointer, headerCount uint32, body unsafe.Pointer, bodyLen uint32, to unsafe.Pointer)
+
+func fetch(request Request) (*Response, error) {
+	kept = nil // the message and earlier responses have been copied
+	collect()
+	var headers []abiHeader
+	for name, value := range request.Headers {
+		headers = append(headers, abiHeader{textOf(name), textOf(value)})
+	}
+	method, url, fetched := textOf(request.Method), textOf(request.URL), new(abiFetched)
+	abiFetch(method.data, method.len, url.data, url.len,
+		unsafe.Pointer(unsafe.SliceData(headers)), uint32(len(headers)),
+		unsafe.Pointer(unsafe.SliceData(request.Body)), uint32(len(request.Body)),
+		unsafe.Pointer(fetched))
+	response := &fetched.response
+	if fetched.failed != 0 {
+		return nil, Errorf("%s", (*abiText)(unsafe.Pointer(response)).string())
+	}
+	return &Response{int(response.status), response.headers.headers(), response.body.bytes()}, nil
 }

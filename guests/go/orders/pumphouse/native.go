@@ -10,8 +10,18 @@ import (
 // Log writes a line to standard error during tests.
 func Log(level Level, text string) { fmt.Fprintf(os.Stderr, "%d: %s\n", level, text) }
 
-// Config returns an environment variable during tests.
-func Config(name string) (string, bool) { return os.LookupEnv(name) }
+// LookupSetting returns an environment variable during tests.
+func LookupSetting(name string) (string, bool) { return os.LookupEnv(name) }
 
-// Secret returns an environment variable during tests.
-func Secret(name string) (string, bool) { return os.LookupEnv(name) }
+// LookupSecret returns an environment variable during tests.
+func LookupSecret(name string) (string, bool) { return os.LookupEnv(name) }
+
+// FetchForTest answers the requests of Fetch during tests.
+var FetchForTest func(Request) (*Response, error)
+
+func fetch(request Request) (*Response, error) {
+	if FetchForTest == nil {
+		return nil, Errorf("tests don't send requests; set pumphouse.FetchForTest")
+	}
+	return FetchForTest(request)
+}

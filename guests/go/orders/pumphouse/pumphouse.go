@@ -1,4 +1,5 @@
-// Package pumphouse has the messages that a Pumphouse handler receives and the answers that it gives.
+// Package pumphouse has the messages that a Pumphouse handler receives, the answers that it gives, and the services
+// that it can use.
 //
 // `go test` runs handlers natively. To build one, set GOOS=wasip1 and GOARCH=wasm and use -buildmode=c-shared, then turn
 // the module into a component with `pumphouse wrap`.
@@ -37,8 +38,10 @@ type Message struct {
 }
 
 // Header returns the first header with this name, and whether it exists.
-func (m *Message) Header(name string) (string, bool) {
-	for _, header := range m.Headers {
+func (m *Message) Header(name string) (string, bool) { return findHeader(m.Headers, name) }
+
+func findHeader(headers []Header, name string) (string, bool) {
+	for _, header := range headers {
 		if header.Name == name {
 			return header.Value, true
 		}
@@ -51,10 +54,40 @@ func (m *Message) JSON(value any) error {
 	if !utf8.Valid(m.Body) {
 		return Unacceptable("the body isn't UTF-8")
 	}
+	if isTooDeep(m.Body) {
+		return Unacceptable("the body's JSON is nested too deeply")
+	}
 	if err := json.Unmarshal(m.Body, value); err != nil {
+		if _, isBug := err.(*json.InvalidUnmarshalError); isBug {
+			return Errorf("%w", err)
+		}
 		return Unacceptable("the body isn't the expected JSON: %v", err)
 	}
 	return nil
+}
+
+// maxDepth keeps the decoder from overflowing the sandbox's stack.
+const maxDepth = 500
+
+func isTooDeep(document []byte) bool {
+	if len(document) <= 2*maxDepth {
+		return false
+	}
+	depth, isInString := 0, false
+	for at := 0; at < len(document) && depth <= maxDepth; at++ {
+		switch c := document[at]; {
+		case c == '\\':
+			at++
+		case c == '"':
+			isInString = !isInString
+		case isInString:
+		case c == '[' || c == '{':
+			depth++
+		case c == ']' || c == '}':
+			depth--
+		}
+	}
+	return depth > maxDepth
 }
 
 // Reason decides where a rejected message goes.
@@ -128,8 +161,8 @@ const (
 	Critical
 )
 
-// Handler handles one message. It returns nil for success, or a Rejection or Deferral. Any other error counts as
-// temporary: it is printed, and the message is tried again later.
+// Handler handles one message. It returns nil for success, or a Rejection or Deferral. Any other error, or a panic,
+// means that the handler has failed.
 type Handler func(*Message) error
 
 var handler Handler
@@ -149,7 +182,21 @@ const (
 	ack = iota
 	deferred
 	rejected
+	failed
 )
+
+// call runs the handler and turns a panic into an error.
+func call(message *Message) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = Errorf("panic: %v", value)
+		}
+	}()
+	if handler == nil {
+		return errors.New("no handler; call pumphouse.Handle in an init function")
+	}
+	return handler(message)
+}
 
 // decide turns the handler's result into the answer for Pumphouse.
 func decide(err error) outcome {
@@ -164,7 +211,6 @@ func decide(err error) outcome {
 		delay := max(deferral.After.Milliseconds(), 0)
 		return outcome{kind: deferred, hasDelay: deferral.HasDelay, delayMillis: uint64(delay)}
 	default:
-		println("deferred:", err.Error())
-		return outcome{kind: deferred}
+		return outcome{kind: failed, description: describe(err)}
 	}
 }

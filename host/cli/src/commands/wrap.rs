@@ -7,6 +7,7 @@ use wasi_preview1_component_adapter_provider::{
     WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME as PREVIEW1,
     WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER as ADAPTER,
 };
+use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
@@ -28,7 +29,7 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     let module = read(&arguments.module)?;
     let path = arguments.module.display();
     let component =
-        component(module).with_context(|| format!("can't turn {path} into a component"))?;
+        component(&module).with_context(|| format!("can't turn {path} into a component"))?;
     let output = &arguments.output;
     std::fs::write(output, &component)
         .with_context(|| format!("can't write {}", output.display()))?;
@@ -37,15 +38,32 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
 }
 
 /// Creates a component from a module that uses the canonical ABI's export names.
-fn component(mut module: Vec<u8>) -> Result<Vec<u8>> {
+fn component(module: &[u8]) -> Result<Vec<u8>> {
     match (module.get(..4), module.get(4..8)) {
         (Some(MAGIC), Some(CORE_MODULE)) => {}
         (Some(MAGIC), Some(_)) => bail!("it is already a component"),
         _ => bail!("it isn't a WebAssembly module"),
     }
+    let mut module = without_debug_info(module)?;
     let (resolve, world) = world()?;
     embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)?;
     ComponentEncoder::default().validate(true).module(&module)?.adapter(PREVIEW1, ADAPTER)?.encode()
+}
+
+/// Removes DWARF, which the host doesn't read. Zig can only remove it together with the functions' names.
+fn without_debug_info(module: &[u8]) -> Result<Vec<u8>> {
+    let mut kept = [MAGIC, CORE_MODULE].concat();
+    let mut start = kept.len();
+    for payload in Parser::new(0).parse_all(module) {
+        let payload = payload?;
+        let Some((_, range)) = payload.as_section() else { continue };
+        if !matches!(payload, Payload::CustomSection(section) if section.name().starts_with(".debug_"))
+        {
+            kept.extend(module.get(start..range.end).context("the module is incomplete")?);
+        }
+        start = range.end;
+    }
+    Ok(kept)
 }
 
 fn world() -> Result<(Resolve, WorldId)> {
@@ -66,15 +84,21 @@ mod tests {
 
     #[test]
     fn other_files_than_modules_are_refused() {
-        let error = |bytes: &[u8]| component(bytes.to_vec()).unwrap_err().to_string();
+        let error = |bytes: &[u8]| component(bytes).unwrap_err().to_string();
         assert_eq!(error(b""), "it isn't a WebAssembly module");
         assert_eq!(error(b"#!/bin/sh"), "it isn't a WebAssembly module");
         assert_eq!(error(b"\0asm\x0d\0\x01\0"), "it is already a component");
     }
 
     #[test]
+    fn debug_info_is_removed_and_names_stay() {
+        let module = b"\0asm\x01\0\0\0\0\x0b\x0a.debug_str\0\x05\x04name";
+        assert_eq!(without_debug_info(module).unwrap(), b"\0asm\x01\0\0\0\0\x05\x04name");
+    }
+
+    #[test]
     fn the_error_names_a_missing_export() {
-        let error = component(b"\0asm\x01\0\0\0".to_vec()).unwrap_err();
+        let error = component(b"\0asm\x01\0\0\0").unwrap_err();
         assert!(format!("{error:#}").contains("incoming-handler"), "{error:#}");
     }
 }

@@ -109,7 +109,12 @@ impl FaultContext<'_> {
                 }
                 (None, None) => {
                     let text = trap.to_string().replace("wasm trap: ", "");
-                    (FaultKind::Trap, format!("the handler trapped: {text}"))
+                    let cause =
+                        go_panic_text(&self.last_logs).or_else(|| critical_text(&self.last_logs));
+                    (
+                        FaultKind::Trap,
+                        cause.unwrap_or_else(|| format!("the handler trapped: {text}")),
+                    )
                 }
             },
         }
@@ -235,6 +240,21 @@ fn panic_text(tail: &[String]) -> Option<String> {
     } else {
         format!("{message} (at {location})")
     })
+}
+
+/// Finds the message of a Go panic, and the first `/PATH/FILE.go:LINE +OFFSET` after it that is outside the runtime.
+fn go_panic_text(tail: &[String]) -> Option<String> {
+    let is_start = |line: &String| line.starts_with("panic: ") || line.starts_with("fatal error: ");
+    let (message, trace) = tail.get(tail.iter().rposition(is_start)?..)?.split_first()?;
+    let frame = trace.iter().find(|line| line.contains(".go:") && !line.contains("runtime/"))?;
+    let place = shorten(frame.rsplit('/').next()?.split(' ').next()?, MAX_NAME_BYTES);
+    Some(format!("{} ({place})", shorten(message, MAX_DETAIL_BYTES - MAX_NAME_BYTES)))
+}
+
+/// C can't unwind to return an error, so its library logs a critical line and aborts.
+fn critical_text(tail: &[String]) -> Option<String> {
+    let text = tail.iter().rev().find_map(|line| line.strip_prefix("Critical: "))?;
+    Some(shorten(text, MAX_DETAIL_BYTES))
 }
 
 fn backtrace(error: &Error) -> Vec<String> {

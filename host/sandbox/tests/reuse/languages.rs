@@ -127,7 +127,7 @@ async fn check_long_reuse(language: &str) {
 }
 
 #[expect(clippy::print_stderr, reason = "reports skipped tests")]
-fn is_built(language: &str, component: &Path) -> bool {
+pub(crate) fn is_built(language: &str, component: &Path) -> bool {
     if component.exists() {
         return true;
     }

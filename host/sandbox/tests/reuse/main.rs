@@ -13,3 +13,4 @@
 mod common;
 mod instances;
 mod languages;
+mod libraries;

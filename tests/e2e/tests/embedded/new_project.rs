@@ -51,7 +51,7 @@ fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
 }
 
 fn a_new_c_project_builds_and_runs() {
-    build_if_installed("c", "python3", "3 passed, 0 failed");
+    build_if_installed("c", "python3", "4 passed, 0 failed");
 }
 
 fn a_new_go_project_builds_and_runs() {
@@ -67,7 +67,7 @@ fn a_new_typescript_project_builds_and_runs() {
 }
 
 fn a_new_python_project_builds_and_runs() {
-    build_if_installed("python", "python3", "Ran 3 tests");
+    build_if_installed("python", "python3", "Ran 4 tests");
 }
 
 /// The code blocks of `docs/handlers.md` in this language.

@@ -52,6 +52,8 @@ const RUST_SDK: Files = &[
 
 const C: Files = &[
     ("handler.c", template!("c/handler.c.in")),
+    ("pricing.h", guests!("c/probe/pricing.h")),
+    ("pricing.c", guests!("c/probe/pricing.c")),
     ("test.c", template!("c/test.c.in")),
     ("Makefile", template!("c/Makefile.in")),
     ("requirements.txt", template!("c/requirements.txt")),
@@ -59,6 +61,7 @@ const C: Files = &[
     ("README.md", template!("c/README.md.in")),
     ("sdk/pumphouse.h", guests!("c/sdk/pumphouse.h")),
     ("sdk/pumphouse.c", guests!("c/sdk/pumphouse.c")),
+    ("sdk/pumphouse_abi.h", guests!("c/sdk/pumphouse_abi.h")),
     ("sdk/pumphouse_abi.c", guests!("c/sdk/pumphouse_abi.c")),
     ("sdk/ph_json.h", guests!("c/sdk/ph_json.h")),
     ("sdk/ph_json.c", guests!("c/sdk/ph_json.c")),
@@ -68,10 +71,13 @@ const GO: Files = &[
     ("go.mod", template!("go/go.mod.in")),
     ("main.go", template!("go/main.go.in")),
     ("handler.go", template!("go/handler.go.in")),
+    ("pricing.go", guests!("go/orders/pricing.go")),
     ("handler_test.go", template!("go/handler_test.go.in")),
     (".gitignore", "/build\n/state\n*.wasm\n"),
     ("README.md", template!("go/README.md.in")),
     ("pumphouse/pumphouse.go", guests!("go/orders/pumphouse/pumphouse.go")),
+    ("pumphouse/errors.go", guests!("go/orders/pumphouse/errors.go")),
+    ("pumphouse/services.go", guests!("go/orders/pumphouse/services.go")),
     ("pumphouse/abi.go", guests!("go/orders/pumphouse/abi.go")),
     ("pumphouse/native.go", guests!("go/orders/pumphouse/native.go")),
 ];
@@ -101,6 +107,7 @@ const TS: Files = &[
 
 const PYTHON: Files = &[
     ("handler.py", template!("python/handler.py.in")),
+    ("pricing.py", guests!("python/orders/pricing.py")),
     ("test_handler.py", template!("python/test_handler.py.in")),
     ("requirements.txt", template!("python/requirements.txt")),
     (".gitignore", "/.venv\n/state\n__pycache__\n*.wasm\n"),
@@ -119,7 +126,7 @@ const C_STEPS: Files = &[
     ("make test", "runs the tests"),
     ("python3 -m venv .venv", "installs the compiler, once"),
     (".venv/bin/pip install -r requirements.txt", ""),
-    ("make PYTHON=.venv/bin/python", "builds the component"),
+    ("make", "builds the component"),
 ];
 
 const GO_STEPS: Files = &[
@@ -139,7 +146,7 @@ const PYTHON_STEPS: Files = &[
     ("python3 -m venv .venv", "installs the compiler, once"),
     (".venv/bin/pip install -r requirements.txt", ""),
     (
-        ".venv/bin/componentize-py -d wit -w project componentize app -o {component}",
+        "VIRTUAL_ENV=.venv .venv/bin/componentize-py -d wit -w project componentize app -o {component}",
         "builds the component",
     ),
 ];
@@ -189,6 +196,8 @@ impl Project {
 
     fn fill(&self, text: &str, name: &str) -> String {
         text.replace("{deploy}", template!("deploy.md.in"))
+            .replace("{pricing}", template!("pricing.md.in"))
+            .replace("\"orders/pumphouse\"", "\"{name}/pumphouse\"")
             .replace("{component}", self.component)
             .replace("{module}", &name.replace('-', "_"))
             .replace("{name}", name)
@@ -219,6 +228,30 @@ mod tests {
     fn the_documentation_shows_the_handler_in_python() {
         let (_, function) = template!("python/handler.py.in").split_once("\n\n\n").unwrap();
         assert!(include_str!("../../../../../docs/handlers.md").contains(function));
+    }
+
+    #[test]
+    fn the_libraries_are_copied_unchanged() {
+        for language in [Language::Python, Language::Go, Language::C] {
+            let project = Project::of(language);
+            for (path, text) in project.files.iter().copied().flatten() {
+                if path.contains("pumphouse") || *path == "app.py" {
+                    assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn the_documentation_shows_the_examples_that_call_a_service() {
+        for (example, start) in [
+            (guests!("python/orders/pricing.py"), "import"),
+            (guests!("go/orders/pricing.go"), "func"),
+            (guests!("c/probe/pricing.c"), "const"),
+        ] {
+            let (_, code) = example.split_once(start).unwrap();
+            assert!(include_str!("../../../../../docs/handlers.md").contains(code), "{code}");
+        }
     }
 
     #[test]

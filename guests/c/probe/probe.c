@@ -1,0 +1,37 @@
+/* Exercises the library for tests. The message's ID says how. It isn't part of `orders`, because printing makes
+ * instances start more slowly, which would distort the benchmarks. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "pricing.h"
+
+ph_outcome handle(const ph_message *message) {
+    ph_text id = message->id, body = {(const char *)message->body, message->body_len};
+    if (ph_is(id, "fail")) return ph_fail("%.*s", (int)body.len, body.data); /* place: fail */
+    if (ph_is(id, "crash")) assert(ph_is(body, "currency"));                 /* place: crash */
+    if (ph_is(id, "print")) {
+        printf("one\n");
+        printf("two\n");
+        printf("thrée");
+        abort();
+    }
+    if (ph_is(id, "echo")) printf("%.*s\n", (int)body.len, body.data);
+    if (ph_is(id, "random")) return ph_reject(PH_NONE, "%d %d", rand(), rand());
+    if (ph_is(id, "price")) {
+        uint64_t cents;
+        const char *error = price(2, &cents);
+        return error != NULL ? ph_fail("%s", error) : ph_reject(PH_NONE, "%u", (unsigned)cents);
+    }
+    if (ph_is(id, "post")) {
+        ph_response response = ph_fetch((ph_request){.url = ph_setting("pricing_url"), .body = body});
+        ph_text length = ph_response_header(&response, "content-length");
+        return ph_reject(PH_NONE, "%d %.*s", response.status, (int)length.len, length.data);
+    }
+    if (ph_is(id, "json") && !ph_json_is_object(body)) return ph_reject(PH_UNACCEPTABLE, "the body isn't JSON");
+    if (ph_is(id, "memory")) {
+        void *volatile memory = malloc(1 << 30);
+        if (memory == NULL) return ph_fail("out of memory");
+    }
+    return ph_ack();
+}

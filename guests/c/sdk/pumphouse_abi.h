@@ -1,0 +1,12 @@
+/* What pumphouse.c needs from the host. Handlers don't use this. */
+#ifndef PUMPHOUSE_ABI_H
+#define PUMPHOUSE_ABI_H
+
+#include "pumphouse.h"
+
+/* Allocates memory that is freed after the call. */
+void *ph_allocate(size_t size);
+void ph_host_log(ph_level level, const char *text);
+ph_response ph_host_fetch(ph_request request);
+
+#endif

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+	"math/rand"
+	"os"
+	"time"
+
+	"orders/pumphouse"
+)
+
+var prices map[string]int
+
+// probe exercises the library for tests. The message's ID says how.
+func probe(message *pumphouse.Message) error {
+	switch message.ID {
+	case "fail":
+		return pumphouse.Errorf("%s", message.Body) // place: fail
+	case "crash":
+		prices["currency"] = 1 // place: crash
+	case "goroutine":
+		go func() { panic("boom") }() // place: goroutine
+		time.Sleep(time.Minute)
+	case "print":
+		fmt.Println("one")
+		fmt.Println("two")
+		fmt.Print("thrée")
+		os.Exit(1)
+	case "random":
+		return pumphouse.Reject("%d", rand.Int63())
+	case "price":
+		cents, err := price(2)
+		if err != nil {
+			return err
+		}
+		return pumphouse.Reject("%d", cents)
+	case "post":
+		response, err := pumphouse.Fetch(pumphouse.Request{URL: pumphouse.Setting("pricing_url"), Body: message.Body})
+		if err != nil {
+			return err
+		}
+		length, _ := response.Header("Content-Length")
+		return pumphouse.Reject("%d %s", response.Status, length)
+	case "json":
+		return message.JSON(new(any))
+	case "memory":
+		message.Body = make([]byte, 1<<30)
+	}
+	return nil
+}

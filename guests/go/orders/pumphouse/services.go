@@ -1,0 +1,66 @@
+package pumphouse
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// Secret returns a secret from `grants.secrets`. It panics if there is none; LookupSecret doesn't.
+func Secret(name string) string {
+	value, found := LookupSecret(name)
+	if !found {
+		panic(fmt.Sprintf("no secret %q; add `grants.secrets.%s = { env = \"VARIABLE\" }` to the handler's configuration", name, name))
+	}
+	return value
+}
+
+// Setting returns a setting from `grants.config`. It panics if there is none; LookupSetting doesn't.
+func Setting(name string) string {
+	value, found := LookupSetting(name)
+	if !found {
+		panic(fmt.Sprintf("no setting %q; add `grants.config.%s = \"VALUE\"` to the handler's configuration", name, name))
+	}
+	return value
+}
+
+// Request is an HTTP request.
+type Request struct {
+	// Method defaults to GET, or to POST if there is a body.
+	Method  string
+	URL     string
+	Headers map[string]string
+	Body    []byte
+}
+
+// Response is a complete HTTP response.
+type Response struct {
+	Status int
+	// Headers have lowercase names.
+	Headers []Header
+	Body    []byte
+}
+
+// Header returns the first header with this name in any case, and whether it exists.
+func (r *Response) Header(name string) (string, bool) {
+	return findHeader(r.Headers, strings.ToLower(name))
+}
+
+// JSON parses the body. Its error doesn't reject the message.
+func (r *Response) JSON(value any) error {
+	if err := json.Unmarshal(r.Body, value); err != nil {
+		return Errorf("the response with status %d isn't the expected JSON: %w", r.Status, err)
+	}
+	return nil
+}
+
+// Fetch sends a request and waits for the response. It needs `grants.http`. A status such as 500 isn't an error.
+func Fetch(request Request) (*Response, error) {
+	if request.Method == "" {
+		request.Method = "GET"
+		if request.Body != nil {
+			request.Method = "POST"
+		}
+	}
+	return fetch(request)
+}
