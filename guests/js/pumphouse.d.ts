@@ -16,21 +16,8 @@ export function defer(milliseconds?: number | null): Outcome;
 /** Give up without a reason. */
 export function reject(description: string): Outcome;
 
-/** The fields of a message. In tests, set only those that you need. */
-export interface Fields {
-  id: string;
-  source: string;
-  deliveryCount: number;
-  headers: [string, string][];
-  contentType: string | null;
-  orderingKey: string | null;
-  publishedAt: number | null;
-  body: Uint8Array | string;
-}
-
 /** A message, as the broker delivered it this time. */
-export class Message {
-  constructor(fields?: Partial<Fields>);
+export interface Message {
   /** The broker's ID. It stays the same when the message is delivered again. */
   readonly id: string;
   /** The queue or subscription, by its name in the configuration. */
@@ -52,9 +39,7 @@ export class Message {
   json(): unknown;
 }
 
-/**
- * Makes a function the component's handler: `export const incomingHandler = handler(handle)`.
- *
- * Any exception other than `Unacceptable` and `DeliveryError` counts as temporary: the message is tried again later.
- */
-export function handler(handle: (message: Message) => Outcome): { handle(fields: Partial<Fields>): Outcome };
+/** Returns a secret of `grants.secrets`. Throws if there is none. */
+export function secret(name: string): string;
+/** Returns a setting of `grants.config`, or the fallback. Throws if there is neither. */
+export function setting(name: string, fallback?: string): string;

@@ -172,8 +172,7 @@ impl Builder {
         Ok(folder)
     }
 
-    /// Installs the Node packages of the project template, unless they are installed. Returns the folder of their
-    /// programs.
+    /// Installs the Node packages of the project template, unless they are installed. Returns their folder.
     fn modules(&self) -> Result<PathBuf> {
         let template = root().join("host/cli/template/ts");
         let lock = template.join("package-lock.json.in");
@@ -191,7 +190,7 @@ impl Builder {
             run(npm.current_dir(&folder))?;
             fs::write(folder.join("done"), "")?;
         }
-        Ok(folder.join("node_modules/.bin"))
+        Ok(folder.join("node_modules"))
     }
 
     fn wrap(&self, module: &Path, component: &Path) -> Result<()> {
@@ -233,15 +232,17 @@ fn go(builder: &Builder, component: &Path) -> Result<()> {
 }
 
 fn ts(builder: &Builder, component: &Path) -> Result<()> {
-    let (bin, sources) = (builder.modules()?, root().join("guests/js"));
-    let bundle = component.with_extension("js");
-    run(Command::new(bin.join("tsc")).arg("--project").arg(sources.join("orders")))?;
-    let mut esbuild = Command::new(bin.join("esbuild"));
-    esbuild.arg(sources.join("orders/handler.ts")).args(["--bundle", "--format=esm"]);
-    run(esbuild.arg(format!("--outfile={}", bundle.display())))?;
-    let mut tool = Command::new(bin.join("componentize-qjs"));
-    tool.arg("--wit").arg(&builder.wit).arg("--js").arg(&bundle).arg("--module-root").arg(folder());
-    run(tool.arg("--sync").arg("--output").arg(component))
+    let (modules, project) = (builder.modules()?, folder().join("js"));
+    if project.exists() {
+        fs::remove_dir_all(&project)?;
+    }
+    copy(&root().join("guests/js"), &project)?;
+    copy(&builder.wit, &project.join("wit"))?;
+    fs::rename(project.join("javascript.wit"), project.join("wit/javascript.wit"))?;
+    std::os::unix::fs::symlink(modules.canonicalize()?, project.join("node_modules"))?;
+    run(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project.join("orders")))?;
+    let mut node = Command::new("node");
+    run(node.args(["sdk/build.js", "probe.js"]).arg(component).current_dir(project))
 }
 
 fn python(builder: &Builder, component: &Path) -> Result<()> {

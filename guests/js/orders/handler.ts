@@ -1,14 +1,5 @@
 // The example handler of guests/vectors/README.md in TypeScript.
-import {
-  DeliveryError,
-  type Message,
-  type Outcome,
-  Unacceptable,
-  ack,
-  defer,
-  handler,
-  reject,
-} from "../pumphouse.js";
+import { DeliveryError, type Message, type Outcome, Unacceptable, ack, defer, reject } from "../pumphouse.js";
 
 interface Order {
   id: string;
@@ -32,7 +23,7 @@ function gaveUp(message: Message): boolean {
   return limit !== undefined && message.deliveryCount >= Number(limit);
 }
 
-function handle(message: Message): Outcome {
+export function handle(message: Message): Outcome {
   if (message.header("hold") === "yes") return defer();
   const order = message.json();
   if (!isOrder(order)) throw new Unacceptable("the body isn't an order");
@@ -43,5 +34,3 @@ function handle(message: Message): Outcome {
   }
   return order.available_in == null ? ack() : defer(order.available_in * 1000);
 }
-
-export const incomingHandler = handler(handle);

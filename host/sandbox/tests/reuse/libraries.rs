@@ -1,4 +1,6 @@
-//! The libraries for Python, Go and C. Each language has a probe, which does what the message's ID says.
+//! The libraries for Python, JavaScript, Go and C. Each has a probe, which does what the message's ID says.
+
+mod javascript;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -34,6 +36,7 @@ impl Probe {
     ) -> Option<Self> {
         let (component, source) = match language {
             "python" => ("orders-python.wasm", "python/orders/probe.py"),
+            "ts" => ("orders-ts.wasm", "js/probe.js"),
             "go" => ("orders-go.wasm", "go/orders/probe.go"),
             _ => ("probe-c.wasm", "c/probe/probe.c"),
         };
@@ -57,7 +60,7 @@ impl Probe {
 
     async fn all(grants: Grants, instances: InstancePolicy) -> Vec<Self> {
         let mut probes = Vec::new();
-        for language in ["c", "go", "python"] {
+        for language in ["c", "go", "ts", "python"] {
             probes.extend(Self::load(language, grants.clone(), instances).await);
         }
         probes
@@ -148,7 +151,9 @@ async fn a_bug_has_its_text_place_and_stack_trace() {
 async fn everything_printed_before_a_crash_arrives() {
     for probe in probes().await {
         let printed = probe.fault("print", "").await.last_logs;
-        assert_eq!(printed, ["one", "two", "thrée"], "{}", probe.language);
+        let level = if probe.language == "ts" { "Info: " } else { "" };
+        let expected = ["one", "two", "thrée"].map(|line| format!("{level}{line}"));
+        assert_eq!(printed, expected, "{}", probe.language);
     }
 }
 
@@ -226,17 +231,20 @@ async fn unusual_json_is_read_as_documented() {
     let with_note = |note: &str| format!(r#"{{"id":"A","quantity":2,"note":{note}}}"#);
     let documents: [(String, &[&str]); 10] = [
         (r#"{"ID":"A","Quantity":2}"#.into(), &["go"]),
-        (r#"{"id":"A","quantity":0,"quantity":2}"#.into(), &["python", "go", "c"]),
-        (r#"{"id":"A","quantity":2.0}"#.into(), &[]),
+        (r#"{"id":"A","quantity":0,"quantity":2}"#.into(), &["python", "ts", "go", "c"]),
+        (r#"{"id":"A","quantity":2.0}"#.into(), &["ts"]),
         (with_note("NaN"), &[]),
         ("null".into(), &[]),
         (with_note(&("[".repeat(5_000) + &"]".repeat(5_000))), &["rust"]),
-        (r#"{"id":"\ud800","quantity":2}"#.into(), &["python", "go"]),
+        (r#"{"id":"\ud800","quantity":2}"#.into(), &["python", "ts", "go"]),
         (r#"{"id":"\ud800","quantity":0}"#.into(), &[]),
         (format!("\u{feff}{}", with_note("1")), &[]),
-        (with_note(&format!(r#""\"{}""#, "漢[".repeat(131_072))), &["python", "go", "c", "rust"]),
+        (
+            with_note(&format!(r#""\"{}""#, "漢[".repeat(131_072))),
+            &["python", "ts", "go", "c", "rust"],
+        ),
     ];
-    for language in ["python", "go", "c", "rust"] {
+    for language in ["python", "ts", "go", "c", "rust"] {
         let component = match language {
             "rust" => common::guest("orders"),
             _ => root().join(format!("guests/target/languages/orders-{language}.wasm")),

@@ -84,25 +84,36 @@ const GO: Files = &[
 
 const JS: Files = &[
     ("handler.js", template!("js/handler.js.in")),
-    ("handler.test.js", template!("js/handler.test.js.in")),
     ("package.json", template!("js/package.json.in")),
     ("package-lock.json", template!("js/package-lock.json.in")),
-    (".gitignore", "/node_modules\n/state\n*.wasm\n"),
-    ("README.md", template!("js/README.md.in")),
-    ("pumphouse.js", guests!("js/pumphouse.js")),
-    ("pumphouse.d.ts", guests!("js/pumphouse.d.ts")),
 ];
 
 const TS: Files = &[
     ("handler.ts", template!("ts/handler.ts.in")),
-    ("handler.test.ts", template!("ts/handler.test.ts.in")),
     ("tsconfig.json", template!("ts/tsconfig.json")),
     ("package.json", template!("ts/package.json.in")),
     ("package-lock.json", template!("ts/package-lock.json.in")),
-    (".gitignore", "/node_modules\n/build\n/state\n*.wasm\n"),
-    ("README.md", template!("ts/README.md.in")),
+];
+
+/// The files that JavaScript and TypeScript share.
+const NPM: Files = &[
+    ("handler.test.js", template!("js/handler.test.js.in")),
+    (".gitignore", "/node_modules\n/state\n*.wasm\n"),
+    ("README.md", template!("js/README.md.in")),
     ("pumphouse.js", guests!("js/pumphouse.js")),
     ("pumphouse.d.ts", guests!("js/pumphouse.d.ts")),
+    ("sdk/build.js", guests!("js/sdk/build.js")),
+    ("sdk/console.js", guests!("js/sdk/console.js")),
+    ("sdk/event-loop.js", guests!("js/sdk/event-loop.js")),
+    ("sdk/fetch.js", guests!("js/sdk/fetch.js")),
+    ("sdk/globals.js", guests!("js/sdk/globals.js")),
+    ("sdk/main.js", guests!("js/sdk/main.js")),
+    ("sdk/message.js", guests!("js/sdk/message.js")),
+    ("sdk/random.js", guests!("js/sdk/random.js")),
+    ("sdk/stack.js", guests!("js/sdk/stack.js")),
+    ("sdk/testing.js", guests!("js/sdk/testing.js")),
+    ("sdk/text.js", guests!("js/sdk/text.js")),
+    ("wit/javascript.wit", guests!("js/javascript.wit")),
 ];
 
 const PYTHON: Files = &[
@@ -137,8 +148,7 @@ const GO_STEPS: Files = &[
 
 const NPM_STEPS: Files = &[
     ("npm ci --ignore-scripts", "installs the compiler, once"),
-    ("npm test", "runs the tests"),
-    ("npm run build", "builds the component"),
+    ("npm test", "builds the component and tests it"),
 ];
 
 const PYTHON_STEPS: Files = &[
@@ -172,8 +182,12 @@ impl Project {
             Language::Go => {
                 Self { files: &[GO, WIT], steps: GO_STEPS, component: "build/{name}.wasm" }
             }
-            Language::Js => Self { files: &[JS, WIT], steps: NPM_STEPS, component: "{name}.wasm" },
-            Language::Ts => Self { files: &[TS, WIT], steps: NPM_STEPS, component: "{name}.wasm" },
+            Language::Js => {
+                Self { files: &[JS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
+            }
+            Language::Ts => {
+                Self { files: &[TS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
+            }
             Language::Python => {
                 Self { files: &[PYTHON, WIT], steps: PYTHON_STEPS, component: "{name}.wasm" }
             }
@@ -232,10 +246,10 @@ mod tests {
 
     #[test]
     fn the_libraries_are_copied_unchanged() {
-        for language in [Language::Python, Language::Go, Language::C] {
+        for language in [Language::Python, Language::Js, Language::Go, Language::C] {
             let project = Project::of(language);
             for (path, text) in project.files.iter().copied().flatten() {
-                if path.contains("pumphouse") || *path == "app.py" {
+                if path.contains("pumphouse") || path.starts_with("sdk/") || *path == "app.py" {
                     assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
                 }
             }
@@ -246,6 +260,7 @@ mod tests {
     fn the_documentation_shows_the_examples_that_call_a_service() {
         for (example, start) in [
             (guests!("python/orders/pricing.py"), "import"),
+            (guests!("js/probe/pricing.js"), "export"),
             (guests!("go/orders/pricing.go"), "func"),
             (guests!("c/probe/pricing.c"), "const"),
         ] {

@@ -1,0 +1,58 @@
+// For the sandbox's tests. Runs the case that the message's ID names, or else the example `orders`, so that the tests
+// compile only one component. A case reports its result as a rejection.
+import { handle as orders } from "./orders/handler.ts";
+import { ack, defer, reject, setting } from "./pumphouse.js";
+import { handle as s3 } from "./s3/handler.js";
+import { useGlobals } from "./probe/globals.js";
+import { price } from "./probe/pricing.js";
+
+const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+const cases = {
+  s3,
+  globals: async () => reject(await useGlobals()),
+  random: () => reject(Math.random()),
+  json: async (message) => reject(JSON.stringify(message.json()).length),
+  size: async (message) => reject(await message.body.length),
+  records(message) {
+    for (const record of message.json().Records) console.log(record); // place: records
+  },
+  async destructuring(message) {
+    await sleep(1);
+    const { city } = message.json().address; // place: destructuring
+  },
+  unawaited() {
+    Promise.reject(new RangeError("lost")); // place: unawaited
+    return ack();
+  },
+  delay: () => defer("5s"), // place: delay
+  fail(message) {
+    throw new Error(message.text()); // place: fail
+  },
+  memory(message) {
+    for (const documents = []; ; ) documents.push(message.body.length > 0 ? message.json() : new Uint8Array(2 ** 20));
+  },
+  print() {
+    for (const line of ["one", "two", "thrée"]) console.log(line);
+    throw "printed";
+  },
+  nothing() {},
+  stuck: () => new Promise(() => {}),
+  async timer() {
+    await sleep(1);
+    setTimeout(() => Promise.reject(new Error("a timer outlived its message")));
+    return ack();
+  },
+  format() {
+    const order = { id: "A", items: [1, new Set([2])] };
+    console.log("order %d:", 7, Object.assign(order, { order }));
+    throw "printed";
+  },
+  price: async () => reject(await price(2)),
+  async post(message) {
+    const response = await fetch(setting("pricing_url"), { method: "post", body: message.text() });
+    return reject(`${response.status} ${(await response.text()).length}`);
+  },
+};
+
+export const handle = (message) => (cases[message.id] ?? orders)(message);

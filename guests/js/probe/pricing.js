@@ -1,0 +1,9 @@
+import { secret, setting } from "../pumphouse.js";
+
+export async function price(quantity) {
+  const headers = { authorization: `Bearer ${secret("pricing")}` };
+  const response = await fetch(`${setting("pricing_url")}?quantity=${quantity}`, { headers });
+  console.log("the pricing service answered");
+  if (!response.ok) throw new Error(`the service answered with status ${response.status}`);
+  return (await response.json()).cents;
+}

@@ -1,0 +1,24 @@
+// Calls a component from a test in Node.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+
+/**
+ * Runs `pumphouse invoke` with a message such as `{ body: "hello" }`, and with further options of that command.
+ *
+ * Returns the answer: `outcome`, and `after_ms` or `reason` and `description`. Throws if the handler fails.
+ */
+export async function invoke(component, message, options = []) {
+  const child = spawn("pumphouse", ["invoke", component, "-", "--json", ...options], {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  await once(child, "spawn").catch((cause) => {
+    throw new Error("can't run `pumphouse`: add its folder to PATH", { cause });
+  });
+  child.stdin.on("error", () => {}).end(JSON.stringify(message)); // if it stops reading, it prints why
+  const printed = await text(child.stdout);
+  if (printed === "") throw new Error("`pumphouse invoke` failed: its error is printed above");
+  const answer = JSON.parse(printed);
+  if (answer.outcome) return answer;
+  throw new Error([`the handler failed: ${answer.detail ?? printed}`, ...(answer.backtrace ?? [])].join("\n"));
+}
