@@ -263,6 +263,7 @@ mod tests {
             (guests!("js/probe/pricing.js"), "export"),
             (guests!("go/orders/pricing.go"), "func"),
             (guests!("c/probe/pricing.c"), "const"),
+            (template!("rust/pricing.rs.in"), "use"),
         ] {
             let (_, code) = example.split_once(start).unwrap();
             assert!(include_str!("../../../../../docs/handlers.md").contains(code), "{code}");
