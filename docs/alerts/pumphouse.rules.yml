@@ -147,6 +147,15 @@ groups:
           summary: "The configuration file has errors"
           description: "An earlier configuration is in use, and a restart would fail. Run `pumphouse check`."
 
+      - alert: PumphouseQueueUnread
+        expr: max by (queue) (pumphouse_unread_queue_messages) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No subscription reads the messages in {{ $labels.queue }}"
+          description: "The queue was renamed or its subscription was removed. Add a subscription for it."
+
       - alert: PumphouseTenantSlowed
         expr: min by (tenant) (pumphouse_tenant_throttled) == 1 and on (tenant) sum by (tenant) (rate(pumphouse_guest_calls_total[10m])) > 0
         for: 15m

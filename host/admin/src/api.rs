@@ -6,7 +6,9 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use pumphouse_contract::ports::{EffectiveLimits, Handlers, Queues, Subscriptions, Tenants};
+use pumphouse_contract::ports::{
+    Deliveries, EffectiveLimits, Handlers, Queues, Subscriptions, Tenants,
+};
 use serde::Serialize;
 use serde_json::json;
 
@@ -18,6 +20,8 @@ pub type Metrics = Arc<dyn Fn() -> String + Send + Sync>;
 pub struct AdminPorts {
     /// The subscriptions, and why the configuration file isn't in use, if so.
     pub subscriptions: Arc<dyn Subscriptions>,
+    /// The latest deliveries.
+    pub deliveries: Arc<dyn Deliveries>,
     /// The handlers.
     pub handlers: Arc<dyn Handlers>,
     /// The tenants and their usage.

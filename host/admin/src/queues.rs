@@ -4,15 +4,14 @@ use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use pumphouse_contract::ports::{PublishError, QueuedMessage, Queues};
-use pumphouse_contract::{HeaderValue, Headers, Outgoing};
-use serde::{Deserialize, Serialize};
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::{PublishError, Queues};
+use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::Semaphore;
 
 use crate::api::{AdminPorts, ApiError, ApiResult, json_response};
+use crate::message::{JsonMessage, MessageList};
 
 /// Maximum size of a request: a message of 4 MiB in base64, and the JSON around it.
 pub(crate) const MAX_REQUEST_BYTES: usize = 6 << 20;
@@ -21,16 +20,6 @@ const MAX_PEEKED_MESSAGES: usize = 100;
 const MAX_CONCURRENT_PEEKS: usize = 4;
 
 static PEEK_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_PEEKS);
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PublishRequest {
-    body_base64: String,
-    #[serde(default)]
-    headers: Vec<(String, String)>,
-    content_type: Option<String>,
-    ordering_key: Option<String>,
-}
 
 /// `POST /v1/queues/{queue}/messages`.
 pub(crate) async fn publish(
@@ -53,43 +42,14 @@ pub(crate) async fn publish(
 }
 
 fn parse_message(body: &[u8]) -> Result<Outgoing, String> {
-    let message: PublishRequest =
+    let message: JsonMessage =
         serde_json::from_slice(body).map_err(|error| format!("invalid request body: {error}"))?;
-    let body = STANDARD
-        .decode(&message.body_base64)
-        .map_err(|error| format!("body_base64 is not valid base64: {error}"))?;
-    Ok(Outgoing {
-        headers: message.headers.into_iter().collect::<Headers>(),
-        content_type: message.content_type,
-        ordering_key: message.ordering_key,
-        body: body.into(),
-        ..Outgoing::default()
-    })
+    Ok(message.into_message()?.into())
 }
 
 #[derive(Deserialize)]
 pub(crate) struct PeekQuery {
     max: Option<usize>,
-}
-
-#[derive(Serialize)]
-struct PeekResponse {
-    messages: Vec<PeekedMessage>,
-}
-
-#[derive(Serialize)]
-struct PeekedMessage {
-    id: String,
-    state: &'static str,
-    deliveries: u32,
-    headers: Vec<(String, String)>,
-    content_type: Option<String>,
-    ordering_key: Option<String>,
-    published_at: Option<String>,
-    /// The body if it is UTF-8 text.
-    body: Option<String>,
-    /// The body if it isn't UTF-8 text.
-    body_base64: Option<String>,
 }
 
 /// `GET /v1/queues/{queue}/messages?max=N`.
@@ -105,37 +65,12 @@ pub(crate) async fn peek(
         let error = "too many requests for messages; try again";
         return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
     };
-    let messages = queues.peek(&queue, max).await?.into_iter().map(Into::into).collect();
-    Ok(json_response(StatusCode::OK, PeekResponse { messages }))
-}
-
-impl From<QueuedMessage> for PeekedMessage {
-    fn from(queued: QueuedMessage) -> Self {
-        let QueuedMessage { message, deliveries, state } = queued;
-        let text = std::str::from_utf8(&message.body).ok().map(str::to_owned);
-        Self {
-            id: message.id.clone(),
-            state,
-            deliveries,
-            headers: message
-                .headers
-                .iter()
-                .map(|(n, v)| (n.to_owned(), format_header(v)))
-                .collect(),
-            content_type: message.content_type.clone(),
-            ordering_key: message.ordering_key.clone(),
-            published_at: message.published_at.map(|at| at.rfc3339()),
-            body_base64: text.is_none().then(|| STANDARD.encode(&message.body)),
-            body: text,
-        }
-    }
-}
-
-fn format_header(value: &HeaderValue) -> String {
-    match value {
-        HeaderValue::Text(text) | HeaderValue::Number(text) => text.clone(),
-        HeaderValue::Binary(bytes) => STANDARD.encode(bytes),
-    }
+    let messages = queues.peek(&queue, max).await?.into_iter().map(|queued| JsonMessage {
+        state: Some(queued.state.to_owned()),
+        delivery_count: queued.deliveries,
+        ..JsonMessage::new(&queued.message, &queue)
+    });
+    Ok(json_response(StatusCode::OK, MessageList { messages: messages.collect() }))
 }
 
 /// Returns the queues if the host has any and the `Host` header is valid.
@@ -144,12 +79,18 @@ fn authorize<'a>(ports: &'a AdminPorts, headers: &HeaderMap) -> ApiResult<&'a dy
         let error = "this host has no embedded broker";
         return Err(ApiError(StatusCode::NOT_FOUND, error.into()));
     };
+    check_host(headers)?;
+    Ok(queues.as_ref())
+}
+
+/// Protects the contents of messages against web pages.
+pub(crate) fn check_host(headers: &HeaderMap) -> ApiResult<()> {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     if !is_ip_or_localhost(host) {
         let error = "the Host header must be an IP address or localhost";
         return Err(ApiError(StatusCode::FORBIDDEN, error.into()));
     }
-    Ok(queues.as_ref())
+    Ok(())
 }
 
 /// Whether a `Host` header contains an IP address or `localhost`. Any other name could belong to an attacker who

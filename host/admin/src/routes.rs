@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 
 use crate::api::{AdminPorts, ApiError};
-use crate::{queues, status, tenants};
+use crate::{deliveries, queues, status, tenants};
 
 pub(crate) fn router(ports: AdminPorts) -> Router {
     Router::new()
@@ -18,6 +18,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .route("/v1/tenants/{tenant}", get(tenants::get_tenant))
         .route("/v1/handlers", get(tenants::list_handlers))
         .route("/v1/handlers/{tenant}/{handler}", get(tenants::get_handler))
+        .route("/v1/deliveries", get(deliveries::read))
         .route("/v1/queues/{queue}/messages", post(queues::publish).get(queues::peek))
         .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
         .fallback(not_found)
@@ -26,7 +27,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
 }
 
 async fn not_found() -> ApiError {
-    let error = "unknown path; expected /healthz, /readyz, /status, /metrics, /v1/tenants, /v1/handlers or /v1/queues/{queue}/messages";
+    let error = "unknown path; expected /healthz, /readyz, /status, /metrics, /v1/tenants, /v1/handlers, /v1/deliveries or /v1/queues/{queue}/messages";
     ApiError(StatusCode::NOT_FOUND, error.into())
 }
 

@@ -1,13 +1,17 @@
 //! Health, readiness, status and metrics.
 
-use axum::extract::State;
+use std::collections::BTreeMap;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use pumphouse_contract::activity::RecentError;
 use pumphouse_contract::ports::{Condition, HandlerStatus, SubscriptionStatus};
-use serde::Serialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
-use crate::api::{AdminPorts, json_response};
+use crate::api::{AdminPorts, ApiResult, json_response};
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -31,8 +35,16 @@ struct NotReady {
 
 pub(crate) async fn readiness(State(ports): State<AdminPorts>) -> Response {
     let statuses = ports.subscriptions.list().into_iter();
-    let not_ready: Vec<NotReady> =
+    let mut not_ready: Vec<NotReady> =
         statuses.filter(|s| s.condition != Condition::Running).map(NotReady::from).collect();
+    let handlers = ports.handlers.list().into_iter().map(|handler| (handler.name, handler.problem));
+    let configuration = ("configuration".to_owned(), ports.subscriptions.rejected_configuration());
+    let rejected = handlers.chain([configuration]).filter(|(_, problem)| problem.is_some());
+    not_ready.extend(rejected.map(|(name, problem)| NotReady {
+        name,
+        condition: "rejected",
+        problem,
+    }));
     let ready = not_ready.is_empty();
     let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     json_response(status, Readiness { ready, not_ready })
@@ -52,6 +64,7 @@ struct Status {
     configuration_problem: Option<String>,
     subscriptions: Vec<Subscription>,
     handlers: Vec<Handler>,
+    unread_queues: Vec<Value>,
 }
 
 #[derive(Serialize)]
@@ -59,14 +72,26 @@ struct Subscription {
     name: String,
     condition: &'static str,
     problem: Option<String>,
+    handled: u64,
+    deferred: u64,
+    failed: u64,
+    rejected: u64,
+    waiting: Option<u64>,
     in_flight: usize,
     oldest_in_progress_seconds: Option<f64>,
     handler: String,
 }
 
-impl From<SubscriptionStatus> for Subscription {
-    fn from(status: SubscriptionStatus) -> Self {
+impl Subscription {
+    fn new(status: SubscriptionStatus, depths: &BTreeMap<String, u64>) -> Self {
         Self {
+            handled: status.activity.handled,
+            deferred: status.activity.deferred,
+            failed: status.activity.failed,
+            rejected: status.activity.rejected,
+            waiting: depths
+                .get(&status.name)
+                .map(|all| all.saturating_sub(status.in_flight as u64)),
             name: status.name,
             condition: status.condition.label(),
             problem: status.problem,
@@ -80,6 +105,7 @@ impl From<SubscriptionStatus> for Subscription {
 #[derive(Serialize)]
 struct Handler {
     name: String,
+    last_error: Option<Value>,
     digest: String,
     component: String,
     problem: Option<String>,
@@ -88,18 +114,54 @@ struct Handler {
 impl From<HandlerStatus> for Handler {
     fn from(status: HandlerStatus) -> Self {
         let HandlerStatus { name, digest, component, problem } = status;
-        Self { name, digest, component, problem }
+        Self { name, last_error: None, digest, component, problem }
     }
 }
 
-pub(crate) async fn status(State(ports): State<AdminPorts>) -> Response {
+#[derive(Deserialize)]
+pub(crate) struct StatusQuery {
+    /// Whether to ask the brokers how many messages wait. That takes time, and SQS charges for it.
+    #[serde(default)]
+    waiting: bool,
+}
+
+/// `GET /status?waiting=true`.
+pub(crate) async fn status(
+    State(ports): State<AdminPorts>,
+    query: Result<Query<StatusQuery>, QueryRejection>,
+) -> ApiResult {
+    let depths = if query?.waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
+    let subscriptions = ports.subscriptions.list();
+    let mut errors = BTreeMap::<&str, Vec<_>>::new();
+    for status in &subscriptions {
+        errors.entry(&status.handler).or_default().extend(&status.activity.last_error);
+    }
+    let handlers = ports.handlers.list().into_iter().map(|status| {
+        let last_error = errors.get(&*status.name).and_then(|errors| last_error(errors));
+        Handler { last_error, ..status.into() }
+    });
+    let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| {
+        json!({ "name": queue.name, "waiting": queue.messages, "is_destination": queue.is_destination })
+    });
     let status = Status {
         version: ports.version,
         configuration_problem: ports.subscriptions.rejected_configuration(),
-        subscriptions: ports.subscriptions.list().into_iter().map(Into::into).collect(),
-        handlers: ports.handlers.list().into_iter().map(Into::into).collect(),
+        handlers: handlers.collect(),
+        subscriptions: subscriptions
+            .into_iter()
+            .map(|status| Subscription::new(status, &depths))
+            .collect(),
+        unread_queues: unread_queues.collect(),
     };
-    json_response(StatusCode::OK, status)
+    Ok(json_response(StatusCode::OK, status))
+}
+
+/// Combines the last errors of a handler's subscriptions.
+fn last_error(errors: &[&RecentError]) -> Option<Value> {
+    let RecentError { kind, detail, at, .. } = errors.iter().max_by_key(|error| error.at)?;
+    let same = errors.iter().filter(|error| error.detail == *detail);
+    let times: u64 = same.map(|error| error.times).sum();
+    Some(json!({ "fault": kind.label(), "detail": detail, "times": times, "at": at.rfc3339() }))
 }
 
 pub(crate) async fn metrics(State(ports): State<AdminPorts>) -> Response {

@@ -22,4 +22,5 @@ mod source;
 pub use broker::Broker;
 pub use error::{BrokerError, StoreError};
 pub use limits::Limits;
+pub use sink::message_size;
 pub use source::CAPABILITIES;

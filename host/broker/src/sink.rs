@@ -66,7 +66,8 @@ impl QueueSink {
 }
 
 /// The message's size, as the limits count it.
-fn message_size(message: &Message) -> usize {
+#[must_use]
+pub fn message_size(message: &Message) -> usize {
     let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
     let len = |text: &Option<String>| text.as_ref().map_or(0, String::len);
     message.body.len() + headers + len(&message.content_type) + len(&message.ordering_key)

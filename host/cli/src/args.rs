@@ -1,8 +1,10 @@
 //! The command line.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use pumphouse_config::{parse_duration, parse_size};
 
 /// Runs message handlers as sandboxed WebAssembly components
 #[derive(Debug, Parser)]
@@ -18,7 +20,7 @@ pub(crate) enum Command {
     Run(Run),
     /// Check a configuration file, without connecting to a broker
     Check(Check),
-    /// Call a handler once with a message from a file
+    /// Call a handler with a message, without a broker
     Invoke(Invoke),
     /// Publish a message to the source of a subscription
     Publish(Publish),
@@ -26,6 +28,8 @@ pub(crate) enum Command {
     Peek(Peek),
     /// Show the state of a running host's subscriptions and handlers
     Status(Status),
+    /// Show the deliveries of a running host as they happen
+    Tail(Tail),
     /// Show what the tenants of a running host use
     Tenants(Tenants),
     /// Create a handler project
@@ -63,9 +67,19 @@ pub(crate) struct Check {
 pub(crate) struct Invoke {
     /// The component
     pub(crate) component: PathBuf,
-    /// A file with the message as JSON: { "body": "…" or "body_base64": "…", "id", "source", "delivery_count", "headers",
-    /// "content_type", "ordering_key" }; `-` reads standard input
-    pub(crate) message: PathBuf,
+    /// A file with messages as JSON; `-` reads standard input
+    ///
+    /// A message is { "body": "…" } with the optional fields "id", "source", "delivery_count", "headers", "content_type",
+    /// "ordering_key" and "published_at". A binary body is "body_base64". The output of `peek --json`, `publish --json`
+    /// and `aws sqs receive-message` works too.
+    #[arg(required_unless_present = "body")]
+    pub(crate) message: Option<PathBuf>,
+    /// The body of the message, instead of a file
+    #[arg(long, value_name = "TEXT", conflicts_with = "message", allow_hyphen_values = true)]
+    pub(crate) body: Option<String>,
+    /// Pass a dead letter with its rejection headers, instead of restoring the original message
+    #[arg(long)]
+    pub(crate) keep_rejection: bool,
     /// Give the handler a setting; can be repeated
     #[arg(long = "config", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
@@ -90,12 +104,11 @@ pub(crate) struct Invoke {
     /// Allow a component that uses async functions or WASI 0.3 (experimental)
     #[arg(long = "async")]
     pub(crate) wasi_async: bool,
-    /// The deadline, in milliseconds
-    #[arg(long, value_name = "MS", default_value_t = 30_000)]
-    pub(crate) deadline: u64,
-    /// The memory limit, in MiB
-    #[arg(long, value_name = "MIB", default_value_t = 64,
-        value_parser = clap::value_parser!(u64).range(1..=4096))]
+    /// The time for one message, like `limits.deadline`
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
+    pub(crate) deadline: Duration,
+    /// The memory limit, like `limits.memory`
+    #[arg(long, value_name = "SIZE", default_value = "64MiB", value_parser = memory)]
     pub(crate) memory: u64,
     /// Print JSON
     #[arg(long)]
@@ -109,19 +122,22 @@ pub(crate) struct Publish {
     /// The subscription whose source gets the message
     pub(crate) subscription: String,
     /// The body
-    #[arg(long, conflicts_with_all = ["file", "lines"])]
+    #[arg(long, value_name = "TEXT", group = "input", allow_hyphen_values = true)]
     pub(crate) body: Option<String>,
     /// A file with the body; `-` reads standard input
-    #[arg(long, conflicts_with = "lines")]
+    #[arg(long, group = "input")]
     pub(crate) file: Option<PathBuf>,
     /// Publish each line of standard input as a separate message
-    #[arg(long)]
+    #[arg(long, group = "input")]
     pub(crate) lines: bool,
+    /// A file with whole messages, in a format that `invoke` accepts; `-` reads standard input
+    #[arg(long, value_name = "FILE", group = "input")]
+    pub(crate) message: Option<PathBuf>,
     /// A header; can be repeated
-    #[arg(long = "header", value_name = "NAME=VALUE")]
+    #[arg(long = "header", value_name = "NAME=VALUE", allow_hyphen_values = true)]
     pub(crate) headers: Vec<String>,
     /// The ordering key
-    #[arg(long, value_name = "KEY")]
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
     pub(crate) key: Option<String>,
     /// The media type of the body
     #[arg(long, value_name = "TYPE")]
@@ -129,7 +145,7 @@ pub(crate) struct Publish {
     /// Number of copies to publish
     #[arg(long, default_value_t = 1)]
     pub(crate) count: u32,
-    /// Print JSON, one object per message
+    /// Print each published message as JSON
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -151,8 +167,8 @@ pub(crate) struct Peek {
 #[derive(Debug, Args)]
 pub(crate) struct RunningHost {
     /// The host's configuration file
-    #[arg(required_unless_present = "admin")]
-    pub(crate) config: Option<PathBuf>,
+    #[arg(default_value = "pumphouse.toml")]
+    pub(crate) config: PathBuf,
     /// The host's admin address, instead of the configuration file
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     pub(crate) admin: Option<std::net::SocketAddr>,
@@ -162,7 +178,22 @@ pub(crate) struct RunningHost {
 pub(crate) struct Status {
     #[command(flatten)]
     pub(crate) host: RunningHost,
+    /// Only check whether the host is ready; if not, say why and exit with 1
+    #[arg(long)]
+    pub(crate) ready: bool,
     /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Tail {
+    #[command(flatten)]
+    pub(crate) host: RunningHost,
+    /// Show only this subscription
+    #[arg(long, value_name = "NAME")]
+    pub(crate) subscription: Option<String>,
+    /// Print JSON, one object per delivery
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -229,4 +260,15 @@ pub(crate) struct CompileWorker {
 pub(crate) struct Completions {
     /// The shell
     pub(crate) shell: clap_complete::Shell,
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    let duration =
+        parse_duration(text).filter(|time| !time.is_zero() && *time <= Duration::from_hours(12));
+    duration.ok_or("expected a duration from 1ms to 12h with a unit, for example 30s")
+}
+
+fn memory(text: &str) -> Result<u64, &'static str> {
+    let bytes = parse_size(text).filter(|bytes| (64 << 10..=4 << 30).contains(bytes));
+    bytes.ok_or("expected a size from 64KiB to 4GiB with a unit, for example 64MiB")
 }

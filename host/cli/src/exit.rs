@@ -33,11 +33,22 @@ static PRINT_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Prints to standard output. Ignores a closed pipe, but remembers other errors, such as a full disk.
 pub(crate) fn print(text: impl std::fmt::Display) {
+    try_print(text);
+}
+
+/// Like [`print()`]. Returns whether it succeeded.
+pub(crate) fn try_print(text: impl std::fmt::Display) -> bool {
     let mut out = std::io::stdout().lock();
     let result = writeln!(out, "{text}").and_then(|()| out.flush());
-    if result.is_err_and(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
+    if result.as_ref().is_err_and(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
         PRINT_FAILED.store(true, Ordering::Relaxed);
     }
+    result.is_ok()
+}
+
+/// Prints to standard error, for remarks that aren't part of the output.
+pub(crate) fn note(text: impl std::fmt::Display) {
+    let _ = writeln!(std::io::stderr().lock(), "{text}");
 }
 
 /// Whether some output is missing.

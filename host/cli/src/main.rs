@@ -34,6 +34,7 @@ fn main() -> ExitCode {
         Command::Publish(publish) => commands::publish(&publish),
         Command::Peek(peek) => commands::peek(&peek),
         Command::Status(status) => commands::status(&status),
+        Command::Tail(tail) => commands::tail(&tail),
         Command::Tenants(tenants) => commands::tenants(&tenants),
         Command::New(new) => commands::new(&new),
         Command::Wrap(wrap) => commands::wrap(&wrap),

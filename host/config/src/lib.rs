@@ -21,6 +21,7 @@ pub use analysis::changes::{Changes, Delta};
 pub use analysis::effective::EffectiveSubscription;
 pub use diagnostics::{Code, Diagnostic, Diagnostics};
 pub use load::{Loaded, check, load, parse};
+pub use reader::units::{format_duration, format_size, parse_duration, parse_size};
 pub use sections::embedded::{Embedded, Store};
 pub use sections::endpoint::{Endpoint, SinkConfig, SourceConfig};
 pub use sections::host::{Host, Log};

@@ -72,6 +72,12 @@ pub struct Outgoing {
     pub rejection: Option<RejectionMetadata>,
 }
 
+impl From<Message> for Outgoing {
+    fn from(Message { headers, content_type, ordering_key, body, .. }: Message) -> Self {
+        Self { headers, content_type, ordering_key, body, ..Self::default() }
+    }
+}
+
 impl Outgoing {
     /// Makes a rejected copy smaller. The first call shortens the description. Each further call drops the less useful
     /// half of the metadata; the last one drops the reason. Returns false if there is nothing left to drop.

@@ -3,6 +3,7 @@
 //! This crate knows no broker, no WebAssembly and no async runtime. The pure functions [`admit`] and [`decide()`] decide
 //! what happens to a message. The [`ports`] are the traits that connect a pump to everything else.
 
+pub mod activity;
 pub mod causes;
 pub mod copy;
 pub mod count;

@@ -209,18 +209,20 @@ pub struct CallReport {
     pub result: Result<Outcome, Fault>,
     /// The resources that the call used.
     pub usage: CallUsage,
+    /// The last lines that the handler logged or printed. Empty if its logging is off.
+    pub output: Vec<String>,
 }
 
 impl CallReport {
     /// An answer without measured usage.
     #[must_use]
     pub fn outcome(outcome: Outcome) -> Self {
-        Self { result: Ok(outcome), usage: CallUsage::default() }
+        Self { result: Ok(outcome), usage: CallUsage::default(), output: Vec::new() }
     }
 
     /// A fault without measured usage.
     #[must_use]
     pub fn fault(fault: Fault) -> Self {
-        Self { result: Err(fault), usage: CallUsage::default() }
+        Self { result: Err(fault), usage: CallUsage::default(), output: Vec::new() }
     }
 }

@@ -1,12 +1,14 @@
 //! The traits that connect a pump to everything else. Transports, the sandbox, the state store and the metrics implement
 //! them.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use crate::activity::{Activity, Deliveries, UnreadQueue};
 pub use crate::effective_limits::{EffectiveHandler, EffectiveLimits, EffectiveTenant};
 pub use crate::observe::{Event, Observer};
 pub use crate::state::{Commit, MarkKey, State, StateError};
@@ -388,6 +390,8 @@ pub struct SubscriptionStatus {
     pub oldest_in_progress: Option<Duration>,
     /// The handler's name.
     pub handler: String,
+    /// What it has done so far.
+    pub activity: Activity,
 }
 
 /// The subscriptions of a running host, for the admin API.
@@ -397,6 +401,13 @@ pub trait Subscriptions: Send + Sync {
 
     /// Why the configuration on disk isn't in use; `None` if it is.
     fn rejected_configuration(&self) -> Option<String>;
+
+    /// Asks the brokers how many messages each subscription's source has, including those in progress. Omits
+    /// subscriptions whose brokers don't report it, or not within a few seconds.
+    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>>;
+
+    /// The embedded queues whose messages no subscription reads, sorted by name.
+    fn unread_queues(&self) -> Vec<UnreadQueue>;
 }
 
 /// The status of a handler.

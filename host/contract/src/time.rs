@@ -13,6 +13,12 @@ impl Timestamp {
         Duration::from_millis(self.0.saturating_sub(earlier.0))
     }
 
+    /// Reads a date in RFC 3339. `None` if it's invalid or before 1970.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        text.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok().map(Self)
+    }
+
     /// The date in RFC 3339, in UTC with milliseconds: `2026-11-30T02:50:14.123Z`.
     #[must_use]
     pub fn rfc3339(self) -> String {

@@ -204,7 +204,7 @@ mod tests {
                 bytes_out: 1,
                 ..CallUsage::default()
             };
-            total.add(&CallReport { result: Ok(Outcome::Ack), usage });
+            total.add(&CallReport { usage, ..CallReport::outcome(Outcome::Ack) });
         }
         assert_eq!((total.cpu, total.memory_peak), (Duration::from_micros(9), 9));
         assert_eq!((total.host_calls, total.bytes_in, total.bytes_out), (6, 15, 3));

@@ -3,6 +3,7 @@
 //! Start at `run` in `pump.rs`, the loop. `process` in `process.rs` handles a single message. The pure functions
 //! [`admit`](pumphouse_contract::admit()) and [`decide`](pumphouse_contract::decide()) make the decisions.
 
+mod activity;
 mod capacity;
 mod clock;
 mod crash_guard;
@@ -19,6 +20,7 @@ mod settings;
 mod settle;
 mod shared_limit;
 mod state_store;
+mod tail;
 mod waiting;
 
 pub use clock::SystemClock;
@@ -27,3 +29,4 @@ pub use pump::{Pump, Stopped};
 pub use rate_limiter::RateLimiter;
 pub use settings::{Deduplicate, DeduplicationKey, Settings, Sinks, Subscription};
 pub use shared_limit::SharedLimit;
+pub use tail::Tail;

@@ -3,11 +3,27 @@
 use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Action, Event, SettleFailure, Version};
 use pumphouse_contract::trace::TraceContext;
 use pumphouse_contract::{Delivery, Fault};
 
 use crate::pump::Inner;
+
+// Container runtimes split lines at 16 KB. These limits keep a line shorter, even if escaping doubles its texts.
+const MAX_ID_BYTES: usize = 256;
+/// For an error or the description of a rejection.
+pub(crate) const MAX_TEXT_BYTES: usize = 1024;
+/// For a backtrace or a handler's last lines.
+const MAX_LIST_BYTES: usize = 2048;
+
+/// After this many identical faults, the cause is probably permanent.
+const REPEATED_FAULTS: u64 = 5;
+
+/// On some brokers, the sender chooses the id.
+pub(crate) fn short_id(delivery: &Delivery) -> String {
+    shorten(&delivery.message.id, MAX_ID_BYTES)
+}
 
 impl Inner {
     /// The fields that all log lines about a message have. Create this only if there is something to log: a span for each
@@ -18,7 +34,7 @@ impl Inner {
         tracing::error_span!(
             "process",
             subscription = self.name(),
-            message_id = delivery.message.id,
+            message_id = short_id(delivery),
             attempt = delivery.broker_count.count().deliveries(),
             trace_id = trace.map(|trace| display(trace.trace())),
             parent_id = trace.map(|trace| display(trace.parent())),
@@ -48,30 +64,49 @@ impl Inner {
         }
     }
 
-    pub(crate) fn log_fault(&self, fault: &Fault, delivery: &Delivery, version: &dyn Version) {
-        let (backtrace, last_logs) = (fault.backtrace.join(" < "), fault.last_logs.join(" | "));
-        let text_bytes = fault.detail.len() + backtrace.len() + last_logs.len();
-        if !version.may_log_fault(fault.kind, text_bytes) {
-            return;
+    /// Logs a fault that has now occurred `times` times, within the tenant's rate limit.
+    pub(crate) fn log_fault(
+        &self,
+        fault: &Fault,
+        times: u64,
+        delivery: &Delivery,
+        version: &dyn Version,
+    ) {
+        let error = shorten(&fault.detail, MAX_TEXT_BYTES);
+        let backtrace = shorten(&fault.backtrace.join(" < "), MAX_LIST_BYTES);
+        let logs = fault.last_logs.join(" | ");
+        let (_, last_logs) =
+            logs.split_at(logs.ceil_char_boundary(logs.len().saturating_sub(MAX_LIST_BYTES)));
+        let (handler, digest) = (version.name(), version.digest().get(..12).unwrap_or_default());
+        if version.may_log_fault(fault.kind, error.len() + backtrace.len() + last_logs.len()) {
+            let _span = self.span(delivery).entered();
+            tracing::warn!(
+                error,
+                fault = fault.kind.label(),
+                handler,
+                version = digest,
+                backtrace = (!backtrace.is_empty()).then_some(backtrace),
+                last_logs = (!last_logs.is_empty()).then_some(last_logs),
+                "handler failed"
+            );
         }
-        let _span = self.span(delivery).entered();
-        tracing::warn!(
-            subscription = self.name(),
-            message_id = delivery.message.id,
-            handler = version.name(),
-            version = version.digest().get(..12).unwrap_or_default(),
-            fault = fault.kind.label(),
-            detail = fault.detail,
-            backtrace,
-            last_logs,
-            "handler failed"
-        );
+        let is_repeated = times == REPEATED_FAULTS && !fault.kind.is_host_fault();
+        if is_repeated && version.may_log_fault(fault.kind, error.len()) {
+            let _span = self.span(delivery).entered();
+            tracing::warn!(
+                error,
+                times,
+                handler,
+                version = digest,
+                "handler keeps failing with the same error; fix the cause, or reject such messages"
+            );
+        }
     }
 
     pub(crate) fn log_unreadable_count(&self, counter: &str, delivery: &Delivery) {
         tracing::error!(
             subscription = self.name(),
-            message_id = delivery.message.id,
+            message_id = short_id(delivery),
             counter,
             "delivery counter can't be read; message released without calling the handler"
         );
@@ -80,7 +115,7 @@ impl Inner {
     pub(crate) fn log_unmarked(&self, delivery: &Delivery) {
         tracing::warn!(
             subscription = self.name(),
-            message_id = delivery.message.id,
+            message_id = short_id(delivery),
             "message handled but not marked, because the state store failed; it may be handled again"
         );
     }
@@ -95,7 +130,7 @@ impl Inner {
         let _span = self.span(delivery).entered();
         tracing::error!(
             subscription = self.name(),
-            message_id = delivery.message.id,
+            message_id = short_id(delivery),
             action = action.label(),
             failure = ?failure,
             error = text,

@@ -4,18 +4,20 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
-use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, without_counters};
+use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, shorten, without_counters};
 use pumphouse_contract::ports::{
     Action, Call, Event, Invocation, SettleError, SettleFailure, Version,
 };
 use pumphouse_contract::{
     Admission, BrokerCount, CallReport, Count, Decision, Delivery, DeliveryInfo, Fault,
-    JitterSample, admit, decide, short_backoff,
+    JitterSample, Outcome, Rejection, admit, decide, short_backoff,
 };
 use tokio::sync::oneshot::error::RecvError;
 
 use crate::capacity::Slot;
 use crate::deduplicate::{Deduplicator, KeyLock};
+use crate::log::{MAX_TEXT_BYTES, short_id};
 use crate::progress::Undecided;
 use crate::pump::{Disposition, Inner};
 use crate::settings::Subscription;
@@ -34,6 +36,8 @@ pub(crate) struct Job<'a> {
     /// The delivery count that the handler sees.
     pub(crate) count: Count,
     pub(crate) version: Arc<dyn Version>,
+    /// The handler's call, after it has ended.
+    call: Option<CallRecord>,
 }
 
 impl Inner {
@@ -62,7 +66,7 @@ impl Inner {
         let _in_progress = self.progress.begin(self.now());
         let count = self.count_for_handler(delivery);
         let version = self.subscription.handler.version();
-        let mut job = Job { delivery, slot, count, version };
+        let mut job = Job { delivery, slot, count, version, call: None };
         let mut key_lock = None; // other copies of the message wait until this one is settled
         let decision = match &self.deduplicator {
             Some(deduplicator) if job.delivery.undecodable.is_none() => {
@@ -79,14 +83,43 @@ impl Inner {
                 }
                 Action::Release(delay)
             }
-            Decision::Reject(reason, cause) => {
-                Box::pin(self.publish_rejected(&job, reason, &cause)).await
+            Decision::Reject(reason, ref cause) => {
+                Box::pin(self.publish_rejected(&job, reason, cause)).await
             }
         };
+        self.record_outcome(&mut job, decision, action);
         drop(undecided);
         let settled = self.settle_queue.enqueue(job.delivery, action).await;
         drop(job.slot); // the next message can start while this one is being settled
         self.disposition(job.delivery, action, settled.await)
+    }
+
+    /// Records what happens to a message, for `status` and `tail`.
+    fn record_outcome(&self, job: &mut Job<'_>, decision: Decision, action: Action) {
+        let outcome = match (action, decision) {
+            // Also a rejected message whose copy couldn't be published.
+            (Action::Release(delay), _) => Outcome::Defer(Some(delay)),
+            (Action::Ack, Decision::Reject(reason, cause)) => {
+                self.activity.rejected.increment();
+                let description = shorten(&cause.to_string(), MAX_TEXT_BYTES);
+                Outcome::Reject(Rejection { reason, description })
+            }
+            (Action::Ack, _) => {
+                self.activity.handled.increment();
+                Outcome::Ack
+            }
+        };
+        let Subscription { name, tail, clock, .. } = &self.subscription;
+        if tail.is_watching(name) {
+            tail.push(DeliveryRecord {
+                at: clock.wall(),
+                subscription: name.clone(),
+                message_id: short_id(job.delivery),
+                count: job.count,
+                outcome,
+                call: job.call.take(),
+            });
+        }
     }
 
     /// Releases a message without calling the handler. The broker still counts the delivery (C-18).
@@ -157,7 +190,7 @@ impl Inner {
         job: &mut Job<'_>,
     ) -> Decision {
         let count = job.count;
-        let Subscription { name, observer, settings, source_name, .. } = &self.subscription;
+        let Subscription { name, observer, settings, source_name, clock, .. } = &self.subscription;
         let message = without_counters(&job.delivery.message);
         let (source, subscription) = (source_name.clone(), name.clone());
         let invocation = Invocation { message, source, subscription, count };
@@ -171,16 +204,22 @@ impl Inner {
             },
         };
         let took = self.now().since(started);
-        let CallReport { result, usage } = report;
+        let CallReport { result, usage, output } = report;
         // Computed after the call, because the call's duration changes the message's age and its maximum delay.
         let info = self.info(job.delivery, count);
         let decision = decide(&result, &info, &settings.policy, random_jitter());
-        let fault = result.err();
-        if let Some(fault) = &fault {
-            self.log_fault(fault, job.delivery, &*job.version);
+        match &result {
+            Ok(Outcome::Ack | Outcome::Reject(_)) => {}
+            Ok(Outcome::Defer(_)) => self.activity.deferred.increment(),
+            Err(fault) => {
+                let times = self.activity.record_fault(fault, job.version.digest(), clock.wall());
+                self.log_fault(fault, times, job.delivery, &*job.version);
+            }
         }
-        let fault = fault.map(|fault| fault.kind);
+        let fault = result.as_ref().err().map(|fault| fault.kind);
         observer.record(Event::CallEnded { decision: &decision, fault, count, took, usage });
+        let fault = result.err().map(|fault| (fault.kind, fault.detail));
+        job.call = Some(CallRecord { took, fault, output });
         decision
     }
 

@@ -1,7 +1,7 @@
 //! Counts the messages in progress.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,7 +9,6 @@ use pumphouse_contract::Mono;
 
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    next_id: AtomicU64,
     /// When each message started. Ids increase, so the first entry is the oldest.
     started: Mutex<BTreeMap<u64, Mono>>,
     /// The number of received messages without a decision. Settlements wait briefly for them, to share a request.
@@ -23,8 +22,9 @@ impl Progress {
 
     /// Counts a message as in progress until the guard is dropped.
     pub(crate) fn begin(&self, now: Mono) -> InProgress<'_> {
-        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        self.started().insert(id, now);
+        let mut started = self.started();
+        let id = started.last_key_value().map_or(0, |(last, _)| last + 1);
+        started.insert(id, now);
         InProgress { progress: self, id }
     }
 

@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::activity::ActivityRecorder;
 use crate::capacity::{Batch, Capacity};
 use crate::deduplicate::Deduplicator;
 use crate::health::{Health, receive_backoff};
@@ -44,6 +45,7 @@ pub(crate) struct Inner {
     pub(crate) settle_queue: SettleQueue,
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
+    pub(crate) activity: ActivityRecorder,
     tasks: TaskTracker,
     /// Cancelled to stop receiving. Calls in progress continue.
     pub(crate) drain: CancellationToken,
@@ -141,6 +143,7 @@ impl Inner {
             settle_queue,
             progress,
             health,
+            activity: ActivityRecorder::default(),
             tasks: TaskTracker::new(),
             drain: CancellationToken::new(),
             abort: CancellationToken::new(),
@@ -292,13 +295,15 @@ impl Inner {
 
     fn status(&self) -> SubscriptionStatus {
         let (condition, problem) = self.health.status();
+        let version = self.subscription.handler.version();
         SubscriptionStatus {
             name: self.name().to_owned(),
             condition,
             problem,
             in_flight: self.progress.in_flight(),
             oldest_in_progress: self.progress.oldest(self.now()),
-            handler: self.subscription.handler.version().name().to_owned(),
+            handler: version.name().to_owned(),
+            activity: self.activity.snapshot(version.digest()),
         }
     }
 }

@@ -8,15 +8,13 @@ use pumphouse_contract::{Outgoing, Reason, RejectionCause, RejectionOrigin, reje
 use tokio::time::timeout;
 use tracing::Instrument;
 
+use crate::log::{MAX_TEXT_BYTES, short_id};
 use crate::process::Job;
 use crate::pump::Inner;
 
 /// The limits of a publish's timeout.
 const MIN_PUBLISH_TIME: Duration = Duration::from_millis(500);
 const MAX_PUBLISH_TIME: Duration = Duration::from_secs(10);
-
-/// The maximum length of a description in the log, in bytes. Handlers may return a megabyte.
-const MAX_LOGGED_DESCRIPTION: usize = 1024;
 
 /// A rejected message.
 struct Rejected<'a> {
@@ -92,14 +90,14 @@ impl Rejected<'_> {
     }
 
     fn description(&self) -> String {
-        shorten(&self.cause.to_string(), MAX_LOGGED_DESCRIPTION)
+        shorten(&self.cause.to_string(), MAX_TEXT_BYTES)
     }
 
     fn log_published(&self, copy: &Outgoing, sink: &dyn Sink, kind: &str) {
         if copy.is_bare_copy() {
             tracing::warn!(
                 subscription = self.pump.name(),
-                message_id = self.job.delivery.message.id,
+                message_id = short_id(self.job.delivery),
                 reason = self.reason.label(),
                 destination = sink.name(),
                 rejection = self.description(),
@@ -108,7 +106,7 @@ impl Rejected<'_> {
         }
         tracing::info!(
             subscription = self.pump.name(),
-            message_id = self.job.delivery.message.id,
+            message_id = short_id(self.job.delivery),
             reason = self.reason.label(),
             destination = sink.name(),
             kind,
@@ -121,7 +119,7 @@ impl Rejected<'_> {
     fn log_discarded(&self) {
         tracing::warn!(
             subscription = self.pump.name(),
-            message_id = self.job.delivery.message.id,
+            message_id = short_id(self.job.delivery),
             reason = self.reason.label(),
             rejection = self.description(),
             "rejected message discarded; no destination is configured"
@@ -131,7 +129,7 @@ impl Rejected<'_> {
     fn log_failed(&self, error: &PublishError) {
         tracing::error!(
             subscription = self.pump.name(),
-            message_id = self.job.delivery.message.id,
+            message_id = short_id(self.job.delivery),
             reason = self.reason.label(),
             error = %error,
             "rejected copy not published; the message stays at its source"

@@ -10,6 +10,7 @@ use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Policy, 
 use crate::crash_guard::CrashGuard;
 use crate::rate_limiter::RateLimiter;
 use crate::shared_limit::SharedLimit;
+use crate::tail::Tail;
 
 /// The settings of a pump.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,6 +90,8 @@ pub struct Subscription {
     pub rate_limiter: Option<Arc<RateLimiter>>,
     /// Records events.
     pub observer: Arc<dyn Observer>,
+    /// Records deliveries while someone watches.
+    pub tail: Arc<Tail>,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// All other settings.

@@ -5,5 +5,5 @@
 mod logs;
 mod metrics;
 
-pub use logs::{LogError, LogFormat, LogSettings, init_logs};
+pub use logs::{Escaped, LogError, LogFormat, LogSettings, init_command_logs, init_logs};
 pub use metrics::{HostStatus, Metrics, Subscription};

@@ -13,6 +13,8 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
 
+pub use text::Escaped;
+
 /// What to log, and in which format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSettings {
@@ -59,14 +61,36 @@ pub enum LogError {
 /// # Errors
 /// Fails if the directives are invalid or logging is already set up.
 pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
+    let is_terminal = std::io::stderr().is_terminal();
+    let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    install(
+        settings,
+        layer(settings.format, is_terminal, is_terminal && !no_color, std::io::stderr),
+    )
+}
+
+/// Like [`init_logs`], for a command that a person runs: lines have no time and no context, and a handler's output
+/// appears as it was printed.
+///
+/// # Errors
+/// Fails like [`init_logs`].
+pub fn init_command_logs() -> Result<(), LogError> {
+    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
+    install(
+        &LogSettings::default(),
+        layer.fmt_fields(text::EscapedFields).event_format(text::Brief).boxed(),
+    )
+}
+
+fn install(
+    settings: &LogSettings,
+    layer: Box<dyn Layer<Registry> + Send + Sync>,
+) -> Result<(), LogError> {
     let from_env = std::env::var(EnvFilter::DEFAULT_ENV).ok().filter(|text| !text.is_empty());
     let (text, origin) = from_env
         .map_or_else(|| (settings.filter.clone(), "the settings"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
-    let is_terminal = std::io::stderr().is_terminal();
-    let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let layer = layer(settings.format, is_terminal, is_terminal && !no_color, std::io::stderr);
     subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)
 }
 

@@ -32,7 +32,11 @@ impl Version for Native {
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
         let call = |invocation: Invocation| async move {
-            CallReport { result: Ok(handle(&invocation)), usage: CallUsage::default() }
+            CallReport {
+                result: Ok(handle(&invocation)),
+                usage: CallUsage::default(),
+                output: Vec::new(),
+            }
         };
         Box::pin(ready(Ok(Box::new(call) as Box<dyn Call>)))
     }

@@ -67,6 +67,7 @@ impl PumpRun {
             crash_guard: None,
             limits: Vec::new(),
             rate_limiter: None,
+            tail: Arc::default(),
             observer,
             clock: self.clock,
             settings: Settings {

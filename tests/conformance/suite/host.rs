@@ -189,6 +189,7 @@ impl Host {
             }),
             limits: options.limits,
             rate_limiter: None,
+            tail: Arc::default(),
             observer: events.clone(),
             clock: shared.clock.clone(),
             settings,

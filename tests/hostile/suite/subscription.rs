@@ -57,6 +57,7 @@ impl TestSubscription {
             crash_guard: None,
             limits: Vec::new(),
             rate_limiter: None,
+            tail: Arc::default(),
             observer: Arc::new(NoObserver),
             clock,
             settings: settings(),

@@ -172,9 +172,7 @@ fn digest(status: &Value) -> Option<String> {
 }
 
 fn header<'a>(message: &'a Value, name: &str) -> &'a str {
-    let headers = message["headers"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let found = headers.iter().find(|pair| pair[0] == name);
-    found.and_then(|pair| pair[1].as_str()).unwrap_or_default()
+    message["headers"].get(name).and_then(Value::as_str).unwrap_or_default()
 }
 
 fn show_metadata(messages: &[Value], reason: &str) -> Result<()> {

@@ -5,14 +5,16 @@
 mod server;
 mod tenants;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use pumphouse_admin::{AdminPorts, Metrics, serve};
+use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::ports::{
-    EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus, Handlers,
-    SubscriptionStatus, Subscriptions, TenantStatus, Tenants,
+    BoxFuture, Deliveries, EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus,
+    Handlers, SubscriptionStatus, Subscriptions, TenantStatus, Tenants, UnreadQueue,
 };
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
@@ -37,6 +39,20 @@ impl Subscriptions for FakeHost {
 
     fn rejected_configuration(&self) -> Option<String> {
         self.rejected.lock().unwrap().clone()
+    }
+
+    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(async { [("orders".to_owned(), 12)].into() })
+    }
+
+    fn unread_queues(&self) -> Vec<UnreadQueue> {
+        vec![UnreadQueue { name: "old".into(), messages: 3, is_destination: false }]
+    }
+}
+
+impl Deliveries for FakeHost {
+    fn read(&self, _: Option<&str>, _: Option<u64>) -> DeliveryPage {
+        DeliveryPage::default()
     }
 }
 
@@ -122,7 +138,7 @@ struct Admin {
 
 impl Admin {
     async fn start() -> Self {
-        Self::with_tenants(1).await
+        Self::with_tenants(0).await
     }
 
     async fn with_tenants(tenants: usize) -> Self {
@@ -130,7 +146,7 @@ impl Admin {
     }
 
     async fn with_metrics(metrics: Metrics) -> Self {
-        Self::serve(1, metrics).await
+        Self::serve(0, metrics).await
     }
 
     async fn serve(tenants: usize, metrics: Metrics) -> Self {
@@ -139,6 +155,7 @@ impl Admin {
         let host = Arc::new(FakeHost { tenants, ..FakeHost::default() });
         let ports = AdminPorts {
             subscriptions: host.clone(),
+            deliveries: host.clone(),
             handlers: host.clone(),
             tenants: host.clone(),
             limits: host.clone(),

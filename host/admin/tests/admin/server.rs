@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use pumphouse_admin::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
+use pumphouse_contract::activity::{Activity, RecentError};
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
+use pumphouse_contract::{FaultKind, Timestamp};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -12,13 +14,22 @@ use tokio::net::TcpStream;
 use crate::Admin;
 
 fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> SubscriptionStatus {
+    let error =
+        RecentError { kind: FaultKind::Trap, detail: "boom".into(), times: 3, at: Timestamp(0) };
     SubscriptionStatus {
         name: name.into(),
         condition,
         problem: problem.map(Into::into),
         in_flight: 2,
         oldest_in_progress: Some(Duration::from_millis(1500)),
-        handler: "acme/orders".into(),
+        handler: "t0000/a".into(),
+        activity: Activity {
+            handled: 7,
+            deferred: 6,
+            failed: 5,
+            rejected: 4,
+            last_error: Some(error),
+        },
     }
 }
 
@@ -61,7 +72,19 @@ async fn a_host_is_ready_if_all_subscriptions_run() {
     }
 }
 
-/// A rejected configuration is reported, but doesn't make the host unready.
+#[tokio::test]
+async fn a_host_with_a_rejected_component_is_not_ready() {
+    let (status, body) = Admin::with_tenants(1).await.get_json("/readyz").await;
+    let handler =
+        json!({ "name": "t0000/b", "condition": "rejected", "problem": "not a component" });
+    assert_eq!((status, &body["not_ready"]), (503, &json!([handler])));
+}
+
+#[tokio::test]
+async fn web_pages_cannot_read_deliveries() {
+    assert_eq!(Admin::start().await.get("/v1/deliveries").await.status, 403);
+}
+
 #[tokio::test]
 async fn the_status_says_why_the_configuration_was_rejected() {
     let admin = Admin::start().await;
@@ -69,16 +92,18 @@ async fn the_status_says_why_the_configuration_was_rejected() {
     *admin.host.rejected.lock().unwrap() = Some("line 3: unknown key".into());
     let response = admin.get("/status").await;
     assert_eq!(response.json()["configuration_problem"], "line 3: unknown key");
-    assert_eq!(admin.get("/readyz").await.status, 200);
+    assert_eq!(admin.get("/readyz").await.status, 503);
 }
 
 #[tokio::test]
 async fn the_status_lists_subscriptions_and_handlers() {
-    let admin = Admin::start().await;
+    let admin = Admin::with_tenants(1).await;
     *admin.host.subscriptions.lock().unwrap() =
         vec![subscription("orders", Condition::Waiting, Some("broker unavailable"))];
-    let response = admin.get("/status").await;
+    let response = admin.get("/status?waiting=true").await;
     assert_eq!(response.status, 200);
+    let error =
+        json!({ "fault": "trap", "detail": "boom", "times": 3, "at": "1970-01-01T00:00:00.000Z" });
     let expected = json!({
         "version": "1.2.3",
         "configuration_problem": null,
@@ -88,12 +113,14 @@ async fn the_status_lists_subscriptions_and_handlers() {
             "problem": "broker unavailable",
             "in_flight": 2,
             "oldest_in_progress_seconds": 1.5,
-            "handler": "acme/orders",
+            "handler": "t0000/a",
+            "handled": 7, "deferred": 6, "failed": 5, "rejected": 4, "waiting": 10,
         }],
+        "unread_queues": [{ "name": "old", "waiting": 3, "is_destination": false }],
         "handlers": [
-            { "name": "t0000/a", "digest": "0123abcd", "component": "orders.wasm", "problem": null },
-            { "name": "t0000/b", "digest": "0123abcd", "component": "orders.wasm", "problem": "not a component" },
-            { "name": "t0000/c", "digest": "0123abcd", "component": "orders.wasm", "problem": null },
+            { "name": "t0000/a", "last_error": error, "digest": "0123abcd", "component": "orders.wasm", "problem": null },
+            { "name": "t0000/b", "last_error": null, "digest": "0123abcd", "component": "orders.wasm", "problem": "not a component" },
+            { "name": "t0000/c", "last_error": null, "digest": "0123abcd", "component": "orders.wasm", "problem": null },
         ],
     });
     assert_eq!(response.json(), expected);

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use pumphouse_config::Config;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use ureq::Agent;
 
@@ -13,6 +15,8 @@ use crate::host;
 
 /// Maximum duration of a request. Publishing waits for the disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
+const MAX_RESPONSE_BYTES: u64 = 128 << 20;
 
 pub(crate) struct Client {
     agent: Agent,
@@ -22,9 +26,9 @@ pub(crate) struct Client {
 impl Client {
     /// A client for the host that the command line names.
     pub(crate) fn find(arguments: &RunningHost) -> Result<Self> {
-        match &arguments.config {
-            Some(path) => Self::from_config(&host::load(path)?.config),
-            None => arguments.admin.map(Self::new).context("give a configuration file or --admin"),
+        match arguments.admin {
+            Some(address) => Ok(Self::new(address)),
+            None => Self::from_config(&host::load(&arguments.config)?.config),
         }
     }
 
@@ -40,18 +44,27 @@ impl Client {
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
+            // `HTTP_PROXY` leads to the internet, not to the host.
+            .proxy(None)
             .build()
             .into();
         Self { agent, base: format!("http://{listen}") }
     }
 
-    pub(crate) fn get(&self, path: &str) -> Result<Value> {
+    pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
         let url = format!("{}{path}", self.base);
         let response = self.agent.get(&url).call().with_context(|| self.unreachable())?;
         read(response)
     }
 
-    pub(crate) fn post(&self, path: &str, body: &Value) -> Result<Value> {
+    /// The body of `/readyz`, whose status is an error if the host isn't ready.
+    pub(crate) fn readiness(&self) -> Result<Value> {
+        let url = format!("{}/readyz", self.base);
+        let mut response = self.agent.get(&url).call().with_context(|| self.unreachable())?;
+        response.body_mut().read_json().context("can't read the host's response")
+    }
+
+    pub(crate) fn post(&self, path: &str, body: &impl Serialize) -> Result<Value> {
         let url = format!("{}{path}", self.base);
         let response = self.agent.post(&url).send_json(body).with_context(|| self.unreachable())?;
         read(response)
@@ -59,19 +72,20 @@ impl Client {
 
     fn unreachable(&self) -> String {
         format!(
-            "no host answers at {}: is `pumphouse run` running with this configuration?",
+            "no host answers at {} (is `pumphouse run` running with this configuration?)",
             self.base
         )
     }
 }
 
-fn read(mut response: ureq::http::Response<ureq::Body>) -> Result<Value> {
+fn read<T: DeserializeOwned>(mut response: ureq::http::Response<ureq::Body>) -> Result<T> {
     let status = response.status();
-    let text = response.body_mut().read_to_string().context("can't read the host's response")?;
-    let value: Value = serde_json::from_str(&text).unwrap_or(Value::String(text));
+    let body = response.body_mut().with_config().limit(MAX_RESPONSE_BYTES);
+    let text = body.read_to_string().context("can't read the host's response")?;
     if !status.is_success() {
-        let error = value.get("error").and_then(Value::as_str).map(str::to_owned);
-        bail!("the host answers {}: {}", status, error.unwrap_or_else(|| value.to_string()));
+        let value: Value = serde_json::from_str(&text).unwrap_or_default();
+        let error = value.get("error").and_then(Value::as_str).unwrap_or(&text);
+        bail!("the host answers {status}: {error}");
     }
-    Ok(value)
+    serde_json::from_str(&text).context("can't read the host's response")
 }

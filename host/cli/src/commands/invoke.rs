@@ -1,101 +1,90 @@
-//! `pumphouse invoke`: calls a handler once, without a broker.
+//! `pumphouse invoke`: calls a handler without a broker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use bytes::Bytes;
+use pumphouse_admin::outcome_json;
 use pumphouse_config::Secret;
-use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{CallReport, Count, Message, Outcome, Timestamp};
+use pumphouse_contract::CallReport;
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, without_counters};
+use pumphouse_contract::ports::{Handler, Invocation, Version};
 use pumphouse_sandbox::{
     CompileMode, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, Sandbox, SandboxSettings,
     SecretText,
 };
-use serde::Deserialize;
+use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
 
 use crate::args::Invoke;
-use crate::commands::{read, split_pair};
+use crate::commands::messages::{self, SavedMessage};
+use crate::commands::render::{indented, result};
+use crate::commands::split_pair;
 use crate::exit::{Exit, print};
 use crate::host;
 
-/// The message file's format.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct MessageFile {
-    #[serde(default = "example_id")]
-    id: String,
-    #[serde(default)]
-    source: String,
-    #[serde(default)]
-    delivery_count: u32,
-    #[serde(default)]
-    headers: BTreeMap<String, String>,
-    content_type: Option<String>,
-    ordering_key: Option<String>,
-    published_at: Option<u64>,
-    #[serde(default)]
-    body: String,
-    body_base64: Option<String>,
-}
-
-fn example_id() -> String {
-    "invoke-1".to_owned()
-}
-
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
-    let invocation = invocation(arguments)?;
-    host::log_as_text()?;
+    let messages = input(arguments)?;
+    pumphouse_telemetry::init_command_logs()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (report, digest) = runtime.block_on(call(arguments, invocation))?;
-    let answer = describe(&report, &digest);
-    if arguments.json {
-        print(&answer);
-    } else {
-        print(serde_json::to_string_pretty(&answer)?);
-    }
-    Ok(if report.result.is_ok() { Exit::Done } else { Exit::Failed })
-}
-
-fn invocation(arguments: &Invoke) -> Result<Invocation> {
-    let path = arguments.message.display();
-    let file: MessageFile = serde_json::from_slice(&read(&arguments.message)?)
-        .with_context(|| format!("{path} isn't a valid message"))?;
-    let body = match &file.body_base64 {
-        Some(text) => STANDARD.decode(text).with_context(|| format!("body_base64 of {path}"))?,
-        None => file.body.into_bytes(),
-    };
-    Ok(Invocation {
-        message: Arc::new(Message {
-            id: file.id,
-            headers: file.headers.into_iter().collect(),
-            content_type: file.content_type,
-            ordering_key: file.ordering_key,
-            published_at: file.published_at.map(Timestamp),
-            body: Bytes::from(body),
-        }),
-        source: file.source.into(),
-        subscription: "invoke".into(),
-        count: Count(file.delivery_count),
+    runtime.block_on(async {
+        let (_sandbox, version) = load(arguments).await?;
+        let (mut exit, has_several) = (Exit::Done, messages.len() > 1);
+        for saved in messages {
+            let invocation = invocation(saved, arguments.keep_rejection);
+            if has_several && !arguments.json {
+                print(format!("message {}", Escaped(&invocation.message.id)));
+            }
+            let report = version.call(invocation).await;
+            let answer = describe(&report, version.digest());
+            if arguments.json {
+                print(&answer);
+            } else {
+                print(result(&answer) + &indented(&answer, "backtrace"));
+            }
+            if report.result.is_err() {
+                exit = Exit::Failed;
+            }
+        }
+        Ok(exit)
     })
 }
 
-async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport, String)> {
+fn input(arguments: &Invoke) -> Result<Vec<SavedMessage>> {
+    if let Some(path) = &arguments.message {
+        return messages::read(path);
+    }
+    let mut saved = SavedMessage::default();
+    saved.message.body = arguments.body.clone().unwrap_or_default().into();
+    Ok(vec![saved])
+}
+
+fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
+    let SavedMessage { mut message, source, count } =
+        if keep_rejection { saved } else { saved.into_original() };
+    if message.id.is_empty() {
+        message.id = "invoke-1".to_owned();
+    }
+    Invocation {
+        count: if is_rejected_copy(&message.headers) {
+            count_in_copy(&message.headers)
+        } else {
+            count
+        },
+        message: without_counters(&Arc::new(message)),
+        source: source.into(),
+        subscription: "invoke".into(),
+    }
+}
+
+async fn load(arguments: &Invoke) -> Result<(Sandbox, Arc<dyn Version>)> {
     let settings: BTreeMap<String, String> =
         arguments.settings.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
-    let memory = arguments.memory.saturating_mul(1 << 20);
+    let memory = arguments.memory;
     let spec = HandlerSpec {
         name: "invoke/handler".to_owned(),
         component: arguments.component.clone(),
-        limits: Limits {
-            memory,
-            deadline: Duration::from_millis(arguments.deadline),
-            ..Limits::default()
-        },
+        limits: Limits { memory, deadline: arguments.deadline, ..Limits::default() },
         grants: Grants {
             config: (!settings.is_empty()).then_some(settings),
             secrets: secrets(&arguments.secrets)?,
@@ -113,7 +102,7 @@ async fn call(arguments: &Invoke, invocation: Invocation) -> Result<(CallReport,
         ..SandboxSettings::default()
     })?;
     let version = sandbox.load(spec).await?.version();
-    Ok((version.call(invocation).await, version.digest().to_owned()))
+    Ok((sandbox, version))
 }
 
 /// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.
@@ -143,20 +132,12 @@ fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
         Ok(HttpRule { methods, private: arguments.private, ..rule })
     };
     let grants: Vec<_> = arguments.http.iter().map(grant).collect::<Result<_>>()?;
-    Ok(host::grants::allow_http(&grants, Duration::from_millis(arguments.deadline)))
+    Ok(host::grants::allow_http(&grants, arguments.deadline))
 }
 
 fn describe(report: &CallReport, digest: &str) -> Value {
     let mut answer = match &report.result {
-        Ok(Outcome::Ack) => json!({ "outcome": "ack" }),
-        Ok(Outcome::Defer(after)) => {
-            json!({ "outcome": "defer", "after_ms": after.map(|after| after.as_millis() as u64) })
-        }
-        Ok(Outcome::Reject(rejection)) => json!({
-            "outcome": "reject",
-            "reason": rejection.reason.label(),
-            "description": rejection.description,
-        }),
+        Ok(outcome) => outcome_json(outcome),
         Err(fault) => json!({
             "fault": fault.kind.label(),
             "detail": fault.detail,

@@ -3,12 +3,15 @@
 mod check;
 mod client;
 mod invoke;
+mod messages;
 mod new;
 mod peek;
 mod publish;
+mod render;
 mod run;
 mod status;
 mod table;
+mod tail;
 mod tenants;
 mod wrap;
 
@@ -19,6 +22,7 @@ pub(crate) use peek::peek;
 pub(crate) use publish::publish;
 pub(crate) use run::run;
 pub(crate) use status::status;
+pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
 pub(crate) use wrap::wrap;
 
@@ -50,6 +54,16 @@ pub(crate) fn completions(arguments: &Completions) -> Result<Exit> {
     clap_complete::generate(arguments.shell, &mut Arguments::command(), "pumphouse", &mut text);
     print(String::from_utf8_lossy(&text).trim_end());
     Ok(Exit::Done)
+}
+
+/// Checks a name before it becomes part of a URL.
+fn check_name(what: &str, name: &str) -> Result<()> {
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    anyhow::ensure!(
+        !name.is_empty() && name.chars().all(is_valid),
+        "invalid {what} name {name:?}; use letters, digits, `-`, `_` and `.`"
+    );
+    Ok(())
 }
 
 /// Splits `NAME=VALUE`.

@@ -6,33 +6,35 @@ use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use pumphouse_config::{Config, SourceConfig};
+use pumphouse_admin::JsonMessage;
+use pumphouse_broker::{Limits, message_size};
+use pumphouse_config::{Config, SourceConfig, format_size};
+use pumphouse_contract::Message;
 use pumphouse_contract::copy::reserved_names;
-use pumphouse_contract::{Headers, Outgoing};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::args::Publish;
 use crate::commands::client::Client;
-use crate::commands::{read, split_pair};
+use crate::commands::{messages, read, split_pair};
 use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     let config = host::load(&arguments.config)?.config;
     let source = find_source(&config, &arguments.subscription)?;
-    let template = template(arguments)?;
+    let messages = input(arguments)?;
     let mut publisher = Publisher::new(&config, source)?;
     let mut published = 0u64;
-    for body in bodies(arguments)? {
-        let body = Bytes::from(body?);
+    for message in messages {
+        let mut message = with_options(message?, arguments)?;
         for _ in 0..arguments.count {
-            let message = Outgoing { body: body.clone(), ..template.clone() };
-            let id = publisher
-                .publish(message)
-                .with_context(|| format!("publishing failed after {published} messages"))?;
+            message.id = publisher.publish(&message).map_err(|error| match published {
+                0 => error,
+                _ => error.context(format!("publishing failed after {published} messages")),
+            })?;
             published += 1;
             if arguments.json {
-                print(json!({ "id": id }));
+                print(serde_json::to_string(&JsonMessage::new(&message, source.endpoint().name))?);
             }
         }
     }
@@ -57,34 +59,45 @@ fn find_source<'a>(config: &'a Config, name: &str) -> Result<&'a SourceConfig> {
     Ok(&found.source)
 }
 
-fn template(arguments: &Publish) -> Result<Outgoing> {
-    let headers: Vec<(String, String)> =
+/// Applies `--header`, `--key` and `--content-type`. They replace the message's own values.
+fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
+    let added: Vec<_> =
         arguments.headers.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
-    let headers: Headers = headers.into_iter().collect();
+    message.headers.retain(|name| added.iter().all(|(added, _)| added != name));
+    let own = message.headers.iter().map(|(name, value)| (name.to_owned(), value.clone()));
+    let headers = own.chain(added.into_iter().map(|(name, value)| (name, value.into()))).collect();
     let reserved = reserved_names(&headers);
     if !reserved.is_empty() {
         bail!("these header names are reserved for rejected messages: {}", reserved.join(", "));
     }
-    Ok(Outgoing {
+    Ok(Message {
         headers,
-        content_type: arguments.content_type.clone(),
-        ordering_key: arguments.key.clone(),
-        ..Outgoing::default()
+        content_type: arguments.content_type.clone().or(message.content_type),
+        ordering_key: arguments.key.clone().or(message.ordering_key),
+        body: message.body,
+        ..Message::default()
     })
 }
 
-/// Yields one body at a time, so that long input isn't kept in memory.
-fn bodies(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Vec<u8>>>>> {
+/// Yields lines one at a time, so that long input isn't kept in memory.
+fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>>> {
+    let with_body = |body: Vec<u8>| Message { body: Bytes::from(body), ..Message::default() };
     if arguments.lines {
         let lines = std::io::stdin().lock().split(b'\n');
-        return Ok(Box::new(lines.map(|line| line.context("can't read standard input"))));
+        return Ok(Box::new(
+            lines.map(move |line| line.map(with_body).context("can't read standard input")),
+        ));
+    }
+    if let Some(path) = &arguments.message {
+        let saved = messages::read(path)?.into_iter();
+        return Ok(Box::new(saved.map(|saved| Ok(saved.into_original().message))));
     }
     let body = match (&arguments.body, &arguments.file) {
         (Some(body), _) => body.clone().into_bytes(),
         (None, Some(file)) => read(file)?,
-        (None, None) => bail!("nothing to publish: give --body, --file or --lines"),
+        (None, None) => bail!("nothing to publish: give --body, --file, --lines or --message"),
     };
-    Ok(Box::new(std::iter::once(Ok(body))))
+    Ok(Box::new(std::iter::once(Ok(with_body(body)))))
 }
 
 enum Publisher {
@@ -112,14 +125,16 @@ impl Publisher {
         }
     }
 
-    fn publish(&mut self, message: Outgoing) -> Result<String> {
+    fn publish(&mut self, message: &Message) -> Result<String> {
         match self {
             Self::Host { client, queue } => {
                 let response =
-                    client.post(&format!("/v1/queues/{queue}/messages"), &as_json(&message))?;
+                    client.post(&format!("/v1/queues/{queue}/messages"), &to_request(message)?)?;
                 Ok(response.get("id").and_then(Value::as_str).unwrap_or_default().to_owned())
             }
-            Self::Broker { runtime, sink, .. } => Ok(runtime.block_on(sink.publish(message))?),
+            Self::Broker { runtime, sink, .. } => {
+                Ok(runtime.block_on(sink.publish(message.clone().into()))?)
+            }
         }
     }
 }
@@ -133,13 +148,16 @@ impl Drop for Publisher {
     }
 }
 
-fn as_json(message: &Outgoing) -> Value {
-    let headers: Vec<Value> =
-        message.headers.iter().map(|(name, value)| json!([name, value.as_str()])).collect();
-    json!({
-        "body_base64": STANDARD.encode(&message.body),
-        "headers": headers,
-        "content_type": message.content_type,
-        "ordering_key": message.ordering_key,
-    })
+/// Checks the size first, because the host closes the connection during a request that is too large.
+fn to_request(message: &Message) -> Result<JsonMessage> {
+    let (size, max) = (message_size(message), Limits::DURABLE.message_bytes);
+    if size > max {
+        bail!(
+            "the message has {size} bytes; the limit is {} ({max} bytes)",
+            format_size(max as u64)
+        );
+    }
+    // As text, a body can be six times as large in JSON.
+    let body_base64 = Some(STANDARD.encode(&message.body));
+    Ok(JsonMessage { body: None, body_base64, ..JsonMessage::new(message, "") })
 }

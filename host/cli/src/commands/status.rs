@@ -1,16 +1,51 @@
 //! `pumphouse status`: shows the subscriptions and handlers of a running host.
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
+use pumphouse_telemetry::Escaped;
 use serde_json::Value;
 
 use crate::args::Status;
 use crate::commands::client::Client;
+use crate::commands::render::{list, text};
+use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
 
+// The tables: each column with the path of its value.
+const SUBSCRIPTIONS: &[(Column, &str)] = &[
+    (Left("SUBSCRIPTION"), "name"),
+    (Left("STATE"), "condition"),
+    (Right("WAITING"), "waiting"),
+    (Right("IN FLIGHT"), "in_flight"),
+    (Right("HANDLED"), "handled"),
+    (Right("DEFERRED"), "deferred"),
+    (Right("FAILED"), "failed"),
+    (Right("REJECTED"), "rejected"),
+    (Left("HANDLER"), "handler"),
+    (Left("PROBLEM"), "problem"),
+];
+const HANDLERS: &[(Column, &str)] =
+    &[(Left("HANDLER"), "name"), (Left("VERSION"), "digest"), (Left("PROBLEM"), "problem")];
+const ERRORS: &[(Column, &str)] = &[
+    (Left("HANDLER"), "name"),
+    (Left("FAILED AT"), "last_error/at"),
+    (Right("TIMES"), "last_error/times"),
+    (Left("LAST ERROR"), "last_error/detail"),
+];
+const QUEUES: &[(Column, &str)] = &[
+    (Left("UNREAD QUEUE"), "name"),
+    (Right("WAITING"), "waiting"),
+    (Left("NOTE"), "is_destination"),
+];
+
 pub(crate) fn status(arguments: &Status) -> Result<Exit> {
-    let client = Client::find(&arguments.host)?;
-    let response = client.get("/status")?;
+    let client = Client::find(&arguments.host);
+    if arguments.ready {
+        // Health checks expect 1 for every failure, also for an invalid configuration.
+        let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
+        return Ok(show_readiness(&client.readiness()?, arguments.json));
+    }
+    let response: Value = client?.get("/status?waiting=true")?;
     if arguments.json {
         print(&response);
         return Ok(Exit::Done);
@@ -20,32 +55,47 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
             "the configuration file has errors, and an earlier one is in use: {problem}\n"
         ));
     }
-    let rows = |list: &str, fields: &[&str]| -> Vec<Vec<String>> {
-        let all = response.get(list).and_then(Value::as_array).into_iter().flatten();
-        all.map(|entry| fields.iter().map(|field| text(entry, field)).collect()).collect()
-    };
-    let subscriptions =
-        rows("subscriptions", &["name", "condition", "in_flight", "handler", "problem"]);
-    let columns = [
-        Column::Left("SUBSCRIPTION"),
-        Column::Left("STATE"),
-        Column::Right("IN FLIGHT"),
-        Column::Left("HANDLER"),
-        Column::Left("PROBLEM"),
-    ];
-    print(table(&columns, &subscriptions));
-    let handlers = rows("handlers", &["name", "digest", "problem"]);
-    let columns = [Column::Left("HANDLER"), Column::Left("VERSION"), Column::Left("PROBLEM")];
-    print(format!("\n{}", table(&columns, &handlers)));
+    print(section(SUBSCRIPTIONS, list(&response, "subscriptions")));
+    let handlers = list(&response, "handlers");
+    let mut failed = handlers.to_vec();
+    failed.retain(|handler| handler.get("last_error").is_some_and(Value::is_object));
+    let queues = list(&response, "unread_queues");
+    for (columns, entries) in [(HANDLERS, handlers), (ERRORS, &failed), (QUEUES, queues)] {
+        if !entries.is_empty() {
+            print(format!("\n{}", section(columns, entries)));
+        }
+    }
     Ok(Exit::Done)
 }
 
-fn text(entry: &Value, field: &str) -> String {
-    match entry.get(field) {
-        None | Some(Value::Null) => String::new(),
+fn show_readiness(response: &Value, as_json: bool) -> Exit {
+    let is_ready = response.get("ready") == Some(&Value::Bool(true));
+    if as_json {
+        print(response);
+    } else {
+        print(if is_ready { "ready" } else { "not ready" });
+        for entry in list(response, "not_ready") {
+            print(format!("  {} is {}", text(entry, "name"), text(entry, "condition")));
+            let problem = entry.get("problem").and_then(Value::as_str).unwrap_or_default();
+            problem.lines().for_each(|line| print(format!("    {}", Escaped(line))));
+        }
+    }
+    if is_ready { Exit::Done } else { Exit::Failed }
+}
+
+fn section(columns: &[(Column, &str)], entries: &[Value]) -> String {
+    let (columns, paths): (Vec<Column>, Vec<&str>) = columns.iter().copied().unzip();
+    let rows = entries.iter().map(|entry| paths.iter().map(|path| cell(entry, path)).collect());
+    table(&columns, &rows.collect::<Vec<_>>())
+}
+
+fn cell(entry: &Value, path: &str) -> String {
+    match (path, &*text(entry, path)) {
         // Enough of the digest to distinguish versions.
-        Some(Value::String(text)) if field == "digest" => text.chars().take(12).collect(),
-        Some(Value::String(text)) => text.clone(),
-        Some(other) => other.to_string(),
+        ("digest", digest) => digest.chars().take(12).collect(),
+        ("waiting", "") => "-".to_owned(),
+        ("is_destination", "true") => "rejected messages".to_owned(),
+        ("is_destination", _) => "not in the configuration".to_owned(),
+        (_, text) => text.to_owned(),
     }
 }

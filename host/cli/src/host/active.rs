@@ -7,7 +7,7 @@ use std::time::Duration;
 use pumphouse_config::Config;
 use pumphouse_contract::ports::State;
 use pumphouse_contract::{Clock, SubscriptionFacts};
-use pumphouse_pump::{RateLimiter, SharedLimit};
+use pumphouse_pump::{RateLimiter, SharedLimit, Tail};
 use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
 
@@ -21,6 +21,7 @@ pub(crate) struct Services {
     pub(crate) sandbox: Sandbox,
     pub(crate) state: Arc<dyn State>,
     pub(crate) metrics: Metrics,
+    pub(crate) tail: Arc<Tail>,
     pub(crate) shutdown_timeout: Duration,
     /// Locked while a message is handled that may have crashed the host before (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,

@@ -20,7 +20,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use pumphouse_config::{Config, Loaded};
-use pumphouse_telemetry::{LogFormat, LogSettings, init_logs};
+use pumphouse_telemetry::{LogSettings, init_logs};
 
 use crate::exit::InvalidConfig;
 
@@ -61,10 +61,4 @@ fn filter(level: &str) -> String {
         "debug" | "trace" => format!("info,pumphouse={level}"),
         _ => level.to_owned(),
     }
-}
-
-/// Sets up logging for interactive commands.
-pub(crate) fn log_as_text() -> Result<()> {
-    let (format, library_filter) = (LogFormat::Text, QUIET.to_owned());
-    Ok(init_logs(&LogSettings { format, library_filter, ..LogSettings::default() })?)
 }

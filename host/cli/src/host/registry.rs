@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{
     BoxFuture, EffectiveHandler, EffectiveLimits, EffectiveTenant, PublishError, QueuedMessage,
-    Queues, SubscriptionStatus, Subscriptions,
+    Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
 use tokio_util::sync::CancellationToken;
 
 use crate::host::active::{ActiveConfig, Services};
+use crate::host::depths;
 use crate::host::open::Attempt;
 use crate::host::starter;
 use crate::host::subscription::SubscriptionState;
@@ -75,6 +76,16 @@ impl Registry {
         lock(&self.subscriptions).values().cloned().collect()
     }
 
+    pub(crate) fn warn_about_unread_queues(&self) {
+        for queue in self.unread_queues().iter().filter(|queue| !queue.is_destination) {
+            tracing::warn!(
+                queue = queue.name,
+                messages = queue.messages,
+                "queue has messages but no subscription"
+            );
+        }
+    }
+
     fn queues(&self, queue: &str) -> Result<Arc<dyn Queues>, PublishError> {
         let missing =
             || PublishError::Missing(queue.to_owned(), "this host has no embedded broker".into());
@@ -89,6 +100,14 @@ impl Subscriptions for Registry {
 
     fn rejected_configuration(&self) -> Option<String> {
         lock(&self.reload_error).clone()
+    }
+
+    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(async { depths::of_sources(&self.active()).await })
+    }
+
+    fn unread_queues(&self) -> Vec<UnreadQueue> {
+        depths::unread_queues(&self.active())
     }
 }
 

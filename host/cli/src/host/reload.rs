@@ -147,6 +147,7 @@ async fn apply(
     for name in &changes.handlers.stopped {
         services.sandbox.unload(name);
     }
+    registry.warn_about_unread_queues();
     log_changes(changes);
 }
 

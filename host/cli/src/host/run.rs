@@ -1,7 +1,7 @@
 //! Starts the host, and stops it after a signal.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -84,12 +84,14 @@ async fn start(config: Config) -> Result<(Services, Arc<Registry>)> {
         sandbox,
         state,
         metrics: Metrics::new(),
+        tail: Arc::default(),
         shutdown_timeout: config.host.shutdown_timeout,
         suspect_lock: Arc::default(),
         warned_uncounted: Arc::default(),
     };
     let registry = Registry::new(ActiveConfig::new(config, transports, loaded, None));
     registry.start(attempts, &services);
+    registry.warn_about_unread_queues();
     Ok((services, Arc::new(registry)))
 }
 
@@ -132,6 +134,7 @@ fn serve_admin(
 ) -> tokio::task::JoinHandle<()> {
     let ports = AdminPorts {
         subscriptions: registry.clone(),
+        deliveries: services.tail.clone(),
         handlers: Arc::new(services.sandbox.clone()),
         tenants: Arc::new(services.sandbox.clone()),
         limits: registry.clone(),
@@ -152,7 +155,10 @@ fn metrics_encoder(
 ) -> Arc<dyn Fn() -> String + Send + Sync> {
     let (metrics, registry, sandbox) =
         (services.metrics.clone(), registry.clone(), services.sandbox.clone());
+    let scraping = Mutex::new(());
     Arc::new(move || {
+        // Usage that is applied after a newer snapshot would look like a reset, and be counted twice.
+        let _one_at_a_time = scraping.lock();
         for subscription in registry.all() {
             if let Some(source) = subscription.source() {
                 metrics.set_source_stats(subscription.name(), source.held(), source.duplicates());
@@ -162,6 +168,7 @@ fn metrics_encoder(
             subscriptions: registry.list(),
             handlers: Handlers::list(&sandbox),
             tenants: Tenants::list(&sandbox),
+            unread_queues: registry.unread_queues(),
             is_config_rejected: registry.rejected_configuration().is_some(),
         })
     })

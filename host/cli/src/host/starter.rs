@@ -158,6 +158,7 @@ impl Starter {
             limits: limits.cloned().collect(),
             rate_limiter: active.rate_limiters.get(tenant).cloned(),
             observer: services.metrics.subscription(labels),
+            tail: services.tail.clone(),
             clock: services.clock.clone(),
         })
     }

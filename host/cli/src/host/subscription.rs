@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Condition, Source, SubscriptionStatus};
+use pumphouse_contract::ports::{Activity, Condition, Source, SubscriptionStatus};
 use pumphouse_pump::{Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
@@ -117,6 +117,7 @@ impl SubscriptionState {
             in_flight: 0,
             oldest_in_progress: None,
             handler: self.handler.clone(),
+            activity: Activity::default(),
         }
     }
 }

@@ -5,6 +5,7 @@ mod error;
 mod rocketmq;
 mod shared;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -119,6 +120,19 @@ impl Transports {
         self.embedded.clone().map(|broker| Arc::new(broker) as Arc<dyn Queues>)
     }
 
+    /// The number of messages in each embedded queue.
+    pub(crate) fn embedded_depths(&self) -> BTreeMap<String, u64> {
+        let Some(broker) = &self.embedded else { return BTreeMap::new() };
+        let with_depth = |queue: String| broker.depth(&queue)?.messages.map(|depth| (queue, depth));
+        broker.queues().into_iter().filter_map(with_depth).collect()
+    }
+
+    /// Asks the broker for the number of messages in a source's queue.
+    pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
+        let queue = Box::pin(self.open_sink(&to_sink(source).ok()?)).await.ok()?;
+        queue.depth().await.ok()?.messages
+    }
+
     /// Closes the embedded broker and the clients. Call it after all pumps have stopped.
     pub(crate) async fn close(&self) {
         if let Some(broker) = &self.embedded {
@@ -216,7 +230,10 @@ impl Transports {
 }
 
 async fn open_embedded(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Broker>> {
-    if !config.subscriptions.iter().any(|subscription| subscription.uses(Transport::Embedded)) {
+    let is_used =
+        config.subscriptions.iter().any(|subscription| subscription.uses(Transport::Embedded));
+    // An earlier configuration may have left messages behind, which the host must report.
+    if !is_used && !broker_directory(config).exists() {
         return Ok(None);
     }
     Ok(Some(match config.embedded.store {

@@ -16,7 +16,7 @@ const BINARY_UNITS: [(&str, u64); 4] = [("GiB", GIB), ("MiB", 1 << 20), ("KiB", 
 const DECIMAL_UNITS: [(&str, u64); 3] = [("GB", 1_000_000_000), ("MB", 1_000_000), ("KB", 1_000)];
 
 /// Parses a duration such as `500ms`, `30s`, `15m`, `12h`, `7d` or `1h30m`.
-pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
+pub fn parse_duration(text: &str) -> Option<Duration> {
     let mut rest = text;
     let mut millis: u64 = 0;
     // Each search continues after the previous unit, so the units must be in descending order.
@@ -32,7 +32,7 @@ pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
 }
 
 /// Parses a size such as `512B`, `64KiB`, `1MiB` or `2GB` into bytes.
-pub(crate) fn parse_size(text: &str) -> Option<u64> {
+pub fn parse_size(text: &str) -> Option<u64> {
     let (number, unit) = split_number(text)?;
     let (_, factor) = BINARY_UNITS.iter().chain(&DECIMAL_UNITS).find(|(name, _)| *name == unit)?;
     Some(number.saturating_mul(*factor))
@@ -44,7 +44,7 @@ fn split_number(text: &str) -> Option<(u64, &str)> {
 }
 
 /// Formats a duration as in the configuration: `1h30m`, `58s5ms`.
-pub(crate) fn format_duration(duration: Duration) -> String {
+pub fn format_duration(duration: Duration) -> String {
     let mut millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let mut text = String::new();
     for (unit, factor) in TIME_UNITS {
@@ -57,7 +57,7 @@ pub(crate) fn format_duration(duration: Duration) -> String {
 }
 
 /// Formats a size as in the configuration, with the largest unit that gives a whole number.
-pub(crate) fn format_size(bytes: u64) -> String {
+pub fn format_size(bytes: u64) -> String {
     match BINARY_UNITS.into_iter().find(|(_, factor)| bytes > 0 && bytes.is_multiple_of(*factor)) {
         Some((unit, factor)) => format!("{}{unit}", bytes / factor),
         None => "0B".to_owned(),

@@ -333,7 +333,7 @@ impl Version for FakeHandler {
             let id = invocation.message.id.clone();
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
             let ended = (handler.behaviour)(id, invocation.count.0).await;
-            CallReport { result: ended, usage: Default::default() }
+            ended.map_or_else(CallReport::fault, CallReport::outcome)
         };
         Box::pin(std::future::ready(Ok(Box::new(call) as Box<dyn Call>)))
     }
@@ -436,6 +436,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         crash_guard: None,
         limits: Vec::new(),
         rate_limiter: None,
+        tail: Arc::default(),
         observer: events.clone(),
         clock,
         settings: settings(concurrency),

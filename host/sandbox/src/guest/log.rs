@@ -119,6 +119,16 @@ impl GuestLog {
         state.usage
     }
 
+    /// Takes the last lines of a finished call, without copying them. Returns none if logging is off.
+    pub(crate) fn take_output(&self) -> Vec<String> {
+        if !self.services.spec.grants.logging {
+            return Vec::new();
+        }
+        let mut state = lock(&self.state);
+        state.tail_bytes = 0;
+        std::mem::take(&mut state.tail).into()
+    }
+
     pub(super) fn usage(&self) -> LogUsage {
         lock(&self.state).usage
     }

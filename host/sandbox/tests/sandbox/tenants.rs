@@ -244,6 +244,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         crash_guard: None,
         limits: Vec::new(),
         rate_limiter: None,
+        tail: Arc::default(),
         observer: counters.clone(),
         clock: clock(),
         settings: Settings {

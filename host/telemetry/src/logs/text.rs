@@ -5,9 +5,11 @@ use std::fmt::{self, Write};
 
 use pumphouse_contract::with_causes;
 use tracing::field::{Field, Visit};
+use tracing::{Event, Level};
+use tracing_subscriber::Registry;
 use tracing_subscriber::field::RecordFields;
-use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 
 /// Formats fields as `name=value`, and the message without its name. The default formatter doesn't escape line breaks
 /// and control sequences in `Display` values.
@@ -58,6 +60,43 @@ impl Visit for Visitor<'_> {
     }
 }
 
+/// Formats an event without its time and spans. Of a handler's line, it shows only the text.
+pub(crate) struct Brief;
+
+impl FormatEvent<Registry, EscapedFields> for Brief {
+    fn format_event(
+        &self,
+        _: &FmtContext<'_, Registry, EscapedFields>,
+        mut writer: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
+        let metadata = event.metadata();
+        if *metadata.level() != Level::INFO {
+            write!(writer, "{} ", metadata.level())?;
+        }
+        let mut text = TextField(None);
+        event.record(&mut text);
+        match text.0.filter(|_| metadata.target() == "pumphouse::guest") {
+            Some(text) => write!(writer, "{}", Escaped(&text))?,
+            None => EscapedFields.format_fields(writer.by_ref(), event)?,
+        }
+        writeln!(writer)
+    }
+}
+
+/// The field `text` of an event.
+struct TextField(Option<String>);
+
+impl Visit for TextField {
+    fn record_str(&mut self, field: &Field, value: &str) {
+        if field.name() == "text" {
+            self.0 = Some(value.to_owned());
+        }
+    }
+
+    fn record_debug(&mut self, _: &Field, _: &dyn fmt::Debug) {}
+}
+
 /// Whether the value is a single word that needs no quotation marks.
 fn is_plain(value: &str) -> bool {
     let plain =
@@ -71,8 +110,9 @@ fn is_unsafe(c: char) -> bool {
         || matches!(c, '\u{2028}' | '\u{2029}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
-/// Escapes text so that it stays on one line.
-struct Escaped<'a>(&'a str);
+/// Escapes text so that it stays on one line and can't control a terminal.
+#[derive(Debug)]
+pub struct Escaped<'a>(pub &'a str);
 
 impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use pumphouse_contract::Usage;
 use pumphouse_contract::ports::{
-    Condition, Depth, HandlerStatus, SubscriptionStatus, TenantStatus,
+    Condition, Depth, HandlerStatus, SubscriptionStatus, TenantStatus, UnreadQueue,
 };
 
 use super::scrape::{Labels, Scrape};
@@ -19,6 +19,8 @@ pub struct HostStatus {
     pub handlers: Vec<HandlerStatus>,
     /// All tenants, with the usage of their handlers.
     pub tenants: Vec<TenantStatus>,
+    /// The embedded queues whose messages no subscription reads.
+    pub unread_queues: Vec<UnreadQueue>,
     /// Whether the configuration file has errors, so that an earlier version is in use.
     pub is_config_rejected: bool,
 }
@@ -57,6 +59,13 @@ impl Sampler {
         self.sample_handlers(&status.handlers, scrape);
         self.sample_usage(scrape);
         self.sample_tenants(scrape);
+        let unread = status.unread_queues.iter().filter(|queue| !queue.is_destination);
+        scrape.gauge(
+            "pumphouse_unread_queue_messages",
+            "Messages in an embedded queue that the configuration no longer mentions",
+            Rows::by("queue", unread.map(|queue| (&queue.name, queue)))
+                .map(|queue| queue.messages as f64),
+        );
         scrape.gauge(
             "pumphouse_config_rejected",
             "1 if the configuration file has errors and an earlier one is in use, else 0",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus,
+    Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus, UnreadQueue,
 };
 use pumphouse_contract::{
     CallReport, CallUsage, Count, Decision, Destination, Fault, FaultKind, HandlerUsage, Reason,
@@ -73,6 +73,7 @@ impl Sample {
 
 pub(crate) fn status(name: &str, condition: Condition) -> SubscriptionStatus {
     SubscriptionStatus {
+        activity: Default::default(),
         name: name.into(),
         condition,
         problem: None,
@@ -131,6 +132,7 @@ pub(crate) fn encode_all_metrics() -> String {
         subscriptions: vec![status(ORDERS.name, Condition::Running)],
         handlers: vec![handler(None)],
         tenants: vec![tenant()],
+        unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: false,
     })
 }

@@ -245,7 +245,8 @@ fn each_scrape_shows_the_current_status() {
     let subscriptions =
         vec![status("orders", Condition::Running), status("returns", Condition::Waiting)];
     let handlers = vec![handler(Some("not a component"))];
-    let host = HostStatus { subscriptions, handlers, tenants: vec![], is_config_rejected: true };
+    let host =
+        HostStatus { subscriptions, handlers, is_config_rejected: true, ..HostStatus::default() };
     let depth = Depth { messages: Some(12), oldest_age: None };
     metrics.set_depth("orders", Destination::DeadLetter, depth);
     metrics.set_depth("returns", Destination::InvalidMessage, depth);

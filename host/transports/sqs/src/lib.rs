@@ -33,6 +33,7 @@ pub use crate::client::{Sqs, SqsError};
 use crate::sink::SqsSink;
 pub use crate::source::CAPABILITIES;
 use crate::source::SqsSource;
+pub use crate::wire::aws_cli::AwsCliMessage;
 pub use crate::wire::incoming::broker_count;
 
 impl Sqs {

@@ -17,6 +17,7 @@ pumphouse_e2e::tests! {
     a_kill_before_the_removal_repeats_copies_but_not_deduplicated_calls,
     a_shutdown_with_failed_settlements_exits_with_1,
     the_example_works,
+    the_status_shows_how_many_messages_wait,
     an_enveloped_source_unwraps_sns_notifications,
     // Runs alone.
     [a_shared_dead_letter_queue_is_checked_once],
@@ -201,4 +202,18 @@ fn a_shared_dead_letter_queue_is_checked_once() {
         "{:?}",
         sqs.proxy.counts()
     );
+}
+
+fn the_status_shows_how_many_messages_wait() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    let host = env.start();
+    sqs.send("standard", "", &json!({ "do": "defer", "ms": 600_000 }));
+    host.wait_until(TIMEOUT, "the deferred message", || {
+        let status = env.command("status", &["--json"]).ok().stdout;
+        let status: Value = serde_json::from_str(&status).unwrap();
+        let mut subscriptions = status["subscriptions"].as_array().unwrap().iter();
+        subscriptions.any(|entry| entry["deferred"] == 1 && entry["waiting"] == 1)
+    });
+    let _ = host.kill();
 }

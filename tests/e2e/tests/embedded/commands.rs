@@ -12,6 +12,8 @@ pumphouse_e2e::tests! {
     help_version_and_completions_succeed,
     invoke_succeeds_for_an_outcome_and_fails_for_a_fault,
     publish_and_peek_reach_the_running_host,
+    publish_sends_what_was_written_up_to_the_size_limit,
+    a_dead_letter_can_be_invoked_and_published_again,
 }
 
 fn setup() -> TestEnv {
@@ -26,7 +28,9 @@ fn an_invalid_command_line_exits_with_64() {
         &["run", "a.toml", "b.toml"],
         &["publish", "a.toml"],
         &["check", "a.toml", "--jsno"],
-        &["invoke", "a.wasm", "m.json", "--deadline", "soon"],
+        &["invoke", "a.wasm", "m.json", "--deadline", "300"],
+        &["invoke", "a.wasm", "m.json", "--memory", "64"],
+        &["invoke", "a.wasm"],
         &[],
     ] {
         let output = run(&mut env.pumphouse(arguments), "");
@@ -94,7 +98,7 @@ fn invoke_succeeds_for_an_outcome_and_fails_for_a_fault() {
     let output = invoke(&json!({ "body": "{\"do\":\"trap\",\"text\":\"why\"}" }), &[]);
     assert_eq!(output.code, 1, "{output:#?}");
     assert!(output.stdout.contains("trap") && output.stdout.contains("trap: why"), "{output:#?}");
-    let output = invoke(&json!({ "body": "{\"do\":\"loop\"}" }), &["--deadline", "300"]);
+    let output = invoke(&json!({ "body": "{\"do\":\"loop\"}" }), &["--deadline", "300ms"]);
     assert_eq!(output.code, 1, "{output:#?}");
     assert!(output.stdout.contains("deadline"), "{output:#?}");
     let output = invoke(&json!({ "boddy": "" }), &[]);
@@ -152,5 +156,66 @@ fn publish_and_peek_reach_the_running_host() {
     let status = env.command("status", &[]).ok().stdout;
     assert!(status.lines().any(|line| line.starts_with("work ") && line.contains("running")));
     assert!(status.lines().any(|line| line.starts_with("acme/work ")), "{status}");
+    assert_eq!(host.stop(), 0);
+}
+
+fn publish_sends_what_was_written_up_to_the_size_limit() {
+    // Without its component, the subscription leaves the messages in the queue.
+    let mut env = TestEnv::new(&work("").replace("conformance.wasm", "missing.wasm"));
+    for (name, value) in [("HTTP_PROXY", "http://127.0.0.1:9"), ("NO_PROXY", ""), ("no_proxy", "")]
+    {
+        env.set_var(name, value);
+    }
+    let publish = |size| {
+        std::fs::write(env.path("body"), vec![0; size]).unwrap();
+        env.command("publish", &["work", "--file", "body"])
+    };
+    let error = publish((4 << 20) + 1).stderr;
+    assert!(error.contains("has 4194305 bytes; the limit is 4MiB"), "{error}");
+    let host = env.spawn();
+    host.wait_for_line("pumphouse started");
+    let _ = env.command("publish", &["work", "--body", "- item", "--key", "-1"]).ok();
+    let message = env.peek("work").remove(0);
+    assert_eq!((&message["body"], &message["ordering_key"]), (&json!("- item"), &json!("-1")));
+    let _ = publish(4 << 20).ok();
+    assert_eq!(host.stop(), 0);
+}
+
+fn a_dead_letter_can_be_invoked_and_published_again() {
+    let env =
+        TestEnv::new(&work("dead_letter.embedded.queue = \"dead\"").replace("\"2s\"", "\"30s\""));
+    let host = env.start();
+    let steps = json!([{ "do": "defer", "ms": 1 }, { "do": "reject", "text": "no" }]);
+    let body = json!({ "do": "report", "then": { "do": "sequence", "steps": steps } }).to_string();
+    let published =
+        env.command("publish", &["work", "--body", &body, "--header", "a=b", "--json"]).ok();
+    host.wait_until(TIMEOUT, "the copy", || env.peek("dead").len() == 1);
+    let dead = env.command("peek", &["dead", "--json"]).ok().stdout;
+    let component = guest("conformance");
+    let invoke = |extra: &[&str], input: &str| {
+        run(env.pumphouse(&["invoke"]).arg(&component).args(extra), input).ok()
+    };
+
+    let output = invoke(&["-"], &(published.stdout.clone() + &dead));
+    let id = published.published_ids().remove(0);
+    assert_eq!(
+        output.stdout,
+        format!("message {id}\ndefer, retry in 1ms\nmessage {id}\nreject (none): no\n")
+    );
+    let seen: Value = serde_json::from_str(output.stderr.lines().last().unwrap()).unwrap();
+    assert_eq!(
+        json!([seen["count"], seen["source"], seen["headers"]]),
+        json!([1, "work", [["a", "b"]]])
+    );
+    let seen = invoke(&["-", "--keep-rejection"], &dead).stderr;
+    assert!(seen.contains("count=2") && seen.contains("rejectionReason"), "{seen}");
+    let output = invoke(&["--body", "-5"], "");
+    assert!(output.stdout == "ack\n" && output.stderr.contains("bytes=2"), "{output:#?}");
+
+    let _ =
+        run(&mut env.pumphouse(&["publish", "pumphouse.toml", "work", "--message", "-"]), &dead)
+            .ok();
+    let copy = host.wait_for(TIMEOUT, "the second copy", || env.peek("dead").get(1).cloned());
+    assert_eq!((header(&copy, "a"), &copy["body"]), ("b", &json!(body)));
     assert_eq!(host.stop(), 0);
 }

@@ -20,9 +20,7 @@ pub(crate) fn set(ids: &[String]) -> BTreeSet<String> {
 
 /// A header of a message from [`TestEnv::peek`].
 pub(crate) fn header<'a>(message: &'a Value, name: &str) -> &'a str {
-    let headers = message["headers"].as_array().unwrap();
-    let found = headers.iter().find(|header| header[0] == name);
-    found.and_then(|header| header[1].as_str()).unwrap_or_default()
+    message["headers"][name].as_str().unwrap_or_default()
 }
 
 /// The ids of the original messages whose copies are in a queue.

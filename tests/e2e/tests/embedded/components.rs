@@ -109,7 +109,7 @@ fn a_bad_component_at_the_start_delays_only_its_own_messages() {
     let waiting = queues.map(|queue| publish(&env, queue));
     wait_until_done(&env, &host, &publish(&env, "whole"));
     bad.iter().for_each(|name| assert_reported(&env, &host, name));
-    queues.iter().for_each(|queue| assert_eq!(env.peek(queue)[0]["deliveries"], 0));
+    queues.iter().for_each(|queue| assert_eq!(env.peek(queue)[0]["delivery_count"], 0));
 
     fs::remove_dir(env.path("folder.wasm")).unwrap();
     bad.iter().for_each(|name| repair(&env, name));

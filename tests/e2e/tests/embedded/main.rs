@@ -21,6 +21,7 @@ mod reload;
 mod sandbox;
 mod shutdown;
 mod soak;
+mod status;
 mod tenants;
 
 fn main() -> std::process::ExitCode {
@@ -39,6 +40,7 @@ fn main() -> std::process::ExitCode {
             sandbox::TESTS,
             shutdown::TESTS,
             soak::TESTS,
+            status::TESTS,
             tenants::TESTS,
         ],
     )

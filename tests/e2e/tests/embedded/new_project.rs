@@ -123,7 +123,7 @@ fn build(env: &TestEnv, language: &str, test_summary: &str) {
         output.iter().any(|output| output.stdout.contains(text) || output.stderr.contains(text))
     };
     assert!(printed(test_summary), "{output:#?}");
-    assert!(output.last().unwrap().stdout.contains(r#""outcome": "ack""#), "{output:#?}");
+    assert_eq!(output.last().unwrap().stdout, "ack\n", "{output:#?}");
 }
 
 fn is_installed(tool: &str) -> bool {

@@ -110,7 +110,7 @@ fn the_memory_limit_bounds_the_process() {
     assert!(peak < before + (8 * 16 + 96) * (1 << 20), "{before} bytes became {peak}");
     let line = &host.log.with_message("handler failed")[0];
     assert_eq!((line.field("subscription"), line.field("fault")), ("greedy", "memory"));
-    assert!(line.field("detail").contains("limits.memory"), "{line:?}");
+    assert!(line.field("error").contains("limits.memory"), "{line:?}");
     assert_eq!(faults(&host, "greedy", "memory"), 40.0);
     assert_eq!(host.stop(), 0);
 }

@@ -144,7 +144,7 @@ fn a_handler_waits_until_its_component_fits_its_limits() {
     env.configure(&refused);
     host.wait_until(TIMEOUT, "the lowered limit", is_refused);
     let id = env.publish("greetings", &json!("all"));
-    assert_eq!(env.peek("greetings")[0]["deliveries"], 0);
+    assert_eq!(env.peek("greetings")[0]["delivery_count"], 0);
     env.configure(&fitting);
     host.wait_until(TIMEOUT, "a greeting", || {
         host.log.ids_with_text("Good morning, all!").contains(&id)

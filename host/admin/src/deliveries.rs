@@ -1,0 +1,78 @@
+//! The latest deliveries, for `pumphouse tail`. Clients poll, so no connection stays open.
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::{HeaderMap, StatusCode};
+use pumphouse_contract::Outcome;
+use pumphouse_contract::activity::DeliveryRecord;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::api::{AdminPorts, ApiError, ApiResult, json_response};
+use crate::queues::check_host;
+
+#[derive(Deserialize)]
+pub(crate) struct ReadQuery {
+    subscription: Option<String>,
+    after: Option<u64>,
+}
+
+/// `GET /v1/deliveries?subscription=NAME&after=CURSOR`.
+pub(crate) async fn read(
+    State(ports): State<AdminPorts>,
+    query: Result<Query<ReadQuery>, QueryRejection>,
+    headers: HeaderMap,
+) -> ApiResult {
+    check_host(&headers)?;
+    let Query(ReadQuery { subscription, after }) = query?;
+    if let Some(name) = &subscription
+        && !ports.subscriptions.list().iter().any(|status| status.name == *name)
+    {
+        if after.is_none() {
+            return Err(ApiError(StatusCode::NOT_FOUND, format!("no subscription {name:?}")));
+        }
+        // A reload removes a subscription before it starts it again.
+        return Ok(json_response(
+            StatusCode::OK,
+            json!({ "deliveries": [], "skipped": 0, "next": after }),
+        ));
+    }
+    let page = ports.deliveries.read(subscription.as_deref(), after);
+    let deliveries: Vec<_> = page.deliveries.iter().map(|record| delivery_json(record)).collect();
+    let body = json!({ "deliveries": deliveries, "skipped": page.skipped, "next": page.next });
+    Ok(json_response(StatusCode::OK, body))
+}
+
+/// An outcome as `pumphouse tail` and `pumphouse invoke` print it.
+#[must_use]
+pub fn outcome_json(outcome: &Outcome) -> Value {
+    match outcome {
+        Outcome::Ack => json!({ "outcome": "ack" }),
+        Outcome::Defer(after) => {
+            json!({ "outcome": "defer", "after_ms": after.map(|after| after.as_millis() as u64) })
+        }
+        Outcome::Reject(rejection) => json!({
+            "outcome": "reject",
+            "reason": rejection.reason.label(),
+            "description": rejection.description,
+        }),
+    }
+}
+
+fn delivery_json(record: &DeliveryRecord) -> Value {
+    let mut json = outcome_json(&record.outcome);
+    let mut set = |name: &str, value: Value| json.as_object_mut()?.insert(name.to_owned(), value);
+    set("at", record.at.rfc3339().into());
+    set("subscription", (*record.subscription).into());
+    set("message_id", record.message_id.as_str().into());
+    set("delivery_count", record.count.0.into());
+    if let Some(call) = &record.call {
+        set("duration_seconds", call.took.as_secs_f64().into());
+        set("output", call.output.as_slice().into());
+        if let Some((kind, detail)) = &call.fault {
+            set("fault", kind.label().into());
+            set("detail", detail.as_str().into());
+        }
+    }
+    json
+}

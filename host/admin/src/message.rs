@@ -1,0 +1,131 @@
+//! The JSON format of a message, for the admin API and all commands.
+
+use std::collections::HashSet;
+use std::fmt;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use pumphouse_contract::{HeaderValue, Message, Timestamp};
+use serde::de::{MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
+
+/// The messages in a queue.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct MessageList {
+    /// Oldest first.
+    pub messages: Vec<JsonMessage>,
+}
+
+/// A message as JSON. Every field is optional.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, expecting = "a message")]
+pub struct JsonMessage {
+    /// The broker's id.
+    pub id: String,
+    /// The queue or topic.
+    pub source: String,
+    /// The number of deliveries so far.
+    pub delivery_count: u32,
+    /// Its state in an embedded queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
+    /// An object, or a list of pairs if a name occurs twice.
+    #[serde(serialize_with = "write_headers", deserialize_with = "read_headers")]
+    pub headers: Vec<(String, String)>,
+    /// The media type of the body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content_type: Option<String>,
+    /// The ordering key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ordering_key: Option<String>,
+    /// A date in RFC 3339, or milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub published_at: Option<Value>,
+    /// The body as text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub body: Option<String>,
+    /// The body in base64, instead of `body`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub body_base64: Option<String>,
+}
+
+impl JsonMessage {
+    /// Uses base64 for binary headers, and for a body that isn't UTF-8.
+    #[must_use]
+    pub fn new(message: &Message, source: &str) -> Self {
+        let text = std::str::from_utf8(&message.body).ok().map(str::to_owned);
+        let headers = message.headers.iter().map(|(name, value)| match value {
+            HeaderValue::Text(text) | HeaderValue::Number(text) => (name.to_owned(), text.clone()),
+            HeaderValue::Binary(bytes) => (name.to_owned(), STANDARD.encode(bytes)),
+        });
+        Self {
+            id: message.id.clone(),
+            source: source.to_owned(),
+            headers: headers.collect(),
+            content_type: message.content_type.clone(),
+            ordering_key: message.ordering_key.clone(),
+            published_at: message.published_at.map(|at| at.rfc3339().into()),
+            body_base64: text.is_none().then(|| STANDARD.encode(&message.body)),
+            body: text,
+            ..Self::default()
+        }
+    }
+
+    /// Decodes the body and the date.
+    ///
+    /// # Errors
+    /// Names the field that is invalid.
+    pub fn into_message(self) -> Result<Message, String> {
+        let body = match (self.body, self.body_base64) {
+            (text, None) => text.unwrap_or_default().into_bytes(),
+            (None, Some(text)) => STANDARD
+                .decode(text)
+                .map_err(|error| format!("body_base64 is not valid base64: {error}"))?,
+            (Some(_), Some(_)) => return Err("it has both body and body_base64".into()),
+        };
+        let published_at = self.published_at.map(|at| {
+            let parsed = at.as_u64().map(Timestamp).or_else(|| Timestamp::parse(at.as_str()?));
+            parsed.ok_or("published_at is not a date such as \"2026-12-24T18:00:00Z\"")
+        });
+        Ok(Message {
+            id: self.id,
+            headers: self.headers.into_iter().collect(),
+            content_type: self.content_type,
+            ordering_key: self.ordering_key,
+            published_at: published_at.transpose()?,
+            body: body.into(),
+        })
+    }
+}
+
+fn write_headers<S: Serializer>(headers: &[(String, String)], to: S) -> Result<S::Ok, S::Error> {
+    let mut names = HashSet::new();
+    if headers.iter().all(|(name, _)| names.insert(name)) {
+        to.collect_map(headers.iter().map(|(name, value)| (name, value)))
+    } else {
+        to.collect_seq(headers)
+    }
+}
+
+fn read_headers<'a, D: Deserializer<'a>>(from: D) -> Result<Vec<(String, String)>, D::Error> {
+    from.deserialize_any(HeadersVisitor)
+}
+
+struct HeadersVisitor;
+
+impl<'a> Visitor<'a> for HeadersVisitor {
+    type Value = Vec<(String, String)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(r#"headers such as {"type": "order"}"#)
+    }
+
+    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| map.next_entry().transpose()).collect()
+    }
+
+    fn visit_seq<A: SeqAccess<'a>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| list.next_element().transpose()).collect()
+    }
+}

@@ -1,0 +1,153 @@
+//! Reads files with messages, for `invoke` and `publish`.
+
+use std::path::Path;
+
+use anyhow::{Context, Error, Result, ensure};
+use pumphouse_admin::{JsonMessage, MessageList};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, names};
+use pumphouse_contract::{Count, Message};
+use serde_json::{Deserializer, Value, from_slice};
+
+/// A message from a file.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct SavedMessage {
+    pub(super) message: Message,
+    pub(super) source: String,
+    pub(super) count: Count,
+}
+
+impl SavedMessage {
+    fn from_json(json: JsonMessage) -> Result<Self> {
+        let (source, count) = (json.source.clone(), Count(json.delivery_count));
+        Ok(Self { message: json.into_message().map_err(Error::msg)?, source, count })
+    }
+
+    #[cfg(feature = "sqs")]
+    fn from_sqs(json: &Value) -> Result<Self> {
+        let message: pumphouse_sqs::AwsCliMessage = serde::Deserialize::deserialize(json)?;
+        let delivery = message.decode().map_err(Error::msg)?;
+        let (message, count) = (Message::clone(&delivery.message), delivery.broker_count.count());
+        Ok(Self { message, source: String::new(), count })
+    }
+
+    #[cfg(not(feature = "sqs"))]
+    fn from_sqs(_: &Value) -> Result<Self> {
+        anyhow::bail!("it comes from SQS, and this program was built without the feature `sqs`")
+    }
+
+    /// Turns a rejected copy into its original, as the handler saw it in the last delivery.
+    pub(super) fn into_original(mut self) -> Self {
+        let Message { id, headers, .. } = &mut self.message;
+        if is_rejected_copy(headers) {
+            *id = headers.text(names::ORIGINAL_MESSAGE_ID).unwrap_or(id).to_owned();
+            self.source = headers.text(names::ORIGINAL_TOPIC).unwrap_or(&self.source).to_owned();
+            self.count = Count(count_in_copy(headers).0.saturating_sub(1));
+            headers.retain(|name| !names::RESERVED.contains(&name));
+        }
+        self
+    }
+}
+
+/// Reads at least one message from a file, or from standard input for `-`.
+pub(super) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
+    let name =
+        if path.as_os_str() == "-" { "standard input".into() } else { path.to_string_lossy() };
+    let messages = parse(&super::read(path)?).with_context(|| {
+        format!(
+            r#"{name} isn't a message such as {{"body": "text"}} (for a body alone, use --body)"#
+        )
+    })?;
+    ensure!(!messages.is_empty(), "{name} has no messages");
+    Ok(messages)
+}
+
+/// Parses a sequence of JSON documents. Each is a message or a list of messages, in our format or that of SQS.
+fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
+    let mut messages = Vec::new();
+    loop {
+        let mut documents = Deserializer::from_slice(bytes).into_iter::<Value>();
+        let Some(json) = documents.next().transpose()? else {
+            return messages.into_iter().collect();
+        };
+        // Our format is parsed again from the text, because a `Value` forgets the order of headers.
+        let (text, rest) = bytes.split_at(documents.byte_offset());
+        bytes = rest;
+        ensure!(json.is_object(), "expected a JSON object");
+        if let Some(Value::Array(list)) = json.get("Messages") {
+            messages.extend(list.iter().map(SavedMessage::from_sqs));
+        } else if json.get("Body").is_some() {
+            messages.push(SavedMessage::from_sqs(&json));
+        } else if json.get("messages").is_some() {
+            let list: MessageList = from_slice(text)?;
+            messages.extend(list.messages.into_iter().map(SavedMessage::from_json));
+        } else {
+            messages.push(SavedMessage::from_json(from_slice(text)?));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pumphouse_contract::Timestamp;
+
+    use super::*;
+
+    fn order(headers: &[(&str, &str)]) -> SavedMessage {
+        let message = Message {
+            id: "m-1".into(),
+            headers: headers.iter().copied().collect(),
+            content_type: None,
+            ordering_key: Some("k".into()),
+            published_at: Some(Timestamp(1_796_007_014_123)),
+            body: vec![0xff, 0].into(),
+        };
+        SavedMessage { message, source: "orders".into(), count: Count(2) }
+    }
+
+    #[test]
+    fn printed_messages_are_read_back_unchanged() {
+        for headers in [[("z", "1"), ("a", "2")], [("a", "1"), ("a", "2")]] {
+            let json = JsonMessage::new(&order(&headers).message, "orders");
+            let one = serde_json::to_string(&JsonMessage { delivery_count: 2, ..json }).unwrap();
+            for two in [format!("{one}\n{one}\n"), format!(r#"{{"messages": [{one}, {one}]}}"#)] {
+                assert_eq!(parse(two.as_bytes()).unwrap(), [order(&headers), order(&headers)]);
+            }
+        }
+    }
+
+    #[test]
+    #[cfg(feature = "sqs")]
+    fn a_dead_letter_from_the_aws_command_line_becomes_its_original() {
+        use serde_json::json;
+        let metadata = json!({
+            "rejectionReason": "None", "deliveryCount": "3", "originalMessageId": "m-1", "originalTopic": "orders",
+        });
+        let copy = json!({
+            "MessageId": "copy", "ReceiptHandle": "r", "MD5OfBody": "0", "Body": "/wA=",
+            "Attributes": { "ApproximateReceiveCount": "9", "SentTimestamp": "1796007014123", "MessageGroupId": "k" },
+            "MessageAttributes": {
+                "type": { "DataType": "String", "StringValue": "order" },
+                "pumphouse-encoding": { "DataType": "String", "StringValue": "base64" },
+                "pumphouse": { "DataType": "String", "StringValue": metadata.to_string() },
+            },
+        });
+        for json in [json!({ "Messages": [copy] }), copy] {
+            let saved = parse(json.to_string().as_bytes()).unwrap().remove(0);
+            assert_eq!(saved.count, Count(8));
+            assert_eq!(saved.into_original(), order(&[("type", "order")]));
+        }
+    }
+
+    #[test]
+    fn an_error_says_what_is_wrong_with_a_message() {
+        for (text, part) in [
+            ("[]", "object"),
+            (r#"{"headers": 1}"#, "headers such as"),
+            (r#"{"published_at": "today"}"#, "published_at"),
+            (r#"{"body": "", "body_base64": ""}"#, "both"),
+        ] {
+            let error = parse(text.as_bytes()).unwrap_err().to_string();
+            assert!(error.contains(part), "{error}");
+        }
+    }
+}

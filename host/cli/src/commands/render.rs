@@ -1,0 +1,65 @@
+//! Turns JSON into text for people. Escapes all text, because handlers and senders write some of it.
+
+use std::time::Duration;
+
+use pumphouse_config::format_duration;
+use pumphouse_telemetry::Escaped;
+use serde_json::Value;
+
+/// The value at a path such as `last_error/times`. Empty if there is none.
+pub(super) fn text(entry: &Value, path: &str) -> String {
+    match entry.pointer(&format!("/{path}")) {
+        None | Some(Value::Null) => String::new(),
+        Some(Value::String(text)) => Escaped(text).to_string(),
+        Some(other) => other.to_string(),
+    }
+}
+
+pub(super) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
+    entry.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Puts each text of a list on a new, indented line.
+pub(super) fn indented(entry: &Value, field: &str) -> String {
+    let lines = list(entry, field).iter().filter_map(Value::as_str);
+    lines.flat_map(|line| ["\n    ".to_owned(), Escaped(line).to_string()]).collect()
+}
+
+/// The result of a call or a delivery, in one line.
+pub(super) fn result(entry: &Value) -> String {
+    let field = |name| text(entry, name);
+    let after = entry.get("after_ms").and_then(Value::as_u64).map(Duration::from_millis);
+    let retry =
+        after.map(|after| format!(", retry in {}", format_duration(after))).unwrap_or_default();
+    match (&*field("fault"), &*field("outcome")) {
+        ("", "reject") => format!("reject ({}): {}", field("reason"), field("description")),
+        ("", outcome) => format!("{outcome}{retry}"),
+        (fault, "reject") => format!("failed ({fault}), rejected: {}", field("detail")),
+        (fault, _) => format!("failed ({fault}){retry}: {}", field("detail")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_result_is_one_line_that_cannot_control_the_terminal() {
+        for (entry, line) in [
+            (json!({ "outcome": "defer", "after_ms": null }), "defer"),
+            (json!({ "outcome": "defer", "after_ms": 90_000 }), "defer, retry in 1m30s"),
+            (
+                json!({ "outcome": "reject", "reason": "none", "description": "a\n\u{1b}[2J" }),
+                r"reject (none): a\n\u{1b}[2J",
+            ),
+            (
+                json!({ "outcome": "defer", "after_ms": 4_000, "fault": "trap", "detail": "boom" }),
+                "failed (trap), retry in 4s: boom",
+            ),
+        ] {
+            assert_eq!(result(&entry), line);
+        }
+    }
+}

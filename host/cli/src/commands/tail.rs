@@ -1,0 +1,58 @@
+//! `pumphouse tail`: shows the deliveries of a running host as they happen.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::args::Tail;
+use crate::commands::check_name;
+use crate::commands::client::Client;
+use crate::commands::render::{indented, result, text};
+use crate::exit::{Exit, note, try_print};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Deserialize)]
+struct Page {
+    deliveries: Vec<Value>,
+    skipped: u64,
+    next: u64,
+}
+
+pub(crate) fn tail(arguments: &Tail) -> Result<Exit> {
+    let client = Client::find(&arguments.host)?;
+    let mut path = "/v1/deliveries?".to_owned();
+    if let Some(name) = &arguments.subscription {
+        check_name("subscription", name)?;
+        path += &format!("subscription={name}&");
+    }
+    let mut page: Page = client.get(&path)?;
+    note("waiting for deliveries; press Ctrl-C to stop");
+    loop {
+        std::thread::sleep(POLL_INTERVAL);
+        page = client.get(&format!("{path}after={}", page.next))?;
+        if page.skipped > 0 {
+            note(format!("{} deliveries skipped: too many to show", page.skipped));
+        }
+        for delivery in &page.deliveries {
+            if !try_print(if arguments.json { delivery.to_string() } else { describe(delivery) }) {
+                return Ok(Exit::Done);
+            }
+        }
+    }
+}
+
+fn describe(delivery: &Value) -> String {
+    let [at, subscription, id] =
+        ["at", "subscription", "message_id"].map(|name| text(delivery, name));
+    let time = at.split('T').next_back().unwrap_or_default();
+    let attempt = delivery.get("delivery_count").and_then(Value::as_u64).unwrap_or_default() + 1;
+    let took = match delivery.get("duration_seconds").and_then(Value::as_f64) {
+        Some(seconds) => format!("{:.1}ms", seconds * 1000.0),
+        None => "no call".to_owned(),
+    };
+    let (result, output) = (result(delivery), indented(delivery, "output"));
+    format!("{time}  {subscription}  {id}  attempt {attempt}  {took:>7}  {result}{output}")
+}

@@ -1,0 +1,91 @@
+//! What subscriptions do with their messages, for `pumphouse status` and `pumphouse tail`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::{Count, FaultKind, Outcome, Timestamp};
+
+/// What a subscription has done since it started.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Activity {
+    /// Deliveries that were acknowledged.
+    pub handled: u64,
+    /// Calls that the handler answered with `defer`.
+    pub deferred: u64,
+    /// Calls that ended with a fault.
+    pub failed: u64,
+    /// Messages that the handler or the host rejected.
+    pub rejected: u64,
+    /// The last fault of the handler's current version.
+    pub last_error: Option<RecentError>,
+}
+
+/// A fault, and how often it occurred.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecentError {
+    /// The kind of fault.
+    pub kind: FaultKind,
+    /// The text of the last occurrence.
+    pub detail: String,
+    /// How many calls failed this way.
+    pub times: u64,
+    /// The time of the last occurrence.
+    pub at: Timestamp,
+}
+
+/// What happened to one delivery.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeliveryRecord {
+    /// The time of the decision.
+    pub at: Timestamp,
+    /// The subscription's name.
+    pub subscription: Arc<str>,
+    /// The message's id.
+    pub message_id: String,
+    /// The delivery count that the handler saw.
+    pub count: Count,
+    /// What the host did with the message. It may differ from the handler's answer, for example at `max_deliveries`.
+    pub outcome: Outcome,
+    /// `None` if the handler wasn't called, or its call was aborted.
+    pub call: Option<CallRecord>,
+}
+
+/// A handler's call.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CallRecord {
+    /// Its duration.
+    pub took: Duration,
+    /// The kind and text of its fault, if it failed.
+    pub fault: Option<(FaultKind, String)>,
+    /// The last lines that the handler logged or printed.
+    pub output: Vec<String>,
+}
+
+/// The result of [`Deliveries::read`].
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DeliveryPage {
+    /// The deliveries, oldest first.
+    pub deliveries: Vec<Arc<DeliveryRecord>>,
+    /// How many were dropped before they were read.
+    pub skipped: u64,
+    /// The cursor for the next read.
+    pub next: u64,
+}
+
+/// The latest deliveries of a running host, for the admin API.
+pub trait Deliveries: Send + Sync {
+    /// Returns the deliveries of one subscription, or of all, since the read that returned the cursor. Deliveries are
+    /// only recorded for some seconds after each read, so the first read has no cursor and returns none.
+    fn read(&self, subscription: Option<&str>, cursor: Option<u64>) -> DeliveryPage;
+}
+
+/// A queue of the embedded broker that has messages but is no subscription's source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnreadQueue {
+    /// Its name.
+    pub name: String,
+    /// The number of messages.
+    pub messages: u64,
+    /// Whether a subscription sends rejected messages there. If not, the configuration doesn't mention the queue.
+    pub is_destination: bool,
+}

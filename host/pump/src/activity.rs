@@ -1,0 +1,87 @@
+//! Counts a subscription's outcomes and its handler's errors.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use pumphouse_contract::activity::{Activity, RecentError};
+use pumphouse_contract::{Fault, FaultKind, Timestamp};
+
+/// How many different errors are counted. A new one replaces the least recent.
+const MAX_ERRORS: usize = 16;
+
+#[derive(Debug, Default)]
+pub(crate) struct Counter(AtomicU64);
+
+impl Counter {
+    pub(crate) fn increment(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ActivityRecorder {
+    pub(crate) handled: Counter,
+    pub(crate) deferred: Counter,
+    pub(crate) rejected: Counter,
+    failed: Counter,
+    /// With the digests of their versions, the most recent first.
+    errors: Mutex<VecDeque<(String, RecentError)>>,
+}
+
+impl ActivityRecorder {
+    fn errors(&self) -> MutexGuard<'_, VecDeque<(String, RecentError)>> {
+        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns how often this version has failed this way.
+    pub(crate) fn record_fault(&self, fault: &Fault, digest: &str, at: Timestamp) -> u64 {
+        self.failed.increment();
+        let mut errors = self.errors();
+        let index = errors.iter().position(|(of, error)| of == digest && is_same(error, fault));
+        let earlier = index.and_then(|index| errors.remove(index));
+        let times = earlier.map_or(1, |(_, error)| error.times + 1);
+        let error = RecentError { kind: fault.kind, detail: fault.detail.clone(), times, at };
+        errors.push_front((digest.to_owned(), error));
+        errors.truncate(MAX_ERRORS);
+        times
+    }
+
+    /// The counts, and the last error of the version with this digest.
+    pub(crate) fn snapshot(&self, digest: &str) -> Activity {
+        let errors = self.errors();
+        Activity {
+            handled: self.handled.get(),
+            deferred: self.deferred.get(),
+            failed: self.failed.get(),
+            rejected: self.rejected.get(),
+            last_error: errors.iter().find(|(of, _)| of == digest).map(|(_, error)| error.clone()),
+        }
+    }
+}
+
+fn is_same(error: &RecentError, fault: &Fault) -> bool {
+    // These texts contain measurements, which differ in each call.
+    let text_varies = fault.kind.limit().is_some() || fault.kind == FaultKind::Starved;
+    error.kind == fault.kind && (text_varies || error.detail == fault.detail)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exceeded_limits_count_as_one_error_until_the_version_changes() {
+        let recorder = ActivityRecorder::default();
+        let record = |text, digest| {
+            recorder.record_fault(&Fault::new(FaultKind::Deadline, text), digest, Timestamp(0))
+        };
+        assert_eq!([record("computed 1ms", "old"), record("computed 2ms", "old")], [1, 2]);
+        assert_eq!(recorder.snapshot("new").last_error, None);
+        assert_eq!(record("computed 2ms", "new"), 1);
+    }
+}

@@ -1,0 +1,77 @@
+//! Keeps the latest deliveries while `pumphouse tail` runs. Pumps never wait for a reader to catch up.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use pumphouse_contract::activity::{Deliveries, DeliveryPage, DeliveryRecord};
+use tokio::time::Instant;
+
+/// A record has up to 7 KiB.
+const MAX_RECORDS: usize = 512;
+/// How long recording continues after a read.
+const WATCH_TIME: Duration = Duration::from_secs(30);
+
+/// The latest deliveries of all pumps.
+#[derive(Debug, Default)]
+pub struct Tail {
+    /// Saves pumps the lock while nobody watches.
+    is_watched: AtomicBool,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Until when each subscription is watched. `None` stands for all.
+    watched: HashMap<Option<Arc<str>>, Instant>,
+    records: VecDeque<Arc<DeliveryRecord>>,
+    /// The number of records so far, including dropped ones.
+    total: u64,
+}
+
+impl Tail {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn is_watching(&self, subscription: &Arc<str>) -> bool {
+        if !self.is_watched.load(Ordering::Relaxed) {
+            return false;
+        }
+        let (now, mut state) = (Instant::now(), self.state());
+        state.watched.retain(|_, until| now < *until);
+        if state.watched.is_empty() {
+            self.is_watched.store(false, Ordering::Relaxed);
+            state.records.clear();
+        }
+        state.watched.contains_key(&None) || state.watched.contains_key(&Some(subscription.clone()))
+    }
+
+    pub(crate) fn push(&self, record: DeliveryRecord) {
+        let (record, mut state) = (Arc::new(record), self.state());
+        if state.records.len() == MAX_RECORDS {
+            state.records.pop_front();
+        }
+        state.records.push_back(record);
+        state.total += 1;
+    }
+}
+
+impl Deliveries for Tail {
+    fn read(&self, subscription: Option<&str>, cursor: Option<u64>) -> DeliveryPage {
+        let mut state = self.state();
+        state.watched.insert(subscription.map(Arc::from), Instant::now() + WATCH_TIME);
+        self.is_watched.store(true, Ordering::Relaxed);
+        let cursor = cursor.unwrap_or(state.total);
+        let oldest = state.total - state.records.len() as u64;
+        let unread = state.records.iter().skip(cursor.saturating_sub(oldest) as usize);
+        let wanted =
+            unread.filter(|record| subscription.is_none_or(|name| name == &*record.subscription));
+        DeliveryPage {
+            deliveries: wanted.cloned().collect(),
+            skipped: oldest.saturating_sub(cursor),
+            next: state.total,
+        }
+    }
+}

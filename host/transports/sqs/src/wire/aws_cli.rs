@@ -1,0 +1,61 @@
+//! Reads the output of `aws sqs receive-message`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use aws_sdk_sqs::primitives::Blob;
+use aws_sdk_sqs::types::{Message as SqsMessage, MessageAttributeValue};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use pumphouse_contract::{Delivery, Lease, Mono};
+use serde::Deserialize;
+
+use super::incoming::{DecodeOptions, to_delivery};
+use crate::Envelope;
+
+/// A message as `aws sqs receive-message` prints it.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct AwsCliMessage {
+    message_id: Option<String>,
+    body: String,
+    #[serde(default)]
+    attributes: BTreeMap<String, String>,
+    #[serde(default)]
+    message_attributes: BTreeMap<String, Attribute>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Attribute {
+    data_type: String,
+    string_value: Option<String>,
+    binary_value: Option<String>,
+}
+
+impl AwsCliMessage {
+    /// Decodes it like a source that reads dead letters. The delivery can't be settled.
+    ///
+    /// # Errors
+    /// An attribute or the body's encoding is invalid.
+    pub fn decode(self) -> Result<Delivery, String> {
+        let mut message = SqsMessage::builder().set_message_id(self.message_id).body(self.body);
+        for (name, value) in self.attributes {
+            message = message.attributes(name.as_str().into(), value);
+        }
+        for (name, attribute) in self.message_attributes {
+            let bytes = attribute.binary_value.map(|text| STANDARD.decode(text)).transpose();
+            let bytes = bytes.map_err(|_| format!("attribute {name:?} is not valid base64"))?;
+            let value = MessageAttributeValue::builder()
+                .data_type(attribute.data_type)
+                .set_string_value(attribute.string_value)
+                .set_binary_value(bytes.map(Blob::new))
+                .build();
+            message = message.message_attributes(name, value.map_err(|error| error.to_string())?);
+        }
+        let options = DecodeOptions { envelope: Envelope::Raw, unpack_copies: true };
+        let lease = Lease::from(Mono::default(), Duration::ZERO);
+        let delivery = to_delivery(message.build(), lease, options);
+        delivery.undecodable.clone().map_or(Ok(delivery), Err)
+    }
+}

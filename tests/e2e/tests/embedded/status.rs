@@ -1,0 +1,91 @@
+//! Checks what `status` and `tail` show of a running host.
+
+use std::fs::{self, File};
+
+use pumphouse_e2e::script::done;
+use pumphouse_e2e::{TIMEOUT, TestEnv, guest};
+use serde_json::json;
+
+use crate::common::work;
+
+pumphouse_e2e::tests! {
+    tail_and_status_show_successes_and_failures,
+    status_ready_names_what_is_not_ready,
+    messages_in_a_renamed_queue_are_reported,
+}
+
+/// Checks that a line of the text has all these parts. Ignores the alignment of columns.
+fn assert_line(text: &str, parts: &[&str]) {
+    let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
+    assert!(lines.any(|line| parts.iter().all(|part| line.contains(part))), "{parts:?} in\n{text}");
+}
+
+fn tail_and_status_show_successes_and_failures() {
+    let keys = "max_deliveries = 2\nretry.backoff = \"0s\"\ndead_letter.embedded.queue = \"dead\"";
+    let env = TestEnv::new(&work(keys).replace("\"2s\"", "\"30s\""));
+    let host = env.start();
+    assert_line(&env.command("tail", &["--subscription", "wrok"]).stderr, &["no subscription"]);
+    let file = File::create(env.path("tail")).unwrap();
+    let mut tail = env.pumphouse(&["tail", "--subscription", "work"]);
+    let mut tail = tail.stdout(file.try_clone().unwrap()).stderr(file).spawn().unwrap();
+    let shown = || fs::read_to_string(env.path("tail")).unwrap();
+    host.wait_until(TIMEOUT, "the tail", || shown().contains("waiting for deliveries"));
+
+    let good = env.publish("work", &done());
+    host.wait_until(TIMEOUT, "the handler's output", || shown().contains("done"));
+    let bad = env.publish("work", &json!({ "do": "trap", "text": "boom" }));
+    host.wait_until(TIMEOUT, "the rejection", || shown().contains("rejected"));
+    host.wait_until_settled(TIMEOUT);
+    let status = env.command("status", &[]).ok().stdout;
+    assert_line(&status, &["work running 0 0 1 0 2 1 acme/work"]);
+    assert_line(&status, &["acme/work", "Z 2 ", "boom"]);
+    assert_line(&status, &["dead 1 rejected messages"]);
+    assert!(!host.metrics().has("pumphouse_unread_queue_messages"));
+
+    assert_eq!(host.stop(), 0);
+    assert_eq!(tail.wait().unwrap().code(), Some(1));
+    assert_line(&shown(), &[&good, "attempt 1", "ms ack"]);
+    assert_line(&shown(), &[&bad, "attempt 2", "failed (trap), rejected", "boom"]);
+}
+
+fn status_ready_names_what_is_not_ready() {
+    let env = TestEnv::new(&work("").replace("{guests}/conformance", "late"));
+    let mut host = env.spawn();
+    host.wait_until(TIMEOUT, "the missing file", || {
+        let output = env.command("status", &["--ready"]);
+        output.code == 1 && output.stdout.contains("late.wasm")
+    });
+    env.deploy("late.wasm", &guest("conformance"));
+    host.wait_ready();
+    assert_eq!(env.command("status", &["--ready"]).ok().stdout, "ready\n");
+    env.configure("[subscriptions.work]\nsorce = 1\n");
+    host.wait_until(TIMEOUT, "the rejected reload", || host.readiness() == 503);
+    let output = env.command("status", &["--ready"]);
+    assert!(output.code == 1 && output.stderr.contains("sorce"), "{output:#?}");
+    assert_eq!(host.stop(), 0);
+}
+
+fn messages_in_a_renamed_queue_are_reported() {
+    // Without its component, the subscription leaves the messages in the queue.
+    let text = work("").replace("conformance.wasm", "missing.wasm");
+    let env = TestEnv::new(&text);
+    let host = env.spawn();
+    host.wait_for_line("pumphouse started");
+    env.publish_all("work", &[], &[done(), done(), done()]);
+    assert_line(&env.command("status", &[]).ok().stdout, &["work ", " 3 0 0 0 0 0 "]);
+    let assert_reported = |host: pumphouse_e2e::Host| {
+        let warning = host.wait_for_line("queue has messages but no subscription");
+        assert_eq!((warning.field("queue"), warning.number("messages")), ("work", Some(3)));
+        assert_line(&env.command("status", &[]).ok().stdout, &["work 3 not in the configuration"]);
+        assert_eq!(
+            host.metrics().sum("pumphouse_unread_queue_messages", &[("queue", "work")]),
+            3.0
+        );
+        assert_eq!(host.stop(), 0);
+    };
+    env.configure(&text.replace("queue = \"work\"", "queue = \"renamed\""));
+    assert_reported(host);
+    // Also after a restart, even if nothing uses the embedded broker any more.
+    env.configure("");
+    assert_reported(env.spawn());
+}
