@@ -22,7 +22,8 @@ fn a_tenant_without_limits_has_the_defaults() {
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
-    let pumphouse_config::Grants { logging, config, secrets, http } = &handler.grants;
+    let pumphouse_config::Grants { logging, config, secrets, http, wasi_async } = &handler.grants;
+    assert!(!wasi_async);
     assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
 
