@@ -135,7 +135,7 @@ impl Builder {
     fn open(pumphouse: &Path) -> Result<Self> {
         let cache =
             std::env::var_os(CACHE).map_or_else(|| target().join("test-servers"), PathBuf::from);
-        let (wit, tools) = (folder().join("wit"), cache.join("guests"));
+        let (wit, tools) = (folder().join("wit"), std::path::absolute(cache)?.join("guests"));
         fs::create_dir_all(&tools)?;
         copy(&root().join("wit/deps"), &wit.join("deps"))?;
         copy(&root().join("wit/handler.wit"), &wit.join("deps/handler/handler.wit"))?;

@@ -42,4 +42,4 @@ def is_whole(value) -> bool:
 
 def gave_up(message: Message) -> bool:
     limit = message.header("give-up-after")
-    return limit is not None and limit.isdigit() and message.delivery_count >= int(limit)
+    return limit is not None and limit.isdecimal() and message.delivery_count >= int(limit)
