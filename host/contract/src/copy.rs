@@ -182,16 +182,23 @@ pub fn count_in_copy(headers: &Headers) -> Count {
     Count(headers.text(names::DELIVERY_COUNT).and_then(|text| text.parse().ok()).unwrap_or(0))
 }
 
-/// Removes headers that look like a broker's delivery counter, because handlers must not rely on them (C-6). Only copies
-/// the message if it has such headers.
+/// The message as its handler sees it: without headers that look like a broker's delivery counter (C-6), and without
+/// the metadata of a copy that another tool moved back to its source. Only copies the message if it has such headers.
 #[must_use]
-pub fn without_counters(message: &Arc<Message>) -> Arc<Message> {
-    let is_counter = |name: &str| names::COUNTERS.contains(&name);
-    if !message.headers.iter().any(|(name, _)| is_counter(name)) {
+pub fn for_handler(message: &Arc<Message>, reads_dead_letters: bool) -> Arc<Message> {
+    // A sender may use one of the reserved names for something else, but hardly all three.
+    let was_moved_back = !reads_dead_letters
+        && [names::REJECTION_REASON, names::DELIVERY_COUNT, names::ORIGINAL_MESSAGE_ID]
+            .iter()
+            .all(|name| message.headers.get(name).is_some());
+    let is_hidden = |name: &str| {
+        names::COUNTERS.contains(&name) || (was_moved_back && names::RESERVED.contains(&name))
+    };
+    if !message.headers.iter().any(|(name, _)| is_hidden(name)) {
         return message.clone();
     }
     let mut message = Message::clone(message);
-    message.headers.retain(|name| !is_counter(name));
+    message.headers.retain(|name| !is_hidden(name));
     Arc::new(message)
 }
 
@@ -400,10 +407,10 @@ mod tests {
                 .collect();
         let message = Arc::new(Message { headers, ..Message::default() });
         let names: Vec<_> =
-            without_counters(&message).headers.iter().map(|(n, _)| n.to_owned()).collect();
+            for_handler(&message, false).headers.iter().map(|(n, _)| n.to_owned()).collect();
         assert_eq!(names, ["own"]);
         let plain = Arc::new(Message::default());
-        assert!(Arc::ptr_eq(&plain, &without_counters(&plain)));
+        assert!(Arc::ptr_eq(&plain, &for_handler(&plain, false)));
     }
 
     #[test]

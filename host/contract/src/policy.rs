@@ -59,6 +59,8 @@ impl fmt::Display for Budget {
 /// How delays are randomized, so that messages that failed together don't return together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Jitter {
+    /// Half of the delay, and a random part of the other half.
+    Equal,
     /// A random part of the delay.
     Full,
     /// Always the whole delay.
@@ -78,7 +80,7 @@ pub struct Backoff {
 
 impl Default for Backoff {
     fn default() -> Self {
-        Self { base: Duration::from_secs(1), max: Duration::from_secs(60), jitter: Jitter::Full }
+        Self { base: Duration::from_secs(1), max: Duration::from_secs(60), jitter: Jitter::Equal }
     }
 }
 
@@ -101,16 +103,16 @@ impl Backoff {
     }
 
     /// The delay before the next request to a broker, after this many failures in a row. `random` is between 0 and 1.
-    /// The jitter removes at most half of the delay, so that an unavailable broker gets few requests.
     #[must_use]
     pub fn reconnect_delay(&self, failures: u32, random: f64) -> Duration {
-        self.after(Count(failures), JitterSample::new(0.5 + random / 2.0))
+        self.after(Count(failures), JitterSample::new(random))
     }
 
     fn randomize(&self, delay: Duration, jitter: JitterSample) -> Duration {
         let delay = delay.min(self.max);
         match self.jitter {
             Jitter::None => delay,
+            Jitter::Equal => delay.mul_f64(0.5 + jitter.0 / 2.0),
             Jitter::Full => delay.mul_f64(jitter.0),
         }
     }

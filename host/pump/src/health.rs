@@ -10,7 +10,7 @@ use pumphouse_contract::{Backoff, Jitter};
 const RECEIVE_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(200),
     max: Duration::from_secs(10),
-    jitter: Jitter::Full,
+    jitter: Jitter::Equal,
 };
 
 #[derive(Debug)]

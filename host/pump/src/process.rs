@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
-use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, shorten, without_counters};
+use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, shorten, for_handler};
 use pumphouse_contract::ports::{
     Action, Call, Event, Invocation, SettleError, SettleFailure, Version,
 };
@@ -191,7 +191,7 @@ impl Inner {
     ) -> Decision {
         let count = job.count;
         let Subscription { name, observer, settings, source_name, clock, .. } = &self.subscription;
-        let message = without_counters(&job.delivery.message);
+        let message = for_handler(&job.delivery.message, settings.reads_dead_letters);
         let (source, subscription) = (source_name.clone(), name.clone());
         let invocation = Invocation { message, source, subscription, count };
         observer.record(Event::CallStarted);

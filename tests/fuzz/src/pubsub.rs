@@ -4,13 +4,13 @@ use pumphouse_pubsub::fuzzing::{can_encode, decode};
 
 use crate::rejected::{dead_letter, plain_message};
 
-/// Decodes a Pub/Sub message in its protobuf encoding. The first byte contains flags.
+/// Decodes a Pub/Sub message in its protobuf encoding. The first byte is reserved for flags.
 ///
 /// # Panics
 /// If the transport panics.
 pub fn pubsub(data: &[u8]) {
-    let Some((flags, bytes)) = data.split_first() else { return };
-    let Some(delivery) = decode(bytes, flags & 1 != 0) else { return };
+    let Some((_, bytes)) = data.split_first() else { return };
+    let Some(delivery) = decode(bytes) else { return };
     std::hint::black_box((
         can_encode(dead_letter(&delivery)),
         can_encode(plain_message(&delivery)),

@@ -29,7 +29,7 @@ pub fn rocketmq(data: &[u8]) {
         counts: counts.as_deref(),
         pop_time,
         fifo: flags & 8 != 0,
-        rejected: flags & 16 != 0,
+
         body,
     };
     for delivery in decode(answer) {

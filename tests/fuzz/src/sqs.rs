@@ -23,8 +23,7 @@ const SYSTEM: [&str; 6] = [
 pub fn sqs(data: &[u8]) {
     let mut input = Input::new(data);
     let flags = input.byte();
-    let mut message =
-        RawMessage { enveloped: flags & 1 != 0, rejected: flags & 2 != 0, ..RawMessage::default() };
+    let mut message = RawMessage { enveloped: flags & 1 != 0, ..RawMessage::default() };
     for _ in 0..input.byte() % 16 {
         let data_type = pick(&DATA_TYPES, input.byte());
         message.attributes.push((input.text(), data_type, input.bytes().to_vec()));

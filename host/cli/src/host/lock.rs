@@ -3,8 +3,13 @@
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// A minute: twice the default shutdown timeout.
+const MAX_ATTEMPTS: u32 = 240;
 
 /// A lock on the directory. The system releases it when the process ends, even after a crash.
 pub(crate) struct StateLock {
@@ -13,8 +18,8 @@ pub(crate) struct StateLock {
 }
 
 impl StateLock {
-    /// Locks the directory, and creates it if it doesn't exist.
-    pub(crate) fn acquire(state: &Path) -> Result<Self> {
+    /// Locks the directory, and creates it if it doesn't exist. Waits for a host that is still shutting down.
+    pub(crate) async fn acquire(state: &Path) -> Result<Self> {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700);
         builder
@@ -27,16 +32,24 @@ impl StateLock {
             .write(true)
             .open(&path)
             .with_context(|| format!("can't open {}", path.display()))?;
-        match file.try_lock() {
-            Ok(()) => Ok(Self { file, path }),
-            Err(TryLockError::WouldBlock) => bail!(
-                "another host is using host.state {}: stop it, or give this one another directory",
-                state.display()
-            ),
-            Err(TryLockError::Error(error)) => {
-                Err(error).with_context(|| format!("can't lock {}", path.display()))
+        for attempt in 0..MAX_ATTEMPTS {
+            match file.try_lock() {
+                Ok(()) => return Ok(Self { file, path }),
+                Err(TryLockError::WouldBlock) if attempt == 0 => {
+                    tracing::warn!(directory = %state.display(), "another host is using host.state; waiting up to a minute");
+                }
+                Err(TryLockError::WouldBlock) => {}
+                Err(TryLockError::Error(error)) => {
+                    return Err(error).with_context(|| format!("can't lock {}", path.display()));
+                }
             }
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
+        bail!(
+            "another host is using host.state {}: stop it, or give this one another directory; on Kubernetes, use \
+             a StatefulSet or `strategy: Recreate`",
+            state.display()
+        )
     }
 
     /// Whether the locked directory is still in place. If it was removed or replaced, everything the host stores is
@@ -52,16 +65,17 @@ impl StateLock {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_directory_that_is_removed_or_replaced_is_no_longer_held() {
+    #[tokio::test(start_paused = true)]
+    async fn a_directory_that_is_removed_or_replaced_is_no_longer_held() {
         let home = tempfile::tempdir().expect("a folder");
         let state = home.path().join("state");
-        let lock = StateLock::acquire(&state).expect("taken");
+        let lock = StateLock::acquire(&state).await.expect("taken");
         assert!(lock.is_held());
-        assert!(StateLock::acquire(&state).is_err(), "by one host at a time");
+        let error = StateLock::acquire(&state).await.err().expect("only one host at a time");
+        assert!(error.to_string().contains("strategy: Recreate"), "{error}");
         std::fs::remove_dir_all(&state).expect("removed");
         assert!(!lock.is_held());
-        let _other = StateLock::acquire(&state).expect("taken again");
+        let _other = StateLock::acquire(&state).await.expect("taken again");
         assert!(!lock.is_held());
     }
 }

@@ -41,7 +41,10 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
     if config.subscriptions.is_empty() {
         tracing::warn!("no subscriptions configured");
     }
-    let lock = StateLock::acquire(&config.host.state)?;
+    let lock = tokio::select! {
+        lock = StateLock::acquire(&config.host.state) => lock?,
+        () = signals.stop() => return Ok(Exit::Done),
+    };
     let listener = bind_admin(&config).await?;
     let stop = CancellationToken::new();
     let (services, registry) = tokio::select! {

@@ -17,7 +17,7 @@ use crate::host::transports::{Endpoints, OpenError, SharedSinks};
 
 /// Delay between attempts to open a subscription while its broker is unavailable.
 const OPEN_BACKOFF: Backoff =
-    Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Full };
+    Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
 /// Delay between checks for a missing source, and between attempts to create it again.
 const RECREATE_BACKOFF: Backoff = Backoff { base: Duration::from_secs(2), ..OPEN_BACKOFF };
 /// How often to check whether a handler has been loaded.

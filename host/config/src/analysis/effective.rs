@@ -104,6 +104,7 @@ impl EffectiveSubscription<'_> {
             return "none".to_owned();
         }
         let jitter = match backoff.jitter {
+            Jitter::Equal => "equal jitter",
             Jitter::Full => "full jitter",
             Jitter::None => "no jitter",
         };

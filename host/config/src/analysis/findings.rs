@@ -23,19 +23,11 @@ impl Config {
         let destinations = facts.iter().flat_map(|it| [&it.dead_letter, &it.invalid_message]);
         let destinations: Vec<_> = destinations.flatten().collect();
         for (subscription, facts) in self.subscriptions.iter_mut().zip(&facts) {
-            let reads_dead_letters =
-                subscription.reads_dead_letters || destinations.contains(&&facts.source);
-            subscription.reads_dead_letters = reads_dead_letters;
-            match &mut subscription.source {
-                SourceConfig::Embedded(_) => {}
-                SourceConfig::Sqs(spec) => spec.reads_dead_letters = reads_dead_letters,
-                SourceConfig::Rocketmq(spec) => spec.reads_dead_letters = reads_dead_letters,
-                SourceConfig::Pubsub(spec) => {
-                    let handler = self.handlers.get(&subscription.handler);
-                    spec.lease = handler.map_or(spec.lease, |handler| handler.lease().length());
-                    spec.concurrency = subscription.concurrency;
-                    spec.reads_dead_letters = reads_dead_letters;
-                }
+            subscription.reads_dead_letters |= destinations.contains(&&facts.source);
+            if let SourceConfig::Pubsub(spec) = &mut subscription.source {
+                let handler = self.handlers.get(&subscription.handler);
+                spec.lease = handler.map_or(spec.lease, |handler| handler.lease().length());
+                spec.concurrency = subscription.concurrency;
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use toml_span::Value;
@@ -101,7 +101,20 @@ pub(crate) fn string<T>(
 
 /// A path. A relative one starts at `directory`.
 pub(crate) fn path(directory: PathBuf) -> Parser<PathBuf> {
-    string("path", move |text| Ok(directory.join(text)))
+    string("path", move |text| resolve_path(&directory, text))
+}
+
+/// Refuses `~` and variables, which only a shell expands.
+pub(crate) fn resolve_path(directory: &Path, text: &str) -> Result<PathBuf, String> {
+    if text.starts_with('~')
+        || text.contains("${")
+        || text.split('/').any(|part| part.starts_with('$'))
+    {
+        let message =
+            "`~` and variables aren't expanded; write the whole path, or one relative to this file";
+        return Err(message.to_owned());
+    }
+    Ok(directory.join(text))
 }
 
 /// A URL without credentials. Removes a trailing slash.

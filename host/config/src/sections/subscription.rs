@@ -105,7 +105,8 @@ fn read_policy(table: &Table<'_>) -> Policy {
     let max_deliveries = table.optional("max_deliveries", Parser::new("integer", as_integer));
     let retry = table.table("retry");
     let delay = || duration(Duration::ZERO..=7 * DAY);
-    let jitters = one_of([("full", Jitter::Full), ("none", Jitter::None)]);
+    let jitters =
+        one_of([("equal", Jitter::Equal), ("full", Jitter::Full), ("none", Jitter::None)]);
     let actions = one_of([("defer", OnFault::Defer), ("reject", OnFault::Reject)]);
     Policy {
         budget: max_deliveries.map_or(defaults.budget, Budget::from_configured),

@@ -48,11 +48,11 @@ fn every_key_of_the_section_is_read() {
 
 #[test]
 fn a_source_inherits_from_its_section_subscription_and_handler() {
-    let rest = "concurrency = 3\nreads_dead_letters = true\n[pubsub]\nprovision = \"assume\"\n";
+    let rest = "concurrency = 3\n[pubsub]\nprovision = \"assume\"\n";
     let config = parse_valid(&(valid_source("") + rest));
     let spec = source(&config);
     assert_eq!((spec.provision, spec.lease), (Provision::Assume, Duration::from_secs(40)));
-    assert_eq!((spec.concurrency, spec.reads_dead_letters), (3, true));
+    assert_eq!(spec.concurrency, 3);
 }
 
 #[test]

@@ -27,7 +27,7 @@ fn an_empty_file_is_a_host_with_defaults_and_no_work() {
     assert!(config.subscriptions.is_empty());
 }
 
-/// No limit, a backoff from 1 s to 1 min with full jitter, no window, and a fault defers the message.
+/// No limit, a backoff from 1 s to 1 min with equal jitter, no window, and a fault defers the message.
 #[test]
 fn the_defaults_of_a_subscription_are_those_of_the_contract() {
     let config = parse_valid(&with_handler(
@@ -135,7 +135,7 @@ fn every_key_of_a_subscription_is_read() {
     let deduplicate = subscription.deduplicate.as_ref().expect("deduplication");
     assert_eq!(deduplicate.key, DeduplicationKey::Header("idempotency-key".into()));
     assert_eq!(deduplicate.ttl, SECONDS(48 * 3600));
-    assert!(subscription.reads_dead_letters && source.reads_dead_letters);
+    assert!(subscription.reads_dead_letters);
     assert_eq!(
         (subscription.semantics, subscription.ordering),
         (Some(Semantics::Deduplicated), Some(Ordering::None))
@@ -199,4 +199,17 @@ fn a_destination_uses_the_provision_setting_of_its_broker() {
     assert_eq!(provisions(""), (Provision::Validate, Provision::Create));
     let assume = provisions("[sqs]\nprovision = \"assume\"\n");
     assert_eq!(assume, (Provision::Assume, Provision::Create));
+}
+
+#[test]
+fn paths_that_need_a_shell_are_errors() {
+    for path in ["~/x", "$HOME/x", "/srv/${NAME}"] {
+        let text = format!(
+            "host.state = {path:?}\n[tenants.a.handlers.b]\ncomponent = {path:?}\ngrants.secrets.c.file = {path:?}"
+        );
+        let errors = parse(&text, Path::new("p.toml"), &full_build()).expect_err("errors");
+        let about_paths =
+            errors.iter().filter(|error| error.to_string().contains("write the whole path"));
+        assert_eq!(about_paths.count(), 3, "{path}");
+    }
 }

@@ -123,7 +123,7 @@ impl AttributeRules {
         Ok((attributes, body))
     }
 
-    /// Reverses [`encode`](Self::encode). Unpacks a rejected copy only if `unpack_copies` is true (C-7). Attributes are
+    /// Reverses [`encode`](Self::encode). Unpacks a rejected copy, unless its body is damaged. Attributes are
     /// sorted by name, and packed headers follow them. The caller sets the message's id and time.
     #[must_use]
     pub fn decode(
@@ -131,10 +131,10 @@ impl AttributeRules {
         mut attributes: BTreeMap<String, String>,
         ordering_key: String,
         mut body: Bytes,
-        unpack_copies: bool,
+        is_body_intact: bool,
     ) -> Message {
         let mut packed = Packed::default();
-        if unpack_copies && attributes.contains_key(names::REJECTION_REASON) {
+        if is_body_intact && attributes.contains_key(names::REJECTION_REASON) {
             packed = self.take_packed(&mut attributes, &mut body).unwrap_or_default();
             if self.drops_empty_values {
                 for name in [names::ORIGINAL_MESSAGE_TYPE, names::REJECTION_MESSAGE] {

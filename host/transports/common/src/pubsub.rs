@@ -70,8 +70,6 @@ pub struct SourceSpec {
     pub lease: Duration,
     /// The dead-letter policy that the subscription must have. `None` accepts any policy.
     pub native: Option<NativeDeadLetter>,
-    /// Whether the subscription contains rejected copies, whose metadata is restored (C-7).
-    pub reads_dead_letters: bool,
     /// The maximum number of messages that are handled concurrently. A stream asks the service to have no more
     /// outstanding.
     pub concurrency: usize,
@@ -94,7 +92,6 @@ impl SourceSpec {
             provision,
             lease: Duration::from_secs(60),
             native: None,
-            reads_dead_letters: false,
             concurrency: 16,
             max_buffered: Self::DEFAULT_MAX_BUFFERED,
         }

@@ -84,8 +84,6 @@ pub struct SourceSpec {
     pub queues: u32,
     /// What to do before reading.
     pub provision: Provision,
-    /// Whether the topic contains rejected copies, which the source unpacks (C-7).
-    pub reads_dead_letters: bool,
 }
 
 impl SourceSpec {
@@ -102,7 +100,6 @@ impl SourceSpec {
             tags: None,
             queues: Self::DEFAULT_QUEUES,
             provision,
-            reads_dead_letters: false,
         }
     }
 }

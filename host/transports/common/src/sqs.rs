@@ -71,22 +71,13 @@ pub struct SourceSpec {
     pub provision: Provision,
     /// The redrive policy that the queue must have. `None` accepts any policy.
     pub native: Option<NativeRedrive>,
-    /// Whether the queue contains rejected copies, whose metadata is restored (C-7).
-    pub reads_dead_letters: bool,
 }
 
 impl SourceSpec {
     /// A queue that isn't subscribed to a topic, with default settings.
     #[must_use]
     pub fn new(queue: impl Into<String>, provision: Provision) -> Self {
-        Self {
-            queue: queue.into(),
-            topic: None,
-            envelope: Envelope::Raw,
-            provision,
-            native: None,
-            reads_dead_letters: false,
-        }
+        Self { queue: queue.into(), topic: None, envelope: Envelope::Raw, provision, native: None }
     }
 }
 

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use google_cloud_auth::credentials::Credentials;
-use google_cloud_gax::retry_policy::{NeverRetry, RetryPolicyExt};
-use google_cloud_pubsub::client::{BasePublisher, SubscriptionAdmin, TopicAdmin};
+use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::publisher_client::PublisherClient;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
-use pumphouse_contract::{Clock, with_causes};
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::proxy::matcher::Matcher;
+use pumphouse_contract::Clock;
 use pumphouse_transport::ErrorKind;
 use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
@@ -46,13 +49,12 @@ pub enum PubsubError {
 
 /// The connection to Pub/Sub. Clones share it.
 ///
-/// Receives use a separate connection, so that they never delay a settlement.
+/// Receives and publishes use separate connections, so that they never delay a settlement.
 #[derive(Clone)]
 pub struct Pubsub {
     receive_channel: Channel,
     pub(crate) channel: Channel,
-    /// Created by the first publish, because that may ask the metadata server.
-    publisher: Arc<OnceCell<BasePublisher>>,
+    publish_channel: Channel,
     /// Shared by the startup checks of all subscriptions.
     pub(crate) admin: Arc<OnceCell<(TopicAdmin, SubscriptionAdmin)>>,
     pub(crate) credentials: Credentials,
@@ -100,7 +102,7 @@ impl Pubsub {
         Ok(Self {
             receive_channel,
             channel,
-            publisher: Arc::default(),
+            publish_channel: open_channel(&endpoint, &timeouts)?,
             admin: Arc::default(),
             credentials,
             project,
@@ -137,17 +139,8 @@ impl Pubsub {
             .max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
-    /// The publisher uses a separate connection, and doesn't retry.
-    pub(crate) async fn publisher(&self) -> Result<BasePublisher, CallError> {
-        let build = || {
-            BasePublisher::builder()
-                .with_endpoint(&self.endpoint)
-                .with_credentials(self.credentials.clone())
-                .with_retry_policy(NeverRetry.with_time_limit(self.timeouts.publish))
-                .build()
-        };
-        let publisher = self.publisher.get_or_try_init(build).await;
-        publisher.cloned().map_err(|error| CallError::new(ErrorKind::Refused, with_causes(&error)))
+    pub(crate) fn publish_client(&self) -> PublisherClient<Channel> {
+        PublisherClient::new(self.publish_channel.clone())
     }
 
     /// Checks whether Pub/Sub is available, with a call that changes nothing. The credentials may not allow this
@@ -211,5 +204,15 @@ pub(crate) fn open_channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channe
             .tls_config(ClientTlsConfig::new().with_native_roots())
             .map_err(|_| invalid())?;
     }
-    Ok(builder.connect_lazy())
+    // Reads `HTTPS_PROXY` and `NO_PROXY`.
+    let Some(proxy) = Matcher::from_env().intercept(builder.uri()) else {
+        return Ok(builder.connect_lazy());
+    };
+    let mut connector = HttpConnector::new();
+    connector.set_nodelay(true);
+    let mut tunnel = Tunnel::new(proxy.uri().clone(), connector);
+    if let Some(credentials) = proxy.basic_auth() {
+        tunnel = tunnel.with_auth(credentials.clone());
+    }
+    Ok(builder.connect_with_connector_lazy(tunnel))
 }

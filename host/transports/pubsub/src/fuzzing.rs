@@ -11,10 +11,10 @@ use crate::outgoing::encode;
 
 /// Converts an encoded `ReceivedMessage` to a delivery. `None` if it can't be decoded.
 #[must_use]
-pub fn decode(bytes: &[u8], rejected: bool) -> Option<Delivery> {
+pub fn decode(bytes: &[u8]) -> Option<Delivery> {
     let message = ReceivedMessage::decode(bytes).ok()?;
     let lease = Lease::from(Mono::default(), Duration::from_secs(30));
-    Some(to_delivery(message, lease, rejected))
+    Some(to_delivery(message, lease))
 }
 
 /// Whether a message can be sent to a topic.

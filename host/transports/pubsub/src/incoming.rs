@@ -16,11 +16,7 @@ pub fn broker_count(message: &ReceivedMessage) -> BrokerCount {
     BrokerCount::approximate(message.delivery_attempt.into())
 }
 
-pub(crate) fn to_delivery(
-    received: ReceivedMessage,
-    lease: Lease,
-    unpack_copies: bool,
-) -> Delivery {
+pub(crate) fn to_delivery(received: ReceivedMessage, lease: Lease) -> Delivery {
     let broker_count = broker_count(&received);
     let message = received.message.unwrap_or_default();
     Delivery {
@@ -29,17 +25,17 @@ pub(crate) fn to_delivery(
         lease,
         receipt: Receipt::from(received.ack_id),
         undecodable: None,
-        message: Arc::new(decode(message, unpack_copies)),
+        message: Arc::new(decode(message)),
     }
 }
 
-fn decode(message: PubsubMessage, unpack_copies: bool) -> Message {
+fn decode(message: PubsubMessage) -> Message {
     let mut attributes = message.attributes.into_iter().collect();
     rename_trace_context(&mut attributes);
     Message {
         id: message.message_id,
         published_at: message.publish_time.and_then(|time| to_timestamp(time.seconds, time.nanos)),
-        ..RULES.decode(attributes, message.ordering_key, message.data, unpack_copies)
+        ..RULES.decode(attributes, message.ordering_key, message.data, true)
     }
 }
 

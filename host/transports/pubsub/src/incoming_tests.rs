@@ -10,9 +10,6 @@ use pumphouse_transport::attributes::PACKED;
 use super::*;
 use crate::outgoing::encode;
 
-const KEEP_PACKED: bool = false;
-const UNPACK: bool = true;
-
 fn lease() -> Lease {
     Lease::from(Mono(Duration::from_secs(7)), Duration::from_secs(30))
 }
@@ -43,8 +40,8 @@ fn set_publish_time(message: &mut PubsubMessage, seconds: i64, nanos: i32) {
     (time.seconds, time.nanos) = (seconds, nanos);
 }
 
-fn read(message: ReceivedMessage, unpack_copies: bool) -> Message {
-    Message::clone(&to_delivery(message, lease(), unpack_copies).message)
+fn read(message: ReceivedMessage) -> Message {
+    Message::clone(&to_delivery(message, lease()).message)
 }
 
 proptest! {
@@ -54,7 +51,7 @@ proptest! {
     /// Also C-7.
     #[test]
     fn c_11_every_copy_is_read_as_the_original_with_its_metadata(sent in any_copy()) {
-        let read = read(round_trip(sent.clone()), UNPACK);
+        let read = read(round_trip(sent.clone()));
         prop_assert!(is_rejected_copy(&read.headers));
         prop_assert_eq!(count_in_copy(&read.headers), Count(3));
         prop_assert_eq!(sorted_headers(&read.headers), sorted_headers(&sent.headers));
@@ -63,26 +60,16 @@ proptest! {
     }
 }
 
-#[test]
-fn c_7_other_sources_do_not_unpack_headers() {
-    let bytes = HeaderValue::Binary(Bytes::from_static(b"\0"));
-    let headers: Headers = [("raw", bytes)].into_iter().collect();
-    let sent = Outgoing { headers, rejection: Some(sample_metadata()), ..Outgoing::default() };
-    let read = read(round_trip(sent), KEEP_PACKED);
-    assert!(read.headers.text(PACKED).is_some_and(|text| text.contains("raw")));
-    assert_eq!(read.headers.get("raw"), None);
-}
-
 /// C-7: a rejection reason identifies a copy.
 #[test]
 fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
     let packed = r#"{"headers":[["a","String","b"]]}"#;
-    let ordinary = read(received(attributes([(PACKED, packed)])), UNPACK);
+    let ordinary = read(received(attributes([(PACKED, packed)])));
     assert_eq!(ordinary.headers.text(PACKED), Some(packed));
     for foreign in ["", "7", "not json", r#"{"behindBody":9}"#, r#"{"behindBody":2}"#] {
         let mut message = attributes([(PACKED, foreign), ("rejectionReason", "None")]);
         message.data = Bytes::from_static(b"body");
-        let copy = read(received(message), UNPACK);
+        let copy = read(received(message));
         assert_eq!(copy.headers.text(PACKED), Some(foreign));
         assert_eq!(copy.body, "body");
     }
@@ -90,7 +77,7 @@ fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
         (PACKED, r#"{"headers":[["deliveryCount","String","9"],7,["a"]]}"#),
         ("rejectionReason", "None"),
     ];
-    let copy = read(received(attributes(spoofed)), UNPACK);
+    let copy = read(received(attributes(spoofed)));
     assert_eq!((copy.headers.len(), count_in_copy(&copy.headers)), (1, Count(0)));
 }
 
@@ -99,7 +86,7 @@ fn c_6_the_count_comes_only_from_delivery_attempt() {
     for (wire, presented) in [(0, 0), (1, 0), (2, 1), (5, 4), (i32::MAX, i32::MAX - 1)] {
         let mut message = received(attributes([("googclient_deliveryattempt", "9")]));
         message.delivery_attempt = wire;
-        let delivery = to_delivery(message, lease(), KEEP_PACKED);
+        let delivery = to_delivery(message, lease());
         assert_eq!(
             delivery.broker_count.count(),
             Count(u32::try_from(presented).expect("a count"))
@@ -114,7 +101,7 @@ fn c_6_the_count_comes_only_from_delivery_attempt() {
 #[test]
 fn c_15_a_message_that_pubsub_moved_shows_where_it_came_from() {
     let name = "CloudPubSubDeadLetterSourceSubscription";
-    let moved = read(received(attributes([(name, "orders")])), UNPACK);
+    let moved = read(received(attributes([(name, "orders")])));
     assert_eq!(moved.headers.text(name), Some("orders"));
     assert!(!is_rejected_copy(&moved.headers));
 }
@@ -122,12 +109,12 @@ fn c_15_a_message_that_pubsub_moved_shows_where_it_came_from() {
 #[test]
 fn google_trace_context_gets_its_w3c_names() {
     let pairs = [("googclient_traceparent", "00-a-b-01"), ("googclient_tracestate", "x=y")];
-    let message = read(received(attributes(pairs)), KEEP_PACKED);
+    let message = read(received(attributes(pairs)));
     let headers: Vec<_> =
         message.headers.iter().filter_map(|(n, v)| Some((n, v.as_str()?))).collect();
     assert_eq!(headers, [("traceparent", "00-a-b-01"), ("tracestate", "x=y")]);
     let both = [("googclient_traceparent", "theirs"), ("traceparent", "ours")];
-    let both = read(received(attributes(both)), KEEP_PACKED);
+    let both = read(received(attributes(both)));
     assert_eq!((both.headers.text("traceparent"), both.headers.len()), (Some("ours"), 2));
 }
 
@@ -137,7 +124,7 @@ fn all_message_fields_are_decoded() {
     message.data = Bytes::from_static(b"\0\xff");
     message.ordering_key = "k".into();
     set_publish_time(&mut message, 1, 500_000_000);
-    let delivery = to_delivery(received(message), lease(), KEEP_PACKED);
+    let delivery = to_delivery(received(message), lease());
     assert_eq!((delivery.receipt.as_text().as_ref(), delivery.lease), ("ack", lease()));
     let message = &delivery.message;
     assert_eq!((message.id.as_str(), message.body.as_ref()), ("m-2", &b"\0\xff"[..]));
@@ -147,13 +134,13 @@ fn all_message_fields_are_decoded() {
     assert_eq!(message.headers, [("a", "1"), ("b", "2")].into_iter().collect::<Headers>());
     let mut absurd = attributes([]);
     set_publish_time(&mut absurd, i64::MAX, 0);
-    assert_eq!(read(received(absurd), KEEP_PACKED).published_at, None);
+    assert_eq!(read(received(absurd)).published_at, None);
 }
 
 #[test]
 fn an_empty_message_has_no_headers() {
-    let empty = read(round_trip(Outgoing::default()), KEEP_PACKED);
+    let empty = read(round_trip(Outgoing::default()));
     assert!(empty.headers.is_empty() && empty.body.is_empty());
     let nothing = ReceivedMessage { message: None, ..received(PubsubMessage::default()) };
-    assert!(read(nothing, KEEP_PACKED).id.is_empty());
+    assert!(read(nothing).id.is_empty());
 }

@@ -85,12 +85,7 @@ impl Pubsub {
         let settler =
             Settler { subscription: pubsub.subscription_name(&spec.subscription), pubsub };
         Ok(match spec.mode {
-            Mode::Pull => Arc::new(PullSource {
-                settler,
-                lease: facts.ack_deadline,
-                unpack_copies: spec.reads_dead_letters,
-                capabilities,
-            }),
+            Mode::Pull => Arc::new(PullSource { settler, lease: facts.ack_deadline, capabilities }),
             Mode::Stream => Arc::new(StreamSource::new(settler, &spec, capabilities)),
         })
     }

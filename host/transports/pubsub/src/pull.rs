@@ -27,7 +27,6 @@ pub(crate) struct PullSource {
     pub(crate) settler: Settler,
     /// The subscription's acknowledgement deadline.
     pub(crate) lease: Duration,
-    pub(crate) unpack_copies: bool,
     pub(crate) capabilities: Capabilities,
 }
 
@@ -51,10 +50,7 @@ impl PullSource {
             tokio::time::sleep(remaining.min(EMPTY_POLL_PAUSE)).await;
         }
         let lease = Lease::from(self.settler.pubsub.clock.mono(), self.lease);
-        Ok(received
-            .into_iter()
-            .map(|message| to_delivery(message, lease, self.unpack_copies))
-            .collect())
+        Ok(received.into_iter().map(|message| to_delivery(message, lease)).collect())
     }
 
     async fn pull(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, CallError> {

@@ -3,13 +3,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::FutureExt;
-use google_cloud_pubsub::error::PublishError as LibraryError;
-use google_cloud_pubsub::model;
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, PubsubMessage};
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
-use pumphouse_contract::{Outgoing, with_causes};
 use pumphouse_transport::{ErrorKind, ProvisionError, with_timeout};
 
-use crate::calls::{CallError, from_library};
+use crate::calls::{CallError, from_status};
 use crate::outgoing::encode;
 use crate::provision::Admin;
 use crate::{Pubsub, SinkSpec};
@@ -37,10 +36,12 @@ impl PubsubSink {
         let to_error = |error: CallError| error.into_publish_error(&self.name, is_copy);
         let wire =
             encode(message).map_err(|text| to_error(CallError::new(ErrorKind::Refused, text)))?;
-        let message = model::Message::new()
-            .set_data(wire.data)
-            .set_attributes(wire.attributes)
-            .set_ordering_key(wire.key);
+        let message = PubsubMessage {
+            data: wire.data,
+            attributes: wire.attributes.into_iter().collect(),
+            ordering_key: wire.key,
+            ..PubsubMessage::default()
+        };
         let result = with_timeout(self.pubsub.timeouts.publish, self.call_publish(message)).await;
         if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Missing) {
             self.was_missing.store(true, Ordering::Relaxed);
@@ -68,19 +69,15 @@ impl PubsubSink {
         Err(CallError::new(ErrorKind::Missing, problem))
     }
 
-    async fn call_publish(&self, message: model::Message) -> Result<String, CallError> {
+    async fn call_publish(&self, message: PubsubMessage) -> Result<String, CallError> {
         if self.was_missing.load(Ordering::Relaxed) {
             self.check_subscribed().await?;
         }
-        let publisher = self.pubsub.publisher().await?;
-        // Create a publisher for each message. The library's publishers keep a task for every ordering key, and
-        // reject a key after an error. Messages with the same key would also wait for each other.
-        let publisher = publisher.publisher(&self.topic).set_message_count_threshold(1_u32);
-        publisher.build().publish(message).await.map_err(|error| match &error {
-            LibraryError::Rpc(error) => from_library(error),
-            // The publisher stopped, for example because the process ends, or the response has no id.
-            _ => CallError::unavailable(with_causes(&error)),
-        })
+        let request = PublishRequest { topic: self.topic.clone(), messages: vec![message] };
+        let request = self.pubsub.request(request, ("topic", &self.topic)).await?;
+        let response = self.pubsub.publish_client().publish(request).await.map_err(from_status)?;
+        let id = response.into_inner().message_ids.pop();
+        id.ok_or_else(|| CallError::unavailable("the response has no message id"))
     }
 }
 

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use pumphouse_contract::{Delivery, Lease, Mono, Outgoing};
 
 use crate::Kind;
-use crate::wire::incoming::DecodeOptions;
 use crate::wire::outgoing::encode;
 use crate::wire::response::{Header, PopResponse};
 use crate::wire::{decompress, receipt};
@@ -24,8 +23,6 @@ pub struct RawResponse<'a> {
     pub pop_time: u64,
     /// Whether it's a FIFO topic.
     pub fifo: bool,
-    /// Whether the source unpacks rejected copies.
-    pub rejected: bool,
     /// The encoded messages.
     pub body: &'a [u8],
 }
@@ -33,7 +30,7 @@ pub struct RawResponse<'a> {
 /// Decodes the deliveries in a response.
 #[must_use]
 pub fn decode(response: RawResponse<'_>) -> Vec<Delivery> {
-    let options = DecodeOptions { kind: kind(response.fifo), unpack_copies: response.rejected };
+    let kind = kind(response.fifo);
     let header = Header {
         pop_time: response.pop_time,
         invisible_time: 30_000,
@@ -44,7 +41,7 @@ pub fn decode(response: RawResponse<'_>) -> Vec<Delivery> {
         order_count_info: response.counts.map(Into::into),
     };
     let lease = Lease::from(Mono::default(), Duration::from_secs(30));
-    PopResponse { header, broker: "broker", lease, options }
+    PopResponse { header, broker: "broker", lease, kind }
         .deliveries(Bytes::copy_from_slice(response.body))
 }
 

@@ -8,9 +8,10 @@ use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
 use aws_config::{BehaviorVersion, Region, SdkConfig};
 use aws_sdk_sqs::config::{Credentials, SharedHttpClient, StalledStreamProtectionConfig};
-use aws_smithy_http_client::Builder;
+use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
+use aws_smithy_http_client::{Builder, Connector};
 use pumphouse_contract::Clock;
 
 use crate::{SqsSettings, StaticCredentials, Timeouts};
@@ -134,12 +135,18 @@ fn sns_client(
 
 /// Each call creates a separate connection pool. Plain HTTP needs no certificates, and some machines have none.
 fn http_client(is_plain_http: bool) -> SharedHttpClient {
-    let mut builder = Builder::new()
-        .pool_idle_timeout(IDLE_TIMEOUT)
-        .tls_provider(Provider::Rustls(CryptoMode::Ring));
-    let trust = TlsContext::builder().with_trust_store(TrustStore::empty()).build();
-    if let Some(context) = trust.ok().filter(|_| is_plain_http) {
-        builder = builder.tls_context(context);
-    }
-    builder.build_https()
+    // The simpler `build_https` ignores `HTTPS_PROXY` and `NO_PROXY`.
+    Builder::new().build_with_connector_fn(move |settings, components| {
+        let mut builder = Connector::builder()
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .proxy_config(ProxyConfig::from_env())
+            .tls_provider(Provider::Rustls(CryptoMode::Ring));
+        builder.set_connector_settings(settings.cloned());
+        builder.set_sleep_impl(components.and_then(|components| components.sleep_impl()));
+        let trust = TlsContext::builder().with_trust_store(TrustStore::empty()).build();
+        if let Some(context) = trust.ok().filter(|_| is_plain_http) {
+            builder = builder.tls_context(context);
+        }
+        builder.build()
+    })
 }

@@ -9,7 +9,7 @@ use aws_sdk_sqs::types::{
 use pumphouse_contract::{Delivery, Lease, Mono, Outgoing};
 
 use crate::Envelope;
-use crate::wire::incoming::{DecodeOptions, has_id_and_receipt, to_delivery};
+use crate::wire::incoming::{has_id_and_receipt, to_delivery};
 use crate::wire::outgoing::{QueueLimits, encode};
 use crate::wire::receipt;
 
@@ -24,8 +24,6 @@ pub struct RawMessage {
     pub system: Vec<(String, String)>,
     /// Whether the body is an SNS envelope.
     pub enveloped: bool,
-    /// Whether the source contains rejected copies.
-    pub rejected: bool,
 }
 
 /// Converts a message to a delivery. `None` if its id or receipt is unusable.
@@ -45,9 +43,8 @@ pub fn decode(raw: RawMessage) -> Option<Delivery> {
         return None;
     }
     let envelope = if raw.enveloped { Envelope::Enveloped } else { Envelope::Raw };
-    let options = DecodeOptions { envelope, unpack_copies: raw.rejected };
     let delivery =
-        to_delivery(message, Lease::from(Mono::default(), Duration::from_secs(30)), options);
+        to_delivery(message, Lease::from(Mono::default(), Duration::from_secs(30)), envelope);
     receipt::decode(&delivery.receipt)?;
     Some(delivery)
 }

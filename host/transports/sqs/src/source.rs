@@ -13,9 +13,9 @@ use pumphouse_transport::{ceil_seconds, saturating_i32};
 use crate::calls::call_aws;
 use crate::name::is_fifo;
 use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
-use crate::wire::incoming::{DecodeOptions, has_id_and_receipt, to_delivery};
+use crate::wire::incoming::{has_id_and_receipt, to_delivery};
 use crate::wire::receipt;
-use crate::{SourceSpec, Sqs};
+use crate::{Envelope, SourceSpec, Sqs};
 
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
@@ -36,7 +36,7 @@ pub(crate) struct SqsSource {
     settler: Settler,
     /// The name in the configuration.
     queue: String,
-    options: DecodeOptions,
+    envelope: Envelope,
     capabilities: Capabilities,
 }
 
@@ -48,10 +48,7 @@ impl SqsSource {
             sqs: sqs.clone(),
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
-            options: DecodeOptions {
-                envelope: spec.envelope,
-                unpack_copies: spec.reads_dead_letters,
-            },
+            envelope: spec.envelope,
             capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
         }
     }
@@ -84,7 +81,7 @@ impl SqsSource {
             let text = "the response has a message without an id or a receipt handle".to_owned();
             return Err(ReceiveError::Other(self.queue.clone(), text));
         }
-        Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.options)).collect())
+        Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.envelope)).collect())
     }
 
     /// Best effort: messages that aren't released come back when their leases end.

@@ -182,14 +182,13 @@ impl Pubsub {
     }
 
     pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { reads_dead_letters: true, ..self.known_spec(queue) };
+        let spec = self.known_spec(queue);
         Ok(self.host_client.lock().await.source(spec).await?)
     }
 
     /// Always pulls: a stream could receive more messages than the case asks for.
     pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec =
-            SourceSpec { reads_dead_letters: true, mode: Mode::Pull, ..self.known_spec(queue) };
+        let spec = SourceSpec { mode: Mode::Pull, ..self.known_spec(queue) };
         Ok(self.direct_client.source(spec).await?)
     }
 

@@ -174,12 +174,12 @@ impl Rocketmq {
     }
 
     pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { reads_dead_letters: true, ..self.spec(queue) };
+        let spec = self.spec(queue);
         Ok(self.host_client.lock().await.source(spec).await?)
     }
 
     pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec = SourceSpec { reads_dead_letters: true, ..self.spec(queue) };
+        let spec = self.spec(queue);
         Ok(self.service.direct_client.source(spec).await?)
     }
 

@@ -114,14 +114,12 @@ impl Sqs {
     }
 
     pub(crate) async fn dead_letter_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec =
-            SourceSpec { reads_dead_letters: true, ..SourceSpec::new(queue, Provision::Assume) };
+        let spec = SourceSpec::new(queue, Provision::Assume);
         Ok(self.host_client.lock().await.source(spec).await?)
     }
 
     pub(crate) async fn direct_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
-        let spec =
-            SourceSpec { reads_dead_letters: true, ..SourceSpec::new(queue, Provision::Assume) };
+        let spec = SourceSpec::new(queue, Provision::Assume);
         Ok(self.direct_client.source(spec).await?)
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pumphouse_e2e::script::{done, done_after, hang_once, sequence};
-use pumphouse_e2e::{TIMEOUT, TestEnv, run};
+use pumphouse_e2e::{TIMEOUT, TestEnv};
 use serde_json::json;
 
 use crate::common::{originals, set, work};
@@ -12,7 +12,7 @@ use crate::common::{originals, set, work};
 pumphouse_e2e::tests! {
     counts_delays_and_order_survive_a_kill,
     kills_during_rejection_and_deduplication_lose_nothing,
-    a_second_host_on_the_same_state_directory_is_refused,
+    a_second_host_on_the_same_state_directory_waits_for_the_first,
 }
 
 /// Much longer than a lease, which is 12 s.
@@ -114,7 +114,7 @@ fn publish_until_killed(env: &TestEnv, body: &serde_json::Value) -> Vec<String> 
     env.try_publish("work", &[], &vec![body.clone(); 8]).published_ids()
 }
 
-fn a_second_host_on_the_same_state_directory_is_refused() {
+fn a_second_host_on_the_same_state_directory_waits_for_the_first() {
     let env = TestEnv::new(&work(""));
     let host = env.start();
     let other = TestEnv::new(&work(""));
@@ -122,13 +122,13 @@ fn a_second_host_on_the_same_state_directory_is_refused() {
         .text(&work(""))
         .replace(other.path("state").to_str().unwrap(), env.path("state").to_str().unwrap());
     std::fs::write(other.config(), text).unwrap();
-    let config = other.config();
-    let output = run(&mut other.pumphouse(&["run".as_ref(), config.as_os_str()]), "");
-    assert_eq!(output.code, 1, "{output:#?}");
-    assert!(output.stderr.contains("another host is using host.state"), "{output:#?}");
-    assert!(output.stderr.contains(env.path("state").to_str().unwrap()), "{output:#?}");
+    let mut second = other.spawn();
+    let line = second.wait_for_line("another host is using host.state; waiting up to a minute");
+    assert_eq!(line.field("directory"), env.path("state").to_str().unwrap());
     // The first host keeps working.
     let id = env.publish("work", &done());
     host.wait_until_done(TIMEOUT, &[id]);
     assert_eq!(host.stop(), 0);
+    second.wait_ready();
+    assert_eq!(second.stop(), 0);
 }

@@ -197,7 +197,8 @@ impl Project {
     /// All files of the project, with their paths inside it.
     pub(super) fn files(&self, name: &str) -> Vec<(&'static str, String)> {
         let message = ("message.json", template!("message.json.in"));
-        let files = self.files.iter().copied().flatten().chain([&message]);
+        let config = ("pumphouse.toml", template!("pumphouse.toml.in"));
+        let files = self.files.iter().copied().flatten().chain([&message, &config]);
         files.map(|(path, text)| (*path, self.fill(text, name))).collect()
     }
 
@@ -268,6 +269,20 @@ mod tests {
             let (_, code) = example.split_once(start).unwrap();
             assert!(include_str!("../../../../../docs/handlers.md").contains(code), "{code}");
         }
+    }
+
+    #[test]
+    fn a_new_project_still_retries_after_five_minutes() {
+        use pumphouse_contract::{Budget, Count, JitterSample};
+        let files = Project::of(Language::Rust).files("orders");
+        let (path, text) = files.iter().find(|(path, _)| *path == "pumphouse.toml").unwrap();
+        let loaded = pumphouse_config::parse(text, path.as_ref(), &crate::host::build()).unwrap();
+        assert!(loaded.warnings.is_empty());
+        let policy = &loaded.config.subscriptions[0].policy;
+        let Budget::Deliveries(max) = policy.budget else { panic!("no max_deliveries") };
+        let shortest =
+            (0..max - 1).map(|count| policy.backoff.after(Count(count), JitterSample::new(0.0)));
+        assert!(shortest.sum::<std::time::Duration>().as_secs() >= 300);
     }
 
     #[test]

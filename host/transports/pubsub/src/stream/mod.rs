@@ -74,7 +74,6 @@ struct Stream {
     lease: Duration,
     /// Buffered messages are extended when less than this remains of their leases.
     min_remaining: Duration,
-    unpack_copies: bool,
     state: Mutex<State>,
     /// Notified if a message can be delivered or the connection state changed.
     changed: Notify,
@@ -117,7 +116,6 @@ impl Stream {
             max_outstanding: spec.concurrency.max(1),
             lease,
             min_remaining: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
-            unpack_copies: spec.reads_dead_letters,
             state: Mutex::new(State {
                 backlog: Backlog::new(spec.max_buffered, spec.ordered),
                 connection: Connection::Opening,
@@ -223,7 +221,7 @@ impl Stream {
         }
         let deliver = |message: PushedMessage| {
             let lease = Lease { received: message.received_at, until: message.lease_end };
-            to_delivery(message.received, lease, self.unpack_copies)
+            to_delivery(message.received, lease)
         };
         messages.into_iter().map(deliver).collect()
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::StreamingPullRequest;
-use pumphouse_contract::{Backoff, Count, Jitter, JitterSample};
+use pumphouse_contract::{Backoff, Jitter};
 use pumphouse_transport::saturating_i32;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval_at, sleep};
@@ -30,7 +30,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
     max: Duration::from_secs(10),
-    jitter: Jitter::Full,
+    jitter: Jitter::Equal,
 };
 
 impl Stream {
@@ -149,5 +149,5 @@ fn send_keepalive(sender: Option<&mpsc::Sender<StreamingPullRequest>>) {
 
 fn backoff(failures: u32) -> Duration {
     // At least half of the delay, so that a service that is down isn't overloaded.
-    BACKOFF.after(Count(failures), JitterSample::new(0.5 + rand::random::<f64>() / 2.0))
+    BACKOFF.reconnect_delay(failures, rand::random())
 }

@@ -97,6 +97,53 @@ async fn the_usual_variables_are_enough_for_the_emulator() {
     }
 }
 
+/// Starts a proxy that connects every tunnel to this server. Returns its URL.
+async fn start_proxy(server: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(client.read_u8().await.expect("a request"));
+            }
+            let mut server = tokio::net::TcpStream::connect(&server).await.expect("the server");
+            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("a response");
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
+        }
+    });
+    url
+}
+
+#[tokio::test]
+async fn messages_are_published_and_received_through_a_proxy() {
+    let connect = async |endpoint: &str| {
+        Pubsub::connect(settings(endpoint), Arc::new(SystemClock::new()))
+            .await
+            .expect("a connection")
+    };
+    if let Some(name) = expected() {
+        let pubsub = connect("http://127.0.0.1:9").await;
+        let mut spec = spec(&name);
+        spec.provision = Provision::Assume;
+        let source = open(&pubsub, spec).await;
+        let sink = pubsub.sink(SinkSpec::new(&name, Provision::Assume)).await.expect("a sink");
+        sink.publish(outgoing("hello")).await.expect("published");
+        return ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
+    }
+    let (endpoint, name) = (emulator().await, unique("proxy"));
+    open(&connect(&endpoint).await, spec(&name)).await;
+    let proxy = start_proxy(endpoint.trim_start_matches("http://").to_owned()).await;
+    run_in_child(
+        "messages_are_published_and_received_through_a_proxy",
+        &name,
+        &[("HTTP_PROXY", &proxy)],
+    )
+    .await;
+}
+
 /// The configuration comes first, and then the variables in their order.
 #[tokio::test]
 async fn a_project_is_configured_or_in_a_variable() {

@@ -15,18 +15,13 @@ use crate::common::{
     sink, spec, topic, unique,
 };
 
-/// A subscription that contains rejected copies.
-fn dead_letter_spec(name: &str) -> SourceSpec {
-    SourceSpec { reads_dead_letters: true, ..spec(name) }
-}
-
 /// C-11: the original has as many attributes as Pub/Sub allows.
 #[tokio::test]
 async fn c_11_a_copy_keeps_all_hundred_attributes() {
     let endpoint = emulator().await;
     let (pubsub, name, dead) = (connect(&endpoint).await, unique("full"), unique("full-dead"));
     let source = open(&pubsub, spec(&name)).await;
-    let (sink, copies) = (sink(&pubsub, &dead).await, open(&pubsub, dead_letter_spec(&dead)).await);
+    let (sink, copies) = (sink(&pubsub, &dead).await, open(&pubsub, spec(&dead)).await);
     let mut raw = RawClient::connect(&endpoint).await;
     for (count, size) in [(92, 10), (100, 10), (100, 1_000)] {
         let attributes: HashMap<_, _> =
@@ -60,7 +55,7 @@ async fn c_11_the_largest_message_can_be_rejected() {
     let endpoint = emulator().await;
     let (pubsub, name, dead) = (connect(&endpoint).await, unique("large"), unique("large-dead"));
     let source = open(&pubsub, spec(&name)).await;
-    let (sink, copies) = (sink(&pubsub, &dead).await, open(&pubsub, dead_letter_spec(&dead)).await);
+    let (sink, copies) = (sink(&pubsub, &dead).await, open(&pubsub, spec(&dead)).await);
     let data = vec![7; 10_000_000];
     let message = api::PubsubMessage { data: data.into(), ..api::PubsubMessage::default() };
     RawClient::connect(&endpoint).await.publish(&name, message).await;

@@ -24,7 +24,6 @@ use crate::source::attempts::LostAttempts;
 use crate::source::pop::Popper;
 use crate::source::settle::{Settler, UnconfirmedReleases};
 use crate::source::shutdown::ShutdownDeadline;
-use crate::wire::incoming::DecodeOptions;
 use crate::{Rocketmq, SourceSpec, capabilities};
 
 /// How long to wait at one broker before trying the next one.
@@ -87,7 +86,7 @@ impl PopSource {
             topic: topic.clone().into(),
             group: group.clone().into(),
             tags: spec.tags.as_deref().unwrap_or("*").into(),
-            options: DecodeOptions { kind: spec.kind, unpack_copies: spec.reads_dead_letters },
+            kind: spec.kind,
             lost: LostAttempts::default(),
         };
         let settler = Settler {

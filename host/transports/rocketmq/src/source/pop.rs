@@ -12,7 +12,6 @@ use rocketmq_protocol::protocol::remoting_command::RemotingCommand;
 use crate::calls::{CallError, SUCCESS, from_response, millis, send_raw};
 use crate::routing::read::Broker;
 use crate::source::attempts::{ALL_QUEUES, LostAttempts, PopGuard, new_attempt_id};
-use crate::wire::incoming::DecodeOptions;
 use crate::wire::response::{Header, PopResponse};
 use crate::{Kind, Rocketmq};
 
@@ -27,7 +26,7 @@ pub(crate) struct Popper {
     pub(crate) group: CheetahString,
     /// `*` for all tags.
     pub(crate) tags: CheetahString,
-    pub(crate) options: DecodeOptions,
+    pub(crate) kind: Kind,
     pub(crate) lost: LostAttempts,
 }
 
@@ -39,7 +38,7 @@ impl Popper {
         broker: &Broker,
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, CallError> {
-        if self.options.kind == Kind::Normal {
+        if self.kind == Kind::Normal {
             return self.send_pop(broker, request, ALL_QUEUES, new_attempt_id()).await;
         }
         while let Some(lost) = self.lost.next_retry(broker) {
@@ -88,8 +87,7 @@ impl Popper {
             .map_err(|error| CallError::unavailable(format!("invalid pop response: {error}")))?;
         let body = response.take_body().unwrap_or_default();
         let lease = Lease::from(self.rocketmq.clock.mono(), request.lease);
-        Ok(PopResponse { header, broker: &broker.name, lease, options: self.options }
-            .deliveries(body))
+        Ok(PopResponse { header, broker: &broker.name, lease, kind: self.kind }.deliveries(body))
     }
 
     fn request_header(
@@ -112,7 +110,7 @@ impl Popper {
             init_mode: 0,
             exp_type: Some(CheetahString::from_static_str("TAG")),
             exp: Some(self.tags.clone()),
-            order: Some(self.options.kind == Kind::Fifo),
+            order: Some(self.kind == Kind::Fifo),
             attempt_id: Some(attempt_id),
             topic_request_header: None,
         }

@@ -21,14 +21,6 @@ const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
 /// The flags of a message that contains several messages. Only batch topics have them.
 const BATCH_FLAGS: i32 = MessageSysFlag::INNER_BATCH_FLAG | MessageSysFlag::NEED_UNWRAP_FLAG;
 
-/// How a source reads messages.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct DecodeOptions {
-    pub(crate) kind: Kind,
-    /// Whether rejected copies are unpacked (C-7).
-    pub(crate) unpack_copies: bool,
-}
-
 /// Converts RocketMQ's number of redeliveries, which starts at 0, to a delivery count. Doesn't allocate if the number
 /// is valid (C-6).
 #[must_use]
@@ -44,10 +36,10 @@ pub(crate) fn to_delivery(
     broker_count: BrokerCount,
     receipt: String,
     lease: Lease,
-    options: DecodeOptions,
+    kind: Kind,
 ) -> Delivery {
-    let first_received_at = first_received_at(&frame, options.kind);
-    let (message, undecodable) = decode(frame, options);
+    let first_received_at = first_received_at(&frame, kind);
+    let (message, undecodable) = decode(frame);
     let (message, receipt) = (Arc::new(message), Receipt::from(receipt));
     Delivery { message, undecodable, broker_count, first_received_at, lease, receipt }
 }
@@ -78,7 +70,7 @@ fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
 }
 
 /// Decodes a message. If its body can't be decoded, the body stays as received, and the second value is the reason.
-fn decode(frame: Frame, options: DecodeOptions) -> (Message, Option<String>) {
+fn decode(frame: Frame) -> (Message, Option<String>) {
     let id = message_id(&frame);
     let Frame { mut properties, body: received, sys_flag, born_timestamp, .. } = frame;
     let decompressed = match sys_flag & BATCH_FLAGS {
@@ -93,8 +85,7 @@ fn decode(frame: Frame, options: DecodeOptions) -> (Message, Option<String>) {
     properties.retain(|name, _| !names::is_system(name));
     rename_trace_context(&mut properties);
     let properties = properties.iter().map(|(name, value)| (name.to_string(), value.to_string()));
-    let unpack_copies = options.unpack_copies && undecodable.is_none();
-    let message = RULES.decode(properties.collect(), group, body, unpack_copies);
+    let message = RULES.decode(properties.collect(), group, body, undecodable.is_none());
     let published_at =
         u64::try_from(born_timestamp).ok().filter(|millis| *millis > 0).map(Timestamp);
     (Message { id, published_at, ..message }, undecodable)

@@ -30,12 +30,12 @@ pub(crate) fn frame(properties: &[(&str, &str)], body: &str) -> Frame {
     }
 }
 
-fn read(frame: Frame, reconsume_times: i32, options: DecodeOptions) -> Delivery {
+fn read(frame: Frame, reconsume_times: i32, kind: Kind) -> Delivery {
     let frame = Frame { reconsume_times, ..frame };
-    to_delivery(frame, broker_count(reconsume_times), "receipt".into(), LEASE, options)
+    to_delivery(frame, broker_count(reconsume_times), "receipt".into(), LEASE, kind)
 }
 
-const NORMAL: DecodeOptions = DecodeOptions { kind: Kind::Normal, unpack_copies: false };
+const NORMAL: Kind = Kind::Normal;
 
 #[test]
 fn c_6_the_count_comes_from_reconsume_times() {
@@ -85,13 +85,13 @@ fn c_6_system_properties_are_not_headers() {
 /// S-3: the broker writes the time of the first delivery when it redelivers a message of a normal topic.
 #[test]
 fn s_3_only_redeliveries_on_normal_topics_have_a_first_receive_time() {
-    let fifo = DecodeOptions { kind: Kind::Fifo, unpack_copies: false };
+    let fifo = Kind::Fifo;
     let at = Some(Timestamp(1_700_000_000_500));
-    for (times, options, expected) in
+    for (times, kind, expected) in
         [(0, NORMAL, None), (1, NORMAL, at), (5, NORMAL, at), (1, fifo, None)]
     {
         let frame = frame(&[("1ST_POP_TIME", "1700000000500")], "body");
-        assert_eq!(read(frame, times, options).first_received_at, expected, "{times} {options:?}");
+        assert_eq!(read(frame, times, kind).first_received_at, expected, "{times} {kind:?}");
     }
     assert_eq!(read(frame(&[("1ST_POP_TIME", "x")], ""), 1, NORMAL).first_received_at, None);
 }
@@ -138,18 +138,15 @@ fn a_body_that_cannot_be_read_is_undecodable() {
     }
 }
 
-/// C-7: other sources keep the packed property as a normal header.
 #[test]
-fn c_7_only_dead_letter_sources_unpack_copies() {
+fn c_7_copies_are_unpacked() {
     let properties = [
         ("rejectionReason", "DeliveryError"),
         ("pumphouse", r#"{"headers":[["WAIT","String","x"]]}"#),
         ("pumphouse-encoding", "empty"),
     ];
-    for (unpack_copies, header) in [(true, Some("x")), (false, None)] {
-        let got = read(frame(&properties, " "), 0, DecodeOptions { unpack_copies, ..NORMAL });
-        assert_eq!(got.message.headers.text("WAIT"), header);
-        assert_eq!(got.message.headers.get("pumphouse").is_some(), !unpack_copies);
-        assert!(got.message.body.is_empty());
-    }
+    let got = read(frame(&properties, " "), 0, NORMAL);
+    assert_eq!(got.message.headers.text("WAIT"), Some("x"));
+    assert_eq!(got.message.headers.get("pumphouse"), None);
+    assert!(got.message.body.is_empty());
 }

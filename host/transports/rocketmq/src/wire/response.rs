@@ -8,7 +8,7 @@ use rocketmq_protocol::protocol::body::message_codec::{
 pub(crate) use rocketmq_protocol::protocol::header::pop_message_response_header::PopMessageResponseHeader as Header;
 
 use crate::Kind;
-use crate::wire::incoming::{DecodeOptions, broker_count, to_delivery, undecodable_delivery};
+use crate::wire::incoming::{broker_count, to_delivery, undecodable_delivery};
 use crate::wire::receipt::{Origin, Receipt, with_lease_end};
 
 const POP_CK: &str = "POP_CK";
@@ -22,7 +22,7 @@ pub(crate) struct PopResponse<'a> {
     pub(crate) header: Header,
     pub(crate) broker: &'a str,
     pub(crate) lease: Lease,
-    pub(crate) options: DecodeOptions,
+    pub(crate) kind: Kind,
 }
 
 impl PopResponse<'_> {
@@ -59,7 +59,7 @@ impl PopResponse<'_> {
             Some(stored) => stored,
             None => self.build_receipt(origin?, frame.queue_id, frame.queue_offset)?,
         };
-        let is_fifo = self.options.kind == Kind::Fifo;
+        let is_fifo = self.kind == Kind::Fifo;
         let times = origin
             .filter(|_| is_fifo)
             .and_then(|origin| self.fifo_count(origin, frame.queue_id, frame.queue_offset));
@@ -69,7 +69,7 @@ impl PopResponse<'_> {
             Some(Err(text)) => BrokerCount::Unreadable(text.to_owned()),
         };
         let receipt = with_lease_end(&receipt, self.lease.until);
-        Some(to_delivery(frame, count, receipt, self.lease, self.options))
+        Some(to_delivery(frame, count, receipt, self.lease, self.kind))
     }
 
     fn raw_delivery(&self, bytes: Bytes) -> Option<Delivery> {

@@ -22,8 +22,7 @@ fn header(order_counts: Option<&str>) -> Header {
 }
 
 fn response(header: Header, kind: Kind) -> PopResponse<'static> {
-    let options = DecodeOptions { kind, unpack_copies: false };
-    PopResponse { header, broker: "broker-0", lease: LEASE, options }
+    PopResponse { header, broker: "broker-0", lease: LEASE, kind }
 }
 
 fn frame(offset: i64, times: i32, properties: &str) -> Bytes {

@@ -24,11 +24,6 @@ pub(crate) fn spec(name: &str, kind: Kind) -> SourceSpec {
     SourceSpec { kind, queues: 4, ..SourceSpec::new(name, name, Provision::Create) }
 }
 
-/// A source that unpacks rejected copies.
-pub(crate) fn dead_letter_spec(name: &str, kind: Kind) -> SourceSpec {
-    SourceSpec { reads_dead_letters: true, ..spec(name, kind) }
-}
-
 pub(crate) async fn open(rocketmq: &Rocketmq, spec: SourceSpec) -> Arc<dyn Source> {
     rocketmq.source(spec).await.expect("a source")
 }

@@ -105,7 +105,7 @@ async fn c_11_a_copy_keeps_headers_that_cannot_be_properties() {
     let (server, dead) = (server().await, unique("odd"));
     let rocketmq = connect(&server.namesrv()).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
-    let copies = open(&rocketmq, dead_letter_spec(&dead, Kind::Normal)).await;
+    let copies = open(&rocketmq, spec(&dead, Kind::Normal)).await;
     let unusual: Headers = [
         ("", HeaderValue::from("no name")),
         ("empty", HeaderValue::from("")),
@@ -149,7 +149,7 @@ async fn c_11_metadata_shrinks_if_headers_and_body_are_near_their_limits() {
     let (server, dead) = (server().await, unique("full"));
     let rocketmq = connect(&server.namesrv()).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
-    let copies = open(&rocketmq, dead_letter_spec(&dead, Kind::Normal)).await;
+    let copies = open(&rocketmq, spec(&dead, Kind::Normal)).await;
     let message = Message {
         id: "m-1".into(),
         headers: [("h", "v".repeat(31_680))].into_iter().collect(),
@@ -172,7 +172,7 @@ async fn c_11_the_copy_of_a_delayed_message_is_not_delayed() {
     let rocketmq = connect(&server.namesrv()).await;
     let source = open(&rocketmq, spec(&name, Kind::Normal)).await;
     let destination = sink(&rocketmq, &dead, Kind::Normal).await;
-    let copies = open(&rocketmq, dead_letter_spec(&dead, Kind::Normal)).await;
+    let copies = open(&rocketmq, spec(&dead, Kind::Normal)).await;
     let message = JavaMessage::new("body").delay(Duration::from_secs(2));
     server.java_client().send(&name, &[message]).await.expect("sent");
     let original = receive_one(source.as_ref()).await;

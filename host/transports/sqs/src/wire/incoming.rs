@@ -13,14 +13,6 @@ use super::packed::{self, Packed};
 use super::{body, envelope, receipt};
 use crate::Envelope;
 
-/// How a source interprets messages.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DecodeOptions {
-    pub(crate) envelope: Envelope,
-    /// Whether to restore the metadata of rejected copies (C-7).
-    pub(crate) unpack_copies: bool,
-}
-
 /// Whether a message has the id and the receipt handle that every delivery needs.
 pub(crate) fn has_id_and_receipt(message: &SqsMessage) -> bool {
     message.message_id().is_some() && message.receipt_handle().is_some()
@@ -43,7 +35,7 @@ fn system_timestamp(message: &SqsMessage, name: &SystemAttribute) -> Option<Time
 }
 
 /// The message must have an id and a receipt handle.
-pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, options: DecodeOptions) -> Delivery {
+pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope) -> Delivery {
     let mut message = Message {
         id: sqs.message_id.take().unwrap_or_default(),
         ordering_key: system_attribute(&sqs, &SystemAttribute::MessageGroupId).map(str::to_owned),
@@ -57,9 +49,8 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, options: DecodeOpti
     // SQS returns attributes in any order.
     attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
 
-    let packed =
-        options.unpack_copies.then(|| take_packed(&mut attributes)).flatten().unwrap_or_default();
-    let undecodable = decode_body(&mut message, &mut attributes, options.envelope).err();
+    let packed = take_packed(&mut attributes).unwrap_or_default();
+    let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
     if !attributes.iter().chain(&packed.headers).any(|attribute| attribute.name == TRACEPARENT)
         && let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader)
         && let Some(traceparent) = xray_to_traceparent(header)

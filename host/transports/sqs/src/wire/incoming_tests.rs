@@ -2,16 +2,15 @@ use std::time::Duration;
 
 use aws_sdk_sqs::primitives::Blob;
 use aws_sdk_sqs::types::{MessageAttributeValue, MessageSystemAttributeName};
-use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
+use pumphouse_contract::copy::{count_in_copy, for_handler, is_rejected_copy};
 use pumphouse_contract::{Count, HeaderValue, Headers, Mono, Outgoing, Reason, RejectionMetadata};
-use pumphouse_test_transports::sample_metadata;
+use pumphouse_test_transports::{sample_metadata, sorted_headers};
 
 use super::*;
 use crate::wire::attributes::TYPES;
 use crate::wire::outgoing::{QueueLimits, encode};
 
-const RAW: DecodeOptions = DecodeOptions { envelope: Envelope::Raw, unpack_copies: false };
-const REJECTED: DecodeOptions = DecodeOptions { envelope: Envelope::Raw, unpack_copies: true };
+const RAW: Envelope = Envelope::Raw;
 
 fn lease() -> Lease {
     Lease::from(Mono(Duration::from_secs(7)), Duration::from_secs(30))
@@ -33,8 +32,8 @@ fn round_trip(message: Outgoing, is_fifo: bool) -> SqsMessage {
     builder.build()
 }
 
-fn read(message: SqsMessage, options: DecodeOptions) -> Message {
-    let delivery = to_delivery(message, lease(), options);
+fn read(message: SqsMessage, envelope: Envelope) -> Message {
+    let delivery = to_delivery(message, lease(), envelope);
     assert_eq!(delivery.undecodable, None);
     Message::clone(&delivery.message)
 }
@@ -72,7 +71,7 @@ fn copy() -> Outgoing {
 fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
     for is_fifo in [false, true] {
         let sent = copy();
-        let read = read(round_trip(sent.clone(), is_fifo), REJECTED);
+        let read = read(round_trip(sent.clone(), is_fifo), RAW);
         assert!(is_rejected_copy(&read.headers));
         assert_eq!(count_in_copy(&read.headers), Count(3));
         for (name, value) in sent.headers.iter() {
@@ -84,12 +83,17 @@ fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
     }
 }
 
-/// C-7: senders can't choose their own count.
 #[test]
-fn c_7_other_sources_do_not_unpack_metadata() {
-    let read = read(round_trip(copy(), false), RAW);
-    assert!(!is_rejected_copy(&read.headers));
-    assert!(read.headers.text(PACKED).is_some_and(|text| text.contains("rejectionReason")));
+fn a_copy_that_is_moved_back_does_not_grow_and_its_handler_sees_the_original() {
+    let first = round_trip(copy(), false);
+    let moved_back = Arc::new(read(first.clone(), RAW));
+    assert_eq!(for_handler(&moved_back, true).headers.len(), copy().headers.len() + 8);
+    let headers = for_handler(&moved_back, false).headers.clone();
+    assert_eq!(sorted_headers(&headers), sorted_headers(&copy().headers));
+    assert_eq!(headers.len(), copy().headers.len());
+    let second = round_trip(Outgoing { headers, ..copy() }, false);
+    let size = |message: SqsMessage| format!("{:?}", message.message_attributes).len();
+    assert_eq!(size(second), size(first));
 }
 
 #[test]
@@ -97,14 +101,14 @@ fn c_7_unpacked_metadata_is_recognized_and_other_json_is_ignored() {
     let mut message = copy();
     message.rejection = None;
     message.headers = [("rejectionReason", "None"), ("deliveryCount", "2")].into_iter().collect();
-    let plain = read(round_trip(message, false), REJECTED);
+    let plain = read(round_trip(message, false), RAW);
     assert!(is_rejected_copy(&plain.headers));
     assert_eq!(count_in_copy(&plain.headers), Count(2));
     let attribute = |text: &str| {
         MessageAttributeValue::builder().data_type("String").string_value(text).build().expect("ok")
     };
     let other = text("b").message_attributes(PACKED, attribute("{\"a\":1}")).build();
-    assert_eq!(read(other, REJECTED).headers.text(PACKED), Some("{\"a\":1}"));
+    assert_eq!(read(other, RAW).headers.text(PACKED), Some("{\"a\":1}"));
 }
 
 #[test]
@@ -164,7 +168,7 @@ fn all_system_attributes_are_decoded() {
 
 #[test]
 fn an_undecodable_message_is_delivered_with_the_reason() {
-    let enveloped = DecodeOptions { envelope: Envelope::Enveloped, unpack_copies: false };
+    let enveloped = Envelope::Enveloped;
     let unwrapped = to_delivery(text("plain").build(), lease(), enveloped);
     assert!(unwrapped.undecodable.is_some_and(|reason| reason.contains("envelope")));
     assert_eq!(unwrapped.message.body, "plain");
@@ -180,7 +184,7 @@ fn an_envelope_is_opened_only_if_configured() {
     let body = r#"{"Type":"Notification","TopicArn":"t","Message":"inside","MessageAttributes":
         {"content-type":{"Type":"String","Value":"text/plain"}}}"#;
     assert_eq!(read(text(body).build(), RAW).body, body);
-    let enveloped = DecodeOptions { envelope: Envelope::Enveloped, unpack_copies: false };
+    let enveloped = Envelope::Enveloped;
     let opened = read(text(body).build(), enveloped);
     assert_eq!(
         (opened.body.as_ref(), opened.content_type.as_deref()),

@@ -66,12 +66,6 @@ pub(crate) async fn source(sqs: &Sqs, queue: &str) -> Arc<dyn Source> {
     sqs.source(SourceSpec::new(queue, Provision::Create)).await.expect("a source")
 }
 
-/// A queue that contains rejected copies.
-pub(crate) async fn dead_letter_source(sqs: &Sqs, queue: &str) -> Arc<dyn Source> {
-    let spec = SourceSpec { reads_dead_letters: true, ..SourceSpec::new(queue, Provision::Create) };
-    sqs.source(spec).await.expect("a source")
-}
-
 pub(crate) async fn sink(sqs: &Sqs, queue: &str) -> Arc<dyn Sink> {
     sqs.sink(SinkSpec::new(queue, Provision::Create)).await.expect("a sink")
 }

@@ -80,6 +80,23 @@ async fn the_configuration_comes_before_the_environment() {
 }
 
 #[tokio::test]
+async fn requests_go_through_the_proxy_unless_no_proxy_names_the_host() {
+    if let Ok(queue) = std::env::var(CHILD) {
+        let endpoint = std::env::var("PUMPHOUSE_TEST_ENDPOINT").expect("an endpoint");
+        let sqs = Sqs::connect(settings(&endpoint), Arc::new(SystemClock::new())).await;
+        return round_trip(&sqs.expect("a connection"), &queue).await;
+    }
+    let test = "requests_go_through_the_proxy_unless_no_proxy_names_the_host";
+    let (server, closed) = (common::fauxqs().await, "http://127.0.0.1:9");
+    // The server can act as the proxy, because it accepts requests for any host.
+    run_in_child(test, &[("PUMPHOUSE_TEST_ENDPOINT", closed), ("HTTP_PROXY", &server)]);
+    run_in_child(
+        test,
+        &[("PUMPHOUSE_TEST_ENDPOINT", &server), ("HTTP_PROXY", closed), ("NO_PROXY", "127.0.0.1")],
+    );
+}
+
+#[tokio::test]
 async fn a_missing_region_is_an_error() {
     if std::env::var_os(CHILD).is_some() {
         let error = Sqs::connect(from_environment(), Arc::new(SystemClock::new()))
