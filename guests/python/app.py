@@ -90,6 +90,8 @@ def advice(error: BaseException, frames) -> str:
         return "; handlers have no sockets, so use pumphouse.fetch()"
     if isinstance(error, KeyError) and "<frozen os>" in files:
         return "; handlers have no environment variables, so use pumphouse.secret() or pumphouse.setting()"
+    if isinstance(error, FileNotFoundError):
+        return "; handlers have no files"
     if isinstance(error, ImportError) and error.name:
         missing = f"{error.name}.{error.name_from}" if error.name_from else error.name
         return f"; modules are loaded during the build, so add `import {missing}` at the top of handler.py"

@@ -210,6 +210,8 @@ fn compile_c(builder: &Builder, project: &str, files: &[&str], component: &Path)
     zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2", "-g"]);
     zig.args(["-Wall", "-Wextra", "-Werror", "-UNDEBUG", "-mexec-model=reactor"]);
     zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"]);
+    zig.args(["-D__assert_fail=ph_assert_fail", "-Drand=ph_rand", "-Dsrand=ph_srand"]);
+    zig.args(["-Drandom=ph_random", "-Dsrandom=ph_srandom"]);
     zig.arg("-I").arg(sources.join("sdk"));
     zig.current_dir(sources.join(project)).args(files);
     for file in ["sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {

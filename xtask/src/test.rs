@@ -12,7 +12,7 @@ use crate::programs;
 use crate::run::{cargo, run, target};
 
 /// Packages whose tests need only Rust. They don't compile the cloud SDKs.
-const EMBEDDED: [&str; 10] = [
+const EMBEDDED: [&str; 11] = [
     "pumphouse-contract",
     "pumphouse-pump",
     "pumphouse-broker",
@@ -22,6 +22,7 @@ const EMBEDDED: [&str; 10] = [
     "pumphouse-config",
     "pumphouse-telemetry",
     "pumphouse-admin",
+    "pumphouse-transport",
     "pumphouse",
 ];
 /// Installs all test servers in advance, so that no test waits for a download.

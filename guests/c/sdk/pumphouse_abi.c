@@ -210,7 +210,7 @@ ph_response ph_host_fetch(ph_request request) {
     return (ph_response){NULL, response.status, response.headers, response.header_count, response.body};
 }
 
-/* These replace functions of the C library. */
+/* These replace functions of the C library. The Makefile renames them, because Zig may link the library's first. */
 
 /* The host reports the last critical line before a crash as its cause. */
 _Noreturn void __assert_fail(const char *condition, const char *file, int line, const char *function) {

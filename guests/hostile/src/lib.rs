@@ -26,7 +26,7 @@
 //! | `look` | looks for everything that a handler must not see, and rejects with what it found |
 //! | `clock-steps` | rejects with the smallest steps that it can measure |
 //!
-//! What Rust can't express is in `wat/`.
+//! Attacks that Rust can't express are in `wat/`.
 
 #![cfg(target_family = "wasm")]
 

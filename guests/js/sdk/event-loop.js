@@ -24,7 +24,9 @@ export function run(handle, message) {
   try {
     const result = handle(message);
     const mustWait = result?.then || microtasks.length > 0 || unhandled.size > 0;
-    return mustWait ? wait(result) : result;
+    const answer = mustWait ? wait(result) : result;
+    if (timers.length > 0) console.warn("handle() answered before its timers ran; is an `await` or a clearTimeout() missing?");
+    return answer;
   } catch (error) {
     microtasks.length = 0;
     unhandled.clear();

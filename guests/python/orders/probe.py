@@ -38,6 +38,8 @@ def probe(message: Message):
             return os.environ["TOKEN"]
         case "socket":
             socket.create_connection(("example.com", 80))
+        case "file":
+            open("message.json")
         case "date":
             return Reject(str(datetime.strptime("24.12.2026", "%d.%m.%Y").date()))
         case "async":

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::activity::RecentError;
 use pumphouse_contract::ports::{Condition, HandlerStatus, SubscriptionStatus};
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::api::{AdminPorts, ApiResult, json_response};
+use crate::queues::check_host;
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -107,14 +108,17 @@ struct Handler {
     name: String,
     last_error: Option<Value>,
     digest: String,
+    /// The digest of the next version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    compiling: Option<String>,
     component: String,
     problem: Option<String>,
 }
 
 impl From<HandlerStatus> for Handler {
     fn from(status: HandlerStatus) -> Self {
-        let HandlerStatus { name, digest, component, problem } = status;
-        Self { name, last_error: None, digest, component, problem }
+        let HandlerStatus { name, digest, compiling, component, problem } = status;
+        Self { name, last_error: None, digest, compiling, component, problem }
     }
 }
 
@@ -128,16 +132,24 @@ pub(crate) struct StatusQuery {
 /// `GET /status?waiting=true`.
 pub(crate) async fn status(
     State(ports): State<AdminPorts>,
+    headers: HeaderMap,
     query: Result<Query<StatusQuery>, QueryRejection>,
 ) -> ApiResult {
-    let depths = if query?.waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
+    // Errors may quote messages, so web pages must not read them.
+    let is_trusted = check_host(&headers).is_ok();
+    let depths = if query?.waiting && is_trusted {
+        ports.subscriptions.depths().await
+    } else {
+        BTreeMap::new()
+    };
     let subscriptions = ports.subscriptions.list();
     let mut errors = BTreeMap::<&str, Vec<_>>::new();
     for status in &subscriptions {
         errors.entry(&status.handler).or_default().extend(&status.activity.last_error);
     }
     let handlers = ports.handlers.list().into_iter().map(|status| {
-        let last_error = errors.get(&*status.name).and_then(|errors| last_error(errors));
+        let last_error =
+            errors.get(&*status.name).filter(|_| is_trusted).and_then(|errors| last_error(errors));
         Handler { last_error, ..status.into() }
     });
     let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| {

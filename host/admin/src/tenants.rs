@@ -246,7 +246,7 @@ fn describe_handler(
     handler: HandlerStatus,
     usages: &BTreeMap<&str, Usage>,
 ) -> Handler {
-    let HandlerStatus { name, digest, component, problem } = handler;
+    let HandlerStatus { name, digest, component, problem, .. } = handler;
     let usage = usages.get(name.as_str()).copied().unwrap_or_default();
     let (instances, grants, limits) = ports
         .limits

@@ -80,6 +80,9 @@ pub(crate) struct Invoke {
     /// Pass a dead letter with its rejection headers, instead of restoring the original message
     #[arg(long)]
     pub(crate) keep_rejection: bool,
+    /// Use the grants and limits that this configuration file has for the component
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["settings", "secrets", "http", "wasi_async", "deadline", "memory"])]
+    pub(crate) grants: Option<PathBuf>,
     /// Give the handler a setting; can be repeated
     #[arg(long = "config", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
@@ -156,6 +159,9 @@ pub(crate) struct Peek {
     pub(crate) config: PathBuf,
     /// The queue
     pub(crate) queue: String,
+    /// Show only the message with this id, or the dead letter that had it; searches the first 100
+    #[arg(long, conflicts_with = "max")]
+    pub(crate) id: Option<String>,
     /// Maximum number of messages to show
     #[arg(long, default_value_t = 10)]
     pub(crate) max: usize,

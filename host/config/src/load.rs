@@ -1,5 +1,6 @@
 //! Reads a configuration from a file or a text, or reports everything that is wrong with it.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
@@ -7,9 +8,10 @@ use std::path::Path;
 use pumphouse_contract::Severity;
 
 use crate::analysis::{findings, rules};
-use crate::diagnostics::{Code, Diagnostics, Problem, Report, syntax};
+use crate::diagnostics::{Code, Diagnostics, Problem, Report, join, syntax};
 use crate::reader::Table;
 use crate::sections::root::Config;
+use crate::sections::tenant::{Grants, HandlerConfig};
 use crate::sections::transport::Build;
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
@@ -32,17 +34,57 @@ pub fn load(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, build, check_certificates)
 }
 
-/// Does the same as [`load`], and also checks the component files.
+/// Does the same as [`load`], and also checks each handler's component and secrets. `check_component` returns the keys of
+/// the grants that the component uses, or why the host can't run it.
 ///
 /// # Errors
-/// Those of [`load`], and also missing component files.
-pub fn check(path: &Path, build: &Build) -> Result<Loaded, Diagnostics> {
+/// Those of [`load`], and also missing or unusable components.
+pub fn check(
+    path: &Path,
+    build: &Build,
+    check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
+) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, build, |config, report| {
         check_certificates(config, report);
         for handler in config.handlers.values() {
-            check_file(&handler.key_path("component"), Some(&handler.component), report);
+            let key = handler.key_path("component");
+            check_secrets(handler, report);
+            check_file(&key, Some(&handler.component), report);
+            match handler.component.is_file().then(|| check_component(handler)) {
+                Some(Ok(used)) => check_grants(handler, &used, report),
+                Some(Err(message)) => report.error(&key, Problem::new(Code::Unsupported, message)),
+                None => {}
+            }
         }
     })
+}
+
+/// Only warns, because the configuration is often checked on a machine without the secrets.
+fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
+    let Grants { config, secrets, .. } = &handler.grants;
+    let settings =
+        config.iter().map(|(name, value)| (join("grants.config", name), value.resolve()));
+    let secrets =
+        secrets.iter().map(|(name, value)| (join("grants.secrets", name), value.resolve()));
+    for (key, value) in settings.chain(secrets) {
+        if let Err(error) = value {
+            let message = format!("{error}; the host won't start without it");
+            report.warn(&handler.key_path(&key), Problem::new(Code::Grant, message));
+        }
+    }
+}
+
+fn check_grants(handler: &HandlerConfig, used: &BTreeSet<&str>, report: &Report<'_>) {
+    let Grants { config, secrets, http, .. } = &handler.grants;
+    for (key, is_missing) in
+        [("config", config.is_empty()), ("secrets", secrets.is_empty()), ("http", http.is_empty())]
+    {
+        if is_missing && used.contains(key) {
+            let message =
+                format!("the component imports {key}, but the handler has no `grants.{key}`");
+            report.warn(&handler.key_path("component"), Problem::new(Code::Grant, message));
+        }
+    }
 }
 
 /// Reads a text as if it were the file at this path. Relative paths start at its directory. Reads no other file.
@@ -57,7 +99,7 @@ fn parse_and_check(
     text: &str,
     path: &Path,
     build: &Build,
-    check_files: fn(&Config, &Report<'_>),
+    check_files: impl FnOnce(&Config, &Report<'_>),
 ) -> Result<Loaded, Diagnostics> {
     let report = Report::new(path, text);
     let Some(document) = syntax::parse(text, &report) else { return Err(report.finish()) };
@@ -67,6 +109,7 @@ fn parse_and_check(
     config.complete_sources();
     rules::check(&config, build, &report);
     findings::check(&config, &report);
+    config.handlers.values().for_each(|handler| handler.warn_about_private_hosts(&report));
     check_files(&config, &report);
     let diagnostics = report.finish();
     if diagnostics.errors() > 0 {

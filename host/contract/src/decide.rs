@@ -116,16 +116,14 @@ impl fmt::Display for RejectionCause {
         match self {
             Self::Handler(text) => f.write_str(text),
             Self::Budget { deliveries, budget, is_rejected_copy, fault } => {
-                write!(
-                    f,
-                    "max_deliveries reached: delivery {deliveries} of {budget} was deferred"
-                )?;
-                if let Some((kind, detail)) = fault {
-                    write!(f, " after the fault {kind}: {detail}")?;
+                write!(f, "max_deliveries reached: delivery {deliveries} of {budget} ")?;
+                match fault {
+                    Some((kind, detail)) => write!(f, "failed ({kind}): {detail}")?,
+                    None => f.write_str("was deferred")?,
                 }
                 if *is_rejected_copy {
                     f.write_str(
-                        "; the count is the one stamped in this rejected copy: remove its rejection metadata to give it a new budget",
+                        "; the count is the one stored in this rejected copy: remove its rejection metadata to start counting again",
                     )?;
                 }
                 Ok(())
@@ -137,11 +135,11 @@ impl fmt::Display for RejectionCause {
                     "retry.window is over: deferred at an age of {age} s, the window is {window} s"
                 )?;
                 match fault {
-                    Some((kind, detail)) => write!(f, "; handler fault {kind}: {detail}"),
+                    Some((kind, detail)) => write!(f, "; handler failed ({kind}): {detail}"),
                     None => Ok(()),
                 }
             }
-            Self::Fault(kind, detail) => write!(f, "handler fault {kind}: {detail}"),
+            Self::Fault(kind, detail) => write!(f, "handler failed ({kind}): {detail}"),
             Self::KillsHost { calls } => write!(
                 f,
                 "not handed to the handler: the host was killed during {calls} earlier calls for this message"
@@ -339,7 +337,7 @@ mod tests {
             let Decision::Reject(_, cause) = decide(&error, &delivery, &policy, JITTER) else {
                 unreachable!("not rejected")
             };
-            assert!(cause.to_string().ends_with("error: boom (handler.py:17)"), "{cause}");
+            assert!(cause.to_string().ends_with("failed (error): boom (handler.py:17)"), "{cause}");
         }
     }
 
@@ -419,8 +417,8 @@ mod tests {
         let copy = DeliveryInfo { is_rejected_copy: true, ..delivery(3) };
         let texts = [
             (decide(&DEFER, &delivery(2), &policy(3), JITTER), "delivery 3 of 3"),
-            (decide(&DEFER, &copy, &policy(3), JITTER), "stamped in this rejected copy"),
-            (decide(&trap(), &delivery(2), &policy(3), JITTER), "fault trap: boom"),
+            (decide(&DEFER, &copy, &policy(3), JITTER), "stored in this rejected copy"),
+            (decide(&trap(), &delivery(2), &policy(3), JITTER), "failed (trap): boom"),
         ];
         for (decision, expected) in texts {
             let Decision::Reject(Reason::DeliveryError, cause) = decision else {

@@ -97,13 +97,13 @@ impl fmt::Display for Finding {
 
 /// What the rules need to know about a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SubscriptionFacts {
+pub struct SubscriptionInfo {
     /// The subscription's name.
     pub name: String,
     /// The source.
     pub source: Address,
     /// `reads_dead_letters`: whether the source holds rejected copies.
-    pub rejected: bool,
+    pub reads_dead_letters: bool,
     /// `max_deliveries`.
     pub budget: Budget,
     /// The number of deliveries after which the broker itself moves a message, if known.
@@ -112,7 +112,7 @@ pub struct SubscriptionFacts {
     /// (RocketMQ with POP).
     pub advisory_limit: Option<u32>,
     /// Why the delivery count doesn't advance at this source, if it doesn't.
-    pub count_stands_still: Option<String>,
+    pub uncounted_because: Option<String>,
     /// `retry.backoff`.
     pub backoff: Duration,
     /// `retry.max_backoff`.
@@ -131,98 +131,98 @@ pub struct SubscriptionFacts {
 
 /// Returns all findings, sorted by subscription and rule. Loops come last.
 #[must_use]
-pub fn review(subscriptions: &[SubscriptionFacts]) -> Vec<Finding> {
-    let mut found: Vec<Finding> =
-        subscriptions.iter().flat_map(|one| review_one(one, subscriptions)).collect();
-    found.extend(loops(subscriptions));
-    found
+pub fn review(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
+    let mut findings: Vec<Finding> =
+        subscriptions.iter().flat_map(|facts| review_subscription(facts, subscriptions)).collect();
+    findings.extend(loops(subscriptions));
+    findings
 }
 
-fn review_one(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Vec<Finding> {
+fn review_subscription(facts: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Vec<Finding> {
     let checks: [(Rule, Option<String>); 7] = [
-        (Rule::F1, suspicious_budget(one)),
-        (Rule::F2, native_limit_first(one).or_else(|| advisory_limit_passed(one))),
-        (Rule::F3, budget_unenforceable(one, all)),
-        (Rule::F4, unbounded(one)),
-        (Rule::F5, discards(one)),
-        (Rule::F6, no_backoff(one)),
-        (Rule::F7, marks_expire_early(one)),
+        (Rule::F1, suspicious_budget(facts)),
+        (Rule::F2, native_limit_first(facts).or_else(|| advisory_limit_passed(facts))),
+        (Rule::F3, budget_unenforceable(facts, all)),
+        (Rule::F4, unbounded(facts)),
+        (Rule::F5, discards(facts)),
+        (Rule::F6, no_backoff(facts)),
+        (Rule::F7, marks_expire_early(facts)),
     ];
     checks
         .into_iter()
         .filter_map(|(rule, text)| {
-            let subscription = one.name.clone();
+            let subscription = facts.name.clone();
             text.map(|text| Finding { rule, severity: Severity::Warning, subscription, text })
         })
         .collect()
 }
 
-fn suspicious_budget(one: &SubscriptionFacts) -> Option<String> {
-    let Budget::Suspicious(number) = one.budget else { return None };
+fn suspicious_budget(facts: &SubscriptionInfo) -> Option<String> {
+    let Budget::Suspicious(number) = facts.budget else { return None };
     Some(format!(
-        "subscription `{}` has max_deliveries = {number}, so its first deferral rejects; write -1 for no budget, or 1 for one delivery",
-        one.name
+        "subscription `{}` has max_deliveries = {number}, so its first deferral rejects; write -1 for no limit, or 1 for one delivery",
+        facts.name
     ))
 }
 
-fn native_limit_first(one: &SubscriptionFacts) -> Option<String> {
-    let Budget::Deliveries(budget) = one.budget else { return None };
-    let limit = one.native_limit.filter(|limit| budget >= *limit)?;
+fn native_limit_first(facts: &SubscriptionInfo) -> Option<String> {
+    let Budget::Deliveries(budget) = facts.budget else { return None };
+    let limit = facts.native_limit.filter(|limit| budget >= *limit)?;
     Some(format!(
-        "subscription `{}` has max_deliveries = {budget} and its broker moves a message after {limit} deliveries: the effective limit is {limit}, and what the broker moves carries no rejection metadata; set max_deliveries below {limit}",
-        one.name
+        "subscription `{}` has max_deliveries = {budget} and its broker moves a message after {limit} deliveries: the effective limit is {limit}, and messages that the broker moves have no rejection metadata; set max_deliveries below {limit}",
+        facts.name
     ))
 }
 
 /// The broker itself doesn't apply this limit, but other clients of the same source do.
-fn advisory_limit_passed(one: &SubscriptionFacts) -> Option<String> {
-    let Budget::Deliveries(budget) = one.budget else { return None };
-    let limit = one.advisory_limit.filter(|limit| budget >= *limit)?;
+fn advisory_limit_passed(facts: &SubscriptionInfo) -> Option<String> {
+    let Budget::Deliveries(budget) = facts.budget else { return None };
+    let limit = facts.advisory_limit.filter(|limit| budget >= *limit)?;
     Some(format!(
         "subscription `{}` has max_deliveries = {budget}, and its source says {limit} deliveries at most: the broker does not act on that here, so the effective limit is {budget}, but other clients of the same source stop at {limit}; set max_deliveries below {limit} to have one limit",
-        one.name
+        facts.name
     ))
 }
 
 /// Why a subscription's `max_deliveries` can't be enforced (F-3). `None` if it can be enforced, or isn't set.
 #[must_use]
-pub fn budget_unenforceable(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Option<String> {
-    let Budget::Deliveries(budget @ 2..) = one.budget else { return None };
-    let reason = one.count_stands_still.clone().or_else(|| reads_dead_letters(one, all))?;
+pub fn budget_unenforceable(facts: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Option<String> {
+    let Budget::Deliveries(budget @ 2..) = facts.budget else { return None };
+    let reason = facts.uncounted_because.clone().or_else(|| reads_dead_letters(facts, all))?;
     Some(format!(
         "subscription `{}` has max_deliveries = {budget}, which can't be enforced: {reason}",
-        one.name
+        facts.name
     ))
 }
 
-fn reads_dead_letters(one: &SubscriptionFacts, all: &[SubscriptionFacts]) -> Option<String> {
-    let named = all.iter().find(|other| destinations(other).any(|(_, to)| *to == one.source));
+fn reads_dead_letters(facts: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Option<String> {
+    let named = all.iter().find(|other| destinations(other).any(|(_, to)| *to == facts.source));
     match named {
         Some(other) => Some(format!(
-            "its source is a rejection destination of `{}`, and a rejected copy keeps the count that it was stamped with",
+            "its source is a rejection destination of `{}`, and a rejected copy keeps its delivery count",
             other.name
         )),
-        None => one
-            .rejected
-            .then(|| "a rejected copy keeps the count that it was stamped with".to_owned()),
+        None => {
+            facts.reads_dead_letters.then(|| "a rejected copy keeps its delivery count".to_owned())
+        }
     }
 }
 
-fn unbounded(one: &SubscriptionFacts) -> Option<String> {
+fn unbounded(facts: &SubscriptionInfo) -> Option<String> {
     let bounded =
-        one.budget != Budget::Unlimited || one.window.is_some() || one.native_limit.is_some();
+        facts.budget != Budget::Unlimited || facts.window.is_some() || facts.native_limit.is_some();
     (!bounded).then(|| {
         format!(
-            "subscription `{}` retries without a bound: set max_deliveries, retry.window or both",
-            one.name
+            "subscription `{}` retries without a limit: set max_deliveries, retry.window or both",
+            facts.name
         )
     })
 }
 
-fn discards(one: &SubscriptionFacts) -> Option<String> {
+fn discards(facts: &SubscriptionInfo) -> Option<String> {
     let configured = Destinations {
-        dead_letter: one.dead_letter.is_some(),
-        invalid_message: one.invalid_message.is_some(),
+        dead_letter: facts.dead_letter.is_some(),
+        invalid_message: facts.invalid_message.is_some(),
     };
     let lost: Vec<&str> = [Reason::Unacceptable, Reason::DeliveryError, Reason::None]
         .into_iter()
@@ -232,43 +232,43 @@ fn discards(one: &SubscriptionFacts) -> Option<String> {
     (!lost.is_empty()).then(|| {
         format!(
             "subscription `{}` has no dead_letter destination: messages rejected as {} are discarded",
-            one.name,
+            facts.name,
             lost.join(", ")
         )
     })
 }
 
-fn no_backoff(one: &SubscriptionFacts) -> Option<String> {
-    let Budget::Deliveries(budget) = one.budget else { return None };
-    one.backoff.is_zero().then(|| {
+fn no_backoff(facts: &SubscriptionInfo) -> Option<String> {
+    let Budget::Deliveries(budget) = facts.budget else { return None };
+    facts.backoff.is_zero().then(|| {
         format!(
             "subscription `{}` spends max_deliveries = {budget} without backoff, which hammers whatever is failing: set retry.backoff",
-            one.name
+            facts.name
         )
     })
 }
 
-fn marks_expire_early(one: &SubscriptionFacts) -> Option<String> {
-    let ttl = one.deduplicate_ttl?;
-    let redelivery = one.window.map(|window| window.saturating_add(one.max_backoff));
-    let needed = redelivery.max(one.retention).filter(|needed| ttl < *needed)?;
+fn marks_expire_early(facts: &SubscriptionInfo) -> Option<String> {
+    let ttl = facts.deduplicate_ttl?;
+    let redelivery = facts.window.map(|window| window.saturating_add(facts.max_backoff));
+    let needed = redelivery.max(facts.retention).filter(|needed| ttl < *needed)?;
     Some(format!(
         "subscription `{}` forgets a message after deduplicate.ttl = {} s, and it can come back for {} s: a late duplicate is handled again",
-        one.name,
+        facts.name,
         ttl.as_secs(),
         needed.as_secs()
     ))
 }
 
-fn destinations(one: &SubscriptionFacts) -> impl Iterator<Item = (&'static str, &Address)> {
-    let dead_letter = one.dead_letter.iter().map(|to| ("dead_letter", to));
-    dead_letter.chain(one.invalid_message.iter().map(|to| ("invalid_message", to)))
+fn destinations(facts: &SubscriptionInfo) -> impl Iterator<Item = (&'static str, &Address)> {
+    let dead_letter = facts.dead_letter.iter().map(|to| ("dead_letter", to));
+    dead_letter.chain(facts.invalid_message.iter().map(|to| ("invalid_message", to)))
 }
 
 /// A message that is rejected repeatedly must not return to its first source (F-5).
-fn loops(subscriptions: &[SubscriptionFacts]) -> Vec<Finding> {
+fn loops(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
     let mut seen: Vec<Vec<usize>> = Vec::new();
-    let mut found = Vec::new();
+    let mut findings = Vec::new();
     for start in 0..subscriptions.len() {
         let Some(chain) = chain_back_to(start, subscriptions) else { continue };
         let mut members = chain.clone();
@@ -277,16 +277,16 @@ fn loops(subscriptions: &[SubscriptionFacts]) -> Vec<Finding> {
             continue;
         }
         seen.push(members);
-        found.extend(loop_finding(&chain, subscriptions));
+        findings.extend(loop_finding(&chain, subscriptions));
     }
-    found
+    findings
 }
 
-fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionFacts]) -> Option<Finding> {
+fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<Finding> {
     let links: Vec<String> = chain
         .iter()
         .filter_map(|index| subscriptions.get(*index))
-        .map(|one| format!("`{}` (reads {})", one.name, one.source))
+        .map(|facts| format!("`{}` (reads {})", facts.name, facts.source))
         .collect();
     let first = subscriptions.get(*chain.first()?)?;
     Some(Finding {
@@ -294,7 +294,7 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionFacts]) -> Option<
         severity: Severity::Error,
         subscription: first.name.clone(),
         text: format!(
-            "rejected messages would circle: {} rejects back to {}",
+            "rejected messages would go in a loop: {} rejects back to {}",
             links.join(" rejects to "),
             first.source
         ),
@@ -302,7 +302,7 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionFacts]) -> Option<
 }
 
 /// The shortest chain of rejection destinations from a subscription back to its own source.
-fn chain_back_to(start: usize, subscriptions: &[SubscriptionFacts]) -> Option<Vec<usize>> {
+fn chain_back_to(start: usize, subscriptions: &[SubscriptionInfo]) -> Option<Vec<usize>> {
     let goal = &subscriptions.get(start)?.source;
     let mut previous: HashMap<usize, usize> = HashMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
@@ -324,9 +324,9 @@ fn chain_back_to(start: usize, subscriptions: &[SubscriptionFacts]) -> Option<Ve
 
 fn readers_of<'a>(
     address: &'a Address,
-    subscriptions: &'a [SubscriptionFacts],
+    subscriptions: &'a [SubscriptionInfo],
 ) -> impl Iterator<Item = usize> + 'a {
-    subscriptions.iter().enumerate().filter(|(_, one)| one.source == *address).map(|(i, _)| i)
+    subscriptions.iter().enumerate().filter(|(_, facts)| facts.source == *address).map(|(i, _)| i)
 }
 
 fn trace(start: usize, end: usize, previous: &HashMap<usize, usize>) -> Vec<usize> {

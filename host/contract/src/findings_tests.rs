@@ -4,15 +4,15 @@ fn queue(name: &str) -> Address {
     Address { transport: "embedded", name: name.into() }
 }
 
-fn valid(name: &str) -> SubscriptionFacts {
-    SubscriptionFacts {
+fn valid(name: &str) -> SubscriptionInfo {
+    SubscriptionInfo {
         name: name.into(),
         source: queue(name),
-        rejected: false,
+        reads_dead_letters: false,
         budget: Budget::Deliveries(3),
         native_limit: None,
         advisory_limit: None,
-        count_stands_still: None,
+        uncounted_because: None,
         backoff: Duration::from_secs(1),
         max_backoff: Duration::from_secs(60),
         window: None,
@@ -23,11 +23,11 @@ fn valid(name: &str) -> SubscriptionFacts {
     }
 }
 
-fn found(subscriptions: &[SubscriptionFacts]) -> Vec<(Rule, Severity)> {
+fn found(subscriptions: &[SubscriptionInfo]) -> Vec<(Rule, Severity)> {
     review(subscriptions).iter().map(|finding| (finding.rule, finding.severity)).collect()
 }
 
-fn text(one: SubscriptionFacts) -> String {
+fn text(one: SubscriptionInfo) -> String {
     review(&[one]).iter().map(|finding| finding.text.clone()).collect::<Vec<_>>().join("\n")
 }
 
@@ -40,47 +40,47 @@ fn a_valid_subscription_has_no_findings() {
 fn each_rule_reports_its_own_finding() {
     use Rule::{F1, F2, F3, F4, F5, F6, F7};
     let s = Duration::from_secs;
-    let table: Vec<(SubscriptionFacts, Rule, &str)> = vec![
+    let table: Vec<(SubscriptionInfo, Rule, &str)> = vec![
         (
-            SubscriptionFacts { budget: Budget::Suspicious(0), ..valid("a") },
+            SubscriptionInfo { budget: Budget::Suspicious(0), ..valid("a") },
             F1,
             "max_deliveries = 0",
         ),
         (
-            SubscriptionFacts { budget: Budget::Suspicious(-4), ..valid("a") },
+            SubscriptionInfo { budget: Budget::Suspicious(-4), ..valid("a") },
             F1,
-            "write -1 for no budget, or 1",
+            "write -1 for no limit, or 1",
         ),
-        (SubscriptionFacts { native_limit: Some(3), ..valid("a") }, F2, "the effective limit is 3"),
+        (SubscriptionInfo { native_limit: Some(3), ..valid("a") }, F2, "the effective limit is 3"),
         (
-            SubscriptionFacts { count_stands_still: Some("no policy".into()), ..valid("a") },
+            SubscriptionInfo { uncounted_because: Some("no policy".into()), ..valid("a") },
             F3,
             "= 3, which can't be enforced: no policy",
         ),
-        (SubscriptionFacts { rejected: true, ..valid("a") }, F3, "keeps the count"),
-        (SubscriptionFacts { budget: Budget::Unlimited, ..valid("a") }, F4, "without a bound"),
         (
-            SubscriptionFacts { dead_letter: None, ..valid("a") },
+            SubscriptionInfo { reads_dead_letters: true, ..valid("a") },
+            F3,
+            "keeps its delivery count",
+        ),
+        (SubscriptionInfo { budget: Budget::Unlimited, ..valid("a") }, F4, "without a limit"),
+        (
+            SubscriptionInfo { dead_letter: None, ..valid("a") },
             F5,
             "unacceptable, delivery-error, none",
         ),
         (
-            SubscriptionFacts {
-                dead_letter: None,
-                invalid_message: Some(queue("i")),
-                ..valid("a")
-            },
+            SubscriptionInfo { dead_letter: None, invalid_message: Some(queue("i")), ..valid("a") },
             F5,
             "as delivery-error, none are",
         ),
-        (SubscriptionFacts { backoff: Duration::ZERO, ..valid("a") }, F6, "without backoff"),
+        (SubscriptionInfo { backoff: Duration::ZERO, ..valid("a") }, F6, "without backoff"),
         (
-            SubscriptionFacts { window: Some(s(600)), deduplicate_ttl: Some(s(659)), ..valid("a") },
+            SubscriptionInfo { window: Some(s(600)), deduplicate_ttl: Some(s(659)), ..valid("a") },
             F7,
             "659 s, and it can come back for 660 s",
         ),
         (
-            SubscriptionFacts {
+            SubscriptionInfo {
                 retention: Some(s(600)),
                 deduplicate_ttl: Some(s(599)),
                 ..valid("a")
@@ -97,33 +97,33 @@ fn each_rule_reports_its_own_finding() {
 
 #[test]
 fn f_4_any_limit_is_enough() {
-    let unlimited = || SubscriptionFacts { budget: Budget::Unlimited, ..valid("a") };
-    let windowed = SubscriptionFacts { window: Some(Duration::from_secs(60)), ..unlimited() };
-    let native = SubscriptionFacts { native_limit: Some(5), ..unlimited() };
+    let unlimited = || SubscriptionInfo { budget: Budget::Unlimited, ..valid("a") };
+    let windowed = SubscriptionInfo { window: Some(Duration::from_secs(60)), ..unlimited() };
+    let native = SubscriptionInfo { native_limit: Some(5), ..unlimited() };
     assert_eq!(found(&[windowed]), []);
     assert_eq!(found(&[native]), []);
 }
 
 #[test]
 fn f_2_a_limit_that_only_other_clients_apply_does_not_bound_retries() {
-    let advised = |limit| SubscriptionFacts { advisory_limit: Some(limit), ..valid("a") };
+    let advised = |limit| SubscriptionInfo { advisory_limit: Some(limit), ..valid("a") };
     assert_eq!(found(&[advised(4)]), []);
     assert_eq!(found(&[advised(3)]), [(Rule::F2, Severity::Warning)]);
     assert!(text(advised(3)).contains("the effective limit is 3, but other clients"));
-    let unlimited = SubscriptionFacts { budget: Budget::Unlimited, ..advised(5) };
+    let unlimited = SubscriptionInfo { budget: Budget::Unlimited, ..advised(5) };
     assert_eq!(found(&[unlimited]), [(Rule::F4, Severity::Warning)], "no bound");
 }
 
 #[test]
 fn f_2_max_deliveries_may_be_less_than_the_brokers_limit() {
-    assert_eq!(found(&[SubscriptionFacts { native_limit: Some(4), ..valid("a") }]), []);
+    assert_eq!(found(&[SubscriptionInfo { native_limit: Some(4), ..valid("a") }]), []);
 }
 
 #[test]
 fn f_3_one_delivery_is_always_enforceable() {
-    let one = SubscriptionFacts {
+    let one = SubscriptionInfo {
         budget: Budget::Deliveries(1),
-        count_stands_still: Some("no policy".into()),
+        uncounted_because: Some("no policy".into()),
         ..valid("a")
     };
     assert_eq!(found(&[one]), []);
@@ -131,14 +131,14 @@ fn f_3_one_delivery_is_always_enforceable() {
 
 #[test]
 fn f_3_a_budget_for_rejected_copies_is_not_enforceable() {
-    let reader = SubscriptionFacts { dead_letter: Some(queue("deader")), ..valid("dead") };
+    let reader = SubscriptionInfo { dead_letter: Some(queue("deader")), ..valid("dead") };
     assert_eq!(found(&[valid("a"), reader]), [(Rule::F3, Severity::Warning)]);
 }
 
 /// Each loop is reported once, also if it leads through other subscriptions.
 #[test]
 fn f_5_rejected_messages_must_not_return_to_their_source() {
-    let to = |name: &str, dead: &str| SubscriptionFacts {
+    let to = |name: &str, dead: &str| SubscriptionInfo {
         budget: Budget::Deliveries(1),
         dead_letter: Some(queue(dead)),
         ..valid(name)
@@ -147,7 +147,7 @@ fn f_5_rejected_messages_must_not_return_to_their_source() {
     assert_eq!(found(&[to("a", "a")]), error);
     assert_eq!(found(&[to("a", "b"), to("b", "a")]), error);
     assert_eq!(found(&[to("x", "a"), to("a", "b"), to("b", "c"), to("c", "a")]), error);
-    let invalid = SubscriptionFacts { invalid_message: Some(queue("a")), ..to("a", "d") };
+    let invalid = SubscriptionInfo { invalid_message: Some(queue("a")), ..to("a", "d") };
     assert_eq!(found(&[invalid]), error);
     let chain = review(&[to("a", "b"), to("b", "a")]).remove(0).text;
     assert!(chain.contains("`a`") && chain.contains("`b`"), "{chain}");

@@ -160,6 +160,17 @@ impl HttpHost {
         Ok(Self { name, is_wildcard: false })
     }
 
+    /// Whether the host has a private address for certain, without resolving its name.
+    #[must_use]
+    pub fn is_private(&self) -> bool {
+        let v4 = |ip: Ipv4Addr| ip.is_loopback() || ip.is_private() || ip.is_link_local();
+        let v6 =
+            |ip: Ipv6Addr| ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local();
+        self.name == "localhost"
+            || self.name.parse().is_ok_and(v4)
+            || self.name.parse().is_ok_and(v6)
+    }
+
     /// Whether this matches the host of a URL.
     #[must_use]
     pub fn matches(&self, host: &str) -> bool {

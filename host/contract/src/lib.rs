@@ -29,7 +29,7 @@ pub use count::{BrokerCount, Count};
 pub use decide::{
     Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide, short_backoff,
 };
-pub use findings::{Address, Finding, Rule, Severity, SubscriptionFacts, review};
+pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};
 pub use message::{Delivery, HeaderValue, Headers, Message, Receipt};
 pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Rejection};

@@ -16,7 +16,7 @@ pub enum Event<'a> {
     /// A receive failed.
     ReceiveFailed { kind: &'static str, took: Duration },
     /// A receive didn't return in time and was abandoned.
-    ReceiveStalled,
+    ReceiveTimedOut,
     /// A handler's call started.
     CallStarted,
     /// A handler's call ended.

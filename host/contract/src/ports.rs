@@ -194,7 +194,7 @@ pub trait Source: Send + Sync {
     fn interrupt(&self) {}
 
     /// The number of messages that the broker has pushed and no receive has returned yet. The source extends their leases.
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         0
     }
 
@@ -421,6 +421,8 @@ pub struct HandlerStatus {
     pub component: String,
     /// Why the file's current content isn't in use; `None` if it is.
     pub problem: Option<String>,
+    /// The digest of a new version that is being compiled.
+    pub compiling: Option<String>,
 }
 
 /// The handlers of a running host, for the admin API.

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
-use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, shorten, for_handler};
+use pumphouse_contract::copy::{count_in_copy, for_handler, is_rejected_copy, shorten};
 use pumphouse_contract::ports::{
     Action, Call, Event, Invocation, SettleError, SettleFailure, Version,
 };

@@ -208,7 +208,7 @@ impl Inner {
         let receive = timeout(wait + settings.receive_margin, source.receive(request));
         let result = self.capacity.lend_during(&mut batch.slots, receive).await;
         let result = result.unwrap_or_else(|_| {
-            observer.record(Event::ReceiveStalled);
+            observer.record(Event::ReceiveTimedOut);
             let source = self.subscription.source_name.to_string();
             Err(ReceiveError::Unavailable(source, "a receive was not answered in time".to_owned()))
         });

@@ -167,7 +167,7 @@ async fn a_receive_that_hangs_does_not_stop_the_pump() {
         assert!(pump.status().problem.unwrap().contains("not answered in time"));
         eventually("handled", || setup.source.left() == 0).await;
         assert!(started.elapsed() < Duration::from_secs(60));
-        assert_eq!(setup.events.count("ReceiveStalled"), 2);
+        assert_eq!(setup.events.count("ReceiveTimedOut"), 2);
         assert_eq!(pump.status().condition, Condition::Running);
         stop(&pump).await;
     }

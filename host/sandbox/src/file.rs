@@ -19,17 +19,19 @@ const SCAN_TIME_FACTOR: u32 = 192;
 
 /// Metadata that changes whenever a file is written or replaced. All zeros if the file can't be accessed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Fingerprint {
+pub struct Fingerprint {
     device: u64,
     inode: u64,
-    pub(crate) size: u64,
+    /// The size in bytes.
+    pub size: u64,
     modified: (i64, i64),
     changed: (i64, i64),
 }
 
 impl Fingerprint {
     /// Follows links, so that replacing a link counts as a change.
-    pub(crate) fn read(path: &Path) -> Self {
+    #[must_use]
+    pub fn read(path: &Path) -> Self {
         fs::metadata(path).as_ref().map(Self::new).unwrap_or_default()
     }
 

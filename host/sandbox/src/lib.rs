@@ -48,6 +48,7 @@ mod worlds;
 
 pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
+pub use file::Fingerprint;
 pub use handler::{Fallback, LoadedHandler, LoadedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use sandbox::Sandbox;
@@ -56,3 +57,4 @@ pub use settings::{
     SecretText, TenantLimits,
 };
 pub use system::{check_system_limits, raise_open_files};
+pub use worlds::precheck::check_component;

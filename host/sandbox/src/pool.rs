@@ -1,8 +1,8 @@
 //! Limits the number of instances, and reuses them if the handler's policy allows it.
 //!
-//! An instance belongs to one version of one handler. It is kept only after its call has returned: faults, deadlines and
-//! cancellations drop it. An idle instance keeps its slot in the pool until another call needs the slot. See
-//! docs/adr/0014.
+//! An instance belongs to one version of one handler. It may be kept if the handler returned an outcome or an error.
+//! Any other fault, or a cancellation, drops it. An idle instance keeps its slot in the pool until another call needs
+//! the slot. See docs/adr/0014.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -67,7 +67,7 @@ impl Pool {
         let mut permit = Permit::new(self.semaphore.clone(), owner.tenant.id);
         poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Once this call is queued, instances whose slot it could use are dropped instead of becoming idle.
+            // Evict instances that are already idle. While we wait, no instance whose slot we could use becomes idle.
             while acquired.is_pending() && self.evict_for(owner.tenant.id).is_some() {
                 acquired = permit.poll_acquire(cx);
             }

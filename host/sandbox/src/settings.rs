@@ -16,7 +16,7 @@ const MIB: u64 = 1024 * 1024;
 #[derive(Debug, Clone)]
 pub struct SandboxSettings {
     /// The folder that keeps compiled components across restarts. Without it, the host compiles them at every start.
-    /// The host creates a missing folder and rejects one that others can write to.
+    /// The host creates a missing folder and makes sure that others can't write to it.
     pub cache: Option<PathBuf>,
     /// Where components are compiled.
     pub compile_mode: CompileMode,
@@ -57,7 +57,7 @@ impl Default for SandboxSettings {
     }
 }
 
-/// Where components are compiled. This happens one at a time, and at low priority once the host handles messages.
+/// Where components are compiled. This happens two at a time, and at low priority once the host handles messages.
 #[derive(Debug, Clone, Default)]
 pub enum CompileMode {
     /// On a thread of this process. A component that overloads the compiler can take the process down, so use this only

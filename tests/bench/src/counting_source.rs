@@ -69,8 +69,8 @@ impl Source for CountingSource {
         self.inner.interrupt();
     }
 
-    fn held(&self) -> usize {
-        self.inner.held()
+    fn buffered(&self) -> usize {
+        self.inner.buffered()
     }
 
     fn duplicates(&self) -> u64 {

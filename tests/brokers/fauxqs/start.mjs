@@ -6,7 +6,7 @@ import { SnsStore } from "./node_modules/fauxqs/dist/sns/snsStore.js";
 import { SqsStore } from "./node_modules/fauxqs/dist/sqs/sqsStore.js";
 
 const sqsStore = new SqsStore();
-// Without a host of its own it answers queue URLs with the address that was asked, which needs no DNS.
+// Without a configured host, queue URLs contain the request's address, so they need no DNS.
 sqsStore.host = "";
 
 const stores = { sqsStore, snsStore: new SnsStore(), s3Store: new S3Store() };

@@ -32,10 +32,11 @@ import org.apache.rocketmq.remoting.protocol.subscription.SubscriptionGroupConfi
 import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 
 /**
- * RocketMQ's own client. Takes what to do as one JSON object from standard input, and prints a JSON
+ * Runs RocketMQ's official client. Reads a command as one JSON object from standard input, and prints a JSON
  * object for each message that it sent or received. Bodies are in hexadecimal.
  */
 public class Client {
+    private static final int REQUEST_TIMEOUT_MS = 20_000;
     private static final int SEND_TIMEOUT_MS = 10_000;
     private static final int HEARTBEAT_MS = 1_000;
     private static final int COMMIT_TIMEOUT_MS = 10_000;
@@ -61,7 +62,7 @@ public class Client {
             status = 1;
         }
         System.out.flush();
-        // A usual end would wait for the library's threads.
+        // A normal exit would wait for the library's threads.
         Runtime.getRuntime().halt(status);
     }
 
@@ -78,6 +79,7 @@ public class Client {
     private void send() throws Exception {
         DefaultMQProducer producer = new DefaultMQProducer("pumphouse-test", login);
         producer.setNamesrvAddr(input.getString("namesrv"));
+        producer.setMqClientApiTimeout(REQUEST_TIMEOUT_MS);
         producer.setSendMsgTimeout(SEND_TIMEOUT_MS);
         producer.setRetryTimesWhenSendFailed(0);
         producer.start();
@@ -133,10 +135,11 @@ public class Client {
     private void receive() throws Exception {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(input.getString("group"), login);
         consumer.setNamesrvAddr(input.getString("namesrv"));
-        // At its start it may tell a broker too little of what it reads, and is refused until it tells again.
+        consumer.setMqClientApiTimeout(REQUEST_TIMEOUT_MS);
+        // The first heartbeat may lack the subscription. The broker then rejects pulls until the next one.
         consumer.setHeartbeatBrokerInterval(HEARTBEAT_MS);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
-        // One at a time: in the order of a queue.
+        // One thread keeps the order of a queue.
         consumer.setConsumeThreadMin(1);
         consumer.setConsumeThreadMax(1);
         consumer.subscribe(input.getString("topic"), "*");
@@ -148,7 +151,7 @@ public class Client {
         commit(consumer, listener.next);
     }
 
-    /** The group goes on behind the last message that was printed. */
+    /** Lets the group continue after the last message that was printed. */
     private static void commit(DefaultMQPushConsumer consumer, Map<MessageQueue, Long> next) throws Exception {
         OffsetStore offsets = consumer.getDefaultMQPushConsumerImpl().getOffsetStore();
         for (Map.Entry<MessageQueue, Long> entry : next.entrySet()) {
@@ -184,7 +187,7 @@ public class Client {
             List<MessageExt> messages, ConsumeConcurrentlyContext context) {
             for (MessageExt message : messages) {
                 if (left.getAndDecrement() <= 0) {
-                    holdForGood();
+                    blockForever();
                 }
                 print(received(message));
                 next.put(context.getMessageQueue(), message.getQueueOffset() + 1);
@@ -193,8 +196,8 @@ public class Client {
             return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
         }
 
-        /** An answer of any kind would take the message from the group. */
-        private static void holdForGood() {
+        /** Any result would consume the message. */
+        private static void blockForever() {
             while (true) {
                 try {
                     new CountDownLatch(1).await();
@@ -246,6 +249,7 @@ public class Client {
     private DefaultMQAdminExt admin() throws Exception {
         DefaultMQAdminExt admin = new DefaultMQAdminExt(login);
         admin.setNamesrvAddr(input.getString("namesrv"));
+        admin.setMqClientApiTimeout(REQUEST_TIMEOUT_MS);
         admin.start();
         return admin;
     }

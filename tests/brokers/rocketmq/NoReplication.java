@@ -2,8 +2,8 @@ import org.apache.rocketmq.store.DefaultMessageStore;
 import org.apache.rocketmq.store.ha.DefaultHAService;
 
 /**
- * A broker without slaves. The service that it stands for would listen for them on every interface,
- * and no setting binds that one to loopback.
+ * Turns replication off. The default service listens on every interface, and no setting binds it to
+ * loopback.
  */
 public class NoReplication extends DefaultHAService {
     @Override

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Warnings to the output, of which an error shows the end; without this, a score of files. -->
+<!-- Logs warnings to standard error. By default, RocketMQ writes about twenty log files. -->
 <configuration>
   <statusListener class="org.apache.rocketmq.logging.ch.qos.logback.core.status.NopStatusListener"/>
   <appender name="OUT" class="org.apache.rocketmq.logging.ch.qos.logback.core.ConsoleAppender">

@@ -38,9 +38,14 @@ const LONG_LEASE: LeaseBudget = LeaseBudget {
     settle_tries: 3,
 };
 
-/// A lease of two seconds, for cases that wait until it expires.
-const SHORT_LEASE: LeaseBudget =
-    LeaseBudget { deadline: ms(300), margin: ms(1_700), settle_timeout: ms(800), settle_tries: 2 };
+/// A lease of five seconds, for cases that wait until it expires. A shorter one leaves a server that has just started
+/// too little time to answer a settlement.
+const SHORT_LEASE: LeaseBudget = LeaseBudget {
+    deadline: ms(300),
+    margin: ms(4_700),
+    settle_timeout: ms(2_300),
+    settle_tries: 2,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Guest {

@@ -90,7 +90,7 @@ async fn check_dead_lettered(
     }
     let copy = subscription.find_copy(DEAD, id).await?.context("it was not dead-lettered")?;
     let reason = copy.headers.text(names::REJECTION_MESSAGE).unwrap_or_default();
-    let is_named = |kind: FaultKind| reason.contains(&format!("after the fault {kind}:"));
+    let is_named = |kind: FaultKind| reason.contains(&format!("failed ({kind}):"));
     ensure!(accepted_kinds(kind).into_iter().any(is_named), "its copy says {reason:?}");
     Ok(())
 }

@@ -86,6 +86,7 @@ impl Handlers for FakeHost {
             self.names().flat_map(|tenant| ["a", "b", "c"].map(|h| format!("{tenant}/{h}")));
         handlers
             .map(|name| HandlerStatus {
+                compiling: None,
                 problem: name.ends_with('b').then(|| "not a component".to_owned()),
                 name,
                 digest: "0123abcd".into(),

@@ -100,7 +100,9 @@ async fn the_status_lists_subscriptions_and_handlers() {
     let admin = Admin::with_tenants(1).await;
     *admin.host.subscriptions.lock().unwrap() =
         vec![subscription("orders", Condition::Waiting, Some("broker unavailable"))];
-    let response = admin.get("/status?waiting=true").await;
+    assert!(!admin.get("/status").await.body.contains("boom"), "web pages can't read errors");
+    let response =
+        admin.send(b"GET /status?waiting=true HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert_eq!(response.status, 200);
     let error =
         json!({ "fault": "trap", "detail": "boom", "times": 3, "at": "1970-01-01T00:00:00.000Z" });

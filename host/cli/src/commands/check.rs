@@ -11,7 +11,11 @@ use crate::host;
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let build = host::build();
-    let (findings, config) = match pumphouse_config::check(&arguments.config, &build) {
+    let result = pumphouse_config::check(&arguments.config, &build, |handler| {
+        pumphouse_sandbox::check_component(&handler.component, handler.grants.wasi_async)
+            .map_err(|error| error.to_string())
+    });
+    let (findings, config) = match result {
         Ok(loaded) => (loaded.warnings, Some(loaded.config)),
         Err(findings) => (findings, None),
     };

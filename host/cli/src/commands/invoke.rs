@@ -1,17 +1,19 @@
 //! `pumphouse invoke`: calls a handler without a broker.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use pumphouse_admin::outcome_json;
-use pumphouse_config::Secret;
+use pumphouse_config::{Config, Secret};
 use pumphouse_contract::CallReport;
-use pumphouse_contract::copy::{count_in_copy, is_rejected_copy, without_counters};
+use pumphouse_contract::copy::{count_in_copy, for_handler, is_rejected_copy};
 use pumphouse_contract::ports::{Handler, Invocation, Version};
 use pumphouse_sandbox::{
-    CompileMode, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, Sandbox, SandboxSettings,
-    SecretText,
+    CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, Sandbox,
+    SandboxError, SandboxSettings, SecretText,
 };
 use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
@@ -22,6 +24,8 @@ use crate::commands::render::{indented, result};
 use crate::commands::split_pair;
 use crate::exit::{Exit, print};
 use crate::host;
+
+const HANDLER: &str = "invoke/handler";
 
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let messages = input(arguments)?;
@@ -42,7 +46,10 @@ pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
             } else {
                 print(result(&answer) + &indented(&answer, "backtrace"));
             }
-            if report.result.is_err() {
+            if let Err(fault) = &report.result {
+if arguments.grants.is_none() && fault.detail.contains("grants.") {
+tracing::warn!("invoke uses the grants of a configuration only with `--grants pumphouse.toml`");
+}
                 exit = Exit::Failed;
             }
         }
@@ -71,19 +78,55 @@ fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
         } else {
             count
         },
-        message: without_counters(&Arc::new(message)),
+        message: for_handler(&Arc::new(message), keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
     }
 }
 
 async fn load(arguments: &Invoke) -> Result<(Sandbox, Arc<dyn Version>)> {
+    let (spec, http_ca_file) = match &arguments.grants {
+        Some(path) => {
+            let config = host::load(path)?.config;
+            (spec_from_config(&config, &arguments.component)?, config.host.http_ca_file)
+        }
+        None => (spec_from_options(arguments)?, None),
+    };
+    let sandbox = create_sandbox(spec.limits.memory, http_ca_file)?;
+    let spec = HandlerSpec {
+        name: HANDLER.to_owned(),
+        component: arguments.component.clone(),
+        watch: false,
+        ..spec
+    };
+    let version = sandbox.load(spec).await?.version();
+    Ok((sandbox, version))
+}
+
+/// Uses the configuration's only handler, or the one with this component.
+fn spec_from_config(config: &Config, component: &Path) -> Result<HandlerSpec> {
+    let component =
+        component.canonicalize().with_context(|| format!("can't read {}", component.display()))?;
+    let mut handlers: Vec<_> = config.handlers.values().collect();
+    if handlers.len() > 1 {
+        handlers
+            .retain(|handler| handler.component.canonicalize().is_ok_and(|path| path == component));
+    }
+    match handlers.as_slice() {
+        [handler] => host::to_spec(handler),
+        all => bail!(
+            "--grants needs exactly one handler with the component {}, but the file has {}",
+            component.display(),
+            all.len()
+        ),
+    }
+}
+
+fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
     let settings: BTreeMap<String, String> =
         arguments.settings.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
     let memory = arguments.memory;
-    let spec = HandlerSpec {
-        name: "invoke/handler".to_owned(),
-        component: arguments.component.clone(),
+    Ok(HandlerSpec {
         limits: Limits { memory, deadline: arguments.deadline, ..Limits::default() },
         grants: Grants {
             config: (!settings.is_empty()).then_some(settings),
@@ -92,17 +135,40 @@ async fn load(arguments: &Invoke) -> Result<(Sandbox, Arc<dyn Version>)> {
             wasi_async: arguments.wasi_async,
             ..Grants::default()
         },
-        watch: false,
-        ..HandlerSpec::new("invoke/handler", arguments.component.clone())
+        ..HandlerSpec::new(HANDLER, &arguments.component)
+    })
+}
+
+fn create_sandbox(max_memory: u64, http_ca_file: Option<PathBuf>) -> Result<Sandbox, SandboxError> {
+    // The compiler's limits protect other tenants. Here there are none, and the user can press Ctrl-C.
+    let day = Duration::from_secs(86_400);
+    let worker = CompileWorker {
+        max_memory: 1 << 40,
+        max_cpu_time: day,
+        timeout: day,
+        ..host::compile_worker()
     };
-    let sandbox = Sandbox::new(SandboxSettings {
+    let settings = SandboxSettings {
+        http_ca_files: http_ca_file.into_iter().collect(),
         max_instances: 2,
-        max_memory: memory,
-        compile_mode: CompileMode::Worker(host::compile_worker()),
+        max_heavy_instances: 2,
+        max_memory,
+        compile_mode: CompileMode::Worker(worker),
         ..SandboxSettings::default()
-    })?;
-    let version = sandbox.load(spec).await?.version();
-    Ok((sandbox, version))
+    };
+    match Sandbox::new(SandboxSettings { cache: user_cache(), ..settings.clone() }) {
+        Err(error @ SandboxError::Cache(..)) => {
+            tracing::warn!(%error, "compiled component not cached");
+            Sandbox::new(settings)
+        }
+        result => result,
+    }
+}
+
+fn user_cache() -> Option<PathBuf> {
+    let configured =
+        std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    Some(configured.or_else(|| Some(std::env::home_dir()?.join(".cache")))?.join("pumphouse"))
 }
 
 /// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.

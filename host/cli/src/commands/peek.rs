@@ -1,7 +1,8 @@
 //! `pumphouse peek`: shows the messages in an embedded queue.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use pumphouse_admin::{JsonMessage, MessageList};
+use pumphouse_contract::copy::names::ORIGINAL_MESSAGE_ID;
 use pumphouse_telemetry::Escaped;
 
 use crate::args::Peek;
@@ -13,8 +14,23 @@ use crate::host;
 pub(crate) fn peek(arguments: &Peek) -> Result<Exit> {
     let config = host::load(&arguments.config)?.config;
     check_name("queue", &arguments.queue)?;
-    let path = format!("/v1/queues/{}/messages?max={}", arguments.queue, arguments.max);
-    let response: MessageList = Client::from_config(&config)?.get(&path)?;
+    let max = if arguments.id.is_some() { usize::MAX } else { arguments.max };
+    let path = format!("/v1/queues/{}/messages?max={max}", arguments.queue);
+    let mut response: MessageList = Client::from_config(&config)?.get(&path)?;
+    if let Some(id) = &arguments.id {
+        let searched = response.messages.len();
+        response.messages.retain(|message| {
+            message.id == *id
+                || message
+                    .headers
+                    .iter()
+                    .any(|(name, value)| name == ORIGINAL_MESSAGE_ID && value == id)
+        });
+        ensure!(
+            !response.messages.is_empty(),
+            "none of the first {searched} messages has the id {id}"
+        );
+    }
     if arguments.json {
         print(serde_json::to_string(&response)?);
         return Ok(Exit::Done);

@@ -24,8 +24,12 @@ const SUBSCRIPTIONS: &[(Column, &str)] = &[
     (Left("HANDLER"), "handler"),
     (Left("PROBLEM"), "problem"),
 ];
-const HANDLERS: &[(Column, &str)] =
-    &[(Left("HANDLER"), "name"), (Left("VERSION"), "digest"), (Left("PROBLEM"), "problem")];
+const HANDLERS: &[(Column, &str)] = &[
+    (Left("HANDLER"), "name"),
+    (Left("VERSION"), "digest"),
+    (Left("COMPILING"), "compiling"),
+    (Left("PROBLEM"), "problem"),
+];
 const ERRORS: &[(Column, &str)] = &[
     (Left("HANDLER"), "name"),
     (Left("FAILED AT"), "last_error/at"),
@@ -92,7 +96,7 @@ fn section(columns: &[(Column, &str)], entries: &[Value]) -> String {
 fn cell(entry: &Value, path: &str) -> String {
     match (path, &*text(entry, path)) {
         // Enough of the digest to distinguish versions.
-        ("digest", digest) => digest.chars().take(12).collect(),
+        ("digest" | "compiling", digest) => digest.chars().take(12).collect(),
         ("waiting", "") => "-".to_owned(),
         ("is_destination", "true") => "rejected messages".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),

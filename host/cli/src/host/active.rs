@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pumphouse_config::Config;
 use pumphouse_contract::ports::State;
-use pumphouse_contract::{Clock, SubscriptionFacts};
+use pumphouse_contract::{Clock, SubscriptionInfo};
 use pumphouse_pump::{RateLimiter, SharedLimit, Tail};
 use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
@@ -38,7 +38,7 @@ pub(crate) struct ActiveConfig {
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
     /// The limits on messages per second, by tenant.
     pub(crate) rate_limiters: BTreeMap<String, Arc<RateLimiter>>,
-    pub(crate) facts: Vec<SubscriptionFacts>,
+    pub(crate) facts: Vec<SubscriptionInfo>,
 }
 
 impl ActiveConfig {

@@ -17,8 +17,10 @@ use crate::host::grants;
 
 /// Maximum number of handlers that are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 64;
-/// How long a start or reload waits for components. One that compiles slowly must not delay the other handlers.
-const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a start waits for components. One that compiles slowly must not delay the other handlers.
+const START_TIMEOUT: Duration = Duration::from_secs(3);
+/// A reload can wait longer, because the old configuration keeps running meanwhile.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Loaded handlers by full name.
 pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
@@ -64,9 +66,10 @@ pub(crate) async fn load(
 ) -> Result<LoadedHandlers> {
     let handlers = names.iter().filter_map(|name| config.handlers.get(name));
     let started = Instant::now();
+    let timeout = if previous.is_empty() { START_TIMEOUT } else { RELOAD_TIMEOUT };
     let loads = handlers.map(|handler| async move {
         let fallback = Fallback {
-            timeout: LOAD_TIMEOUT.saturating_sub(started.elapsed()),
+            timeout: timeout.saturating_sub(started.elapsed()),
             version: previous.get(&handler.name).and_then(|handler| handler.current()),
         };
         let loaded = load_one(sandbox, handler.clone(), fallback).await;
@@ -97,7 +100,7 @@ async fn load_one(
     Ok(sandbox.load_with_fallback(spec, fallback).await?)
 }
 
-fn to_spec(handler: &HandlerConfig) -> Result<HandlerSpec> {
+pub(crate) fn to_spec(handler: &HandlerConfig) -> Result<HandlerSpec> {
     Ok(HandlerSpec {
         name: handler.name.clone(),
         component: handler.component.clone(),

@@ -25,7 +25,7 @@ use pumphouse_telemetry::{LogSettings, init_logs};
 use crate::exit::InvalidConfig;
 
 pub(crate) use crypto::choose as choose_crypto;
-pub(crate) use handlers::compile_worker;
+pub(crate) use handlers::{compile_worker, to_spec};
 pub(crate) use reload::Watch;
 pub(crate) use run::run;
 pub(crate) use transports::{Transports, build, open_publisher};

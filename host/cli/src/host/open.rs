@@ -5,9 +5,9 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use pumphouse_config::{Config, NO_DELIVERY_COUNT, Subscription};
-use pumphouse_contract::{Rule, SubscriptionFacts, review};
+use pumphouse_contract::{Rule, SubscriptionInfo, review};
 
-use crate::host::transports::{BrokerFacts, Endpoints, OpenError, SharedSinks, Transports};
+use crate::host::transports::{BrokerInfo, Endpoints, OpenError, SharedSinks, Transports};
 
 /// Maximum duration of one attempt to open a subscription.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -87,14 +87,14 @@ pub(crate) fn log_broker_findings(config: &Config, attempts: &[Attempt]) {
 /// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether deliveries are
 /// counted, not the configuration: the broker's dead-letter policy may differ from the configured one.
 pub(crate) fn with_broker_facts(
-    facts: &SubscriptionFacts,
+    facts: &SubscriptionInfo,
     endpoints: &Endpoints,
-) -> SubscriptionFacts {
-    let BrokerFacts { native_limit, advisory_limit, retention } = &endpoints.broker_facts;
+) -> SubscriptionInfo {
+    let BrokerInfo { native_limit, advisory_limit, retention } = &endpoints.broker_facts;
     let counts = endpoints.source.capabilities().count_advances;
-    SubscriptionFacts {
+    SubscriptionInfo {
         native_limit: native_limit.or(facts.native_limit).filter(|_| counts),
-        count_stands_still: (!counts).then(|| NO_DELIVERY_COUNT.to_owned()),
+        uncounted_because: (!counts).then(|| NO_DELIVERY_COUNT.to_owned()),
         advisory_limit: advisory_limit.or(facts.advisory_limit),
         retention: retention.or(facts.retention),
         ..facts.clone()

@@ -1,6 +1,5 @@
 //! Applies a changed configuration completely, or not at all.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use pumphouse_config::{Changes, Config, Delta};
+use pumphouse_sandbox::Fingerprint;
 
 use crate::host::active::{ActiveConfig, Services};
 use crate::host::handlers;
@@ -18,38 +18,22 @@ use crate::host::transports::build;
 /// How often to check the file.
 pub(crate) const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Identifies the state of a file without reading it. Follows links.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Fingerprint {
-    device: u64,
-    inode: u64,
-    size: u64,
-    modified: (i64, i64),
-}
-
-impl Fingerprint {
-    fn of(path: &Path) -> Option<Self> {
-        let data = std::fs::metadata(path).ok()?;
-        Some(Self {
-            device: data.dev(),
-            inode: data.ino(),
-            size: data.size(),
-            modified: (data.mtime(), data.mtime_nsec()),
-        })
-    }
-}
+/// Larger files can't be configurations, so they aren't read for a comparison.
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// Detects when a file has changed and is no longer being written.
 pub(crate) struct Watch {
     path: PathBuf,
-    loaded: Option<Fingerprint>,
-    last_seen: Option<Fingerprint>,
+    loaded: Fingerprint,
+    last_seen: Fingerprint,
+    /// The content after the last change of metadata, and whether it was reported.
+    content: Option<(Vec<u8>, bool)>,
 }
 
 impl Watch {
     pub(crate) fn new(path: PathBuf) -> Self {
-        let loaded = Fingerprint::of(&path);
-        Self { path, loaded, last_seen: loaded }
+        let loaded = Fingerprint::read(&path);
+        Self { path, loaded, last_seen: loaded, content: None }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -58,14 +42,29 @@ impl Watch {
 
     /// Whether the file has changed since it was last loaded, but not since the last check.
     pub(crate) fn has_changed(&mut self) -> bool {
-        let now = Fingerprint::of(&self.path);
-        let is_stable = now == self.last_seen;
-        self.last_seen = now;
-        if !is_stable || now == self.loaded || now.is_none() {
-            return false;
+        let now = Fingerprint::read(&self.path);
+        let is_stable = std::mem::replace(&mut self.last_seen, now) == now;
+        let is_new = now != self.loaded && now != Fingerprint::default();
+        let has_changed = is_new && (is_stable || self.has_content_settled());
+        if has_changed {
+            self.loaded = now;
         }
-        self.loaded = now;
-        true
+        has_changed
+    }
+
+    /// True when a check finds the same content for the second time. Some file systems keep changing the metadata.
+    fn has_content_settled(&mut self) -> bool {
+        let is_readable = (1..=MAX_FILE_BYTES).contains(&self.last_seen.size);
+        let Some(Ok(now)) = is_readable.then(|| std::fs::read(&self.path)) else { return false };
+        match &mut self.content {
+            Some((previous, was_reported)) if *previous == now => {
+                !std::mem::replace(was_reported, true)
+            }
+            content => {
+                *content = Some((now, false));
+                false
+            }
+        }
     }
 }
 
@@ -168,6 +167,19 @@ fn log_changes(changes: &Changes) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_change_is_reported_once_although_the_metadata_keeps_changing() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let mut watch = Watch::new(file.path().into());
+        std::fs::write(&file, "new").expect("written");
+        let reports = [1, 2, 3, 4].map(|seconds| {
+            let time = std::time::UNIX_EPOCH + Duration::from_secs(seconds);
+            file.as_file().set_modified(time).expect("a new time");
+            watch.has_changed()
+        });
+        assert_eq!(reports, [false, true, false, false]);
+    }
 
     #[test]
     fn a_change_is_reported_once_the_file_is_no_longer_written() {

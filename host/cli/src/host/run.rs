@@ -164,7 +164,11 @@ fn metrics_encoder(
         let _one_at_a_time = scraping.lock();
         for subscription in registry.all() {
             if let Some(source) = subscription.source() {
-                metrics.set_source_stats(subscription.name(), source.held(), source.duplicates());
+                metrics.set_source_stats(
+                    subscription.name(),
+                    source.buffered(),
+                    source.duplicates(),
+                );
             }
         }
         metrics.encode(&HostStatus {

@@ -42,13 +42,13 @@ pub(crate) fn broker_directory(config: &Config) -> PathBuf {
 /// The open source and destinations of a subscription.
 pub(crate) struct Endpoints {
     pub(crate) source: Arc<dyn Source>,
-    pub(crate) broker_facts: BrokerFacts,
+    pub(crate) broker_facts: BrokerInfo,
     pub(crate) sinks: Sinks,
 }
 
 /// The settings that the broker reported for a source. Each is `None` if it isn't set or is unknown.
 #[derive(Default)]
-pub(crate) struct BrokerFacts {
+pub(crate) struct BrokerInfo {
     /// The broker's own delivery limit.
     pub(crate) native_limit: Option<u32>,
     /// The number of deliveries after which other clients of the source give up.
@@ -161,8 +161,8 @@ impl Transports {
     async fn open_source(
         &self,
         config: &SourceConfig,
-    ) -> Result<(Arc<dyn Source>, BrokerFacts), OpenError> {
-        let unknown = BrokerFacts::default();
+    ) -> Result<(Arc<dyn Source>, BrokerInfo), OpenError> {
+        let unknown = BrokerInfo::default();
         match (config, self) {
             (SourceConfig::Embedded(queue), Self { embedded: Some(broker), .. }) => {
                 broker.create(queue).await.map_err(OpenError::fatal)?;
@@ -172,7 +172,7 @@ impl Transports {
             (SourceConfig::Sqs(spec), Self { sqs: Some(sqs), .. }) => {
                 let (source, facts) = sqs.source_with_facts(spec.clone()).await?;
                 let (native_limit, retention) = (facts.native_limit, facts.retention);
-                Ok((source, BrokerFacts { native_limit, retention, ..unknown }))
+                Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
             }
             #[cfg(feature = "pubsub")]
             (SourceConfig::Pubsub(spec), Self { pubsub: Some(pubsub), .. }) => {
@@ -182,7 +182,7 @@ impl Transports {
                 }
                 let facts = pubsub.facts(spec).await?;
                 let (native_limit, retention) = (facts.native_limit, facts.retention);
-                Ok((source, BrokerFacts { native_limit, retention, ..unknown }))
+                Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
             }
             #[cfg(feature = "rocketmq")]
             (SourceConfig::Rocketmq(spec), Self { rocketmq: Some(client), .. }) => {
@@ -191,7 +191,7 @@ impl Transports {
                     return Ok((source, unknown));
                 }
                 let advisory_limit = client.connection.facts(spec).await?.retry_limit;
-                Ok((source, BrokerFacts { advisory_limit, ..unknown }))
+                Ok((source, BrokerInfo { advisory_limit, ..unknown }))
             }
             _ => Err(OpenError::not_connected(config.endpoint())),
         }

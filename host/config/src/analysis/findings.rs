@@ -1,6 +1,6 @@
 //! Applies the contract's rules F-1 to F-7, and shows each finding at the key that causes it.
 
-use pumphouse_contract::{Rule, Severity, SubscriptionFacts, review};
+use pumphouse_contract::{Rule, Severity, SubscriptionInfo, review};
 
 use super::address::Addresses;
 use crate::diagnostics::{Code, Problem, Report, join};
@@ -12,7 +12,7 @@ impl Config {
     /// The subscriptions in the form that the rules need. The native limit comes from `native`. A caller that knows the
     /// broker's real settings, such as its limit or retention, can fill them in.
     #[must_use]
-    pub fn facts(&self) -> Vec<SubscriptionFacts> {
+    pub fn facts(&self) -> Vec<SubscriptionInfo> {
         let addresses = Addresses::new(self);
         self.subscriptions.iter().map(|subscription| to_facts(subscription, &addresses)).collect()
     }
@@ -33,16 +33,16 @@ impl Config {
     }
 }
 
-fn to_facts<'a>(subscription: &'a Subscription, addresses: &Addresses<'a>) -> SubscriptionFacts {
+fn to_facts<'a>(subscription: &'a Subscription, addresses: &Addresses<'a>) -> SubscriptionInfo {
     let resolve = |sink: &'a SinkConfig| addresses.resolve(sink.endpoint());
-    SubscriptionFacts {
+    SubscriptionInfo {
         name: subscription.name.clone(),
         source: addresses.resolve_source(&subscription.source),
-        rejected: subscription.reads_dead_letters,
+        reads_dead_letters: subscription.reads_dead_letters,
         budget: subscription.policy.budget,
         native_limit: subscription.native_limit,
         advisory_limit: None,
-        count_stands_still: (!subscription.counts_deliveries()).then(|| NO_DELIVERY_COUNT.into()),
+        uncounted_because: (!subscription.counts_deliveries()).then(|| NO_DELIVERY_COUNT.into()),
         backoff: subscription.policy.backoff.base,
         max_backoff: subscription.policy.backoff.max,
         window: subscription.policy.window,
@@ -93,7 +93,7 @@ fn related_keys(rule: Rule) -> &'static [&'static str] {
 }
 
 /// The destination that closes a loop: `dead_letter` if a subscription reads it, otherwise `invalid_message`.
-fn find_loop_key(facts: &[SubscriptionFacts], subscription: &str) -> &'static str {
+fn find_loop_key(facts: &[SubscriptionInfo], subscription: &str) -> &'static str {
     let subscription = facts.iter().find(|it| it.name == subscription);
     let dead_letter = subscription.and_then(|it| it.dead_letter.as_ref());
     let is_read = facts.iter().any(|reader| Some(&reader.source) == dead_letter);

@@ -39,6 +39,8 @@ pub enum Code {
     LiteralSecret,
     /// Allowed, but probably a mistake.
     Exposed,
+    /// A grant is missing or can't work.
+    Grant,
     /// The source can't provide the declared semantics (S-1).
     S1,
     /// The broker can't delay a message for as long as configured (S-2).
@@ -65,6 +67,7 @@ impl fmt::Display for Code {
             Self::Contradiction => "contradiction",
             Self::LiteralSecret => "literal-secret",
             Self::Exposed => "exposed",
+            Self::Grant => "grant",
             Self::S1 => "S-1",
             Self::S2 => "S-2",
             Self::Lease => "lease",

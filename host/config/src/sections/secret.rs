@@ -72,9 +72,9 @@ fn parse_reference(value: &Value<'_>, directory: &Path) -> Result<Secret, Proble
     let get = |key: &str| table.get(key).and_then(Value::as_str).filter(|text| !text.is_empty());
     match (table.len(), get("env"), get("file")) {
         (1, Some(name), _) if !name.contains(['=', '\0']) => Ok(Secret::Env(name.to_owned())),
-        (1, _, Some(path)) => {
-            crate::reader::parser::resolve_path(directory, path).map(Secret::File).map_err(Problem::wrong_value)
-        }
+        (1, _, Some(path)) => crate::reader::parser::resolve_path(directory, path)
+            .map(Secret::File)
+            .map_err(Problem::wrong_value),
         _ => Err(Problem::wrong_value("invalid reference to a secret")),
     }
 }

@@ -8,7 +8,7 @@ use pumphouse_contract::http_rule::HttpRule;
 use pumphouse_contract::settings::{Limits, TenantLimits};
 
 use super::secret::{Secret, Setting};
-use crate::diagnostics::{Code, Problem, join, nearest};
+use crate::diagnostics::{Code, Problem, Report, join, nearest};
 use crate::reader::parser::{as_strings, boolean, duration, integer, path, size, string};
 use crate::reader::units::{GIB, HOUR, KIB, MILLISECOND, SECOND, format_duration};
 use crate::reader::{Parser, Table};
@@ -107,6 +107,17 @@ impl HandlerConfig {
             margin: 10 * SECOND,
             settle_timeout: 5 * SECOND,
             settle_tries: 3,
+        }
+    }
+
+    /// Warns about rules that can never allow a request.
+    pub(crate) fn warn_about_private_hosts(&self, report: &Report<'_>) {
+        for rule in self.grants.http.iter().filter(|rule| rule.host.is_private() && !rule.private) {
+            let message = format!(
+                "every request to {} will be denied, because its address is private; add `private = true`",
+                rule.host
+            );
+            report.warn(&self.key_path("grants.http"), Problem::new(Code::Grant, message));
         }
     }
 

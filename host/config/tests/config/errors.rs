@@ -368,12 +368,12 @@ fn a_missing_component_fails_a_check_and_not_a_start() {
     let path = folder.path().join("p.toml");
     std::fs::write(&path, with_handler("")).expect("a file");
     assert!(load(&path, &full_build()).is_ok());
-    let report = check(&path, &full_build()).expect_err("no component");
+    let report = check(&path, &full_build(), |_| Ok([].into())).expect_err("no component");
     let error = report.iter().next().expect("an error");
     assert_eq!(
         (error.key.as_str(), error.code, error.line),
         ("tenants.acme.handlers.orders.component", Code::MissingFile, 2)
     );
     std::fs::write(folder.path().join("orders.wasm"), b"").expect("a file");
-    assert!(check(&path, &full_build()).is_ok());
+    assert!(check(&path, &full_build(), |_| Ok([].into())).is_ok());
 }

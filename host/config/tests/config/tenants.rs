@@ -198,3 +198,23 @@ fn ten_thousand_handlers_are_read_quickly() {
     let elapsed = started.elapsed();
     assert!(elapsed < SECONDS(20), "{elapsed:?}");
 }
+
+#[test]
+fn check_finds_grants_that_are_missing_or_cannot_work() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("p.toml");
+    let text = r#"[tenants.a.handlers.b]
+        component = "p.toml"
+        grants.secrets.token.env = "PUMPHOUSE_TEST_UNSET"
+        grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }]"#;
+    std::fs::write(&path, text).expect("a file");
+    let build = crate::common::full_build();
+    let loaded = pumphouse_config::check(&path, &build, |_| Ok(["config", "http"].into()));
+    let warnings: Vec<_> =
+        loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();
+    assert_eq!(warnings.len(), 3, "{warnings:#?}");
+    for part in ["no `grants.config`", "PUMPHOUSE_TEST_UNSET", "localhost will be denied"] {
+        assert!(warnings.concat().contains(part), "{part}: {warnings:#?}");
+    }
+    assert!(pumphouse_config::check(&path, &build, |_| Err("unusable".into())).is_err());
+}

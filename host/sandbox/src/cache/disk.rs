@@ -22,7 +22,7 @@ use crate::errors::SandboxError;
 use crate::util::{lock, sha256};
 
 /// Change this whenever the format of the files changes.
-const FORMAT: u32 = 3;
+const FORMAT: u32 = 4;
 const ARTIFACT: &str = ".cwasm";
 const MANIFEST: &str = ".json";
 const MAX_ARTIFACT_BYTES: u64 = 1024 * 1024 * 1024;
@@ -65,20 +65,13 @@ struct Manifest {
     /// SHA-256 of the artifact.
     digest: String,
     size: u64,
-    /// The oldest result comes first.
-    compatible: Vec<Compatibility>,
-}
-
-/// Records that a component is compatible with a handler, so that the next start needn't load it to find out.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Compatibility {
-    /// A digest of the handler's relevant settings.
-    pub(crate) settings: String,
-    pub(crate) imports_sockets: bool,
+    /// Digests of the handler settings that the component is compatible with, oldest first. With them, the next start
+    /// needn't load the component to find out.
+    compatible: Vec<String>,
 }
 
 impl DiskCache {
-    /// Creates the folder if it is missing. Fails if other users can write to it.
+    /// Creates the folder if it is missing. Fails if it belongs to another user.
     pub(crate) fn open(folder: &Path, engine: &Engine) -> Result<Self, SandboxError> {
         let index = files::create_folder(folder).and_then(|()| build_index(folder));
         let index = index.map_err(|error| SandboxError::Cache(folder.to_owned(), error))?;
@@ -108,20 +101,20 @@ impl DiskCache {
         self.read_manifest(component).is_some_and(|manifest| self.has_artifact(&manifest))
     }
 
-    /// Returns the result of an earlier check with the same settings, if the artifact still exists.
-    pub(crate) fn compatibility(&self, component: &str, settings: &str) -> Option<Compatibility> {
-        let manifest = self.read_manifest(component).filter(|found| self.has_artifact(found))?;
-        manifest.compatible.into_iter().find(|result| result.settings == settings)
+    /// Whether an earlier check with the same settings succeeded, and the artifact still exists.
+    pub(crate) fn is_compatible(&self, component: &str, settings: &str) -> bool {
+        let manifest = self.read_manifest(component).filter(|found| self.has_artifact(found));
+        manifest.is_some_and(|manifest| manifest.compatible.iter().any(|known| known == settings))
     }
 
-    pub(crate) fn add_compatibility(&self, component: &str, result: Compatibility) {
+    pub(crate) fn add_compatibility(&self, component: &str, settings: String) {
         let _guard = lock(&self.write_lock);
         let Some(mut manifest) = self.read_manifest(component) else { return };
-        if !manifest.compatible.contains(&result) {
+        if !manifest.compatible.contains(&settings) {
             if manifest.compatible.len() >= MAX_RESULTS {
                 manifest.compatible.remove(0);
             }
-            manifest.compatible.push(result);
+            manifest.compatible.push(settings);
             self.write_manifest(&manifest);
         }
     }
@@ -150,6 +143,11 @@ impl DiskCache {
             tracing::warn!(%error, "cached component not usable: compiling it again");
         }
         result.ok()
+    }
+
+    /// Returns the bytes that were inserted under this name, if they are unchanged.
+    pub(crate) fn load_bytes(&self, name: &str) -> Option<Vec<u8>> {
+        self.verified_copy(name)?.bytes().ok()
     }
 
     /// Copies an artifact, so that nobody can change or truncate it after the check or while its code runs.

@@ -32,10 +32,6 @@ fn open(dir: &tempfile::TempDir) -> Arc<DiskCache> {
     Arc::new(DiskCache::open(&dir.path().join("cache"), &Engine::default()).unwrap())
 }
 
-fn compatibility(settings: &str) -> Compatibility {
-    Compatibility { settings: settings.to_owned(), imports_sockets: false }
-}
-
 #[test]
 fn an_artifact_survives_a_restart_and_only_its_owner_can_read_it() {
     let fixture = Fixture::new();
@@ -55,14 +51,14 @@ fn an_artifact_survives_a_restart_and_only_its_owner_can_read_it() {
 #[test]
 fn compatibility_is_remembered_while_the_artifact_exists() {
     let fixture = Fixture::new();
-    fixture.cache.add_compatibility("a", compatibility("f"));
-    assert_eq!(fixture.cache.compatibility("a", "f"), None, "there is no artifact");
+    fixture.cache.add_compatibility("a", "f".into());
+    assert!(!fixture.cache.is_compatible("a", "f"), "there is no artifact");
     fixture.cache.insert("a", b"machine code");
-    fixture.cache.add_compatibility("a", compatibility("f"));
-    assert_eq!(fixture.reopen().compatibility("a", "f"), Some(compatibility("f")));
-    assert_eq!(fixture.cache.compatibility("a", "g"), None);
+    fixture.cache.add_compatibility("a", "f".into());
+    assert!(fixture.reopen().is_compatible("a", "f"));
+    assert!(!fixture.cache.is_compatible("a", "g"));
     fs::remove_file(fixture.path("a", ARTIFACT)).unwrap();
-    assert_eq!(fixture.cache.compatibility("a", "f"), None);
+    assert!(!fixture.cache.is_compatible("a", "f"));
 }
 
 /// Changes the files in various ways. The cache must ignore them each time, and be able to store the artifact again.
@@ -138,12 +134,18 @@ fn an_engine_with_other_settings_has_separate_artifacts() {
 }
 
 #[test]
-fn a_folder_that_others_can_write_to_is_rejected() {
-    let dir = tempfile::tempdir().unwrap();
-    for mode in [0o777, 0o770, 0o720] {
-        fs::set_permissions(dir.path(), fs::Permissions::from_mode(mode)).unwrap();
-        let error = DiskCache::open(dir.path(), &Engine::default()).err().unwrap();
-        assert!(error.to_string().contains("chmod 700"), "{error}");
+fn a_folder_that_others_can_write_to_is_made_private() {
+    for mode in [0o777, 0o2770, 0o720] {
+        let fixture = Fixture::new();
+        let folder = &fixture.cache.folder;
+        fixture.cache.insert("a", b"machine code");
+        for path in [folder, &fixture.path("a", ARTIFACT)] {
+            fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+        }
+        let cache = fixture.reopen();
+        assert_eq!(fs::metadata(folder).unwrap().mode() & 0o777, 0o700);
+        assert_eq!(cache.load_bytes("a"), None, "others could have changed it");
+        assert!(cache.insert("a", b"new code") && cache.load_bytes("a").is_some());
     }
 }
 
@@ -206,8 +208,7 @@ fn files_that_another_user_could_have_written_are_ignored() {
 fn only_the_newest_compatibility_results_are_kept() {
     let fixture = Fixture::new();
     fixture.cache.insert("a", b"machine code");
-    (0..=MAX_RESULTS)
-        .for_each(|n| fixture.cache.add_compatibility("a", compatibility(&n.to_string())));
-    assert_eq!(fixture.cache.compatibility("a", "0"), None);
-    assert_eq!(fixture.cache.compatibility("a", "1"), Some(compatibility("1")));
+    (0..=MAX_RESULTS).for_each(|n| fixture.cache.add_compatibility("a", n.to_string()));
+    assert!(!fixture.cache.is_compatible("a", "0"));
+    assert!(fixture.cache.is_compatible("a", "1"));
 }

@@ -14,10 +14,27 @@ const WRITABLE_BY_OTHERS: u32 = 0o022;
 const COPY_BUFFER_BYTES: usize = 64 * 1024;
 const READ_ONLY: OFlags = OFlags::RDONLY.union(OFlags::CLOEXEC);
 
-/// Creates the folder if it is missing. Fails if other users can write to it.
+/// Creates the folder if it is missing. Fails if it belongs to another user.
 pub(super) fn create_folder(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+    if let Ok(true) = make_private(folder) {
+        tracing::warn!(folder = %folder.display(), "other users could write to the cache folder; made it private");
+    }
     open_folder(folder).map(drop)
+}
+
+/// Returns whether the folder was ours and writable by others. Kubernetes causes that at each mount with `fsGroup`.
+/// The files keep their modes, so those that others could have changed stay untrusted.
+fn make_private(folder: &Path) -> io::Result<bool> {
+    let flags = READ_ONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW;
+    let folder = File::from(rustix::fs::open(folder, flags, Mode::empty())?);
+    let metadata = folder.metadata()?;
+    if metadata.uid() != rustix::process::geteuid().as_raw()
+        || metadata.mode() & WRITABLE_BY_OTHERS == 0
+    {
+        return Ok(false);
+    }
+    folder.set_permissions(Permissions::from_mode(0o700)).map(|()| true)
 }
 
 /// Opens a file if no other user can write to it or to its folder. Doesn't follow links or block on pipes.

@@ -1,13 +1,16 @@
-//! Compiles components one at a time, with a fair queue for tenants.
+//! Compiles components two at a time, with a fair queue for tenants.
 //!
-//! A low-priority thread takes the jobs in turn. It reads a component only when its turn has come, so waiting jobs need
-//! little memory. It stores the result in the cache, where the next job for the same component finds it.
+//! A component is read only when its turn has come, so waiting jobs need little memory. The result goes to the cache,
+//! where the next job for the same component finds it.
 
+mod functions;
 mod process;
 mod protocol;
 mod queue;
 mod worker;
 
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -19,18 +22,20 @@ use tokio_util::sync::CancellationToken;
 use crate::cache::DiskCache;
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
 use crate::file;
-use crate::settings::{CompileMode, SandboxSettings};
+use crate::settings::{CompileMode, CompileWorker, SandboxSettings};
 use crate::util::{lock, lower_thread_priority, sha256, spawn_thread};
 use queue::RoundRobin;
 
 pub use worker::compile_worker;
 
 const THREAD_NAME: &str = "pumphouse-compile";
+/// Two, so that one slow component doesn't delay the others. Each worker may use gigabytes of memory.
+const THREADS: usize = 2;
 
 /// Each waiting job needs some hundred bytes.
 const MAX_JOBS_PER_TENANT: usize = 10_000;
 
-/// The compiler's thread. Dropping this stops it and aborts the current compilation.
+/// The compiler's threads. Dropping this stops them and aborts the current compilations.
 pub(crate) struct Compiler(Arc<Shared>);
 
 struct Shared {
@@ -38,12 +43,15 @@ struct Shared {
     max_component_bytes: u64,
     cache: Option<Arc<DiskCache>>,
     queue: Mutex<RoundRobin<Job>>,
+    /// The digests that are being compiled, each with the other jobs that need it.
+    in_progress: Mutex<HashMap<String, Vec<Job>>>,
     job_added: Notify,
     stop: CancellationToken,
     is_low_priority: AtomicBool,
 }
 
 struct Job {
+    tenant: Arc<str>,
     path: PathBuf,
     /// The digest of the expected component. The file may have changed when it is read.
     digest: String,
@@ -68,14 +76,17 @@ impl Compiler {
             max_component_bytes: settings.max_component_bytes,
             cache,
             queue: Mutex::new(RoundRobin::new(MAX_JOBS_PER_TENANT)),
+            in_progress: Mutex::default(),
             job_added: Notify::new(),
             stop: CancellationToken::new(),
             is_low_priority: AtomicBool::new(false),
         });
         let compiler = Self(shared.clone());
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| SandboxError::Thread(THREAD_NAME, error))?;
-        spawn_thread(THREAD_NAME, move || runtime.block_on(shared.run()))?;
+        for shared in std::iter::repeat_n(shared, THREADS) {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = runtime.map_err(|error| SandboxError::Thread(THREAD_NAME, error))?;
+            spawn_thread(THREAD_NAME, move || runtime.block_on(shared.run()))?;
+        }
         Ok(compiler)
     }
 
@@ -94,11 +105,14 @@ impl Compiler {
         }
         let (reply, result) = oneshot::channel();
         let replaces_artifact = self.0.is_cached(digest);
-        let job = Job { path: path.into(), digest: digest.into(), replaces_artifact, reply };
-        if lock(&self.0.queue).push(tenant, job).is_err() {
-            return Err(ComponentError::CompilerBusy(tenant.to_string()));
-        }
-        self.0.job_added.notify_one();
+        let job = Job {
+            tenant: tenant.clone(),
+            path: path.into(),
+            digest: digest.into(),
+            replaces_artifact,
+            reply,
+        };
+        self.0.enqueue(job);
         result.await.unwrap_or(Err(ComponentError::ShutDown))
     }
 
@@ -114,7 +128,6 @@ impl Compiler {
     pub(crate) fn stop(&self) {
         self.0.stop.cancel();
         *lock(&self.0.queue) = RoundRobin::new(0);
-        self.0.job_added.notify_one();
     }
 }
 
@@ -134,14 +147,31 @@ impl Shared {
             let job = lock(&self.queue).pop();
             match job {
                 Some(job) if job.reply.is_closed() => {}
-                Some(job) => {
-                    let result = self.run_job(&job).await;
-                    // The caller may have stopped waiting.
-                    drop(job.reply.send(result));
-                }
-                None => self.job_added.notified().await,
+                Some(job) => self.run_unless_in_progress(job).await,
+                None => _ = self.stop.run_until_cancelled(self.job_added.notified()).await,
             }
         }
+    }
+
+    fn enqueue(&self, job: Job) {
+        let tenant = job.tenant.clone();
+        match lock(&self.queue).push(&tenant, job) {
+            Ok(()) => self.job_added.notify_one(),
+            Err(job) => drop(job.reply.send(Err(ComponentError::CompilerBusy(tenant.to_string())))),
+        }
+    }
+
+    /// If the other thread is compiling the same component, the job returns to the queue after that.
+    async fn run_unless_in_progress(&self, job: Job) {
+        match lock(&self.in_progress).entry(job.digest.clone()) {
+            Entry::Occupied(waiting) => return waiting.into_mut().push(job),
+            Entry::Vacant(entry) => entry.insert(Vec::new()),
+        };
+        let result = self.run_job(&job).await;
+        let waiting = lock(&self.in_progress).remove(&job.digest);
+        waiting.into_iter().flatten().for_each(|job| self.enqueue(job));
+        // The caller may have stopped waiting.
+        drop(job.reply.send(result));
     }
 
     async fn run_job(&self, job: &Job) -> Result<CompileOutput, ComponentError> {
@@ -154,18 +184,36 @@ impl Shared {
         }
         let artifact = match &self.mode {
             CompileMode::InProcess => self.compile_in_process(&component)?,
-            CompileMode::Worker(worker) => {
-                let is_low_priority = self.is_low_priority.load(Relaxed);
-                process::compile(worker, &component, is_low_priority, &self.stop).await?
-            }
+            CompileMode::Worker(worker) => self.compile_in_worker(worker, job, &component).await?,
         };
         let is_cached =
             self.cache.as_ref().is_some_and(|cache| cache.insert(&job.digest, &artifact));
         Ok(CompileOutput { artifact: Some(artifact), is_cached })
     }
 
+    async fn compile_in_worker(
+        &self,
+        worker: &CompileWorker,
+        job: &Job,
+        component: &[u8],
+    ) -> Result<Vec<u8>, ComponentError> {
+        // Separate for each tenant, so that the time to compile reveals nothing about the functions of others.
+        let path = std::path::absolute(&job.path).map_err(ComponentError::Read)?;
+        let key = format!("functions/{}/{}", job.tenant, path.display());
+        let cache = self.cache.as_ref();
+        let mut functions = cache.and_then(|cache| cache.load_bytes(&key)).unwrap_or_default();
+        let is_low_priority = self.is_low_priority.load(Relaxed);
+        let artifact =
+            process::compile(worker, component, &mut functions, is_low_priority, &self.stop)
+                .await?;
+        if let Some(cache) = cache.filter(|_| !functions.is_empty()) {
+            cache.insert(&key, &functions);
+        }
+        Ok(artifact)
+    }
+
     fn compile_in_process(&self, component: &[u8]) -> Result<Vec<u8>, ComponentError> {
-        catch_unwind(AssertUnwindSafe(|| crate::engine::compile(component)))
+        catch_unwind(AssertUnwindSafe(|| crate::engine::compile(component, None)))
             .map_err(|_| ComponentError::Compiler(CompilerFailure::Crashed("panic".to_owned())))?
             .map_err(ComponentError::Invalid)
     }

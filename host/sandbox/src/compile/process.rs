@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::protocol::{Response, WorkerArgs, read_response};
+use super::protocol::{Response, WorkerArgs, read_frame, read_response};
 use crate::errors::{CompilerFailure, ComponentError};
 use crate::settings::CompileWorker;
 use crate::util::escape;
@@ -26,10 +26,12 @@ const MAX_REASON_BYTES: usize = 300;
 /// How long a worker may take to exit after it answered or failed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Compiles in a separate process, which has ended when this returns.
+/// Compiles in a separate process, which has ended when this returns. Replaces the previous version's `functions` with
+/// those of this version.
 pub(super) async fn compile(
     worker: &CompileWorker,
     component: &[u8],
+    functions: &mut Vec<u8>,
     is_low_priority: bool,
     stop: &CancellationToken,
 ) -> Result<Vec<u8>, ComponentError> {
@@ -42,7 +44,7 @@ pub(super) async fn compile(
     };
     let mut child = spawn(worker, args)
         .map_err(|error| ComponentError::Host(format!("can't start a compile worker: {error}")))?;
-    let response = timeout(worker.timeout, exchange(&mut child, component));
+    let response = timeout(worker.timeout, exchange(&mut child, component, functions));
     let result = match stop.run_until_cancelled(response).await {
         None => Err(ComponentError::ShutDown),
         Some(Err(_)) => Err(ComponentError::Compiler(CompilerFailure::Timeout(worker.timeout))),
@@ -72,13 +74,19 @@ fn spawn(worker: &CompileWorker, args: WorkerArgs) -> io::Result<Child> {
 }
 
 /// Sends the component and reads the response. If this fails, the worker's error output says why.
-async fn exchange(child: &mut Child, component: &[u8]) -> io::Result<Response> {
+async fn exchange(
+    child: &mut Child,
+    component: &[u8],
+    functions: &mut Vec<u8>,
+) -> io::Result<Response> {
     let pipes = child.stdin.take().zip(child.stdout.take());
-    let (mut stdin, stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
-    let sent = stdin.write_all(component).await;
+    let (mut stdin, mut stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
+    stdin.write_all(component).await?;
+    stdin.write_all(&std::mem::take(functions)).await?;
     drop(stdin);
+    *functions = read_frame(&mut stdout, super::functions::MAX_BYTES).await?.unwrap_or_default();
     let max_bytes = (component.len() as u64).saturating_mul(MAX_ARTIFACT_RATIO);
-    sent.and(read_response(stdout, max_bytes.max(SMALL_ARTIFACT_BYTES)).await)
+    read_response(stdout, max_bytes.max(SMALL_ARTIFACT_BYTES)).await
 }
 
 /// Returns the worker's exit status, if it exits in time, and its error output.

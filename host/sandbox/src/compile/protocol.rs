@@ -1,14 +1,15 @@
 //! The protocol between a host and its compile worker.
 //!
-//! The worker gets its limits as arguments, and the component on standard input. Its response on standard output is
-//! one byte for the kind, eight bytes (little-endian) for the length, and the content.
+//! The worker gets its limits as arguments. On standard input, it gets the component and then the compiled functions of
+//! the previous version. On standard output, it returns two frames: the functions of this version, and the response.
+//! A frame has one byte for its kind, eight bytes (little-endian) for the length, and the content.
 
 use std::ffi::OsString;
 use std::io::{self, Write};
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-const ARTIFACT: u8 = b'A';
+const DATA: u8 = b'A';
 const ERROR: u8 = b'E';
 
 /// A compiler's error message is only a line or two.
@@ -47,9 +48,9 @@ impl WorkerArgs {
     }
 }
 
-pub(super) fn write_response(mut output: impl Write, response: &Response) -> io::Result<()> {
+pub(super) fn write_frame(mut output: impl Write, response: &Response) -> io::Result<()> {
     let (kind, bytes) = match response {
-        Ok(artifact) => (ARTIFACT, artifact.as_slice()),
+        Ok(artifact) => (DATA, artifact.as_slice()),
         Err(text) => (ERROR, text.as_bytes().get(..MAX_ERROR_BYTES).unwrap_or(text.as_bytes())),
     };
     output.write_all(&[kind])?;
@@ -63,10 +64,21 @@ pub(super) async fn read_response(
     mut input: impl AsyncRead + Unpin,
     max_artifact_bytes: u64,
 ) -> io::Result<Response> {
+    let response = read_frame(&mut input, max_artifact_bytes).await?;
+    if input.read(&mut [0]).await? != 0 {
+        return Err(io::Error::other("unexpected data after the response"));
+    }
+    Ok(response)
+}
+
+pub(super) async fn read_frame(
+    mut input: impl AsyncRead + Unpin,
+    max_bytes: u64,
+) -> io::Result<Response> {
     let kind = input.read_u8().await?;
     let length = input.read_u64_le().await?;
     let limit = match kind {
-        ARTIFACT => max_artifact_bytes,
+        DATA => max_bytes,
         ERROR => MAX_ERROR_BYTES as u64,
         _ => return Err(io::Error::other("malformed response")),
     };
@@ -78,10 +90,7 @@ pub(super) async fn read_response(
     if bytes.len() as u64 != length {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    if input.read(&mut [0]).await? != 0 {
-        return Err(io::Error::other("unexpected data after the response"));
-    }
-    Ok(if kind == ARTIFACT { Ok(bytes) } else { Err(String::from_utf8_lossy(&bytes).into_owned()) })
+    Ok(if kind == DATA { Ok(bytes) } else { Err(String::from_utf8_lossy(&bytes).into_owned()) })
 }
 
 #[cfg(test)]
@@ -90,7 +99,7 @@ mod tests {
 
     fn encode(response: Response) -> Vec<u8> {
         let mut bytes = Vec::new();
-        write_response(&mut bytes, &response).unwrap();
+        write_frame(&mut bytes, &response).unwrap();
         bytes
     }
 

@@ -6,18 +6,23 @@ use std::ffi::OsString;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use rustix::process::{
     Pid, Resource, Rlimit, Signal, getppid, set_parent_process_death_signal, setpriority_process,
     setrlimit, setsid,
 };
 
-use super::protocol::{WorkerArgs, write_response};
+use super::functions::FunctionCache;
+use super::protocol::{WorkerArgs, write_frame};
 use crate::engine;
 use crate::util::LOW_PRIORITY;
 
 /// Standard input, output and error, and the files in `/proc` and `/sys` that the engine reads.
 const MAX_OPEN_FILES: u64 = 16;
+
+/// Smaller components compile so quickly that their functions aren't worth storing.
+const MIN_INCREMENTAL_BYTES: usize = 1024 * 1024;
 
 /// The exit status if the worker was started wrongly or its host is gone.
 const EXIT_USAGE: u8 = 64;
@@ -74,5 +79,11 @@ fn set_limit(resource: Resource, soft: u64, hard: u64) -> io::Result<()> {
 fn compile(args: WorkerArgs) -> io::Result<()> {
     let mut component = vec![0; args.component_bytes.try_into().map_err(io::Error::other)?];
     io::stdin().read_exact(&mut component)?;
-    write_response(io::stdout().lock(), &engine::compile(&component))
+    let mut previous = Vec::new();
+    io::stdin().read_to_end(&mut previous)?;
+    let functions = Arc::new(FunctionCache::new(previous));
+    let is_large = component.len() >= MIN_INCREMENTAL_BYTES;
+    let response = engine::compile(&component, is_large.then(|| functions.clone() as _));
+    write_frame(io::stdout().lock(), &Ok(functions.finish()))?;
+    write_frame(io::stdout().lock(), &response)
 }

@@ -6,6 +6,9 @@ use wasmparser::{
 };
 use wasmtime::Engine;
 
+/// How much of a type section the host reads. A parsed type needs up to 32 times its size in memory.
+const MAX_TYPE_BYTES: usize = 1024 * 1024;
+
 /// Explains why a component didn't compile. If it needs a proposal that the engine lacks, says how to build without it.
 ///
 /// Call this only where the compiler runs: a hostile component can overflow the validator's stack.
@@ -42,7 +45,8 @@ pub(super) fn is_async(section: &Payload<'_>, component: &[u8]) -> bool {
             section.clone().into_iter().map_while(Result::ok).any(|item| is_async_function(&item))
         }
         Payload::ComponentTypeSection(section) => {
-            has_async_type(component.get(section.range()).unwrap_or_default()).unwrap_or(false)
+            let section = component.get(section.range()).unwrap_or_default();
+            has_async_type(section.get(..MAX_TYPE_BYTES).unwrap_or(section)).unwrap_or(false)
         }
         _ => false,
     }

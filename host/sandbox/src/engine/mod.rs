@@ -6,10 +6,11 @@ mod profile;
 mod ticker;
 
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 
 use wasmtime::{
-    Config, Enabled, Engine, InstanceAllocationStrategy, OptLevel, PoolingAllocationConfig,
-    WasmBacktraceDetails,
+    CacheStore, Config, Enabled, Engine, InstanceAllocationStrategy, OptLevel,
+    PoolingAllocationConfig, WasmBacktraceDetails,
 };
 
 use crate::errors::SandboxError;
@@ -26,16 +27,27 @@ const HOST_STACK_BYTES: usize = 1024 * 1024;
 const MAX_MEMORIES: u32 = 20_000;
 
 /// Compiles a component for the engine of its profile, or says why that is impossible.
-pub(crate) fn compile(component: &[u8]) -> Result<Vec<u8>, String> {
-    let engine = without_pool(Profile::choose(component)).map_err(|error| format!("{error:#}"))?;
+pub(crate) fn compile(
+    component: &[u8],
+    functions: Option<Arc<dyn CacheStore>>,
+) -> Result<Vec<u8>, String> {
+    let engine = without_pool(Profile::choose(component), functions)
+        .map_err(|error| format!("{error:#}"))?;
     let artifact = engine.precompile_component(component);
     artifact.map_err(|error| features::explain_error(&engine, component, &error))
 }
 
 /// Creates an engine that only compiles. It has no pool, because a pool's address space would exceed the limits of the
 /// compile worker.
-fn without_pool(profile: Profile) -> wasmtime::Result<Engine> {
-    Engine::new(&compiler_config(profile))
+fn without_pool(
+    profile: Profile,
+    functions: Option<Arc<dyn CacheStore>>,
+) -> wasmtime::Result<Engine> {
+    let mut config = compiler_config(profile);
+    if let Some(functions) = functions {
+        config.enable_incremental_compilation(functions)?;
+    }
+    Engine::new(&config)
 }
 
 /// The settings that affect the compiled code.
@@ -136,7 +148,7 @@ mod tests {
             hasher.finish()
         };
         let pooled = |profile| with_pool(profile, &SandboxSettings::default()).unwrap();
-        let compiler = hash(without_pool(Profile::Lean).unwrap());
+        let compiler = hash(without_pool(Profile::Lean, None).unwrap());
         assert_eq!(hash(pooled(Profile::Lean)), compiler);
         assert_eq!(hash(pooled(Profile::Heavy)), compiler);
     }

@@ -11,7 +11,7 @@ use pumphouse_http::{FetchRequest, FetchResponse, HttpState};
 use tokio::io::AsyncWrite;
 use wasmtime::component::{HasSelf, Linker};
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
-use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
+use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
@@ -157,7 +157,14 @@ impl secrets::Host for Guest {
         let secret = self.services().spec.grants.secrets.get(&name);
         if secret.is_none() {
             let line = format!("grants.secrets.{} = {{ env = \"VARIABLE\" }}", toml_key(&name));
-            self.services().warn_missing_grant(&format!("a secret is not granted; add `{line}`"));
+            let granted = self.services().spec.grants.secrets.keys();
+            let others = if granted.len() == 0 {
+                String::new()
+            } else {
+                format!(", or use one of {granted:?}")
+            };
+            self.services()
+                .warn_missing_grant(&format!("a secret is not granted; add `{line}`{others}"));
         }
         let secret = secret.map(|secret| secret.expose().to_owned());
         self.bytes_read += secret.as_ref().map_or(0, String::len);
@@ -211,6 +218,10 @@ impl AsyncWrite for StdioStream {
 
 impl OutputStream for StdioStream {
     fn write(&mut self, bytes: bytes::Bytes) -> StreamResult<()> {
+        // The engine doesn't enforce `check_write`, and no tick can interrupt a write.
+        if bytes.len() > WRITE_CHUNK {
+            return Err(StreamError::trap("a write is larger than `check-write` allows"));
+        }
         self.log.print(self.stream, &bytes);
         Ok(())
     }

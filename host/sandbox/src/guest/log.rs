@@ -20,8 +20,8 @@ const TARGET: &str = "pumphouse::guest";
 const MAX_LINE_BYTES: usize = 4 * 1024;
 
 // Limits for the last lines, which become part of a fault.
-const MAX_TAIL_LINES: usize = 20;
-const MAX_TAIL_BYTES: usize = 4 * 1024;
+const MAX_LAST_LINES: usize = 20;
+const MAX_LAST_BYTES: usize = 4 * 1024;
 const MAX_TAIL_LINE_BYTES: usize = 1024;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,8 +61,8 @@ pub(crate) struct GuestLog {
 
 struct State {
     context: LogContext,
-    tail: VecDeque<String>,
-    tail_bytes: usize,
+    last_lines: VecDeque<String>,
+    last_lines_bytes: usize,
     /// The unfinished lines of standard output and standard error.
     partial_lines: [Vec<u8>; 2],
     usage: LogUsage,
@@ -85,7 +85,7 @@ impl GuestLog {
         let context = escape(&self.services.redactor.redact(context), MAX_TAIL_LINE_BYTES);
         let text = escape(&self.services.redactor.redact(text), MAX_LINE_BYTES);
         let separator = if context.is_empty() { "" } else { " " };
-        state.push_tail(&format!("{}{separator}{context}: {text}", level_name(level)));
+        state.remember_line(&format!("{}{separator}{context}: {text}", level_name(level)));
         if self.admit(&mut state.usage, level, context.len() + text.len()) {
             self.emit(&state.context, level, &context, &text);
         }
@@ -106,9 +106,9 @@ impl GuestLog {
     }
 
     /// Returns the last lines, oldest first. Includes unfinished lines.
-    pub(crate) fn tail(&self) -> Vec<String> {
+    pub(crate) fn last_lines(&self) -> Vec<String> {
         self.finish();
-        lock(&self.state).tail.iter().cloned().collect()
+        lock(&self.state).last_lines.iter().cloned().collect()
     }
 
     /// Logs the unfinished lines at the end of a call, and returns the call's usage.
@@ -125,8 +125,8 @@ impl GuestLog {
             return Vec::new();
         }
         let mut state = lock(&self.state);
-        state.tail_bytes = 0;
-        std::mem::take(&mut state.tail).into()
+        state.last_lines_bytes = 0;
+        std::mem::take(&mut state.last_lines).into()
     }
 
     pub(super) fn usage(&self) -> LogUsage {
@@ -155,7 +155,7 @@ impl GuestLog {
             text.truncate(text.floor_char_boundary(end));
         }
         let text = escape(&text, MAX_TAIL_LINE_BYTES);
-        state.push_tail(&text);
+        state.remember_line(&text);
         if self.admit(&mut state.usage, Level::Info, text.len()) {
             let context = if stream == Stream::Out { "stdout" } else { "stderr" };
             self.emit(&state.context, Level::Info, context, &text);
@@ -206,8 +206,8 @@ impl State {
         let (subscription, message) = (subscription.clone(), message.clone());
         Self {
             context: LogContext { subscription, message, count: *count },
-            tail: VecDeque::new(),
-            tail_bytes: 0,
+            last_lines: VecDeque::new(),
+            last_lines_bytes: 0,
             partial_lines: Default::default(),
             usage: LogUsage::default(),
         }
@@ -218,13 +218,13 @@ impl State {
         if stream == Stream::Out { out } else { err }
     }
 
-    fn push_tail(&mut self, line: &str) {
+    fn remember_line(&mut self, line: &str) {
         let line = shorten(line, MAX_TAIL_LINE_BYTES);
-        self.tail_bytes += line.len();
-        self.tail.push_back(line);
-        while self.tail.len() > MAX_TAIL_LINES || self.tail_bytes > MAX_TAIL_BYTES {
-            let Some(oldest) = self.tail.pop_front() else { break };
-            self.tail_bytes -= oldest.len();
+        self.last_lines_bytes += line.len();
+        self.last_lines.push_back(line);
+        while self.last_lines.len() > MAX_LAST_LINES || self.last_lines_bytes > MAX_LAST_BYTES {
+            let Some(oldest) = self.last_lines.pop_front() else { break };
+            self.last_lines_bytes -= oldest.len();
         }
     }
 }
@@ -278,16 +278,19 @@ mod tests {
             log.print(Stream::Err, format!("line {n}\n").as_bytes());
         }
         log.print(Stream::Out, b"not ended");
-        let tail = log.tail();
-        assert_eq!(tail.len(), MAX_TAIL_LINES);
-        assert_eq!(tail.last().unwrap(), "not ended");
-        assert_eq!(tail[MAX_TAIL_LINES - 2], "line 99");
+        let last_lines = log.last_lines();
+        assert_eq!(last_lines.len(), MAX_LAST_LINES);
+        assert_eq!(last_lines.last().unwrap(), "not ended");
+        assert_eq!(last_lines[MAX_LAST_LINES - 2], "line 99");
         for _ in 0..100 {
             log.print(Stream::Out, &[b'x'; 10_000]);
             log.print(Stream::Out, b"\n");
         }
-        let tail = log.tail();
-        assert!(tail.iter().map(String::len).sum::<usize>() <= MAX_TAIL_BYTES, "{tail:?}");
+        let last_lines = log.last_lines();
+        assert!(
+            last_lines.iter().map(String::len).sum::<usize>() <= MAX_LAST_BYTES,
+            "{last_lines:?}"
+        );
     }
 
     #[test]
@@ -296,6 +299,6 @@ mod tests {
         log.print(Stream::Out, b"one ");
         log.print(Stream::Err, b"other\n");
         log.print(Stream::Out, b"line\xff\n\nnext");
-        assert_eq!(log.tail(), ["other", "one line\u{fffd}", "next"]);
+        assert_eq!(log.last_lines(), ["other", "one line\u{fffd}", "next"]);
     }
 }

@@ -49,7 +49,7 @@ impl Services {
         Ok(Self { spec, digest, owner, http, redactor, warnings: Mutex::default() })
     }
 
-    /// Logs each problem once. The handler may hide its error, and not all interfaces have errors with a text.
+    /// Logs each problem once. Otherwise, the operator might never learn about it.
     pub(super) fn warn_missing_grant(&self, problem: &str) {
         let problem = escape(&self.redactor.redact(problem), MAX_WARNING_BYTES);
         let mut warnings = lock(&self.warnings);
@@ -72,7 +72,7 @@ pub(crate) struct Redactor {
 }
 
 impl Redactor {
-    /// Redacts secrets, and settings whose values came from references.
+    /// Redacts secrets, and settings that were read from a variable or a file.
     fn from_grants(grants: &Grants) -> Self {
         let secrets = grants.secrets.iter().map(|(name, value)| (name.as_str(), value.expose()));
         let config = grants.config.iter().flatten();

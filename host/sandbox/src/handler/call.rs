@@ -90,7 +90,7 @@ impl Call {
             denied: guest.limiter.denied,
             meter: &slicer.meter,
             redactor: &services.redactor,
-            last_logs: guest.log.tail(),
+            last_logs: guest.log.last_lines(),
         };
         let mut result = match result {
             Ok(Ok(answer)) => answer.map_err(|error| context().guest_fault(&error)),

@@ -1,15 +1,18 @@
 //! A version's component: in memory while it is used, otherwise in the disk cache.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::{Fault, FaultKind};
 use tokio::sync::{Mutex, Semaphore};
+use tokio::time::timeout;
 use wasmtime::component::Component;
 
 use crate::cache::{ArtifactPin, CacheEntry};
 use crate::compile::CompileOutput;
 use crate::errors::ComponentError;
+use crate::file::Fingerprint;
 use crate::pool::Pool;
 use crate::resources::{LoadedComponent, Resources};
 use crate::settings::HandlerSpec;
@@ -18,6 +21,11 @@ use crate::worlds::compat::Incompatibility;
 
 /// How long to wait before retrying a failed load. Until then, calls fail with the same error.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Compilations that take longer are logged.
+const LOG_COMPILATION_AFTER: Duration = Duration::from_secs(1);
+/// Measured with Python and JavaScript handlers.
+const COMPILED_BYTES_PER_SECOND: u64 = 600_000;
 
 type LoadResult = Result<Arc<LoadedComponent>, ComponentError>;
 
@@ -29,6 +37,8 @@ pub(super) struct HandlerContext {
     pub(super) owner: Arc<Owner>,
     /// Limits the handler's concurrent calls.
     pub(super) call_limit: Arc<Semaphore>,
+    /// The digest of the new version that is being compiled.
+    pub(super) compiling: std::sync::Mutex<Option<String>>,
 }
 
 /// Loads a version's component when it is needed.
@@ -110,7 +120,22 @@ impl LazyComponent {
     pub(super) async fn compile(self: &Arc<Self>) -> LoadResult {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
         let tenant = &owner.tenant.name;
-        let output = resources.compiler.compile(tenant, &spec.component, &self.digest).await?;
+        let mut compiling = pin!(resources.compiler.compile(tenant, &spec.component, &self.digest));
+        let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
+            Ok(output) => output?,
+            Err(_) => {
+                let seconds =
+                    Fingerprint::read(&spec.component).size.div_ceil(COMPILED_BYTES_PER_SECOND);
+                tracing::info!(
+                    handler = spec.name,
+                    component = %spec.component.display(),
+                    version = &*self.digest,
+                    estimate = format!("up to {}s if a processor is free", seconds.max(2)),
+                    "compiling"
+                );
+                compiling.await?
+            }
+        };
         let this = self.clone();
         resources.run_blocking(move || this.load_compiled(output)).await
     }

@@ -6,13 +6,12 @@ use std::thread;
 
 use super::component::{HandlerContext, LazyComponent};
 use super::version::LoadedVersion;
-use crate::cache::Compatibility;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
 use crate::file::{self, Fingerprint};
 use crate::resources::LoadedComponent;
-use crate::util::{lower_thread_priority, sha256};
-use crate::worlds::compat;
+use crate::util::{lock, lower_thread_priority, sha256};
+use crate::worlds::{compat, precheck};
 
 /// Larger files are read at low priority. Hashing one takes as much processor time as thousands of calls, and a tenant
 /// may deploy any number of them.
@@ -45,7 +44,10 @@ pub(super) async fn from_file(
         Content::Unchanged => return Ok((None, fingerprint)),
         Content::Cached(component) => component,
         Content::NotCompiled(component) => {
-            let loaded = component.compile().await?;
+            *lock(&component.handler.compiling) = Some(component.digest.to_string());
+            let loaded = component.compile().await;
+            *lock(&component.handler.compiling) = None;
+            let loaded = loaded?;
             let record = move || {
                 record_compatibility(&component, &loaded);
                 Ok(component)
@@ -72,6 +74,15 @@ pub(super) async fn from_previous(
     handler.resources.run_blocking(link).await
 }
 
+/// The digest of the handler's file. `None` if it can't be read.
+pub(super) async fn file_digest(handler: &HandlerContext) -> Option<String> {
+    let (resources, path) = (&handler.resources, handler.spec.component.clone());
+    let limit = resources.settings.max_component_bytes;
+    let _permit = resources.deploy_limit.acquire().await;
+    let work = move || Ok(sha256(file::read(&path, limit)?.0));
+    resources.run_blocking(move || run_at_low_priority(work)).await.ok()
+}
+
 /// Reads the handler's file, and looks for its component in the disk cache. Blocks.
 fn inspect(
     handler: &Arc<HandlerContext>,
@@ -83,46 +94,31 @@ fn inspect(
     if current_digest == Some(&digest) {
         return Ok((Content::Unchanged, fingerprint));
     }
-    check_header(&bytes).map_err(ComponentError::NotAComponent)?;
+    precheck::check_header(&bytes).map_err(ComponentError::NotAComponent)?;
     let profile = Profile::choose(&bytes);
     compat::check_profile(profile, &spec.grants)?;
     let pool = resources.pool(profile).map_err(ComponentError::NoPool)?;
-    drop(bytes);
     let component = LazyComponent::new(handler, &digest, pool);
     // If the memory cache is full, leave loading to the first call. Otherwise load now, because the file may have
     // changed by the time of that call.
     if resources.memory_cache.is_full()
         && let Some(cache) = &resources.disk_cache
-        && let Some(result) = cache.compatibility(&digest, &settings_digest(&component))
+        && cache.is_compatible(&digest, &settings_digest(&component))
     {
-        warn_about_sockets(&spec.name, &result);
-    } else if let Some(loaded) = component.load_cached().transpose()? {
+        return Ok((Content::Cached(component), fingerprint));
+    }
+    if let Some(loaded) = component.load_cached().transpose()? {
         record_compatibility(&component, &loaded);
     } else {
+        precheck::check_interfaces(&bytes)?;
         return Ok((Content::NotCompiled(component), fingerprint));
     }
     Ok((Content::Cached(component), fingerprint))
 }
 
-/// A WebAssembly file starts with four magic bytes. The next four tell components from core modules.
-fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
-    match bytes.strip_prefix(b"\0asm").and_then(|rest| rest.get(..4)) {
-        Some([0x0d, 0, 1, 0]) => Ok(()),
-        Some([1, 0, 0, 0]) => Err(
-            "it is a core module; build it for the target wasm32-wasip2, or wrap it with `wasm-tools component new`",
-        ),
-        Some(_) => Err("it has an unknown version of the binary format"),
-        None if bytes.is_empty() => Err("the file is empty"),
-        None => Err("the file has no WebAssembly header"),
-    }
-}
-
 fn record_compatibility(component: &LazyComponent, loaded: &LoadedComponent) {
-    let imports_sockets = compat::imports_sockets(&loaded.component);
-    let result = Compatibility { settings: settings_digest(component), imports_sockets };
-    warn_about_sockets(&component.handler.spec.name, &result);
     if let (true, Some(cache)) = (loaded.is_cached, &component.handler.resources.disk_cache) {
-        cache.add_compatibility(&component.digest, result);
+        cache.add_compatibility(&component.digest, settings_digest(component));
     }
 }
 
@@ -132,12 +128,6 @@ fn settings_digest(component: &LazyComponent) -> String {
     let HandlerContext { resources, spec, .. } = &*component.handler;
     let profile = component.pool.profile;
     sha256(format!("{}/{profile:?}/{}", resources.build_id, spec.limits.memory))
-}
-
-fn warn_about_sockets(handler: &str, result: &Compatibility) {
-    if result.imports_sockets {
-        tracing::warn!(handler, "component imports sockets, which handlers can't use");
-    }
 }
 
 /// Uses a new thread, because a thread can't raise its priority again.

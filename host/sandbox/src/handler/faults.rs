@@ -229,10 +229,11 @@ fn explain_invalid_value(text: &str) -> (FaultKind, String) {
 }
 
 /// Finds the message of a Rust panic: `thread … panicked at FILE:LINE:COLUMN:`, then the message, then a note.
-fn panic_text(tail: &[String]) -> Option<String> {
-    let index = tail.iter().rposition(|line| line.contains("panicked at "))?;
-    let location = tail.get(index)?.split_once("panicked at ")?.1.trim_end_matches(':');
-    let message = tail.get(index + 1..)?.iter().take_while(|line| !line.starts_with("note: "));
+fn panic_text(last_lines: &[String]) -> Option<String> {
+    let index = last_lines.iter().rposition(|line| line.contains("panicked at "))?;
+    let location = last_lines.get(index)?.split_once("panicked at ")?.1.trim_end_matches(':');
+    let message =
+        last_lines.get(index + 1..)?.iter().take_while(|line| !line.starts_with("note: "));
     let message = message.cloned().collect::<Vec<_>>().join(" ");
     let message = shorten(&message, MAX_DETAIL_BYTES);
     Some(if message.is_empty() {
@@ -243,17 +244,18 @@ fn panic_text(tail: &[String]) -> Option<String> {
 }
 
 /// Finds the message of a Go panic, and the first `/PATH/FILE.go:LINE +OFFSET` after it that is outside the runtime.
-fn go_panic_text(tail: &[String]) -> Option<String> {
+fn go_panic_text(last_lines: &[String]) -> Option<String> {
     let is_start = |line: &String| line.starts_with("panic: ") || line.starts_with("fatal error: ");
-    let (message, trace) = tail.get(tail.iter().rposition(is_start)?..)?.split_first()?;
+    let (message, trace) =
+        last_lines.get(last_lines.iter().rposition(is_start)?..)?.split_first()?;
     let frame = trace.iter().find(|line| line.contains(".go:") && !line.contains("runtime/"))?;
     let place = shorten(frame.rsplit('/').next()?.split(' ').next()?, MAX_NAME_BYTES);
     Some(format!("{} ({place})", shorten(message, MAX_DETAIL_BYTES - MAX_NAME_BYTES)))
 }
 
 /// C can't unwind to return an error, so its library logs a critical line and aborts.
-fn critical_text(tail: &[String]) -> Option<String> {
-    let text = tail.iter().rev().find_map(|line| line.strip_prefix("Critical: "))?;
+fn critical_text(last_lines: &[String]) -> Option<String> {
+    let text = last_lines.iter().rev().find_map(|line| line.strip_prefix("Critical: "))?;
     Some(shorten(text, MAX_DETAIL_BYTES))
 }
 
@@ -348,7 +350,7 @@ mod tests {
 
     #[test]
     fn a_panic_is_reported_with_its_message_and_location() {
-        let tail = lines(&[
+        let last_lines = lines(&[
             "Info: before",
             "thread '<unnamed>' (1) panicked at src/lib.rs:23:5:",
             "order of 4 bytes",
@@ -356,10 +358,10 @@ mod tests {
             "note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace",
         ]);
         assert_eq!(
-            panic_text(&tail).unwrap(),
+            panic_text(&last_lines).unwrap(),
             "order of 4 bytes has no customer (at src/lib.rs:23:5)"
         );
-        assert_eq!(panic_text(&tail[..1]), None);
+        assert_eq!(panic_text(&last_lines[..1]), None);
     }
 
     #[test]

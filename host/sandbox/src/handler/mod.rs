@@ -43,6 +43,8 @@ struct FileState {
     last_seen: Fingerprint,
     /// The state of the file when it was last loaded or rejected.
     last_tried: Option<Fingerprint>,
+    /// For a file whose metadata keeps changing: its last digest, and the number of scans in a row that found it.
+    content: Option<(String, u32)>,
     /// When to try the same file again.
     retry_at: Option<Instant>,
     /// Why the current file is not in use.
@@ -72,7 +74,13 @@ impl LoadedHandler {
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
         let handler = Arc::new(Self {
-            context: Arc::new(HandlerContext { resources, spec: spec.into(), owner, call_limit }),
+            context: Arc::new(HandlerContext {
+                resources,
+                spec: spec.into(),
+                owner,
+                call_limit,
+                compiling: Mutex::default(),
+            }),
             current: ArcSwapOption::empty(),
             is_loading: AtomicBool::new(true),
             file: Mutex::new(FileState { last_seen: fingerprint, ..FileState::default() }),
@@ -123,6 +131,7 @@ impl LoadedHandler {
             digest: current.as_ref().map(|version| version.digest().to_owned()).unwrap_or_default(),
             component: self.context.spec.component.display().to_string(),
             problem: lock(&self.file).problem.clone(),
+            compiling: lock(&self.context.compiling).clone(),
         }
     }
 
@@ -134,9 +143,9 @@ impl LoadedHandler {
         }
         let fingerprint = Fingerprint::read(&self.context.spec.component);
         let mut file = lock(&self.file);
-        let is_stable = std::mem::replace(&mut file.last_seen, fingerprint) == fingerprint;
+        let previous = std::mem::replace(&mut file.last_seen, fingerprint);
         let is_due = file.retry_at.is_some_and(|at| at <= Instant::now());
-        if !is_stable || (file.last_tried == Some(fingerprint) && !is_due) {
+        if previous.size != fingerprint.size || (file.last_tried == Some(fingerprint) && !is_due) {
             return;
         }
         drop(file);
@@ -144,11 +153,25 @@ impl LoadedHandler {
         let handler = self.clone();
         self.context.resources.guest_runtime.spawn(async move {
             let _guard = LoadingGuard(&handler.is_loading);
+            if previous != fingerprint && !handler.has_content_settled(is_due).await {
+                return;
+            }
             let current_digest = handler.current().map(|version| version.digest().to_owned());
             if let Err(error) = handler.deploy(current_digest).await {
                 handler.reject(fingerprint, error);
             }
         });
+    }
+
+    /// Whether to load a file although its metadata has changed again, which it always does on some network file systems.
+    /// True when the second scan finds the same content, and later only if another attempt is due.
+    async fn has_content_settled(&self, is_due: bool) -> bool {
+        let Some(digest) = deploy::file_digest(&self.context).await else { return false };
+        let mut file = lock(&self.file);
+        let same = file.content.take().filter(|(previous, _)| *previous == digest);
+        let scans = same.map_or(1, |(_, scans)| scans.saturating_add(1));
+        file.content = Some((digest, scans));
+        scans == 2 || (scans > 2 && is_due)
     }
 
     /// Loads the file, and replaces the current version if the content is new.
@@ -182,6 +205,7 @@ impl LoadedHandler {
     fn reject(&self, fingerprint: Fingerprint, error: ComponentError) {
         // Record nothing: the next scans notice the change and load the file when it no longer changes.
         if matches!(error, ComponentError::FileChanged) {
+            lock(&self.file).content = None;
             return;
         }
         let mut file = lock(&self.file);

@@ -44,7 +44,8 @@ impl LoadedVersion {
     }
 
     /// Calls the handler on the caller's own task, instead of moving the call to the guests' runtime as
-    /// [`Version::call`] does. Call it on that runtime, or on one without urgent tasks.
+    /// [`Version::call`] does. The guest blocks the thread between
+    /// ticks, so avoid runtimes that must respond quickly.
     pub async fn call_inline(&self, invocation: Invocation) -> CallReport {
         match Call::new(self.context.clone()).reserve().await {
             Ok(call) => call.run_inline(invocation).await,
@@ -73,8 +74,7 @@ impl Version for LoadedVersion {
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
-        // Outside the future, so that the call counts before the first poll: receives take all pending calls into
-        // account.
+        // Count the call now, not at the first poll: the pump uses the count to decide how much to receive.
         let call = Call::new(self.context.clone());
         Box::pin(async { Ok(Box::new(call.reserve().await?) as Box<dyn ports::Call>) })
     }

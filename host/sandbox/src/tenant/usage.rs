@@ -121,8 +121,8 @@ mod tests {
 
     fn report(memory_peak: u64) -> CallReport {
         CallReport {
-            result: Ok(Outcome::Ack),
             usage: CallUsage { memory_peak, ..CallUsage::default() },
+            ..CallReport::outcome(Outcome::Ack)
         }
     }
 

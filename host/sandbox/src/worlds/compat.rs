@@ -120,11 +120,20 @@ impl From<Incompatibility> for ComponentError {
 pub(super) fn check(component: &Component, max_memory: u64) -> Result<World, ComponentError> {
     let (engine, ty) = (component.engine(), component.component_type());
     let exports: Vec<&str> = ty.exports(engine).map(|(name, _)| name).collect();
-    let mut problems = Vec::new();
-    let world = detect_world(&exports).map_err(|problem| problems.push(problem)).ok();
     let imports = ty.imports(engine).filter(|(_, item)| needs_linking(engine, &item.ty));
-    problems.extend(imports.filter_map(|(name, _)| check_import(name, world).err()));
-    problems.extend(check_sizes(component, max_memory));
+    check_names(&exports, imports.map(|(name, _)| name), check_sizes(component, max_memory))
+}
+
+/// Checks the names of imports and exports. The error also lists `other_problems`.
+pub(super) fn check_names<'a>(
+    exports: &[&str],
+    imports: impl Iterator<Item = &'a str>,
+    other_problems: Vec<Incompatibility>,
+) -> Result<World, ComponentError> {
+    let mut problems = Vec::new();
+    let world = detect_world(exports).map_err(|problem| problems.push(problem)).ok();
+    problems.extend(imports.filter_map(|name| check_import(name, world).err()));
+    problems.extend(other_problems);
     world.filter(|_| problems.is_empty()).ok_or_else(|| {
         let mut texts: Vec<_> = problems.iter().take(MAX_LISTED).map(ToString::to_string).collect();
         if problems.len() > MAX_LISTED {
@@ -200,11 +209,6 @@ pub(super) fn check_signature<P: Lower, R: Lift>(
     }
 }
 
-pub(crate) fn imports_sockets(component: &Component) -> bool {
-    let ty = component.component_type();
-    ty.imports(component.engine()).any(|(name, _)| name.starts_with("wasi:sockets/"))
-}
-
 fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
     let find_export = |world: World| {
         let mut exports = exports.iter().map(|name| Interface::parse(name));
@@ -227,7 +231,7 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
 
 fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
-    // The linker compares the functions of drafts.
+    // Accept any version of a draft here. Linking fails if its functions differ.
     if import.supported_draft().is_some() {
         return Ok(());
     }

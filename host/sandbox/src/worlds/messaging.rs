@@ -74,7 +74,10 @@ impl MessageResource {
 
     /// The size of the data that the guest added, in bytes.
     fn added_bytes(&self) -> usize {
-        let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
+        let pairs = self
+            .metadata
+            .iter()
+            .map(|(name, value)| size_of::<(String, String)>() + name.len() + value.len());
         let content_type = self.content_type.as_ref().map_or(0, String::len);
         (self.data.len() + pairs.sum::<usize>() + content_type).saturating_sub(self.initial_bytes)
     }

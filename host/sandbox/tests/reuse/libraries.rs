@@ -271,6 +271,7 @@ async fn python_explains_code_that_only_works_outside_the_sandbox() {
     for (id, advice) in [
         ("import", format!("add `import csv` at the top of handler.py {}", probe.place("import"))),
         ("environment", "use pumphouse.secret()".into()),
+        ("file", "handlers have no files".into()),
         ("socket", "use pumphouse.fetch()".into()),
     ] {
         let fault = probe.fault(id, "").await;

@@ -15,7 +15,7 @@ use pumphouse_sandbox::{
 };
 use tempfile::TempPath;
 
-use crate::common::{self, call, component, eventually, file, guest, handler_with};
+use crate::common::{self, call, component, eventually, guest, handler_with};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -27,7 +27,7 @@ fn worker() -> CompileWorker {
     }
 }
 
-/// Runs a shell command as the worker.
+/// Runs a shell command as the worker. `$4` is the component's size.
 fn shell(line: &str) -> CompileWorker {
     CompileWorker {
         program: "/bin/sh".into(),
@@ -83,9 +83,11 @@ async fn the_workers_artifacts_run_in_the_pool() {
 
 #[tokio::test]
 async fn the_worker_reports_an_invalid_component() {
-    let whole = fs::read(guest("bench")).unwrap();
-    let truncated = file(&whole[..whole.len() / 2]);
-    let error = sandbox(worker()).load(common::spec("cut", &truncated)).await.unwrap_err();
+    // Only the compiler notices a function that returns nothing although it should.
+    let fields =
+        common::read_wat("handlers/ack.wat").replace("(memory", "(func (result i32)) (memory");
+    let invalid = component(&handler_with(&fields));
+    let error = sandbox(worker()).load(common::spec("invalid", &invalid)).await.unwrap_err();
     assert!(matches!(error.cause, ComponentError::Invalid(_)), "{error}");
 }
 
@@ -104,7 +106,7 @@ async fn the_workers_memory_is_limited() {
 async fn the_workers_processor_time_is_limited() {
     let second = Duration::from_secs(1);
     let sandbox = sandbox(CompileWorker { max_cpu_time: second, ..worker() });
-    let heavy = heavy(150_000);
+    let heavy = heavy(300_000);
     assert_eq!(compiler_failure(&sandbox, &heavy).await, CompilerFailure::CpuLimit(second));
     let next = ack();
     let handler = sandbox.load(common::spec("next", &next)).await.unwrap();
@@ -202,7 +204,9 @@ fn is_gone(pid: &str) -> bool {
 #[tokio::test]
 async fn a_tenant_with_many_components_does_not_delay_others() {
     const COMPONENTS: usize = 12;
-    let sandbox = sandbox(worker());
+    // Each of the many components takes at least a second.
+    let program = worker().program;
+    let sandbox = sandbox(shell(&format!(r#"[ $4 -gt 4000 ] && sleep 1; exec {program:?} "$@""#)));
     let done = Arc::new(AtomicUsize::new(0));
     let mut loads = tokio::task::JoinSet::new();
     for n in 0..COMPONENTS {
@@ -259,4 +263,66 @@ async fn a_shutdown_kills_the_worker() {
     assert!(error.to_string().contains("shut down"), "{error}");
     let pid = fs::read_to_string(pid).unwrap();
     eventually("it is gone", || is_gone(pid.trim())).await;
+}
+
+#[tokio::test]
+async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
+    let (log, program) = (common::log(), worker().program);
+    let sandbox =
+        sandbox(shell(&format!(r#"[ $4 -gt 20000 ] && exec sleep 600; exec {program:?} "$@""#)));
+    let (slow, quick) = (heavy(3_000), ack());
+    let fallback = pumphouse_sandbox::Fallback { timeout: Duration::ZERO, version: None };
+    let handler = sandbox.load_with_fallback(common::spec("stuck", &slow), fallback).await.unwrap();
+    eventually("it is logged", || log.lines_with("test/stuck").concat().contains("compiling"))
+        .await;
+    sandbox.load(common::spec("quick", &quick)).await.unwrap();
+    assert!(handler.status().compiling.is_some());
+    sandbox.shutdown();
+}
+
+#[tokio::test]
+async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() {
+    let (dir, program) = (tempfile::tempdir().unwrap(), worker().program);
+    let [path, input, cache] = ["handler.wasm", "input", "cache"].map(|name| dir.path().join(name));
+    let compile_mode = CompileMode::Worker(shell(&format!(
+        r#"cat > {input:?}; exec {program:?} "$@" < {input:?}"#
+    )));
+    let settings = SandboxSettings {
+        max_instances: 8,
+        cache: Some(cache),
+        compile_mode,
+        ..common::settings()
+    };
+    let sandbox = Sandbox::new(settings).unwrap();
+    for (number, name, gets_functions) in [(1, "a/h", false), (2, "a/h", true), (3, "b/h", false)] {
+        // A custom section of 1 MiB makes the component large enough.
+        let bytes =
+            [crate::watch::version(number), vec![0, 0x80, 0x80, 0x40], vec![0; 1 << 20]].concat();
+        fs::write(&path, &bytes).unwrap();
+        let mut spec = common::spec("versions", &path);
+        spec.name = name.to_owned();
+        let handler = sandbox.load(spec).await.unwrap();
+        assert_eq!(common::description(&call(&handler, "").await), format!("{number:04}"));
+        assert_eq!(
+            fs::read(&input).unwrap().len() > bytes.len(),
+            gets_functions,
+            "version {number}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn imports_are_checked_before_compiling() {
+    let import = r#"(import "acme:payments/api" (instance $api (export "pay" (func)))) (alias export $api "pay" (func))"#;
+    let unknown =
+        component(&handler_with(&format!("{import} {}", common::read_wat("handlers/ack.wat"))));
+    let deployed =
+        sandbox(shell("exit 1")).load(common::spec("early", &unknown)).await.unwrap_err();
+    for error in [deployed, pumphouse_sandbox::check_component(&unknown, false).unwrap_err()] {
+        assert!(error.to_string().contains("it imports acme:payments/api"), "{error}");
+    }
+    assert_eq!(
+        pumphouse_sandbox::check_component(&guest("greeter"), false).unwrap(),
+        ["config"].into()
+    );
 }

@@ -170,11 +170,13 @@ async fn a_cached_artifact_is_reused_and_a_changed_one_is_replaced() {
 }
 
 #[tokio::test]
-async fn a_cache_that_others_can_write_stops_the_start() {
+async fn a_link_to_a_folder_that_others_can_write_stops_the_start() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
-    let settings = SandboxSettings { cache: Some(dir.path().to_owned()), ..common::settings() };
+    let link = dir.path().join("link");
+    std::os::unix::fs::symlink(dir.path(), &link).unwrap();
+    let settings = SandboxSettings { cache: Some(link), ..common::settings() };
     let error = Sandbox::new(settings).unwrap_err().to_string();
     assert!(error.contains("chmod 700"), "{error}");
 }

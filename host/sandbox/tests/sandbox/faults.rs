@@ -36,7 +36,13 @@ async fn the_deadline_covers_host_calls() {
 /// The backtrace must show where the loop was interrupted.
 #[tokio::test]
 async fn an_interrupted_loop_has_a_backtrace() {
-    let fault = fault_of("loop", deadline_ms(1_000)).await;
+    let mut fault = fault_of("loop", deadline_ms(1_000)).await;
+    // On a busy machine, the deadline may pass while the guest waits for a processor. Nothing is interrupted then.
+    for _ in 0..5 {
+        if fault.detail.contains("for a processor") {
+            fault = fault_of("loop", deadline_ms(1_000)).await;
+        }
+    }
     let frame = fault.backtrace.first().expect("a frame");
     assert!(frame.contains("compute"), "{fault:?}");
 }

@@ -251,3 +251,19 @@ async fn saving_the_same_content_creates_no_version() {
     let swaps = log.lines_with("handler replaced");
     assert!(!swaps.iter().any(|line| line.contains("test/same")));
 }
+
+#[tokio::test]
+async fn a_file_whose_time_keeps_changing_is_loaded() {
+    let fixture = Fixture::plain("restless").await;
+    let mut file = fs::File::create(fixture.path("handler.wasm")).unwrap();
+    file.write_all(&version(2)).unwrap();
+    let touch = async {
+        while file.set_modified(std::time::SystemTime::now()).is_ok() {
+            tokio::time::sleep(Duration::from_millis(3)).await;
+        }
+    };
+    tokio::select! {
+        () = touch => panic!("can't touch the file"),
+        () = fixture.wait_for_version(2) => {}
+    }
+}

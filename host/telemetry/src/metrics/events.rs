@@ -214,7 +214,7 @@ impl Observer for Recorder {
                 self.receive_duration.observe(took, Some(kind));
                 self.receive_errors.inc([kind]);
             }
-            Event::ReceiveStalled => _ = self.receive_timeouts.inc(),
+            Event::ReceiveTimedOut => _ = self.receive_timeouts.inc(),
             Event::CallStarted => {}
             Event::CallEnded { decision, fault, count, took, usage } => {
                 self.record_decision(decision, count);

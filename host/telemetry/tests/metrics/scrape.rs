@@ -85,6 +85,7 @@ pub(crate) fn status(name: &str, condition: Condition) -> SubscriptionStatus {
 
 pub(crate) fn handler(problem: Option<&str>) -> HandlerStatus {
     HandlerStatus {
+        compiling: None,
         name: "acme/orders".into(),
         digest: "0123abcd".into(),
         component: "handlers/orders.wasm".into(),

@@ -90,7 +90,7 @@ fn each_event_increments_its_metrics() {
             Event::ReceiveFailed { kind: "never heard of", took: SECOND },
             &[("pumphouse_receive_errors_total", r#"kind="other""#)],
         ),
-        (Event::ReceiveStalled, &[("pumphouse_receive_timeouts_total", "")]),
+        (Event::ReceiveTimedOut, &[("pumphouse_receive_timeouts_total", "")]),
         (
             call_ended(&Decision::Ack, 0, None),
             &[

@@ -1,6 +1,6 @@
 //! The JSON format for the headers of a rejected copy that its broker can't store as attributes (C-11).
 //!
-//! The JSON is an object with these optional fields:
+//! Pub/Sub and RocketMQ use it; SQS has a separate format. The JSON is an object with these optional fields:
 //!
 //! - `headers`: a list of `["name", "String" | "Number" | "Binary", "text or base64"]`
 //! - `numbers`: the names of attributes that are numbers

@@ -117,7 +117,7 @@ impl SinkSpec {
 
 /// The subscription settings that the configuration's findings need (F-2, F-3, F-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct SubscriptionFacts {
+pub struct SubscriptionProperties {
     /// `max_delivery_attempts` of the dead-letter policy. Without a policy, Pub/Sub doesn't count deliveries (C-8).
     pub native_limit: Option<u32>,
     /// How long the subscription keeps messages.

@@ -132,7 +132,7 @@ impl SinkSpec {
 
 /// Facts about a topic and its group that findings need.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupFacts {
+pub struct GroupProperties {
     /// The maximum number of deliveries according to the group's `retryMaxTimes`. The broker doesn't apply it to POP,
     /// but other clients of the group do.
     pub retry_limit: Option<u32>,

@@ -98,9 +98,9 @@ impl SinkSpec {
     }
 }
 
-/// The queue settings that the configuration's findings need (F-2, F-7).
+/// Settings that are read from SQS, for warnings about the configuration (F-2, F-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct QueueFacts {
+pub struct QueueProperties {
     /// `maxReceiveCount` of the redrive policy, if there is one.
     pub native_limit: Option<u32>,
     /// How long the queue keeps messages.

@@ -3,8 +3,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use proptest::prelude::*;
 use pumphouse_contract::copy::{count_in_copy, is_rejected_copy};
-use pumphouse_contract::{Count, HeaderValue, Headers, Mono, Outgoing};
-use pumphouse_test_transports::{any_copy, sample_metadata, sorted_headers};
+use pumphouse_contract::{Count, Headers, Mono, Outgoing};
+use pumphouse_test_transports::{any_copy, sorted_headers};
 use pumphouse_transport::attributes::PACKED;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Google Pub/Sub subscriptions and topics, with pulls and streams, ordered and unordered.
 //!
-//! Start at [`Pubsub`], the connection. It creates the [`Source`](pumphouse_contract::ports::Source) of a
-//! subscription and the [`Sink`](pumphouse_contract::ports::Sink) of a topic, and first creates or checks them as
+//! Start at [`Pubsub`], the connection. It creates the [`Source`] of a
+//! subscription and the [`Sink`] of a topic, and first creates or checks them as
 //! [`Provision`] says. Settlements and publishes aren't retried here: the pump does that. [`Timeouts`] limit every
 //! call.
 //!
@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{Capabilities, Counter, Ordering, Sink, Source};
 pub use pumphouse_transport::pubsub::{
-    Mode, NativeDeadLetter, PubsubSettings, SinkSpec, SourceSpec, SubscriptionFacts,
+    Mode, NativeDeadLetter, PubsubSettings, SinkSpec, SourceSpec, SubscriptionProperties,
 };
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
@@ -105,7 +105,7 @@ impl Pubsub {
     ///
     /// # Errors
     /// The subscription doesn't exist, or can't be read.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<SubscriptionFacts, ProvisionError> {
+    pub async fn facts(&self, spec: &SourceSpec) -> Result<SubscriptionProperties, ProvisionError> {
         let pubsub = self.with_project(&spec.subscription)?;
         provision::facts(&pubsub, &pubsub.subscription_name(&spec.subscription)).await
     }

@@ -1,7 +1,7 @@
 //! Reads and writes normal and FIFO topics of Apache RocketMQ 5, with its POP protocol.
 //!
-//! [`Rocketmq`] is the connection. It creates the [`Source`](pumphouse_contract::ports::Source) for a topic and a
-//! consumer group, and the [`Sink`](pumphouse_contract::ports::Sink) for a topic. [`Provision`] says whether it creates
+//! [`Rocketmq`] is the connection. It creates the [`Source`] for a topic and a
+//! consumer group, and the [`Sink`] for a topic. [`Provision`] says whether it creates
 //! or checks them first. The pump retries settlements and publishes, this crate doesn't. [`Timeouts`] limit all calls.
 //!
 //! - The delivery count is the broker's number of redeliveries plus one.
@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::ports::{Sink, Source};
 pub use pumphouse_transport::rocketmq::{
-    Access, GroupFacts, Kind, RocketmqSettings, SinkSpec, SourceSpec, Tls,
+    Access, GroupProperties, Kind, RocketmqSettings, SinkSpec, SourceSpec, Tls,
 };
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
@@ -59,7 +59,7 @@ impl Rocketmq {
     ///
     /// # Errors
     /// The topic is missing, or the brokers can't be asked.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<GroupFacts, ProvisionError> {
+    pub async fn facts(&self, spec: &SourceSpec) -> Result<GroupProperties, ProvisionError> {
         provision::facts(self, spec).await
     }
 }

@@ -1,11 +1,11 @@
 //! Amazon SQS queues, standard and FIFO, filled directly or through an SNS topic.
 //!
-//! Start at [`Sqs`], the connection. It creates the [`Source`](pumphouse_contract::ports::Source) of a queue and the
-//! [`Sink`](pumphouse_contract::ports::Sink) of a destination, and first creates or checks the queues as
-//! [`Provision`] says. Nothing here retries: the pump does. [`Timeouts`] limit every call.
+//! Start at [`Sqs`], the connection. It creates or checks a queue as [`Provision`] says, and then opens it as a
+//! [`Source`] or a [`Sink`].
+//! Nothing here retries: the pump does. [`Timeouts`] limit every call.
 //!
-//! - The delivery count is `ApproximateReceiveCount`. It can be too high, because SQS also counts a receive whose
-//!   response was lost (C-3).
+//! - The delivery count is `ApproximateReceiveCount` minus one. It can be too high, because SQS also counts a
+//!   receive whose response was lost (C-3).
 //! - A release is `ChangeMessageVisibility`. SQS allows a message to stay invisible for 12 hours after its receive.
 //! - A rejected copy carries its metadata in one attribute, `pumphouse`.
 
@@ -25,7 +25,7 @@ use std::sync::Arc;
 use pumphouse_contract::ports::{Sink, Source};
 pub use pumphouse_transport::attributes::{ENCODING, PACKED};
 pub use pumphouse_transport::sqs::{
-    Envelope, NativeRedrive, QueueFacts, SinkSpec, SourceSpec, SqsSettings, StaticCredentials,
+    Envelope, NativeRedrive, QueueProperties, SinkSpec, SourceSpec, SqsSettings, StaticCredentials,
 };
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
@@ -54,7 +54,7 @@ impl Sqs {
     pub async fn source_with_facts(
         &self,
         spec: SourceSpec,
-    ) -> Result<(Arc<dyn Source>, QueueFacts), ProvisionError> {
+    ) -> Result<(Arc<dyn Source>, QueueProperties), ProvisionError> {
         let (url, facts) = provision::source(self, &spec).await?;
         Ok((Arc::new(SqsSource::new(self, &spec, url)), facts))
     }
@@ -73,7 +73,7 @@ impl Sqs {
     ///
     /// # Errors
     /// The queue doesn't exist, or can't be read.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<QueueFacts, ProvisionError> {
+    pub async fn facts(&self, spec: &SourceSpec) -> Result<QueueProperties, ProvisionError> {
         provision::facts(self, &spec.queue).await
     }
 }

@@ -72,7 +72,7 @@ impl SqsSource {
             .map_err(|error| error.into_receive_error(&self.queue))?;
         let messages = response.messages.unwrap_or_default();
         if messages.is_empty() && wait.as_secs() == 0 {
-            // SQS waits for whole seconds only. Waiting here keeps the pump from polling without a pause.
+            // A wait below one second was rounded to 0, so sleep here to avoid busy polling.
             tokio::time::sleep(wait).await;
         }
         let lease = Lease::from(self.sqs.clock.mono(), Duration::from_secs(lease_seconds));
@@ -114,6 +114,7 @@ impl Source for SqsSource {
     }
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        // In SQS, extending and releasing both just set the visibility timeout.
         Box::pin(extend_by_release(self, receipt, lease))
     }
 

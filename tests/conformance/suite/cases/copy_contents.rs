@@ -251,8 +251,8 @@ async fn names_cause(fixture: Fixture) -> Result<Verdict> {
     };
     let (rejected, deferred) =
         both(description(OnFault::Reject), description(OnFault::Defer)).await?;
-    ensure!(rejected.starts_with("handler fault trap: "), "the text is {rejected:?}");
-    let names_fault = deferred.contains("of 1 was deferred after the fault trap: ");
+    ensure!(rejected.starts_with("handler failed (trap): "), "the text is {rejected:?}");
+    let names_fault = deferred.contains("of 1 failed (trap): ");
     ensure!(names_fault, "the text is {deferred:?}");
     Ok(Holds)
 }

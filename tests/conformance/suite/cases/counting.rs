@@ -230,7 +230,7 @@ async fn without_counter(fixture: &Fixture) -> Result<Verdict> {
     ensure!(lines.len() <= 1, "expected one line at most, for the start, saw {lines:?}");
     check_limit_of_one(&queues).await?;
     let mut facts = findings::facts(&queues).await?;
-    facts.count_stands_still = Some("it has no dead-letter policy".to_owned());
+    facts.uncounted_because = Some("it has no dead-letter policy".to_owned());
     let finding = pumphouse_contract::findings::budget_unenforceable(&facts, &[]);
     let finding = finding.unwrap_or_default();
     ensure!(finding.contains("it has no dead-letter policy"), "F-3 says {finding:?}");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_contract::{Budget, Finding, Rule, Severity, SubscriptionFacts, review};
+use pumphouse_contract::{Budget, Finding, Rule, Severity, SubscriptionInfo, review};
 
 use super::{Case, Holds, NotApplicable, Verdict, case};
 use crate::backends::{QueueOptions, Role};
@@ -36,17 +36,17 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 /// Describes a valid subscription to these queues, with the settings that the broker reports.
-pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionFacts> {
+pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionInfo> {
     let found = queues.facts().await?;
     let address = |role| queues.fixture.backend().address(&queues.queue(role));
-    Ok(SubscriptionFacts {
+    Ok(SubscriptionInfo {
         name: "orders".to_owned(),
         source: address(Role::Source),
-        rejected: false,
+        reads_dead_letters: false,
         budget: Budget::Deliveries(3),
         native_limit: found.native_limit,
         advisory_limit: found.advisory_limit,
-        count_stands_still: None,
+        uncounted_because: None,
         backoff: Duration::from_secs(1),
         max_backoff: Duration::from_secs(60),
         window: None,
@@ -58,11 +58,7 @@ pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionFacts> {
 }
 
 /// Checks that there is exactly one finding, with this rule and these texts.
-fn only_finding(
-    subscriptions: &[SubscriptionFacts],
-    rule: Rule,
-    texts: &[&str],
-) -> Result<Finding> {
+fn only_finding(subscriptions: &[SubscriptionInfo], rule: Rule, texts: &[&str]) -> Result<Finding> {
     let mut found = review(subscriptions);
     ensure_eq(&format!("findings {found:?}"), found.len(), 1)?;
     let finding = found.pop().context("no finding")?;
@@ -73,11 +69,11 @@ fn only_finding(
     Ok(finding)
 }
 
-fn ensure_warning(subscriptions: &[SubscriptionFacts], rule: Rule, texts: &[&str]) -> Result<()> {
+fn ensure_warning(subscriptions: &[SubscriptionInfo], rule: Rule, texts: &[&str]) -> Result<()> {
     ensure_eq("the severity", only_finding(subscriptions, rule, texts)?.severity, Severity::Warning)
 }
 
-async fn valid_subscription(fixture: &Fixture) -> Result<SubscriptionFacts> {
+async fn valid_subscription(fixture: &Fixture) -> Result<SubscriptionInfo> {
     let valid = facts(&fixture.create_queues().await?).await?;
     ensure_eq("findings of a valid subscription", review(std::slice::from_ref(&valid)), vec![])?;
     Ok(valid)
@@ -86,7 +82,7 @@ async fn valid_subscription(fixture: &Fixture) -> Result<SubscriptionFacts> {
 async fn suspicious(fixture: Fixture) -> Result<Verdict> {
     let valid = valid_subscription(&fixture).await?;
     for budget in [0, -2] {
-        let suspicious = SubscriptionFacts { budget: Budget::Suspicious(budget), ..valid.clone() };
+        let suspicious = SubscriptionInfo { budget: Budget::Suspicious(budget), ..valid.clone() };
         ensure_warning(
             &[suspicious],
             Rule::F1,
@@ -102,11 +98,11 @@ async fn native_first(fixture: Fixture) -> Result<Verdict> {
         .create_queues_with(QueueOptions { native: Some(limit), ..QueueOptions::default() })
         .await?;
     let facts = facts(&queues).await?;
-    let with = |budget| SubscriptionFacts { budget: Budget::Deliveries(budget), ..facts.clone() };
+    let with = |budget| SubscriptionInfo { budget: Budget::Deliveries(budget), ..facts.clone() };
     ensure_eq("findings below the limit", review(&[with(limit - 1)]), vec![])?;
     if !fixture.configuration().has_native_limit() {
         ensure_eq("the broker's own limit", facts.native_limit, None)?;
-        let without_limit = SubscriptionFacts { advisory_limit: None, ..with(limit) };
+        let without_limit = SubscriptionInfo { advisory_limit: None, ..with(limit) };
         ensure_eq("findings at any budget", review(&[without_limit]), vec![])?;
         return Ok(NotApplicable);
     }
@@ -123,7 +119,7 @@ async fn advisory(fixture: Fixture) -> Result<Verdict> {
     let options =
         QueueOptions { native: has_advisory_limit.then_some(4), ..QueueOptions::default() };
     let facts = facts(&fixture.create_queues_with(options).await?).await?;
-    let with = |budget| SubscriptionFacts { budget: Budget::Deliveries(budget), ..facts.clone() };
+    let with = |budget| SubscriptionInfo { budget: Budget::Deliveries(budget), ..facts.clone() };
     if !has_advisory_limit {
         ensure_eq("the advisory limit", facts.advisory_limit, None)?;
         return Ok(NotApplicable);
@@ -138,7 +134,7 @@ async fn advisory(fixture: Fixture) -> Result<Verdict> {
 
 async fn unenforceable(fixture: Fixture) -> Result<Verdict> {
     let valid = valid_subscription(&fixture).await?;
-    let reader = SubscriptionFacts {
+    let reader = SubscriptionInfo {
         name: "reader".to_owned(),
         source: valid.dead_letter.clone().context("no destination")?,
         dead_letter: Some(fixture.backend().address("elsewhere")),
@@ -147,16 +143,16 @@ async fn unenforceable(fixture: Fixture) -> Result<Verdict> {
     };
     let texts = ["`reader`", "= 3", "can't be enforced", "rejection destination of `orders`"];
     ensure_warning(&[valid.clone(), reader.clone()], Rule::F3, &texts)?;
-    let declared = SubscriptionFacts { rejected: true, ..reader };
-    ensure_warning(&[declared], Rule::F3, &["`reader`", "keeps the count"])?;
+    let declared = SubscriptionInfo { reads_dead_letters: true, ..reader };
+    ensure_warning(&[declared], Rule::F3, &["`reader`", "keeps its delivery count"])?;
     if fixture.configuration().is_pubsub() {
         let queues = fixture
             .create_queues_with(QueueOptions { without_counter: true, ..QueueOptions::default() })
             .await?;
         let counts = queues.source().await?.capabilities().count_advances;
         ensure_eq("whether a source without a policy counts", counts, false)?;
-        let without_counter = SubscriptionFacts {
-            count_stands_still: Some("there is no policy".to_owned()),
+        let without_counter = SubscriptionInfo {
+            uncounted_because: Some("there is no policy".to_owned()),
             ..facts(&queues).await?
         };
         ensure_warning(&[without_counter], Rule::F3, &["`orders`", "= 3", "there is no policy"])?;
@@ -168,15 +164,15 @@ async fn unbounded(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture
         .create_queues_with(QueueOptions { without_counter: true, ..QueueOptions::default() })
         .await?;
-    let unbounded = SubscriptionFacts { budget: Budget::Unlimited, ..facts(&queues).await? };
-    ensure_warning(std::slice::from_ref(&unbounded), Rule::F4, &["`orders`", "without a bound"])?;
-    let windowed = SubscriptionFacts { window: Some(Duration::from_secs(9)), ..unbounded };
+    let unbounded = SubscriptionInfo { budget: Budget::Unlimited, ..facts(&queues).await? };
+    ensure_warning(std::slice::from_ref(&unbounded), Rule::F4, &["`orders`", "without a limit"])?;
+    let windowed = SubscriptionInfo { window: Some(Duration::from_secs(9)), ..unbounded };
     ensure_eq("findings with a window", review(&[windowed]), vec![])?;
     let limit = fixture.configuration().native_limit(4);
     let queues = fixture
         .create_queues_with(QueueOptions { native: Some(limit), ..QueueOptions::default() })
         .await?;
-    let limited = SubscriptionFacts { budget: Budget::Unlimited, ..facts(&queues).await? };
+    let limited = SubscriptionInfo { budget: Budget::Unlimited, ..facts(&queues).await? };
     let found = review(std::slice::from_ref(&limited)).len();
     ensure_eq(
         "findings with the broker's own limit",
@@ -188,32 +184,32 @@ async fn unbounded(fixture: Fixture) -> Result<Verdict> {
 
 async fn loops(fixture: Fixture) -> Result<Verdict> {
     let valid = valid_subscription(&fixture).await?;
-    let to_itself = SubscriptionFacts {
+    let to_itself = SubscriptionInfo {
         dead_letter: Some(valid.source.clone()),
         // A higher limit would cause a second finding, because it can't be enforced for rejected copies (F-3).
         budget: Budget::Deliveries(1),
         ..valid.clone()
     };
-    let finding = only_finding(&[to_itself], Rule::F5, &["`orders`", "circle"])?;
+    let finding = only_finding(&[to_itself], Rule::F5, &["`orders`", "go in a loop"])?;
     ensure_eq("the severity", finding.severity, Severity::Error)?;
     let no_destinations =
-        SubscriptionFacts { dead_letter: None, invalid_message: None, ..valid.clone() };
+        SubscriptionInfo { dead_letter: None, invalid_message: None, ..valid.clone() };
     ensure_warning(&[no_destinations], Rule::F5, &["unacceptable, delivery-error, none"])?;
-    let no_dead_letter = SubscriptionFacts { dead_letter: None, ..valid };
+    let no_dead_letter = SubscriptionInfo { dead_letter: None, ..valid };
     ensure_warning(&[no_dead_letter], Rule::F5, &["delivery-error, none"])?;
     Ok(Holds)
 }
 
 async fn no_backoff(fixture: Fixture) -> Result<Verdict> {
     let immediate =
-        SubscriptionFacts { backoff: Duration::ZERO, ..valid_subscription(&fixture).await? };
+        SubscriptionInfo { backoff: Duration::ZERO, ..valid_subscription(&fixture).await? };
     ensure_warning(&[immediate], Rule::F6, &["`orders`", "without backoff"])?;
     Ok(Holds)
 }
 
 async fn short_ttl(fixture: Fixture) -> Result<Verdict> {
     let valid = valid_subscription(&fixture).await?;
-    let with = |ttl, window| SubscriptionFacts {
+    let with = |ttl, window| SubscriptionInfo {
         deduplicate_ttl: Some(Duration::from_secs(ttl)),
         window: Some(Duration::from_secs(window)),
         ..valid.clone()

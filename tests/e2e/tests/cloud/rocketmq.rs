@@ -198,12 +198,6 @@ fn requests_are_signed_and_use_tls() {
     let config = rocketmq.config("10s", "").replace(&rocketmq.proxy.namesrv(), &server.namesrv());
     env.configure(&config.replace("[rocketmq]", &section));
 
-    env.set_var("ROCKETMQ_SECRET", "another secret");
-    let output = env.command("run", &[]);
-    assert_eq!(output.code, 1, "{output:#?}");
-    assert!(output.stderr.contains("denied"), "{output:#?}");
-    assert!(!output.stderr.contains("another secret"), "{output:#?}");
-
     env.set_var("ROCKETMQ_SECRET", SECRET);
     let host = env.start();
     let body = sequence(&[json!({ "do": "defer", "ms": 100 }), reject()]);
@@ -214,6 +208,13 @@ fn requests_are_signed_and_use_tls() {
     assert_eq!(host.stop(), 0);
     ids.iter().for_each(|id| assert_eq!(env.delivery_counts(id), [0, 1]));
     assert!(!env.logs()[0].text().contains(SECRET));
+
+    // Last, because the first handshakes with a new server may time out. The host would then start and keep trying.
+    env.set_var("ROCKETMQ_SECRET", "another secret");
+    let output = env.command("run", &[]);
+    assert_eq!(output.code, 1, "{output:#?}");
+    assert!(output.stderr.contains("denied"), "{output:#?}");
+    assert!(!output.stderr.contains("another secret"), "{output:#?}");
 }
 
 fn assume_waits_for_missing_topics() {

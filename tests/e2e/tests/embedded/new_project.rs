@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -25,11 +25,12 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
 const REQUIRE_ALL_TOOLS: &str = "PUMPHOUSE_ALL_GUESTS";
 
 fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
-    let env = TestEnv::new(&code_blocks("toml")[0]);
+    let env = TestEnv::new("");
     build(&env, "rust", "4 passed");
-    let deployed = env.path("handlers/orders.wasm");
-    fs::create_dir_all(env.path("handlers")).unwrap();
-    fs::copy(component(&env), &deployed).unwrap();
+    let config = fs::read_to_string(env.path("orders/pumphouse.toml")).unwrap();
+    let (_host_section, config) = config.split_once("\n\n").unwrap();
+    let config = config.replace("max_deliveries = 20", code_blocks("toml")[0].trim());
+    env.configure(&config.replace("component = \"", "component = \"orders/"));
     let commands = code_blocks("sh").concat();
     let run = |command: &str| {
         let commands = commands.lines().filter(|line| line.starts_with(command));
@@ -45,8 +46,11 @@ fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
             && waiting("orders-dead-letter") == 1
     });
     assert_eq!(run("pumphouse peek").len(), 2);
+    let id = env.peek("orders-invalid")[0]["headers"]["originalMessageId"].clone();
+    let find = |queue| env.command("peek", &[queue, "--id", id.as_str().unwrap()]).code;
+    assert_eq!((find("orders-invalid"), find("orders-dead-letter")), (0, 1));
     assert_eq!(acknowledged(&host), 1.0);
-    replace(&env, &host, &deployed);
+    replace(&env, &host);
     assert_eq!(host.stop(), 0);
 }
 
@@ -86,18 +90,18 @@ fn acknowledged(host: &Host) -> f64 {
     host.metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")])
 }
 
-/// Changes the handler, builds it and copies it over the old file.
-fn replace(env: &TestEnv, host: &Host, deployed: &Path) {
+/// Changes the handler and builds it again.
+fn replace(env: &TestEnv, host: &Host) {
     let source = env.path("orders/src/lib.rs");
     let text = fs::read_to_string(&source).unwrap();
     assert!(text.contains("1..=100"), "{text}");
     fs::write(&source, text.replace("1..=100", "1..=1000")).unwrap();
     shell(env, env.path("orders"), "cargo build --release --target wasm32-wasip2");
-    fs::copy(component(env), deployed).unwrap();
-    let expected = digest(deployed);
+    let expected = digest(&component(env));
     host.wait_until(TIMEOUT, "the new version", || {
-        env.command("status", &[]).ok().stdout.contains(&expected[..12])
+        host.status_of("handlers", "acme/orders")["digest"] == expected.as_str()
     });
+    assert!(env.command("status", &[]).ok().stdout.contains(&expected[..12]));
     env.publish("orders", &Value::from(r#"{"quantity": 500}"#));
     host.wait_until(TIMEOUT, "an answer of the new version", || acknowledged(host) == 2.0);
 }
@@ -158,6 +162,7 @@ fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
     shell.env("PATH", format!("{}:{path}", programs.display()));
     // All tests share Zig's compiled standard library.
     shell.env("ZIG_GLOBAL_CACHE_DIR", root().join("target/test-servers/guests/zig"));
+    shell.env("XDG_CACHE_HOME", root().join("target/test-servers/user-cache"));
     shell.env("NO_COLOR", "1").env("PIP_DISABLE_PIP_VERSION_CHECK", "1");
     run_within(COMMAND_TIMEOUT, &mut shell, "").ok()
 }

@@ -335,6 +335,14 @@ fn invoke_takes_grants_from_the_command_line() {
     assert!(output.stdout.contains("DestinationIpProhibited"), "{output:#?}");
     let output = invoke("http", &http, &["--http", "http://127.0.0.1:9", "--http-private"]).ok();
     assert!(output.stdout.contains("ConnectionRefused"), "{output:#?}");
+    let config = "[tenants.a.handlers.b]\ncomponent = 'b.wasm'\ngrants.http = [{ host = 'http://127.0.0.1:9', private = true }]";
+    fs::write(env.path("grants.toml"), config).unwrap();
+    let output = invoke("http", &http, &["--grants", "grants.toml"]).ok();
+    assert!(output.stdout.contains("ConnectionRefused"), "{output:#?}");
+    assert!(
+        fs::read_dir(env.path("user-cache/pumphouse")).unwrap().count() > 0,
+        "nothing is cached"
+    );
     let output = invoke("http", &http, &[]);
     assert!(output.stderr.contains("grants.http"), "{output:#?}");
     // The guest doesn't know this body, because it is quoted. The answer repeats the body but not the secret.

@@ -8,7 +8,7 @@ use pumphouse_transport::describe_missing;
 
 pub(crate) use self::admin::Admin;
 use self::subscription::{compare, from_spec, never_expiring, to_duration};
-use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionFacts};
+use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};
 
 /// Pub/Sub's maximum retention, 31 days. Subscriptions for rejected messages get it.
 const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
@@ -17,7 +17,7 @@ const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 pub(crate) async fn source(
     pubsub: &Pubsub,
     spec: &SourceSpec,
-) -> Result<SubscriptionFacts, ProvisionError> {
+) -> Result<SubscriptionProperties, ProvisionError> {
     let spec = with_full_names(pubsub, spec.clone());
     let name = &spec.subscription;
     let dead_letter_topic = spec.native.as_ref().map(|native| &native.dead_letter);
@@ -27,7 +27,11 @@ pub(crate) async fn source(
     }
     if spec.provision == Provision::Assume {
         let native_limit = spec.native.map(|native| native.max_delivery_attempts);
-        return Ok(SubscriptionFacts { native_limit, retention: None, ack_deadline: spec.lease });
+        return Ok(SubscriptionProperties {
+            native_limit,
+            retention: None,
+            ack_deadline: spec.lease,
+        });
     }
 
     let admin = Admin::new(pubsub, name).await?;
@@ -81,7 +85,7 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
 pub(crate) async fn facts(
     pubsub: &Pubsub,
     name: &str,
-) -> Result<SubscriptionFacts, ProvisionError> {
+) -> Result<SubscriptionProperties, ProvisionError> {
     let actual = Admin::new(pubsub, name).await?.find_subscription(name).await?;
     Ok(subscription::facts(&actual.ok_or_else(|| ProvisionError::missing("subscription", name))?))
 }

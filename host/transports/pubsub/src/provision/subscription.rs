@@ -5,7 +5,7 @@ use std::time::Duration;
 use google_cloud_pubsub::model::{DeadLetterPolicy, ExpirationPolicy, Subscription};
 use pumphouse_transport::{ceil_seconds, saturating_i32};
 
-use crate::{Mode, NativeDeadLetter, SourceSpec, SubscriptionFacts};
+use crate::{Mode, NativeDeadLetter, SourceSpec, SubscriptionProperties};
 
 /// The topic that Pub/Sub reports after the real one was deleted.
 const DELETED_TOPIC: &str = "_deleted-topic_";
@@ -122,9 +122,9 @@ fn check_pullable(actual: &Subscription) -> Option<String> {
     ))
 }
 
-pub(crate) fn facts(actual: &Subscription) -> SubscriptionFacts {
+pub(crate) fn facts(actual: &Subscription) -> SubscriptionProperties {
     let policy = actual.dead_letter_policy.as_ref();
-    SubscriptionFacts {
+    SubscriptionProperties {
         native_limit: policy.map(max_attempts),
         retention: to_duration(actual.message_retention_duration),
         ack_deadline: Duration::from_secs(deadline_seconds(actual)),

@@ -335,7 +335,7 @@ impl Source for StreamSource {
         self.stream.stop.cancel();
     }
 
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         self.stream.state().backlog.len()
     }
 

@@ -6,7 +6,7 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1 as api;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::copy::{is_rejected_copy, publish_copy};
 use pumphouse_contract::ports::{Depth, PublishError};
-use pumphouse_pubsub::{Provision, Pubsub, SinkSpec, SourceSpec};
+use pumphouse_pubsub::{Provision, Pubsub, SinkSpec};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::grpc::{GrpcProxy, code};
 

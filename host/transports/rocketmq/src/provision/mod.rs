@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use self::admin::{Admin, Broker};
 use self::topic::Permission;
-use crate::{GroupFacts, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec};
+use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec};
 
 /// Provisions a topic and the group that reads it.
 pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {
@@ -50,11 +50,11 @@ pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<(), Pro
 pub(crate) async fn facts(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
-) -> Result<GroupFacts, ProvisionError> {
+) -> Result<GroupProperties, ProvisionError> {
     let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
     let admin = Admin::new(rocketmq, &topic);
     let brokers = admin.find_route(&topic).await?;
-    let mut facts = GroupFacts::default();
+    let mut facts = GroupProperties::default();
     for broker in &brokers.ok_or_else(|| ProvisionError::missing("topic", &topic))? {
         if let Some(settings) = admin.find_topic(broker, &topic).await? {
             facts.kind = facts.kind.or(topic::kind(&settings));

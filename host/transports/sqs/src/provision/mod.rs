@@ -8,17 +8,17 @@ use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_transport::describe_missing;
 
 use self::queue::{Admin, RedrivePolicy};
-use crate::{Provision, ProvisionError, QueueFacts, SinkSpec, SourceSpec, Sqs};
+use crate::{Provision, ProvisionError, QueueProperties, SinkSpec, SourceSpec, Sqs};
 
 /// Returns the queue's URL and its facts, which are empty under `Assume`.
 pub(crate) async fn source(
     sqs: &Sqs,
     spec: &SourceSpec,
-) -> Result<(String, QueueFacts), ProvisionError> {
+) -> Result<(String, QueueProperties), ProvisionError> {
     let admin = Admin::new(sqs, &spec.queue, spec.provision)?;
     if spec.provision == Provision::Assume {
         let url = admin.find_url(&spec.queue).await?.ok_or_else(|| admin.missing_error())?;
-        return Ok((url, QueueFacts::default()));
+        return Ok((url, QueueProperties::default()));
     }
     let mut differences = Vec::new();
     let mut redrive = None;
@@ -61,7 +61,7 @@ pub(crate) async fn sink(
     Ok((Some(queue.url), max_message_bytes))
 }
 
-pub(crate) async fn facts(sqs: &Sqs, queue: &str) -> Result<QueueFacts, ProvisionError> {
+pub(crate) async fn facts(sqs: &Sqs, queue: &str) -> Result<QueueProperties, ProvisionError> {
     let admin = Admin::new(sqs, queue, Provision::Validate)?;
     Ok(admin.find_queue(queue).await?.ok_or_else(|| admin.missing_error())?.facts())
 }

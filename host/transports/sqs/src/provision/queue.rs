@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::calls::{CallError, call_aws};
 use crate::name::{Arn, is_fifo, resolve_url, short_name};
-use crate::{Provision, ProvisionError, QueueFacts, Sqs};
+use crate::{Provision, ProvisionError, QueueProperties, Sqs};
 
 /// SQS's maximum retention, 14 days.
 const MAX_RETENTION_SECONDS: u64 = 14 * 24 * 60 * 60;
@@ -85,7 +85,7 @@ impl<'a> Admin<'a> {
         }
     }
 
-    /// Only queues that are configured by name can be created. They get this attribute.
+    /// Only queues that are configured by name can be created. `attribute` is only set on a new queue.
     async fn ensure_queue(
         &self,
         name: &str,
@@ -180,9 +180,9 @@ impl Queue {
         self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default()
     }
 
-    pub(super) fn facts(&self) -> QueueFacts {
+    pub(super) fn facts(&self) -> QueueProperties {
         let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
-        QueueFacts {
+        QueueProperties {
             native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),
             retention: retention.map(Duration::from_secs),
         }

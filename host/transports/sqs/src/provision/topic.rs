@@ -44,6 +44,7 @@ impl Admin<'_> {
         Ok(response.topic_arn.unwrap_or_default())
     }
 
+    /// Returns the problem, if there is one.
     async fn ensure_access_policy(
         &self,
         topic: &str,
@@ -61,6 +62,7 @@ impl Admin<'_> {
         }
     }
 
+    /// Returns the problem, if there is one.
     async fn ensure_subscription(
         &self,
         topic: &str,

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::{Delivery, Lease, Mono};
 use serde::Deserialize;
 
-use super::incoming::{DecodeOptions, to_delivery};
+use super::incoming::to_delivery;
 use crate::Envelope;
 
 /// A message as `aws sqs receive-message` prints it.
@@ -53,9 +53,8 @@ impl AwsCliMessage {
                 .build();
             message = message.message_attributes(name, value.map_err(|error| error.to_string())?);
         }
-        let options = DecodeOptions { envelope: Envelope::Raw, unpack_copies: true };
         let lease = Lease::from(Mono::default(), Duration::ZERO);
-        let delivery = to_delivery(message.build(), lease, options);
+        let delivery = to_delivery(message.build(), lease, Envelope::Raw);
         delivery.undecodable.clone().map_or(Ok(delivery), Err)
     }
 }

@@ -11,7 +11,7 @@ const BASE64: &str = "base64";
 /// SQS rejects empty bodies, so this is sent instead.
 const EMPTY_PLACEHOLDER: &str = "(empty)";
 
-/// Returns the text to send, and its encoding unless it is the body itself.
+/// Returns the text to send, and its encoding (`None` if it is sent unchanged).
 pub(crate) fn encode(body: &Bytes) -> (String, Option<&'static str>) {
     if body.is_empty() {
         return (EMPTY_PLACEHOLDER.to_owned(), Some(EMPTY));

@@ -50,6 +50,8 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
 
     let packed = take_packed(&mut attributes).unwrap_or_default();
+    // A copy that was moved back lost its envelope when it was first received.
+    let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
     let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
     if !attributes.iter().chain(&packed.headers).any(|attribute| attribute.name == TRACEPARENT)
         && let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader)
@@ -57,7 +59,7 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     {
         attributes.push(Attribute::new(TRACEPARENT, traceparent.into()));
     }
-    // Added after decoding: a packed `pumphouse-encoding` is a sender's header and doesn't describe this body.
+    // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among them.
     attributes.extend(packed.headers);
     message.ordering_key = packed.ordering_key.or(message.ordering_key);
     message.content_type = take_text(&mut attributes, CONTENT_TYPE);

@@ -86,7 +86,7 @@ fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
 #[test]
 fn a_copy_that_is_moved_back_does_not_grow_and_its_handler_sees_the_original() {
     let first = round_trip(copy(), false);
-    let moved_back = Arc::new(read(first.clone(), RAW));
+    let moved_back = Arc::new(read(first.clone(), Envelope::Enveloped));
     assert_eq!(for_handler(&moved_back, true).headers.len(), copy().headers.len() + 8);
     let headers = for_handler(&moved_back, false).headers.clone();
     assert_eq!(sorted_headers(&headers), sorted_headers(&copy().headers));

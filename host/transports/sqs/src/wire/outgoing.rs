@@ -72,7 +72,7 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
     check_size(wire, limits)
 }
 
-/// Encodes a copy that has no space for metadata. It keeps the original's attributes, even an earlier copy's metadata.
+/// Encodes a copy that has no space for metadata. It keeps the original's attributes, including a `pumphouse` attribute.
 fn encode_bare_copy(
     wire: WireMessage,
     mut headers: Vec<Attribute>,
@@ -90,12 +90,12 @@ fn encode_plain(
     mut wire: WireMessage,
     headers: Vec<Attribute>,
     limits: QueueLimits,
-    is_copy: bool,
+    is_bare_copy: bool,
 ) -> Result<WireMessage, String> {
     for (index, header) in headers.iter().enumerate() {
         let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
-        let is_metadata = is_copy && !is_duplicate && header.name == PACKED;
-        if let Some(problem) = header_problem(header, is_duplicate).filter(|_| !is_metadata) {
+        let is_inherited_json = is_bare_copy && !is_duplicate && header.name == PACKED;
+        if let Some(problem) = header_problem(header, is_duplicate).filter(|_| !is_inherited_json) {
             return Err(format!("header {:?}: {problem}", header.name));
         }
     }

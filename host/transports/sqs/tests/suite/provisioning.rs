@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{
-    NativeRedrive, Provision, ProvisionError, QueueFacts, SinkSpec, SourceSpec, Sqs, SqsError,
+    NativeRedrive, Provision, ProvisionError, QueueProperties, SinkSpec, SourceSpec, Sqs, SqsError,
 };
 use pumphouse_test_transports::assert_each;
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ async fn a_redrive_policy_is_created_only_if_configured(endpoint: &str) {
         for _ in 0..2 {
             sqs.source(configured.clone()).await.expect("a source");
         }
-        let facts: QueueFacts = sqs.facts(&plain).await.expect("facts");
+        let facts: QueueProperties = sqs.facts(&plain).await.expect("facts");
         assert_eq!(facts.native_limit, Some(5));
         let policy = attributes(endpoint, &queue).await["RedrivePolicy"].to_string();
         assert!(policy.contains(&format!(":{dead}")), "{policy}");

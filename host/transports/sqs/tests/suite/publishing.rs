@@ -37,7 +37,7 @@ async fn a_copy_keeps_up_to_ten_typed_attributes(endpoint: &str) {
     for number in 8..=10 {
         let (queue, dead) = (unique("full"), unique("full-dead"));
         let source = source(&sqs, &queue).await;
-        let (sink, copies) = (sink(&sqs, &dead).await, source(&sqs, &dead).await);
+        let (sink, copies) = (sink(&sqs, &dead).await, crate::common::source(&sqs, &dead).await);
         let message = json!({ "MessageBody": "body", "MessageAttributes": attributes(number) });
         send(endpoint, &queue, message).await;
         let original = receive_one(source.as_ref(), LEASE).await;
@@ -87,7 +87,7 @@ async fn c_11_a_copy_fits_the_queues_own_size_limit() {
     let source = source(&sqs, &queue).await;
     let limits = json!({ "QueueName": dead, "Attributes": { "MaximumMessageSize": "2048" } });
     call_raw(endpoint, "CreateQueue", limits).await;
-    let copies = source(&sqs, &dead).await;
+    let copies = crate::common::source(&sqs, &dead).await;
     // Under `Assume` the limit is unknown, and the broker refuses larger messages.
     for (provision, size, described) in [
         (Provision::Validate, 1_000, true),
@@ -118,7 +118,7 @@ async fn a_fifo_destination_gets_group_and_deduplication_id(endpoint: &str) {
     let sqs = connect(endpoint).await;
     let (queue, dead) = (unique("moved.fifo"), unique("moved-dead.fifo"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &dead).await);
-    let copies = source(&sqs, &dead).await;
+    let copies = crate::common::source(&sqs, &dead).await;
     for id in ["1", "2"] {
         let message = json!({
             "MessageBody": "same", "MessageGroupId": "group-a", "MessageDeduplicationId": id,

@@ -51,8 +51,12 @@ async fn publish(emulator: &PubsubEmulator, key: &str, data: &[&str]) {
 
 async fn wait_for_buffered(reader: &Reader, expected: usize) {
     let end = Instant::now() + S(10);
-    while reader.source.held() != expected {
-        assert!(Instant::now() < end, "{} are buffered, expected {expected}", reader.source.held());
+    while reader.source.buffered() != expected {
+        assert!(
+            Instant::now() < end,
+            "{} are buffered, expected {expected}",
+            reader.source.buffered()
+        );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -96,7 +100,7 @@ async fn messages_can_stay_buffered_for_longer_than_one_lease() {
     wait_for_buffered(&reader, 2).await;
     reader.ack(vec![first]).await;
     tokio::time::sleep(S(44)).await;
-    assert_eq!(reader.source.held(), 2, "the stream's lease is 40 s");
+    assert_eq!(reader.source.buffered(), 2, "the stream's lease is 40 s");
     let rest = reader.receive(10).await.unwrap();
     assert!(rest.iter().all(|one| one.broker_count.count().0 == 0), "{rest:?}");
     assert!(rest.iter().all(|one| one.lease.left(reader.clock.now()) >= S(10)));

@@ -38,7 +38,7 @@ async fn buffering_needs_no_extra_calls() {
         assert!(got.len() <= 3, "C-18: never more than there are permits");
         if handled.is_empty() {
             server.wait_until("all pushed", |server| server.sent().len() == 20).await;
-            assert_eq!(reader.source.held(), 20 - got.len());
+            assert_eq!(reader.source.buffered(), 20 - got.len());
         }
         handled.extend(texts(&got));
         reader.ack(got).await;
@@ -47,7 +47,7 @@ async fn buffering_needs_no_extra_calls() {
     assert_eq!(server.unacked(), Vec::<String>::new());
     assert!(server.sent().iter().all(|(_, count)| *count == 1));
     assert_eq!(server.modified(), vec![], "C-6: no call per delivery beyond the acknowledgement");
-    assert_eq!(reader.source.held(), 0);
+    assert_eq!(reader.source.buffered(), 0);
 }
 
 #[tokio::test]
@@ -61,7 +61,7 @@ async fn overflow_is_released_in_order_with_a_delay() {
     let head = reader.receive_one().await;
     server.wait_until("the overflow is released", |server| !server.modified().is_empty()).await;
     assert_eq!(server.modified(), vec![(vec!["5".into(), "6".into(), "7".into()], 10)]);
-    assert_eq!(reader.source.held(), 4);
+    assert_eq!(reader.source.buffered(), 4);
     // New messages must not overtake those that were released.
     server.shared.model().eager = true;
     server.publish("k", &["8"]);
@@ -128,7 +128,7 @@ async fn a_duplicate_of_an_in_flight_message_is_counted_and_waits() {
     server.wait_until("all sent again", |server| server.count("c") >= 2).await;
     server.wait_until("it is counted", |_| reader.source.duplicates() == 1).await;
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0, "the first is still handled");
-    assert_eq!(reader.source.held(), 3);
+    assert_eq!(reader.source.buffered(), 3);
     // The service has a newer delivery and ignores this acknowledgement.
     reader.ack(vec![first]).await;
     expect_and_ack(&reader, &["a", "b", "c"]).await;
@@ -185,7 +185,7 @@ async fn a_retryable_release_failure_keeps_the_key_blocked() {
     let response = reader.settle(vec![(&head, Action::Release(NOW))]).await;
     assert_eq!(response[0].as_ref().unwrap_err().failure, SettleFailure::Retry);
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0);
-    assert_eq!(reader.source.held(), 1);
+    assert_eq!(reader.source.buffered(), 1);
     reader.release(vec![head], NOW).await;
     // Without a delay, the emulator would put them behind other messages of the key.
     assert_eq!(server.modified(), vec![(vec!["a".into(), "b".into()], 1)]);
@@ -235,7 +235,7 @@ async fn a_short_lease_is_extended_before_delivery() {
     let (server, reader) = start(|_| {}).await;
     server.publish("", &["a", "b"]);
     let first = reader.receive_one().await;
-    server.wait_until("both pushed", |_| reader.source.held() == 1).await;
+    server.wait_until("both pushed", |_| reader.source.buffered() == 1).await;
     reader.clock.advance(S(10));
     let got = reader.receive_with(1, S(5), S(35)).await.unwrap();
     assert_eq!(texts(&got), ["b"]);
@@ -243,11 +243,11 @@ async fn a_short_lease_is_extended_before_delivery() {
     assert_eq!(server.modified(), vec![(vec!["b".into()], 40)]);
     // If the extension fails, the message isn't delivered. The service sends it again later.
     reader.release(vec![first], NOW).await;
-    server.wait_until("sent again", |_| reader.source.held() == 1).await;
+    server.wait_until("sent again", |_| reader.source.buffered() == 1).await;
     reader.clock.advance(S(10));
     server.script_modify(Script::Fails(Code::Unavailable));
     assert_eq!(reader.receive_with(1, S(0), S(35)).await.unwrap().len(), 0);
-    assert_eq!(reader.source.held(), 0);
+    assert_eq!(reader.source.buffered(), 0);
 }
 
 /// The server accepts connections but never answers.
@@ -316,7 +316,7 @@ async fn a_drain_releases_buffered_messages_immediately() {
     let (server, reader) = start(|spec| spec.ordered = true).await;
     server.publish("k", &["a", "b", "c"]);
     let head = reader.receive_one().await;
-    server.wait_until("all buffered", |_| reader.source.held() == 2).await;
+    server.wait_until("all buffered", |_| reader.source.buffered() == 2).await;
     let waiting = reader.source.clone();
     let wait = tokio::spawn(async move { waiting.receive(super::request(1, S(10), S(10))).await });
     tokio::time::sleep(Duration::from_millis(50)).await;
@@ -325,7 +325,7 @@ async fn a_drain_releases_buffered_messages_immediately() {
     assert_eq!(response.unwrap().len(), 0);
     tokio::time::timeout(S(1), reader.source.close()).await.expect("within a second");
     assert_eq!(server.modified(), vec![(vec!["b".into(), "c".into()], 0)]);
-    assert_eq!(reader.source.held(), 0);
+    assert_eq!(reader.source.buffered(), 0);
     assert_eq!(reader.receive(10).await.unwrap().len(), 0);
     reader.ack(vec![head]).await;
     let sent = server.sent().len();
@@ -338,7 +338,7 @@ async fn a_source_that_is_dropped_closes_its_stream() {
     let (server, reader) = start(|_| {}).await;
     server.publish("", &["a", "b"]);
     let _first = reader.receive_one().await;
-    server.wait_until("buffered", |_| reader.source.held() == 1).await;
+    server.wait_until("buffered", |_| reader.source.buffered() == 1).await;
     drop(reader);
     server.wait_until("released", |server| server.modified() == vec![(vec!["b".into()], 0)]).await;
 }

@@ -1,0 +1,138 @@
+//! Checks a component in milliseconds, without compiling it. `compat.rs` checks types and sizes after that.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use wasmparser::{ComponentAlias, ComponentExternalKind as Kind, Parser, Payload};
+
+use super::compat;
+use crate::engine::Profile;
+use crate::errors::{ComponentError, DeployError};
+use crate::file;
+use crate::settings::{Grants, SandboxSettings};
+
+/// Limits the memory that a hostile component costs the host.
+const MAX_ITEMS: usize = 100_000;
+
+/// Prefixes of the imports that need a grant, and the grant's key.
+const GRANTS: [(&str, &str); 4] = [
+    ("wasi:config/", "config"),
+    ("pumphouse:handler/secrets", "secrets"),
+    ("pumphouse:handler/http", "http"),
+    ("wasi:http/", "http"),
+];
+
+/// Checks a component's file without compiling it. Blocks. Returns the keys of the grants that it seems to use, such as
+/// `http`. Returns none for a component with an interpreter, because those import everything.
+///
+/// # Errors
+/// The file can't be read, or the host would refuse its imports or exports.
+pub fn check_component(
+    path: &Path,
+    allow_async: bool,
+) -> Result<BTreeSet<&'static str>, DeployError> {
+    let check = || {
+        let (bytes, _) = file::read(path, SandboxSettings::default().max_component_bytes)?;
+        check_header(&bytes).map_err(ComponentError::NotAComponent)?;
+        let profile = Profile::choose(&bytes);
+        compat::check_profile(profile, &Grants { wasi_async: allow_async, ..Grants::default() })?;
+        let imports = check_interfaces(&bytes)?;
+        let is_used = |prefix| {
+            profile == Profile::Lean && imports.iter().any(|name| name.starts_with(prefix))
+        };
+        Ok(GRANTS.into_iter().filter_map(|(prefix, key)| is_used(prefix).then_some(key)).collect())
+    };
+    check().map_err(|error: ComponentError| error.with_path(path))
+}
+
+/// A WebAssembly file starts with four magic bytes. The next four tell components from core modules.
+pub(crate) fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
+    match bytes.strip_prefix(b"\0asm").and_then(|rest| rest.get(..4)) {
+        Some([0x0d, 0, 1, 0]) => Ok(()),
+        Some([1, 0, 0, 0]) => Err(
+            "it is a core module; build it for the target wasm32-wasip2, or wrap it with `pumphouse wrap`",
+        ),
+        Some(_) => Err("it has an unknown version of the binary format"),
+        None if bytes.is_empty() => Err("the file is empty"),
+        None => Err("the file has no WebAssembly header"),
+    }
+}
+
+/// Checks the names of imports and exports. Returns the imports whose functions the component uses.
+pub(crate) fn check_interfaces(component: &[u8]) -> Result<BTreeSet<&str>, ComponentError> {
+    let names =
+        Names::parse(component).map_err(|error| ComponentError::Invalid(error.to_string()))?;
+    compat::check_names(&names.exports, names.used_imports.iter().copied(), Vec::new())?;
+    Ok(names.used_imports)
+}
+
+#[derive(Default)]
+struct Names<'a> {
+    exports: Vec<&'a str>,
+    /// Without the imports that only provide types. The host needn't offer those.
+    used_imports: BTreeSet<&'a str>,
+    /// The component's instances by index, with the names of the imported ones.
+    instances: Vec<Option<&'a str>>,
+}
+
+impl<'a> Names<'a> {
+    fn parse(component: &'a [u8]) -> wasmparser::Result<Self> {
+        let (mut names, mut depth) = (Self::default(), 0);
+        for payload in Parser::new(0).parse_all(component) {
+            match payload? {
+                Payload::Version { .. } => depth += 1,
+                Payload::End(_) => depth -= 1,
+                section if depth == 1 => names.add(section)?,
+                _ => {}
+            }
+        }
+        Ok(names)
+    }
+
+    fn add(&mut self, section: Payload<'a>) -> wasmparser::Result<()> {
+        match section {
+            Payload::ComponentImportSection(imports) => {
+                for import in imports {
+                    let import = import?;
+                    self.add_item(import.ty.kind(), Some(import.name.name));
+                }
+            }
+            Payload::ComponentExportSection(exports) => {
+                for export in exports {
+                    let export = export?;
+                    if self.exports.len() < MAX_ITEMS {
+                        self.exports.push(export.name.name);
+                    }
+                    self.add_item(export.kind, None);
+                }
+            }
+            Payload::ComponentInstanceSection(instances) => {
+                for instance in instances {
+                    instance?;
+                    self.add_item(Kind::Instance, None);
+                }
+            }
+            Payload::ComponentAliasSection(aliases) => {
+                for alias in aliases {
+                    if let ComponentAlias::InstanceExport { kind, instance_index, .. } = alias? {
+                        self.add_item(
+                            kind,
+                            self.instances.get(instance_index as usize).copied().flatten(),
+                        );
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Adds an item, and the import that it comes from.
+    fn add_item(&mut self, kind: Kind, import: Option<&'a str>) {
+        match kind {
+            Kind::Instance if self.instances.len() < MAX_ITEMS => self.instances.push(import),
+            Kind::Func if self.used_imports.len() < MAX_ITEMS => self.used_imports.extend(import),
+            _ => {}
+        }
+    }
+}
