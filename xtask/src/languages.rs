@@ -135,7 +135,7 @@ impl Builder {
     fn open(pumphouse: &Path) -> Result<Self> {
         let cache =
             std::env::var_os(CACHE).map_or_else(|| target().join("test-servers"), PathBuf::from);
-        let (wit, tools) = (folder().join("wit"), cache.join("guests"));
+        let (wit, tools) = (folder().join("wit"), std::path::absolute(cache)?.join("guests"));
         fs::create_dir_all(&tools)?;
         copy(&root().join("wit/deps"), &wit.join("deps"))?;
         copy(&root().join("wit/handler.wit"), &wit.join("deps/handler/handler.wit"))?;
@@ -172,8 +172,7 @@ impl Builder {
         Ok(folder)
     }
 
-    /// Installs the Node packages of the project template, unless they are installed. Returns the folder of their
-    /// programs.
+    /// Installs the Node packages of the project template, unless they are installed. Returns their folder.
     fn modules(&self) -> Result<PathBuf> {
         let template = root().join("host/cli/template/ts");
         let lock = template.join("package-lock.json.in");
@@ -191,7 +190,7 @@ impl Builder {
             run(npm.current_dir(&folder))?;
             fs::write(folder.join("done"), "")?;
         }
-        Ok(folder.join("node_modules/.bin"))
+        Ok(folder.join("node_modules"))
     }
 
     fn wrap(&self, module: &Path, component: &Path) -> Result<()> {
@@ -200,14 +199,22 @@ impl Builder {
 }
 
 fn c(builder: &Builder, component: &Path) -> Result<()> {
+    compile_c(builder, "probe", &["probe.c", "pricing.c"], &folder().join("probe-c.wasm"))?;
+    compile_c(builder, "orders", &["orders.c"], component)
+}
+
+fn compile_c(builder: &Builder, project: &str, files: &[&str], component: &Path) -> Result<()> {
     let packages = builder.packages("host/cli/template/c/requirements.txt")?;
     let (sources, module) = (root().join("guests/c"), component.with_extension("module"));
     let mut zig = Command::new("python3");
-    zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2"]);
-    zig.args(["-Wall", "-Wextra", "-Werror", "-mexec-model=reactor"]);
-    zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152", "-Wl,--strip-debug"]);
+    zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2", "-g"]);
+    zig.args(["-Wall", "-Wextra", "-Werror", "-UNDEBUG", "-mexec-model=reactor"]);
+    zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"]);
+    zig.args(["-D__assert_fail=ph_assert_fail", "-Drand=ph_rand", "-Dsrand=ph_srand"]);
+    zig.args(["-Drandom=ph_random", "-Dsrandom=ph_srandom"]);
     zig.arg("-I").arg(sources.join("sdk"));
-    for file in ["orders/orders.c", "sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {
+    zig.current_dir(sources.join(project)).args(files);
+    for file in ["sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {
         zig.arg(sources.join(file));
     }
     zig.env("PYTHONPATH", packages)
@@ -227,15 +234,17 @@ fn go(builder: &Builder, component: &Path) -> Result<()> {
 }
 
 fn ts(builder: &Builder, component: &Path) -> Result<()> {
-    let (bin, sources) = (builder.modules()?, root().join("guests/js"));
-    let bundle = component.with_extension("js");
-    run(Command::new(bin.join("tsc")).arg("--project").arg(sources.join("orders")))?;
-    let mut esbuild = Command::new(bin.join("esbuild"));
-    esbuild.arg(sources.join("orders/handler.ts")).args(["--bundle", "--format=esm"]);
-    run(esbuild.arg(format!("--outfile={}", bundle.display())))?;
-    let mut tool = Command::new(bin.join("componentize-qjs"));
-    tool.arg("--wit").arg(&builder.wit).arg("--js").arg(&bundle).arg("--module-root").arg(folder());
-    run(tool.arg("--sync").arg("--output").arg(component))
+    let (modules, project) = (builder.modules()?, folder().join("js"));
+    if project.exists() {
+        fs::remove_dir_all(&project)?;
+    }
+    copy(&root().join("guests/js"), &project)?;
+    copy(&builder.wit, &project.join("wit"))?;
+    fs::rename(project.join("javascript.wit"), project.join("wit/javascript.wit"))?;
+    std::os::unix::fs::symlink(modules.canonicalize()?, project.join("node_modules"))?;
+    run(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project.join("orders")))?;
+    let mut node = Command::new("node");
+    run(node.args(["sdk/build.js", "probe.js"]).arg(component).current_dir(project))
 }
 
 fn python(builder: &Builder, component: &Path) -> Result<()> {

@@ -1,11 +1,14 @@
 """The example handler of guests/vectors/README.md in Python."""
 
+from probe import probe
 from pumphouse import Ack, Defer, DeliveryError, Message, Reject, Unacceptable
 
 MAX_QUANTITY = 0xFFFF_FFFF
 
 
 def handle(message: Message):
+    if message.source == "probe":
+        return probe(message)
     if message.header("hold") == "yes":
         return Defer()
     order = read_order(message)
@@ -39,4 +42,4 @@ def is_whole(value) -> bool:
 
 def gave_up(message: Message) -> bool:
     limit = message.header("give-up-after")
-    return limit is not None and limit.isdigit() and message.delivery_count >= int(limit)
+    return limit is not None and limit.isdecimal() and message.delivery_count >= int(limit)

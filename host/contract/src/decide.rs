@@ -97,6 +97,8 @@ pub enum RejectionCause {
         age: Duration,
         /// `retry.window`.
         window: Duration,
+        /// The fault that counted as a deferral, if there was one.
+        fault: Option<(FaultKind, String)>,
     },
     /// The call failed, and the subscription has `on_fault = "reject"`.
     Fault(FaultKind, String),
@@ -114,27 +116,30 @@ impl fmt::Display for RejectionCause {
         match self {
             Self::Handler(text) => f.write_str(text),
             Self::Budget { deliveries, budget, is_rejected_copy, fault } => {
-                write!(
-                    f,
-                    "max_deliveries reached: delivery {deliveries} of {budget} was deferred"
-                )?;
-                if let Some((kind, detail)) = fault {
-                    write!(f, " after the fault {kind}: {detail}")?;
+                write!(f, "max_deliveries reached: delivery {deliveries} of {budget} ")?;
+                match fault {
+                    Some((kind, detail)) => write!(f, "failed ({kind}): {detail}")?,
+                    None => f.write_str("was deferred")?,
                 }
                 if *is_rejected_copy {
                     f.write_str(
-                        "; the count is the one stamped in this rejected copy: remove its rejection metadata to give it a new budget",
+                        "; the count is the one stored in this rejected copy: remove its rejection metadata to start counting again",
                     )?;
                 }
                 Ok(())
             }
-            Self::Window { age, window } => write!(
-                f,
-                "retry.window is over: deferred at an age of {} s, the window is {} s",
-                age.as_secs(),
-                window.as_secs()
-            ),
-            Self::Fault(kind, detail) => write!(f, "handler fault {kind}: {detail}"),
+            Self::Window { age, window, fault } => {
+                let (age, window) = (age.as_secs(), window.as_secs());
+                write!(
+                    f,
+                    "retry.window is over: deferred at an age of {age} s, the window is {window} s"
+                )?;
+                match fault {
+                    Some((kind, detail)) => write!(f, "; handler failed ({kind}): {detail}"),
+                    None => Ok(()),
+                }
+            }
+            Self::Fault(kind, detail) => write!(f, "handler failed ({kind}): {detail}"),
             Self::KillsHost { calls } => write!(
                 f,
                 "not handed to the handler: the host was killed during {calls} earlier calls for this message"
@@ -208,7 +213,11 @@ fn defer(
     if let (Some(age), Some(window)) = (delivery.age, policy.window)
         && age >= window
     {
-        return Decision::Reject(Reason::DeliveryError, RejectionCause::Window { age, window });
+        let fault = fault.map(|fault| (fault.kind, fault.detail.clone()));
+        return Decision::Reject(
+            Reason::DeliveryError,
+            RejectionCause::Window { age, window, fault },
+        );
     }
     let wanted = delay.unwrap_or_else(|| backoff(delivery, policy, jitter));
     let delay = wanted.min(delivery.max_delay);
@@ -316,6 +325,22 @@ mod tests {
         }
     }
 
+    #[test]
+    fn every_rejection_after_an_error_contains_its_text() {
+        let error = Err(Fault::new(FaultKind::Error, "boom (handler.py:17)"));
+        let delivery = DeliveryInfo { age: Some(Duration::ZERO), ..delivery(0) };
+        for policy in [
+            policy(1),
+            Policy { window: Some(Duration::ZERO), ..policy(-1) },
+            Policy { on_fault: OnFault::Reject, ..policy(-1) },
+        ] {
+            let Decision::Reject(_, cause) = decide(&error, &delivery, &policy, JITTER) else {
+                unreachable!("not rejected")
+            };
+            assert!(cause.to_string().ends_with("failed (error): boom (handler.py:17)"), "{cause}");
+        }
+    }
+
     /// The delivery count doesn't matter. Undecodable messages stay unacceptable.
     #[test]
     fn c_17_a_handler_does_not_get_a_message_that_killed_the_host_three_times() {
@@ -392,8 +417,8 @@ mod tests {
         let copy = DeliveryInfo { is_rejected_copy: true, ..delivery(3) };
         let texts = [
             (decide(&DEFER, &delivery(2), &policy(3), JITTER), "delivery 3 of 3"),
-            (decide(&DEFER, &copy, &policy(3), JITTER), "stamped in this rejected copy"),
-            (decide(&trap(), &delivery(2), &policy(3), JITTER), "fault trap: boom"),
+            (decide(&DEFER, &copy, &policy(3), JITTER), "stored in this rejected copy"),
+            (decide(&trap(), &delivery(2), &policy(3), JITTER), "failed (trap): boom"),
         ];
         for (decision, expected) in texts {
             let Decision::Reject(Reason::DeliveryError, cause) = decision else {

@@ -1,12 +1,14 @@
 //! The traits that connect a pump to everything else. Transports, the sandbox, the state store and the metrics implement
 //! them.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use crate::activity::{Activity, Deliveries, UnreadQueue};
 pub use crate::effective_limits::{EffectiveHandler, EffectiveLimits, EffectiveTenant};
 pub use crate::observe::{Event, Observer};
 pub use crate::state::{Commit, MarkKey, State, StateError};
@@ -192,7 +194,7 @@ pub trait Source: Send + Sync {
     fn interrupt(&self) {}
 
     /// The number of messages that the broker has pushed and no receive has returned yet. The source extends their leases.
-    fn held(&self) -> usize {
+    fn buffered(&self) -> usize {
         0
     }
 
@@ -388,6 +390,8 @@ pub struct SubscriptionStatus {
     pub oldest_in_progress: Option<Duration>,
     /// The handler's name.
     pub handler: String,
+    /// What it has done so far.
+    pub activity: Activity,
 }
 
 /// The subscriptions of a running host, for the admin API.
@@ -397,6 +401,13 @@ pub trait Subscriptions: Send + Sync {
 
     /// Why the configuration on disk isn't in use; `None` if it is.
     fn rejected_configuration(&self) -> Option<String>;
+
+    /// Asks the brokers how many messages each subscription's source has, including those in progress. Omits
+    /// subscriptions whose brokers don't report it, or not within a few seconds.
+    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>>;
+
+    /// The embedded queues whose messages no subscription reads, sorted by name.
+    fn unread_queues(&self) -> Vec<UnreadQueue>;
 }
 
 /// The status of a handler.
@@ -410,6 +421,8 @@ pub struct HandlerStatus {
     pub component: String,
     /// Why the file's current content isn't in use; `None` if it is.
     pub problem: Option<String>,
+    /// The digest of a new version that is being compiled.
+    pub compiling: Option<String>,
 }
 
 /// The handlers of a running host, for the admin API.

@@ -1,8 +1,8 @@
 //! Limits the number of instances, and reuses them if the handler's policy allows it.
 //!
-//! An instance belongs to one version of one handler. It is kept only after a successful call: faults, deadlines and
-//! cancellations drop it. An idle instance keeps its slot in the pool until another call needs the slot. See
-//! docs/adr/0014.
+//! An instance belongs to one version of one handler. It may be kept if the handler returned an outcome or an error.
+//! Any other fault, or a cancellation, drops it. An idle instance keeps its slot in the pool until another call needs
+//! the slot. See docs/adr/0014.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -67,7 +67,7 @@ impl Pool {
         let mut permit = Permit::new(self.semaphore.clone(), owner.tenant.id);
         poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Once this call is queued, instances whose slot it could use are dropped instead of becoming idle.
+            // Evict instances that are already idle. While we wait, no instance whose slot we could use becomes idle.
             while acquired.is_pending() && self.evict_for(owner.tenant.id).is_some() {
                 acquired = permit.poll_acquire(cx);
             }
@@ -133,7 +133,8 @@ impl WarmPool {
     pub(crate) fn new(pool: Arc<Pool>, services: Arc<Services>) -> Self {
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         let policy = services.spec.instances.unwrap_or(match pool.profile {
-            Profile::Lean => InstancePolicy::Fresh,
+            // An async guest may leave tasks behind, which would go on during the next message.
+            Profile::Lean | Profile::Async => InstancePolicy::Fresh,
             Profile::Heavy => InstancePolicy::REUSED,
         });
         Self { pool, services, id: NEXT_ID.fetch_add(1, Relaxed), policy }
@@ -179,7 +180,7 @@ impl WarmPool {
         }
     }
 
-    /// Keeps an instance after a successful call, if the policy allows it and no other call needs its slot.
+    /// Keeps an instance after its call has returned, if the policy allows it and no other call needs its slot.
     pub(crate) fn release(&self, instance: Instance) {
         let InstancePolicy::Reused { max_messages, max_age, max_idle } = self.policy else {
             return;

@@ -16,7 +16,7 @@ const MIB: u64 = 1024 * 1024;
 #[derive(Debug, Clone)]
 pub struct SandboxSettings {
     /// The folder that keeps compiled components across restarts. Without it, the host compiles them at every start.
-    /// The host creates a missing folder and rejects one that others can write to.
+    /// The host creates a missing folder and makes sure that others can't write to it.
     pub cache: Option<PathBuf>,
     /// Where components are compiled.
     pub compile_mode: CompileMode,
@@ -27,7 +27,8 @@ pub struct SandboxSettings {
     pub guest_threads: Option<usize>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
-    /// The same for handlers that include an interpreter. This pool is reserved when the first of them is deployed.
+    /// The same for handlers that include an interpreter, and for async handlers. Each of the two pools is reserved
+    /// when its first handler is deployed.
     pub max_heavy_instances: usize,
     /// Maximum linear memory of one instance, in bytes. [`Limits::memory`] can't exceed it.
     pub max_memory: u64,
@@ -56,7 +57,7 @@ impl Default for SandboxSettings {
     }
 }
 
-/// Where components are compiled. This happens one at a time, and at low priority once the host handles messages.
+/// Where components are compiled. This happens two at a time, and at low priority once the host handles messages.
 #[derive(Debug, Clone, Default)]
 pub enum CompileMode {
     /// On a thread of this process. A component that overloads the compiler can take the process down, so use this only
@@ -116,7 +117,7 @@ pub struct HandlerSpec {
 }
 
 impl HandlerSpec {
-    /// Creates a watched handler with the default limits and without grants.
+    /// Creates a watched handler with the default limits and grants.
     pub fn new(name: impl Into<String>, component: impl Into<PathBuf>) -> Self {
         Self {
             name: name.into(),
@@ -134,8 +135,8 @@ impl HandlerSpec {
 pub enum InstancePolicy {
     /// A new instance for every message, so no state is left from the previous one.
     Fresh,
-    /// An instance is reused after a successful call, until it reaches one of these limits. It is dropped after a
-    /// fault.
+    /// An instance is reused after it returned an outcome or an error, until it reaches one of these limits. It is
+    /// dropped after any other fault.
     Reused {
         /// Maximum number of messages.
         max_messages: u32,
@@ -152,8 +153,8 @@ impl InstancePolicy {
         Self::Reused { max_messages: 1_000, max_age: Duration::from_secs(60), max_idle: 8 };
 }
 
-/// What a handler can access in addition to its message. By default nothing.
-#[derive(Clone, PartialEq, Eq, Default)]
+/// What a handler can access in addition to its message. By default only the log.
+#[derive(Clone, PartialEq, Eq)]
 pub struct Grants {
     /// `grants.logging`: writing to the operator's log.
     pub logging: bool,
@@ -163,8 +164,23 @@ pub struct Grants {
     pub config_references: BTreeSet<String>,
     /// `grants.secrets`: secrets by name. An empty map grants nothing.
     pub secrets: BTreeMap<String, SecretText>,
-    /// `grants.http`: outgoing HTTP. Without it, components that import the interface are rejected.
+    /// `grants.http`: outgoing HTTP. Without it, every request is denied.
     pub http: Option<HttpGrant>,
+    /// `grants.async`: async functions and WASI 0.3. Without it, components that use them are rejected.
+    pub wasi_async: bool,
+}
+
+impl Default for Grants {
+    fn default() -> Self {
+        Self {
+            logging: true,
+            config: None,
+            config_references: BTreeSet::new(),
+            secrets: BTreeMap::new(),
+            http: None,
+            wasi_async: false,
+        }
+    }
 }
 
 impl fmt::Debug for Grants {
@@ -177,6 +193,7 @@ impl fmt::Debug for Grants {
             .field("config_references", &self.config_references)
             .field("secrets", &self.secrets)
             .field("http", &self.http)
+            .field("wasi_async", &self.wasi_async)
             .finish()
     }
 }

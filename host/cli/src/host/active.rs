@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use pumphouse_config::Config;
 use pumphouse_contract::ports::State;
-use pumphouse_contract::{Clock, SubscriptionFacts};
-use pumphouse_pump::{RateLimiter, SharedLimit};
+use pumphouse_contract::{Clock, SubscriptionInfo};
+use pumphouse_pump::{RateLimiter, SharedLimit, Tail};
 use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
 
@@ -21,6 +21,7 @@ pub(crate) struct Services {
     pub(crate) sandbox: Sandbox,
     pub(crate) state: Arc<dyn State>,
     pub(crate) metrics: Metrics,
+    pub(crate) tail: Arc<Tail>,
     pub(crate) shutdown_timeout: Duration,
     /// Locked while a message is handled that may have crashed the host before (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
@@ -37,7 +38,7 @@ pub(crate) struct ActiveConfig {
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
     /// The limits on messages per second, by tenant.
     pub(crate) rate_limiters: BTreeMap<String, Arc<RateLimiter>>,
-    pub(crate) facts: Vec<SubscriptionFacts>,
+    pub(crate) facts: Vec<SubscriptionInfo>,
 }
 
 impl ActiveConfig {

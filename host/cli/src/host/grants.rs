@@ -16,10 +16,11 @@ pub(crate) fn resolve(handler: &HandlerConfig) -> Result<Grants> {
         config_references: list_references(&grants.config),
         secrets: resolve_secrets(&grants.secrets)?,
         http: allow_http(&grants.http, handler.limits.deadline),
+        wasi_async: grants.wasi_async,
     })
 }
 
-/// `None` if there are no settings. The handler then can't import the interface.
+/// `None` if there are no settings.
 fn resolve_settings(
     settings: &BTreeMap<String, Setting>,
 ) -> Result<Option<BTreeMap<String, String>>> {
@@ -46,7 +47,7 @@ pub(crate) fn resolve_secrets(
     secrets.iter().map(resolve).collect()
 }
 
-/// `None` if no host is allowed. The handler then can't import the interface.
+/// `None` if no host is allowed.
 pub(crate) fn allow_http(rules: &[HttpRule], timeout: Duration) -> Option<HttpGrant> {
     (!rules.is_empty()).then(|| HttpGrant {
         rules: rules.to_vec(),

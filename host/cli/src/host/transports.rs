@@ -5,6 +5,7 @@ mod error;
 mod rocketmq;
 mod shared;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,13 +42,13 @@ pub(crate) fn broker_directory(config: &Config) -> PathBuf {
 /// The open source and destinations of a subscription.
 pub(crate) struct Endpoints {
     pub(crate) source: Arc<dyn Source>,
-    pub(crate) broker_facts: BrokerFacts,
+    pub(crate) broker_facts: BrokerInfo,
     pub(crate) sinks: Sinks,
 }
 
 /// The settings that the broker reported for a source. Each is `None` if it isn't set or is unknown.
 #[derive(Default)]
-pub(crate) struct BrokerFacts {
+pub(crate) struct BrokerInfo {
     /// The broker's own delivery limit.
     pub(crate) native_limit: Option<u32>,
     /// The number of deliveries after which other clients of the source give up.
@@ -119,6 +120,19 @@ impl Transports {
         self.embedded.clone().map(|broker| Arc::new(broker) as Arc<dyn Queues>)
     }
 
+    /// The number of messages in each embedded queue.
+    pub(crate) fn embedded_depths(&self) -> BTreeMap<String, u64> {
+        let Some(broker) = &self.embedded else { return BTreeMap::new() };
+        let with_depth = |queue: String| broker.depth(&queue)?.messages.map(|depth| (queue, depth));
+        broker.queues().into_iter().filter_map(with_depth).collect()
+    }
+
+    /// Asks the broker for the number of messages in a source's queue.
+    pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
+        let queue = Box::pin(self.open_sink(&to_sink(source).ok()?)).await.ok()?;
+        queue.depth().await.ok()?.messages
+    }
+
     /// Closes the embedded broker and the clients. Call it after all pumps have stopped.
     pub(crate) async fn close(&self) {
         if let Some(broker) = &self.embedded {
@@ -147,8 +161,8 @@ impl Transports {
     async fn open_source(
         &self,
         config: &SourceConfig,
-    ) -> Result<(Arc<dyn Source>, BrokerFacts), OpenError> {
-        let unknown = BrokerFacts::default();
+    ) -> Result<(Arc<dyn Source>, BrokerInfo), OpenError> {
+        let unknown = BrokerInfo::default();
         match (config, self) {
             (SourceConfig::Embedded(queue), Self { embedded: Some(broker), .. }) => {
                 broker.create(queue).await.map_err(OpenError::fatal)?;
@@ -158,7 +172,7 @@ impl Transports {
             (SourceConfig::Sqs(spec), Self { sqs: Some(sqs), .. }) => {
                 let (source, facts) = sqs.source_with_facts(spec.clone()).await?;
                 let (native_limit, retention) = (facts.native_limit, facts.retention);
-                Ok((source, BrokerFacts { native_limit, retention, ..unknown }))
+                Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
             }
             #[cfg(feature = "pubsub")]
             (SourceConfig::Pubsub(spec), Self { pubsub: Some(pubsub), .. }) => {
@@ -168,7 +182,7 @@ impl Transports {
                 }
                 let facts = pubsub.facts(spec).await?;
                 let (native_limit, retention) = (facts.native_limit, facts.retention);
-                Ok((source, BrokerFacts { native_limit, retention, ..unknown }))
+                Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
             }
             #[cfg(feature = "rocketmq")]
             (SourceConfig::Rocketmq(spec), Self { rocketmq: Some(client), .. }) => {
@@ -177,7 +191,7 @@ impl Transports {
                     return Ok((source, unknown));
                 }
                 let advisory_limit = client.connection.facts(spec).await?.retry_limit;
-                Ok((source, BrokerFacts { advisory_limit, ..unknown }))
+                Ok((source, BrokerInfo { advisory_limit, ..unknown }))
             }
             _ => Err(OpenError::not_connected(config.endpoint())),
         }
@@ -216,7 +230,10 @@ impl Transports {
 }
 
 async fn open_embedded(config: &Config, clock: &Arc<dyn Clock>) -> Result<Option<Broker>> {
-    if !config.subscriptions.iter().any(|subscription| subscription.uses(Transport::Embedded)) {
+    let is_used =
+        config.subscriptions.iter().any(|subscription| subscription.uses(Transport::Embedded));
+    // An earlier configuration may have left messages behind, which the host must report.
+    if !is_used && !broker_directory(config).exists() {
         return Ok(None);
     }
     Ok(Some(match config.embedded.store {

@@ -8,7 +8,7 @@ use pumphouse_contract::http_rule::HttpRule;
 use pumphouse_contract::settings::{Limits, TenantLimits};
 
 use super::secret::{Secret, Setting};
-use crate::diagnostics::{Code, Problem, join, nearest};
+use crate::diagnostics::{Code, Problem, Report, join, nearest};
 use crate::reader::parser::{as_strings, boolean, duration, integer, path, size, string};
 use crate::reader::units::{GIB, HOUR, KIB, MILLISECOND, SECOND, format_duration};
 use crate::reader::{Parser, Table};
@@ -110,6 +110,17 @@ impl HandlerConfig {
         }
     }
 
+    /// Warns about rules that can never allow a request.
+    pub(crate) fn warn_about_private_hosts(&self, report: &Report<'_>) {
+        for rule in self.grants.http.iter().filter(|rule| rule.host.is_private() && !rule.private) {
+            let message = format!(
+                "every request to {} will be denied, because its address is private; add `private = true`",
+                rule.host
+            );
+            report.warn(&self.key_path("grants.http"), Problem::new(Code::Grant, message));
+        }
+    }
+
     /// The full path of one of its keys.
     pub(crate) fn key_path(&self, key: &str) -> String {
         let (_, name) = self.name.split_once('/').unwrap_or_default();
@@ -117,10 +128,10 @@ impl HandlerConfig {
     }
 }
 
-/// `grants`. Contains references to secrets, not their values. Nothing is granted by default.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+/// `grants`. Contains references to secrets, not their values. Only logging is granted by default.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grants {
-    /// Whether the handler may log.
+    /// Whether the handler may print and log.
     pub logging: bool,
     /// Settings by name.
     pub config: BTreeMap<String, Setting>,
@@ -128,15 +139,18 @@ pub struct Grants {
     pub secrets: BTreeMap<String, Secret>,
     /// The allowed outgoing requests.
     pub http: Vec<HttpRule>,
+    /// Whether the component may use async functions and WASI 0.3.
+    pub wasi_async: bool,
 }
 
 impl Grants {
     fn read(table: &Table<'_>) -> Self {
         let grants = Self {
-            logging: table.optional("logging", boolean()).unwrap_or(false),
+            logging: table.optional("logging", boolean()).unwrap_or(true),
             config: table.named_values("config", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
+            wasi_async: table.optional("async", boolean()).unwrap_or(false),
         };
         for key in table.keys() {
             if let Some(planned) = nearest(key, PLANNED_GRANTS) {

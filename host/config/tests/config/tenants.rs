@@ -22,7 +22,9 @@ fn a_tenant_without_limits_has_the_defaults() {
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
-    assert_eq!(handler.grants, pumphouse_config::Grants::default(), "nothing is granted");
+    let pumphouse_config::Grants { logging, config, secrets, http, wasi_async } = &handler.grants;
+    assert!(!wasi_async);
+    assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
 
 const EVERYTHING: &str = r#"
@@ -195,4 +197,24 @@ fn ten_thousand_handlers_are_read_quickly() {
     assert_eq!(config.handlers.len(), 10_000);
     let elapsed = started.elapsed();
     assert!(elapsed < SECONDS(20), "{elapsed:?}");
+}
+
+#[test]
+fn check_finds_grants_that_are_missing_or_cannot_work() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("p.toml");
+    let text = r#"[tenants.a.handlers.b]
+        component = "p.toml"
+        grants.secrets.token.env = "PUMPHOUSE_TEST_UNSET"
+        grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }]"#;
+    std::fs::write(&path, text).expect("a file");
+    let build = crate::common::full_build();
+    let loaded = pumphouse_config::check(&path, &build, |_| Ok(["config", "http"].into()));
+    let warnings: Vec<_> =
+        loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();
+    assert_eq!(warnings.len(), 3, "{warnings:#?}");
+    for part in ["no `grants.config`", "PUMPHOUSE_TEST_UNSET", "localhost will be denied"] {
+        assert!(warnings.concat().contains(part), "{part}: {warnings:#?}");
+    }
+    assert!(pumphouse_config::check(&path, &build, |_| Err("unusable".into())).is_err());
 }

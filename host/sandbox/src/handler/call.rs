@@ -89,7 +89,8 @@ impl Call {
             limits: &spec.limits,
             denied: guest.limiter.denied,
             meter: &slicer.meter,
-            last_logs: guest.log.tail(),
+            redactor: &services.redactor,
+            last_logs: guest.log.last_lines(),
         };
         let mut result = match result {
             Ok(Ok(answer)) => answer.map_err(|error| context().guest_fault(&error)),
@@ -98,16 +99,18 @@ impl Call {
         };
         services.redactor.redact_result(&mut result);
 
-        let (mut usage, log_usage) = (guest.usage(), guest.log.usage());
+        let (mut usage, log_usage) = (guest.usage(), guest.log.finish());
+        let output =
+            if log_usage.written_bytes == 0 { Vec::new() } else { guest.log.take_output() };
         usage.cpu = slicer.meter.cpu;
         usage.instantiation = instantiation_time.unwrap_or_default();
         usage.bytes_in += invocation_size(invocation);
         usage.bytes_out += answer_size(&result);
         match result {
-            Ok(_) => instances.release(instance),
+            Ok(_) | Err(Fault { kind: FaultKind::Error, .. }) => instances.release(instance),
             Err(_) => drop(instance),
         }
-        let (report, now) = (CallReport { result, usage }, Instant::now());
+        let (report, now) = (CallReport { result, usage, output }, Instant::now());
         owner.record(|usage| usage.record_call(&report, slicer.meter.waited, log_usage, now));
         self.is_finished = true;
         self.is_timely = !slicer.is_late && !report.result.as_ref().is_err_and(ran_out_of_time);

@@ -3,15 +3,18 @@
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::{Fault, FaultKind};
 use wasmtime::component::ResourceTableError;
-use wasmtime::{Error, Trap, WasmBacktrace};
+use wasmtime::{
+    Error, GcHeapOutOfMemory, PoolConcurrencyLimitError, ThrownException, Trap, WasmBacktrace,
+};
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
-use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES};
+use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor};
 use crate::schedule::{LimitedBy, Meter};
 use crate::settings::Limits;
 use crate::util::{escape, truncate_to_millis};
+use crate::worlds::HandlerError;
 use crate::worlds::messaging::MessagesTooLarge;
 
 const MAX_NAME_BYTES: usize = 200;
@@ -26,6 +29,7 @@ pub(super) struct FaultContext<'a> {
     pub(super) limits: &'a Limits,
     pub(super) denied: Option<DeniedGrowth>,
     pub(super) meter: &'a Meter,
+    pub(super) redactor: &'a Redactor,
     /// The last lines that the guest logged or printed.
     pub(super) last_logs: Vec<String>,
 }
@@ -33,12 +37,32 @@ pub(super) struct FaultContext<'a> {
 impl FaultContext<'_> {
     /// Creates the fault for an error that ended a call.
     pub(super) fn guest_fault(self, error: &Error) -> Fault {
+        if let Some(HandlerError(text)) = error.downcast_ref() {
+            return self.error_fault(text);
+        }
         let backtrace = backtrace(error);
         let (kind, detail) = match error.downcast_ref::<Trap>() {
             Some(trap) => self.explain_trap(*trap, &backtrace),
             None => self.explain_error(error),
         };
         Fault { kind, detail, backtrace, last_logs: self.last_logs }
+    }
+
+    /// Creates the fault for an error that the handler returned.
+    fn error_fault(self, text: &str) -> Fault {
+        // Redact first: a secret that is shortened or escaped can't be recognized.
+        let text = self.redactor.redact(text);
+        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        let (kind, detail) = match self.denied {
+            // Interpreters turn a failed allocation into an exception.
+            Some(denied) => self.explain_denied_growth(denied),
+            None => {
+                let line = lines.next().unwrap_or("the handler returned an error without a text");
+                (FaultKind::Error, error_detail(line))
+            }
+        };
+        let frames = lines.take(MAX_BACKTRACE_FRAMES).map(|line| escape(line, MAX_NAME_BYTES));
+        Fault { kind, detail, backtrace: frames.collect(), last_logs: self.last_logs }
     }
 
     /// Creates the fault for a call that reached its deadline while it wasn't computing.
@@ -63,6 +87,10 @@ impl FaultContext<'_> {
                 let limit = format_size(GUEST_STACK_BYTES as u64);
                 (FaultKind::Stack, format!("stack overflow: recursion too deep, limit {limit}"))
             }
+            Trap::CannotBlockSyncTask => {
+                let detail = "the handler waited for an async function; declare `handle: async func` in its WIT file";
+                (FaultKind::Trap, detail.to_owned())
+            }
             Trap::StringOutOfBounds
             | Trap::ListOutOfBounds
             | Trap::InvalidDiscriminant
@@ -81,7 +109,12 @@ impl FaultContext<'_> {
                 }
                 (None, None) => {
                     let text = trap.to_string().replace("wasm trap: ", "");
-                    (FaultKind::Trap, format!("the handler trapped: {text}"))
+                    let cause =
+                        go_panic_text(&self.last_logs).or_else(|| critical_text(&self.last_logs));
+                    (
+                        FaultKind::Trap,
+                        cause.unwrap_or_else(|| format!("the handler trapped: {text}")),
+                    )
                 }
             },
         }
@@ -103,6 +136,15 @@ impl FaultContext<'_> {
         } else if let Some(TotalSizeTooBig | TooManyFields) = error.downcast_ref() {
             let detail = "a request has too many headers, or they are larger than 32KiB";
             (FaultKind::ResultSize, detail.to_owned())
+        } else if error.is::<ThrownException>() {
+            self.explain_trap(Trap::UncaughtException, &[])
+        } else if error.is::<GcHeapOutOfMemory<()>>() {
+            self.explain_trap(Trap::AllocationTooLarge, &[])
+        } else if error.is::<PoolConcurrencyLimitError>() && self.is_instantiated {
+            (
+                FaultKind::Stack,
+                "too many blocked tasks in async handlers: no stack is free".to_owned(),
+            )
         } else if error.is::<MessagesTooLarge>() {
             (FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
         } else if text.contains("fuel allocated for hostcalls") {
@@ -114,6 +156,12 @@ impl FaultContext<'_> {
             explain_invalid_value(&text)
         } else if let Some(denied) = self.denied {
             self.explain_denied_growth(denied)
+        } else if is_system_error(error) {
+            let detail = format!(
+                "the operating system refused to create an instance: {text}; \
+                 check the machine's free memory and `vm.max_map_count`"
+            );
+            (FaultKind::Host, detail)
         } else {
             (FaultKind::Instantiation, format!("the component could not be instantiated: {text}"))
         }
@@ -159,15 +207,33 @@ impl FaultContext<'_> {
     }
 }
 
+/// Escapes the first line of an error. Shortens it in the middle, because it ends with the file and line.
+fn error_detail(line: &str) -> String {
+    let (start, end) =
+        line.split_at(line.ceil_char_boundary(line.len().saturating_sub(MAX_NAME_BYTES / 2)));
+    let end = escape(end, MAX_NAME_BYTES);
+    escape(start, MAX_DETAIL_BYTES - end.len()) + &end
+}
+
+/// Whether the operating system failed while no guest code was running. A guest must not be able to blame the host,
+/// because the host's faults don't count towards `max_deliveries`.
+fn is_system_error(error: &Error) -> bool {
+    let is_from_system = error.is::<rustix::io::Errno>()
+        || error.is::<std::io::Error>()
+        || error.is::<wasmtime::OutOfMemory>();
+    is_from_system && !error.is::<WasmBacktrace>()
+}
+
 fn explain_invalid_value(text: &str) -> (FaultKind, String) {
     (FaultKind::InvalidResult, format!("the handler passed an invalid value to the host: {text}"))
 }
 
 /// Finds the message of a Rust panic: `thread … panicked at FILE:LINE:COLUMN:`, then the message, then a note.
-fn panic_text(tail: &[String]) -> Option<String> {
-    let index = tail.iter().rposition(|line| line.contains("panicked at "))?;
-    let location = tail.get(index)?.split_once("panicked at ")?.1.trim_end_matches(':');
-    let message = tail.get(index + 1..)?.iter().take_while(|line| !line.starts_with("note: "));
+fn panic_text(last_lines: &[String]) -> Option<String> {
+    let index = last_lines.iter().rposition(|line| line.contains("panicked at "))?;
+    let location = last_lines.get(index)?.split_once("panicked at ")?.1.trim_end_matches(':');
+    let message =
+        last_lines.get(index + 1..)?.iter().take_while(|line| !line.starts_with("note: "));
     let message = message.cloned().collect::<Vec<_>>().join(" ");
     let message = shorten(&message, MAX_DETAIL_BYTES);
     Some(if message.is_empty() {
@@ -175,6 +241,22 @@ fn panic_text(tail: &[String]) -> Option<String> {
     } else {
         format!("{message} (at {location})")
     })
+}
+
+/// Finds the message of a Go panic, and the first `/PATH/FILE.go:LINE +OFFSET` after it that is outside the runtime.
+fn go_panic_text(last_lines: &[String]) -> Option<String> {
+    let is_start = |line: &String| line.starts_with("panic: ") || line.starts_with("fatal error: ");
+    let (message, trace) =
+        last_lines.get(last_lines.iter().rposition(is_start)?..)?.split_first()?;
+    let frame = trace.iter().find(|line| line.contains(".go:") && !line.contains("runtime/"))?;
+    let place = shorten(frame.rsplit('/').next()?.split(' ').next()?, MAX_NAME_BYTES);
+    Some(format!("{} ({place})", shorten(message, MAX_DETAIL_BYTES - MAX_NAME_BYTES)))
+}
+
+/// C can't unwind to return an error, so its library logs a critical line and aborts.
+fn critical_text(last_lines: &[String]) -> Option<String> {
+    let text = last_lines.iter().rev().find_map(|line| line.strip_prefix("Critical: "))?;
+    Some(shorten(text, MAX_DETAIL_BYTES))
 }
 
 fn backtrace(error: &Error) -> Vec<String> {
@@ -226,13 +308,49 @@ mod tests {
         meter: &Meter,
         denied: Option<DeniedGrowth>,
     ) -> Fault {
-        FaultContext { is_instantiated: true, limits, denied, meter, last_logs: Vec::new() }
+        let (redactor, last_logs) = (&Redactor::default(), Vec::new());
+        FaultContext { is_instantiated: false, limits, denied, meter, redactor, last_logs }
             .guest_fault(&error)
+    }
+
+    fn returned(text: &str, denied: Option<DeniedGrowth>) -> Fault {
+        explain(HandlerError(text.into()).into(), &Limits::default(), &Meter::default(), denied)
+    }
+
+    #[test]
+    fn an_error_is_split_into_its_first_line_and_its_stack_trace() {
+        let fault = returned("KeyError: '\u{1b}' (a.py:17)\r\n\tin price\n\n  in\rhandle\n", None);
+        assert_eq!(fault.kind, FaultKind::Error);
+        assert_eq!(fault.detail, "KeyError: '\\u{1b}' (a.py:17)");
+        assert_eq!(fault.backtrace, ["in price", "in\\rhandle"]);
+        assert!(returned("\n", None).detail.contains("without a text"));
+    }
+
+    #[test]
+    fn a_long_error_is_shortened_and_keeps_its_place() {
+        let fault = returned(&format!("{} (a.py:17)\n", "語".repeat(999)).repeat(99), None);
+        assert!(fault.detail.len() <= MAX_DETAIL_BYTES && fault.detail.ends_with("(a.py:17)"));
+        assert_eq!(fault.backtrace.len(), MAX_BACKTRACE_FRAMES);
+        assert!(fault.backtrace.iter().all(|line| line.len() <= MAX_NAME_BYTES));
+    }
+
+    #[test]
+    fn an_error_after_a_failed_allocation_is_a_memory_fault() {
+        let fault = returned("MemoryError", Some(DeniedGrowth::Memory { requested: 1 << 30 }));
+        assert_eq!((fault.kind, fault.backtrace), (FaultKind::Memory, lines(&["MemoryError"])));
+    }
+
+    #[test]
+    fn a_failed_system_call_during_instantiation_is_the_hosts_fault() {
+        let kind = |error| explain(error, &Limits::default(), &Meter::default(), None).kind;
+        let mmap = Error::from(rustix::io::Errno::NOMEM).context("mmap failed");
+        assert_eq!(kind(mmap), FaultKind::Host);
+        assert_eq!(kind(Error::msg("too many instances")), FaultKind::Instantiation);
     }
 
     #[test]
     fn a_panic_is_reported_with_its_message_and_location() {
-        let tail = lines(&[
+        let last_lines = lines(&[
             "Info: before",
             "thread '<unnamed>' (1) panicked at src/lib.rs:23:5:",
             "order of 4 bytes",
@@ -240,10 +358,10 @@ mod tests {
             "note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace",
         ]);
         assert_eq!(
-            panic_text(&tail).unwrap(),
+            panic_text(&last_lines).unwrap(),
             "order of 4 bytes has no customer (at src/lib.rs:23:5)"
         );
-        assert_eq!(panic_text(&tail[..1]), None);
+        assert_eq!(panic_text(&last_lines[..1]), None);
     }
 
     #[test]

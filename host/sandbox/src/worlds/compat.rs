@@ -1,14 +1,16 @@
 //! Checks at deployment whether a component is compatible with this host, instead of failing at its first message.
 
 use std::fmt;
+use std::sync::Arc;
 
 use wasmtime::component::types::ComponentItem;
-use wasmtime::component::{Component, InstancePre, Lift, Lower};
+use wasmtime::component::{Component, InstancePre, Lift, Linker, Lower};
 use wasmtime::{Engine, error::Context};
 
-use crate::engine::HEAVY;
+use crate::engine::{HEAVY, Profile};
 use crate::errors::ComponentError;
-use crate::guest::{GrantedInterfaces, Guest};
+use crate::guest::{self, Guest};
+use crate::settings::Grants;
 use crate::util::escape;
 
 /// The supported version of the package `pumphouse:handler`.
@@ -18,8 +20,7 @@ const LOGGING: Interface<'_> = Interface { name: "wasi:logging/logging", version
 const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0.2.0-rc.1" };
 const SECRETS: Interface<'_> =
     Interface { name: "pumphouse:handler/secrets", version: WIT_VERSION };
-const HTTP: Interface<'_> = Interface { name: "wasi:http/outgoing-handler", version: "0.2.0" };
-const HTTP_TYPES: Interface<'_> = Interface { name: "wasi:http/types", version: "0.2.0" };
+const FETCH: Interface<'_> = Interface { name: "pumphouse:handler/http", version: WIT_VERSION };
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
 
@@ -27,10 +28,21 @@ const MESSAGING_TYPES: Interface<'_> =
 const RESERVED: [(&str, &str); 2] =
     [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
 
-/// Packages that compilers add to most guests. They are always linked, but give access to nothing.
-const WASI_PACKAGES: [&str; 6] =
-    ["wasi:cli", "wasi:clocks", "wasi:filesystem", "wasi:io", "wasi:random", "wasi:sockets"];
-const WASI_VERSION: &str = "0.2.0";
+/// Packages that compilers add to most guests. They are always linked, but give access to nothing without a grant.
+const WASI_PACKAGES: [&str; 7] = [
+    "wasi:cli",
+    "wasi:clocks",
+    "wasi:filesystem",
+    "wasi:http",
+    "wasi:io",
+    "wasi:random",
+    "wasi:sockets",
+];
+/// The newest releases that the engine implements.
+const WASI_0_2: &str = "0.2.12";
+const WASI_0_3: &str = "0.3.0";
+/// Only web servers offer these.
+const HTTP_SERVER: [&str; 2] = ["wasi:http/incoming-handler", "wasi:http/handler"];
 
 const PAGE_BYTES: u64 = 64 * 1024;
 /// Maximum number of exports or incompatibilities that an error lists.
@@ -66,8 +78,6 @@ impl World {
 /// Why this host can't run a valid component as a handler.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Incompatibility {
-    #[error("it imports {import}, which is not granted; grant it with `{grant}`")]
-    NotGranted { import: String, grant: &'static str },
     #[error(
         "it imports {import}, which this host does not offer yet; `{grant}` is reserved for it"
     )]
@@ -76,6 +86,16 @@ pub(crate) enum Incompatibility {
     UnknownImport(String),
     #[error("it was built for {found}, but this host supports {supported}")]
     UnsupportedVersion { found: String, supported: String },
+    #[error(
+        "it was built for WASI {found}, but this host has {supported} and lacks {missing}; \
+         update the host or build with an older compiler"
+    )]
+    NewerWasi { found: String, supported: &'static str, missing: String },
+    #[error(
+        "it uses async functions or WASI 0.3, which are experimental; if you trust it, add `grants.async = true` \
+         (`invoke`: `--async`), otherwise build it for WASI 0.2 (componentize-qjs: `--sync`)"
+    )]
+    AsyncNotGranted,
     #[error("it exports {}; it must export only one of them", .0.join(" and "))]
     SeveralWorlds(Vec<String>),
     #[error("it does not export {expected}; it exports {0}", expected = World::Handler.export())]
@@ -97,18 +117,23 @@ impl From<Incompatibility> for ComponentError {
 }
 
 /// Checks a component's imports, exports and sizes. Returns the world that it exports, or lists the incompatibilities.
-pub(super) fn check(
-    component: &Component,
-    max_memory: u64,
-    granted: GrantedInterfaces,
-) -> Result<World, ComponentError> {
+pub(super) fn check(component: &Component, max_memory: u64) -> Result<World, ComponentError> {
     let (engine, ty) = (component.engine(), component.component_type());
     let exports: Vec<&str> = ty.exports(engine).map(|(name, _)| name).collect();
-    let mut problems = Vec::new();
-    let world = detect_world(&exports).map_err(|problem| problems.push(problem)).ok();
     let imports = ty.imports(engine).filter(|(_, item)| needs_linking(engine, &item.ty));
-    problems.extend(imports.filter_map(|(name, _)| check_import(name, granted, world).err()));
-    problems.extend(check_sizes(component, max_memory));
+    check_names(&exports, imports.map(|(name, _)| name), check_sizes(component, max_memory))
+}
+
+/// Checks the names of imports and exports. The error also lists `other_problems`.
+pub(super) fn check_names<'a>(
+    exports: &[&str],
+    imports: impl Iterator<Item = &'a str>,
+    other_problems: Vec<Incompatibility>,
+) -> Result<World, ComponentError> {
+    let mut problems = Vec::new();
+    let world = detect_world(exports).map_err(|problem| problems.push(problem)).ok();
+    problems.extend(imports.filter_map(|name| check_import(name, world).err()));
+    problems.extend(other_problems);
     world.filter(|_| problems.is_empty()).ok_or_else(|| {
         let mut texts: Vec<_> = problems.iter().take(MAX_LISTED).map(ToString::to_string).collect();
         if problems.len() > MAX_LISTED {
@@ -116,6 +141,50 @@ pub(super) fn check(
         }
         ComponentError::Incompatible(texts.join("; "))
     })
+}
+
+/// Checks that the handler may use the engine that its component needs.
+pub(crate) fn check_profile(profile: Profile, grants: &Grants) -> Result<(), Incompatibility> {
+    let is_allowed = profile != Profile::Async || grants.wasi_async;
+    if is_allowed { Ok(()) } else { Err(Incompatibility::AsyncNotGranted) }
+}
+
+/// Offers our drafts under the names that the component imports. Copies the linker only if there are such names.
+pub(super) fn add_other_drafts(
+    mut linker: Arc<Linker<Guest>>,
+    component: &Component,
+) -> wasmtime::Result<Arc<Linker<Guest>>> {
+    for (name, _) in component.component_type().imports(component.engine()) {
+        let import = Interface::parse(name);
+        match import.supported_draft().filter(|supported| *supported != import) {
+            Some(LOGGING) => guest::add_logging_as(Arc::make_mut(&mut linker), name)?,
+            Some(CONFIG) => guest::add_config_as(Arc::make_mut(&mut linker), name)?,
+            _ => {}
+        }
+    }
+    Ok(linker)
+}
+
+/// Blames the version if the import that didn't link is another draft or a newer WASI.
+pub(super) fn explain_link_error(error: &wasmtime::Error) -> Incompatibility {
+    let text = format!("{error:#}");
+    // The linker quotes the import first, and then the function or resource.
+    let mut quoted = text.split('`').skip(1).step_by(2);
+    let import = Interface::parse(quoted.next().unwrap_or_default());
+    if let Some(supported) = import.supported_draft().filter(|supported| *supported != import) {
+        let (found, supported) = (import.to_string(), supported.to_string());
+        return Incompatibility::UnsupportedVersion { found, supported };
+    }
+    let patch = |version: &str| version.rsplit('.').next()?.parse::<u64>().ok();
+    match import.supported_wasi() {
+        Some(supported) if patch(import.version) > patch(supported) => {
+            let missing = format!("`{}` of {}", quoted.next().unwrap_or_default(), import.name);
+            let [found, missing] =
+                [import.version, &missing].map(|text| escape(text, MAX_NAME_BYTES));
+            Incompatibility::NewerWasi { found, supported, missing }
+        }
+        _ => Incompatibility::TypeMismatch(text),
+    }
 }
 
 /// Checks that the exported function takes a `P` and returns an `R`. The generated bindings do that only at the first
@@ -140,11 +209,6 @@ pub(super) fn check_signature<P: Lower, R: Lift>(
     }
 }
 
-pub(crate) fn imports_sockets(component: &Component) -> bool {
-    let ty = component.component_type();
-    ty.imports(component.engine()).any(|(name, _)| name.starts_with("wasi:sockets/"))
-}
-
 fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
     let find_export = |world: World| {
         let mut exports = exports.iter().map(|name| Interface::parse(name));
@@ -165,28 +229,19 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
     }
 }
 
-fn check_import(
-    name: &str,
-    granted: GrantedInterfaces,
-    world: Option<World>,
-) -> Result<(), Incompatibility> {
-    const GRANT_HTTP: &str = "grants.http = [{ host = \"api.example.com\", methods = [\"GET\"] }]";
+fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
-    for (supported, is_granted, grant) in [
-        (LOGGING, granted.logging, "grants.logging = true"),
-        (CONFIG, granted.config, "grants.config = { name = \"value\" }"),
-        (SECRETS, granted.secrets, "grants.secrets.NAME = { env = \"VARIABLE\" }"),
-        (HTTP, granted.http, GRANT_HTTP),
-        (HTTP_TYPES, granted.http, GRANT_HTTP),
-    ] {
+    // Accept any version of a draft here. Linking fails if its functions differ.
+    if import.supported_draft().is_some() {
+        return Ok(());
+    }
+    for supported in [SECRETS, FETCH] {
         if import.name == supported.name {
-            import.check_version(supported.version)?;
-            let not_granted = Incompatibility::NotGranted { import: import.to_string(), grant };
-            return if is_granted { Ok(()) } else { Err(not_granted) };
+            return import.check_version(supported.version);
         }
     }
-    if WASI_PACKAGES.contains(&import.package()) {
-        return import.check_version(WASI_VERSION);
+    if let Some(version) = import.supported_wasi() {
+        return import.check_version(version);
     }
     if import.name == MESSAGING_TYPES.name && world == Some(World::Messaging) {
         return import.check_version(MESSAGING_TYPES.version);
@@ -236,6 +291,19 @@ impl<'a> Interface<'a> {
 
     fn package(&self) -> &'a str {
         self.name.split_once('/').map_or(self.name, |(package, _)| package)
+    }
+
+    /// The draft of this interface that the host implements.
+    fn supported_draft(&self) -> Option<Interface<'static>> {
+        // The earlier name of `store`.
+        let name = if self.name == "wasi:config/runtime" { CONFIG.name } else { self.name };
+        [LOGGING, CONFIG].into_iter().find(|draft| draft.name == name)
+    }
+
+    /// The closest version that the host implements, if this is a part of WASI.
+    fn supported_wasi(&self) -> Option<&'static str> {
+        let is_wasi = WASI_PACKAGES.contains(&self.package()) && !HTTP_SERVER.contains(&self.name);
+        is_wasi.then(|| if self.version.starts_with("0.3.") { WASI_0_3 } else { WASI_0_2 })
     }
 
     /// Whether the engine links the two versions: they have the same major version, or the same minor version before
@@ -312,35 +380,19 @@ mod tests {
     }
 
     #[test]
-    fn a_rejected_import_is_named_with_its_grant() {
-        let none = GrantedInterfaces::default();
-        let text = |name| check_import(name, none, None).err().map(|problem| problem.to_string());
-        assert_eq!(
-            text("wasi:logging/logging@0.1.0-draft").unwrap(),
-            "it imports wasi:logging/logging@0.1.0-draft, which is not granted; \
-             grant it with `grants.logging = true`"
-        );
-        let http = text("wasi:http/outgoing-handler@0.2.4").unwrap();
-        assert!(http.contains("`grants.http = [{ host = "), "{http}");
-        let secrets = text("pumphouse:handler/secrets@1.0.0").unwrap();
-        assert!(secrets.contains("`grants.secrets.NAME = "), "{secrets}");
+    fn unknown_imports_and_versions_are_rejected() {
+        let text = |name| check_import(name, None).err().map(|problem| problem.to_string());
         assert!(text("wasi:http/incoming-handler@0.2.4").unwrap().contains("does not offer"));
-        assert!(text("wasi:http/types@0.3.0").unwrap().contains("supports"));
+        assert!(text("wasi:http/types@0.4.0").unwrap().contains("supports"));
         assert!(text("pumphouse:handler/other@1.2.0").unwrap().contains("does not offer"));
         assert!(text("pumphouse:handler/other@2.0.0").unwrap().contains("supports"));
-        assert!(text("wasi:clocks/wall-clock@0.3.0").unwrap().contains("supports"));
+        assert!(text("wasi:clocks/wall-clock@0.4.0").unwrap().contains("supports"));
         assert_eq!(text("wasi:clocks/wall-clock@0.2.9"), None);
-        let granted = GrantedInterfaces { logging: true, ..GrantedInterfaces::default() };
-        assert_eq!(check_import("wasi:logging/logging@0.1.0-draft", granted, None), Ok(()));
     }
 
     #[test]
     fn a_future_interface_is_rejected_with_its_reserved_key() {
-        let text = |name, world| {
-            check_import(name, GrantedInterfaces::default(), world)
-                .err()
-                .map(|problem| problem.to_string())
-        };
+        let text = |name, world| check_import(name, world).err().map(|problem| problem.to_string());
         for (name, grant) in [
             ("wasi:keyvalue/store@0.2.0-draft", "`grants.key_value` is reserved"),
             ("wasi:messaging/producer@0.2.0-draft", "`grants.publish` is reserved"),

@@ -40,7 +40,7 @@ async fn incompatible_components_are_rejected_with_the_reason() {
             &["pumphouse:handler/incoming-handler@2.0.0", "supports", "@1.0.0"],
         ),
         (common::read_wat("incompatible/shape.wat"), &["type mismatch", "handle"]),
-        (http, &["wasi:http/types@0.2.4", "`grants.http = ["]),
+        (http, &["wasi:http/types@0.2.4", "`go`"]),
         (
             handler_with(&common::read_wat("handlers/initial-memory.wat")),
             &["1073741824", "`limits.memory`"],
@@ -74,17 +74,6 @@ async fn a_compatible_minor_version_runs() {
     let text = handler_with(&common::read_wat("handlers/ack.wat")).replace("@1.0.0", "@1.7.2");
     let handler = common::load("minor", &component(&text), Limits::default()).await.unwrap();
     assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
-}
-
-#[tokio::test]
-async fn a_missing_grant_is_named() {
-    let logging = load_error(&guest("version_one"), Grants::default()).await;
-    assert!(logging.contains("wasi:logging/logging@0.1.0-draft"), "{logging}");
-    assert!(logging.contains("`grants.logging = true`"), "{logging}");
-    let both = load_error(&guest("greeter"), Grants::default()).await;
-    assert!(both.contains("grants.logging") && both.contains("grants.config"), "{both}");
-    let config = load_error(&guest("greeter"), Grants { logging: true, ..Grants::default() }).await;
-    assert!(!config.contains("grants.logging") && config.contains("grants.config"), "{config}");
 }
 
 #[tokio::test]
@@ -181,11 +170,13 @@ async fn a_cached_artifact_is_reused_and_a_changed_one_is_replaced() {
 }
 
 #[tokio::test]
-async fn a_cache_that_others_can_write_stops_the_start() {
+async fn a_link_to_a_folder_that_others_can_write_stops_the_start() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
-    let settings = SandboxSettings { cache: Some(dir.path().to_owned()), ..common::settings() };
+    let link = dir.path().join("link");
+    std::os::unix::fs::symlink(dir.path(), &link).unwrap();
+    let settings = SandboxSettings { cache: Some(link), ..common::settings() };
     let error = Sandbox::new(settings).unwrap_err().to_string();
     assert!(error.contains("chmod 700"), "{error}");
 }

@@ -19,7 +19,7 @@ pub(crate) fn version(number: u32) -> Vec<u8> {
     let text = handler_with(&format!(
         r#"(core module $guest
           (memory (export "memory") 1)
-          (data (i32.const 16) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
+          (data (i32.const 24) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
           (data (i32.const 64) "{number:04}")
           (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
           (func (export "handle") (param i32) (result i32) (i32.const 16))
@@ -250,4 +250,20 @@ async fn saving_the_same_content_creates_no_version() {
     eventually("no problem", || fixture.problem().is_none()).await;
     let swaps = log.lines_with("handler replaced");
     assert!(!swaps.iter().any(|line| line.contains("test/same")));
+}
+
+#[tokio::test]
+async fn a_file_whose_time_keeps_changing_is_loaded() {
+    let fixture = Fixture::plain("restless").await;
+    let mut file = fs::File::create(fixture.path("handler.wasm")).unwrap();
+    file.write_all(&version(2)).unwrap();
+    let touch = async {
+        while file.set_modified(std::time::SystemTime::now()).is_ok() {
+            tokio::time::sleep(Duration::from_millis(3)).await;
+        }
+    };
+    tokio::select! {
+        () = touch => panic!("can't touch the file"),
+        () = fixture.wait_for_version(2) => {}
+    }
 }

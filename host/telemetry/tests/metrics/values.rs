@@ -90,7 +90,7 @@ fn each_event_increments_its_metrics() {
             Event::ReceiveFailed { kind: "never heard of", took: SECOND },
             &[("pumphouse_receive_errors_total", r#"kind="other""#)],
         ),
-        (Event::ReceiveStalled, &[("pumphouse_receive_timeouts_total", "")]),
+        (Event::ReceiveTimedOut, &[("pumphouse_receive_timeouts_total", "")]),
         (
             call_ended(&Decision::Ack, 0, None),
             &[
@@ -245,7 +245,8 @@ fn each_scrape_shows_the_current_status() {
     let subscriptions =
         vec![status("orders", Condition::Running), status("returns", Condition::Waiting)];
     let handlers = vec![handler(Some("not a component"))];
-    let host = HostStatus { subscriptions, handlers, tenants: vec![], is_config_rejected: true };
+    let host =
+        HostStatus { subscriptions, handlers, is_config_rejected: true, ..HostStatus::default() };
     let depth = Depth { messages: Some(12), oldest_age: None };
     metrics.set_depth("orders", Destination::DeadLetter, depth);
     metrics.set_depth("returns", Destination::InvalidMessage, depth);

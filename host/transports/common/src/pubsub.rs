@@ -70,8 +70,6 @@ pub struct SourceSpec {
     pub lease: Duration,
     /// The dead-letter policy that the subscription must have. `None` accepts any policy.
     pub native: Option<NativeDeadLetter>,
-    /// Whether the subscription contains rejected copies, whose metadata is restored (C-7).
-    pub reads_dead_letters: bool,
     /// The maximum number of messages that are handled concurrently. A stream asks the service to have no more
     /// outstanding.
     pub concurrency: usize,
@@ -94,7 +92,6 @@ impl SourceSpec {
             provision,
             lease: Duration::from_secs(60),
             native: None,
-            reads_dead_letters: false,
             concurrency: 16,
             max_buffered: Self::DEFAULT_MAX_BUFFERED,
         }
@@ -120,7 +117,7 @@ impl SinkSpec {
 
 /// The subscription settings that the configuration's findings need (F-2, F-3, F-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct SubscriptionFacts {
+pub struct SubscriptionProperties {
     /// `max_delivery_attempts` of the dead-letter policy. Without a policy, Pub/Sub doesn't count deliveries (C-8).
     pub native_limit: Option<u32>,
     /// How long the subscription keeps messages.

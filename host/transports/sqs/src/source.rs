@@ -13,9 +13,9 @@ use pumphouse_transport::{ceil_seconds, saturating_i32};
 use crate::calls::call_aws;
 use crate::name::is_fifo;
 use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
-use crate::wire::incoming::{DecodeOptions, has_id_and_receipt, to_delivery};
+use crate::wire::incoming::{has_id_and_receipt, to_delivery};
 use crate::wire::receipt;
-use crate::{SourceSpec, Sqs};
+use crate::{Envelope, SourceSpec, Sqs};
 
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
@@ -36,7 +36,7 @@ pub(crate) struct SqsSource {
     settler: Settler,
     /// The name in the configuration.
     queue: String,
-    options: DecodeOptions,
+    envelope: Envelope,
     capabilities: Capabilities,
 }
 
@@ -48,10 +48,7 @@ impl SqsSource {
             sqs: sqs.clone(),
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
-            options: DecodeOptions {
-                envelope: spec.envelope,
-                unpack_copies: spec.reads_dead_letters,
-            },
+            envelope: spec.envelope,
             capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
         }
     }
@@ -75,7 +72,7 @@ impl SqsSource {
             .map_err(|error| error.into_receive_error(&self.queue))?;
         let messages = response.messages.unwrap_or_default();
         if messages.is_empty() && wait.as_secs() == 0 {
-            // SQS waits for whole seconds only. Waiting here keeps the pump from polling without a pause.
+            // A wait below one second was rounded to 0, so sleep here to avoid busy polling.
             tokio::time::sleep(wait).await;
         }
         let lease = Lease::from(self.sqs.clock.mono(), Duration::from_secs(lease_seconds));
@@ -84,7 +81,7 @@ impl SqsSource {
             let text = "the response has a message without an id or a receipt handle".to_owned();
             return Err(ReceiveError::Other(self.queue.clone(), text));
         }
-        Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.options)).collect())
+        Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.envelope)).collect())
     }
 
     /// Best effort: messages that aren't released come back when their leases end.
@@ -117,6 +114,7 @@ impl Source for SqsSource {
     }
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
+        // In SQS, extending and releasing both just set the visibility timeout.
         Box::pin(extend_by_release(self, receipt, lease))
     }
 

@@ -31,6 +31,7 @@ const RUST: Files = &[
     (".cargo/config.toml", guests!(".cargo/config.toml")),
     (".gitignore", "/target\n/state\n*.wasm\n"),
     ("src/lib.rs", template!("rust/lib.rs.in")),
+    ("src/pricing.rs", template!("rust/pricing.rs.in")),
     ("README.md", template!("rust/README.md.in")),
 ];
 
@@ -39,6 +40,7 @@ const RUST_SDK: Files = &[
     ("sdk/src/lib.rs", guests!("sdk/src/lib.rs")),
     ("sdk/src/message.rs", guests!("sdk/src/message.rs")),
     ("sdk/src/outcome.rs", guests!("sdk/src/outcome.rs")),
+    ("sdk/src/http.rs", guests!("sdk/src/http.rs")),
     ("sdk/src/log.rs", guests!("sdk/src/log.rs")),
     ("sdk/src/config.rs", guests!("sdk/src/config.rs")),
     ("sdk/src/secrets.rs", guests!("sdk/src/secrets.rs")),
@@ -50,6 +52,8 @@ const RUST_SDK: Files = &[
 
 const C: Files = &[
     ("handler.c", template!("c/handler.c.in")),
+    ("pricing.h", guests!("c/probe/pricing.h")),
+    ("pricing.c", guests!("c/probe/pricing.c")),
     ("test.c", template!("c/test.c.in")),
     ("Makefile", template!("c/Makefile.in")),
     ("requirements.txt", template!("c/requirements.txt")),
@@ -57,6 +61,7 @@ const C: Files = &[
     ("README.md", template!("c/README.md.in")),
     ("sdk/pumphouse.h", guests!("c/sdk/pumphouse.h")),
     ("sdk/pumphouse.c", guests!("c/sdk/pumphouse.c")),
+    ("sdk/pumphouse_abi.h", guests!("c/sdk/pumphouse_abi.h")),
     ("sdk/pumphouse_abi.c", guests!("c/sdk/pumphouse_abi.c")),
     ("sdk/ph_json.h", guests!("c/sdk/ph_json.h")),
     ("sdk/ph_json.c", guests!("c/sdk/ph_json.c")),
@@ -66,39 +71,54 @@ const GO: Files = &[
     ("go.mod", template!("go/go.mod.in")),
     ("main.go", template!("go/main.go.in")),
     ("handler.go", template!("go/handler.go.in")),
+    ("pricing.go", guests!("go/orders/pricing.go")),
     ("handler_test.go", template!("go/handler_test.go.in")),
     (".gitignore", "/build\n/state\n*.wasm\n"),
     ("README.md", template!("go/README.md.in")),
     ("pumphouse/pumphouse.go", guests!("go/orders/pumphouse/pumphouse.go")),
+    ("pumphouse/errors.go", guests!("go/orders/pumphouse/errors.go")),
+    ("pumphouse/services.go", guests!("go/orders/pumphouse/services.go")),
     ("pumphouse/abi.go", guests!("go/orders/pumphouse/abi.go")),
     ("pumphouse/native.go", guests!("go/orders/pumphouse/native.go")),
 ];
 
 const JS: Files = &[
     ("handler.js", template!("js/handler.js.in")),
-    ("handler.test.js", template!("js/handler.test.js.in")),
     ("package.json", template!("js/package.json.in")),
     ("package-lock.json", template!("js/package-lock.json.in")),
-    (".gitignore", "/node_modules\n/state\n*.wasm\n"),
-    ("README.md", template!("js/README.md.in")),
-    ("pumphouse.js", guests!("js/pumphouse.js")),
-    ("pumphouse.d.ts", guests!("js/pumphouse.d.ts")),
 ];
 
 const TS: Files = &[
     ("handler.ts", template!("ts/handler.ts.in")),
-    ("handler.test.ts", template!("ts/handler.test.ts.in")),
     ("tsconfig.json", template!("ts/tsconfig.json")),
     ("package.json", template!("ts/package.json.in")),
     ("package-lock.json", template!("ts/package-lock.json.in")),
-    (".gitignore", "/node_modules\n/build\n/state\n*.wasm\n"),
-    ("README.md", template!("ts/README.md.in")),
+];
+
+/// The files that JavaScript and TypeScript share.
+const NPM: Files = &[
+    ("handler.test.js", template!("js/handler.test.js.in")),
+    (".gitignore", "/node_modules\n/state\n*.wasm\n"),
+    ("README.md", template!("js/README.md.in")),
     ("pumphouse.js", guests!("js/pumphouse.js")),
     ("pumphouse.d.ts", guests!("js/pumphouse.d.ts")),
+    ("sdk/build.js", guests!("js/sdk/build.js")),
+    ("sdk/console.js", guests!("js/sdk/console.js")),
+    ("sdk/event-loop.js", guests!("js/sdk/event-loop.js")),
+    ("sdk/fetch.js", guests!("js/sdk/fetch.js")),
+    ("sdk/globals.js", guests!("js/sdk/globals.js")),
+    ("sdk/main.js", guests!("js/sdk/main.js")),
+    ("sdk/message.js", guests!("js/sdk/message.js")),
+    ("sdk/random.js", guests!("js/sdk/random.js")),
+    ("sdk/stack.js", guests!("js/sdk/stack.js")),
+    ("sdk/testing.js", guests!("js/sdk/testing.js")),
+    ("sdk/text.js", guests!("js/sdk/text.js")),
+    ("wit/javascript.wit", guests!("js/javascript.wit")),
 ];
 
 const PYTHON: Files = &[
     ("handler.py", template!("python/handler.py.in")),
+    ("pricing.py", guests!("python/orders/pricing.py")),
     ("test_handler.py", template!("python/test_handler.py.in")),
     ("requirements.txt", template!("python/requirements.txt")),
     (".gitignore", "/.venv\n/state\n__pycache__\n*.wasm\n"),
@@ -117,7 +137,7 @@ const C_STEPS: Files = &[
     ("make test", "runs the tests"),
     ("python3 -m venv .venv", "installs the compiler, once"),
     (".venv/bin/pip install -r requirements.txt", ""),
-    ("make PYTHON=.venv/bin/python", "builds the component"),
+    ("make", "builds the component"),
 ];
 
 const GO_STEPS: Files = &[
@@ -128,8 +148,7 @@ const GO_STEPS: Files = &[
 
 const NPM_STEPS: Files = &[
     ("npm ci --ignore-scripts", "installs the compiler, once"),
-    ("npm test", "runs the tests"),
-    ("npm run build", "builds the component"),
+    ("npm test", "builds the component and tests it"),
 ];
 
 const PYTHON_STEPS: Files = &[
@@ -137,7 +156,7 @@ const PYTHON_STEPS: Files = &[
     ("python3 -m venv .venv", "installs the compiler, once"),
     (".venv/bin/pip install -r requirements.txt", ""),
     (
-        ".venv/bin/componentize-py -d wit -w project componentize app -o {component}",
+        "VIRTUAL_ENV=.venv .venv/bin/componentize-py -d wit -w project componentize app -o {component}",
         "builds the component",
     ),
 ];
@@ -163,8 +182,12 @@ impl Project {
             Language::Go => {
                 Self { files: &[GO, WIT], steps: GO_STEPS, component: "build/{name}.wasm" }
             }
-            Language::Js => Self { files: &[JS, WIT], steps: NPM_STEPS, component: "{name}.wasm" },
-            Language::Ts => Self { files: &[TS, WIT], steps: NPM_STEPS, component: "{name}.wasm" },
+            Language::Js => {
+                Self { files: &[JS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
+            }
+            Language::Ts => {
+                Self { files: &[TS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
+            }
             Language::Python => {
                 Self { files: &[PYTHON, WIT], steps: PYTHON_STEPS, component: "{name}.wasm" }
             }
@@ -174,7 +197,8 @@ impl Project {
     /// All files of the project, with their paths inside it.
     pub(super) fn files(&self, name: &str) -> Vec<(&'static str, String)> {
         let message = ("message.json", template!("message.json.in"));
-        let files = self.files.iter().copied().flatten().chain([&message]);
+        let config = ("pumphouse.toml", template!("pumphouse.toml.in"));
+        let files = self.files.iter().copied().flatten().chain([&message, &config]);
         files.map(|(path, text)| (*path, self.fill(text, name))).collect()
     }
 
@@ -187,6 +211,8 @@ impl Project {
 
     fn fill(&self, text: &str, name: &str) -> String {
         text.replace("{deploy}", template!("deploy.md.in"))
+            .replace("{pricing}", template!("pricing.md.in"))
+            .replace("\"orders/pumphouse\"", "\"{name}/pumphouse\"")
             .replace("{component}", self.component)
             .replace("{module}", &name.replace('-', "_"))
             .replace("{name}", name)
@@ -217,6 +243,46 @@ mod tests {
     fn the_documentation_shows_the_handler_in_python() {
         let (_, function) = template!("python/handler.py.in").split_once("\n\n\n").unwrap();
         assert!(include_str!("../../../../../docs/handlers.md").contains(function));
+    }
+
+    #[test]
+    fn the_libraries_are_copied_unchanged() {
+        for language in [Language::Python, Language::Js, Language::Go, Language::C] {
+            let project = Project::of(language);
+            for (path, text) in project.files.iter().copied().flatten() {
+                if path.contains("pumphouse") || path.starts_with("sdk/") || *path == "app.py" {
+                    assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn the_documentation_shows_the_examples_that_call_a_service() {
+        for (example, start) in [
+            (guests!("python/orders/pricing.py"), "import"),
+            (guests!("js/probe/pricing.js"), "export"),
+            (guests!("go/orders/pricing.go"), "func"),
+            (guests!("c/probe/pricing.c"), "const"),
+            (template!("rust/pricing.rs.in"), "use"),
+        ] {
+            let (_, code) = example.split_once(start).unwrap();
+            assert!(include_str!("../../../../../docs/handlers.md").contains(code), "{code}");
+        }
+    }
+
+    #[test]
+    fn a_new_project_still_retries_after_five_minutes() {
+        use pumphouse_contract::{Budget, Count, JitterSample};
+        let files = Project::of(Language::Rust).files("orders");
+        let (path, text) = files.iter().find(|(path, _)| *path == "pumphouse.toml").unwrap();
+        let loaded = pumphouse_config::parse(text, path.as_ref(), &crate::host::build()).unwrap();
+        assert!(loaded.warnings.is_empty());
+        let policy = &loaded.config.subscriptions[0].policy;
+        let Budget::Deliveries(max) = policy.budget else { panic!("no max_deliveries") };
+        let shortest =
+            (0..max - 1).map(|count| policy.backoff.after(Count(count), JitterSample::new(0.0)));
+        assert!(shortest.sum::<std::time::Duration>().as_secs() >= 300);
     }
 
     #[test]
