@@ -126,6 +126,14 @@ impl Pump {
         };
         self.abort();
         let ended = drained || timeout(abort_time, idle).await.is_ok();
+        if !ended {
+            tracing::error!(
+                subscription = self.inner.name(),
+                in_flight = self.inner.progress.in_flight(),
+                timeout_s = shutdown_timeout.as_secs(),
+                "shutdown timed out; unsettled messages will be delivered again"
+            );
+        }
         self.settler.abort();
         let _ = timeout(Duration::from_secs(1), self.inner.subscription.source.close()).await;
         self.inner.health.set_condition(Condition::Stopped);

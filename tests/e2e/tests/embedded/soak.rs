@@ -89,7 +89,7 @@ impl Round {
             self.plan.queues().all(|queue| peek(&self.env, queue).is_empty())
         });
         let evidence = self.evidence();
-        assert_eq!(host.stop(), 0, "the host didn't stop cleanly");
+        self.stop(host);
         evidence.check(&self.published, &self.interruptions);
         format!("{evidence}, {} interruptions, {:.0?}", self.interruptions.len(), start.elapsed())
     }
@@ -120,10 +120,20 @@ impl Round {
                 self.killed.push(self.env.logs().len() - 1);
                 host.kill();
             }
-            Event::Stop => assert_eq!(host.stop(), 0, "the host didn't stop cleanly"),
+            Event::Stop => self.stop(host),
         }
         self.env.configure(&configuration);
         self.env.start()
+    }
+
+    /// A busy disk can outlast a shutdown timeout of a second or two. The host must report that, and still lose nothing.
+    fn stop(&self, host: Host) {
+        let code = host.stop();
+        let log = self.env.logs().pop().unwrap();
+        let timed_out =
+            log.with_message("shutdown timed out; unsettled messages will be delivered again");
+        let had_little_time = timed_out.iter().any(|line| line.number("timeout_s").unwrap() <= 2);
+        assert!(code == 0 || (code == 1 && had_little_time), "exit code {code}:\n{}", log.text());
     }
 
     fn evidence(&self) -> Evidence {
