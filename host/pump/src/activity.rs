@@ -29,7 +29,7 @@ pub(crate) struct ActivityRecorder {
     pub(crate) deferred: Counter,
     pub(crate) rejected: Counter,
     failed: Counter,
-    /// With the digests of their versions, the most recent first.
+    /// Pairs of a version's digest and an error, most recent first.
     errors: Mutex<VecDeque<(String, RecentError)>>,
 }
 

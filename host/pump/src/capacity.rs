@@ -22,7 +22,7 @@ use crate::shared_limit::{SharedLimit, acquire};
 const LEND_AFTER: Duration = Duration::from_millis(50);
 /// Maximum wait of a receive that can't lend its slots.
 const SHORT_POLL: Duration = Duration::from_secs(1);
-/// How long a subscription that can't lend its slots leaves them to others after an empty receive.
+/// Pause after an empty receive that couldn't lend its slots, so that other subscriptions get a turn.
 const EMPTY_PAUSE: Duration = Duration::from_millis(200);
 /// Lets the calls of the previous receive start, so that the handler's `wait_for_room` counts them.
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
@@ -89,7 +89,7 @@ impl Capacity {
             handler: subscription.handler.clone(),
             progress,
             health,
-            // Messages behind a deferred one with the same key would lose a delivery (C-18).
+            // A deferral releases later messages with its key, which counts against their `max_deliveries` (C-18).
             max_batch: if capabilities.batch_may_share_key {
                 1
             } else {

@@ -28,7 +28,7 @@ impl Inner {
     pub(crate) fn crash_guard_for(&self, job: &Job<'_>) -> Option<&CrashGuard> {
         let guard = self.subscription.crash_guard.as_ref()?;
         let is_suspect = self.subscription.settings.policy.budget.is_exceeded_by(job.count);
-        (is_suspect && !self.is_copy(job.delivery)).then_some(guard)
+        (is_suspect && !self.reads_as_dead_letter(job.delivery)).then_some(guard)
     }
 
     /// Calls the handler with a suspect message, or rejects the message if it has killed the host too often.
@@ -52,7 +52,7 @@ impl Inner {
             if self.try_state_store(&|| state.call_began(&key)).await.is_some() {
                 break call;
             }
-            // Retries a check instead of the write: a write that timed out may still count as an unfinished call.
+            // Wait for the store to recover first: each `call_began` that times out may still count as a crash.
             drop(call);
             self.retry_before_call(job, || state.check()).await?;
         };

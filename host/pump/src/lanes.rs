@@ -31,7 +31,7 @@ impl Lanes {
     pub(crate) fn enter(&self, key: &str, (delivery, mut slot): Received) -> Option<Received> {
         let mut lanes = self.lanes();
         if let Some(waiting) = lanes.get_mut(key) {
-            // The message ahead may need this slot, and would extend its lease forever while it waits.
+            // Avoids a deadlock: the message ahead may wait for this slot for as long as it can extend its lease.
             if self.extends_lease {
                 slot.lend();
             }

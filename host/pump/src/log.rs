@@ -20,7 +20,7 @@ const MAX_LIST_BYTES: usize = 2048;
 /// After this many identical faults, the cause is probably permanent.
 const REPEATED_FAULTS: u64 = 5;
 
-/// On some brokers, the sender chooses the id.
+/// The message id, shortened for logs: on some brokers, the sender can make it very long.
 pub(crate) fn short_id(delivery: &Delivery) -> String {
     shorten(&delivery.message.id, MAX_ID_BYTES)
 }
@@ -64,7 +64,7 @@ impl Inner {
         }
     }
 
-    /// Logs a fault that has now occurred `times` times, within the tenant's rate limit.
+    /// Logs a fault if the tenant's log rate allows it. `times` counts its occurrences so far.
     pub(crate) fn log_fault(
         &self,
         fault: &Fault,

@@ -67,7 +67,7 @@ impl Inner {
         let count = self.count_for_handler(delivery);
         let version = self.subscription.handler.version();
         let mut job = Job { delivery, slot, count, version, call: None };
-        let mut key_lock = None; // other copies of the message wait until this one is settled
+        let mut key_lock = None; // duplicates wait until this message is settled
         let decision = match &self.deduplicator {
             Some(deduplicator) if job.delivery.undecodable.is_none() => {
                 Box::pin(self.handle_unless_duplicate(deduplicator, &mut key_lock, &mut job)).await
@@ -172,7 +172,7 @@ impl Inner {
         Ok(decision)
     }
 
-    /// The decision for a message that the handler doesn't get. `None` if it gets the message.
+    /// Returns a rejection if the message must not reach the handler.
     pub(crate) fn check_admission(&self, job: &Job<'_>, unfinished_calls: u32) -> Option<Decision> {
         match admit(&DeliveryInfo { unfinished_calls, ..self.info(job.delivery, job.count) }) {
             Admission::Call => None,
@@ -243,19 +243,19 @@ impl Inner {
 
     /// The broker's count, or the count in a rejected copy (C-7).
     fn count_for_handler(&self, delivery: &Delivery) -> Count {
-        if !self.is_copy(delivery) {
+        if !self.reads_as_dead_letter(delivery) {
             return delivery.broker_count.count();
         }
         self.log_copy_mode();
         count_in_copy(&delivery.message.headers)
     }
 
-    pub(crate) fn is_copy(&self, delivery: &Delivery) -> bool {
+    pub(crate) fn reads_as_dead_letter(&self, delivery: &Delivery) -> bool {
         self.subscription.settings.reads_dead_letters && is_rejected_copy(&delivery.message.headers)
     }
 
     fn info<'a>(&self, delivery: &'a Delivery, count: Count) -> DeliveryInfo<'a> {
-        let is_rejected_copy = self.is_copy(delivery);
+        let is_rejected_copy = self.reads_as_dead_letter(delivery);
         let count_advances = self.subscription.source.capabilities().count_advances;
         let first_seen = delivery.first_received_at.or(delivery.message.published_at);
         DeliveryInfo {

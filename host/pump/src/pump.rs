@@ -273,7 +273,7 @@ impl Inner {
         let (mut previous, slot) = first;
         let mut disposition = self.process(&mut previous, slot, undecided).await;
         while let Some((mut next, slot)) = self.lanes.next(&key) {
-            // A broker may redeliver the released message before it confirms the release. That overtakes nothing.
+            // `next` may be `previous` itself, already redelivered. Processing it again keeps the order.
             let is_behind = next.message.id != previous.message.id;
             disposition = if disposition == Disposition::Requeued && is_behind {
                 self.release_without_call(&next, slot, Duration::ZERO).await

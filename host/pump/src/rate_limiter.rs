@@ -15,7 +15,7 @@ const MAX_CREDIT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct RateLimiter {
     per_second: u32,
-    /// When the credit was or will be 0. It grows from then on.
+    /// Credit is the time since this instant, up to `MAX_CREDIT`. An instant in the future means debt.
     no_credit_at: Mutex<Instant>,
 }
 

@@ -16,7 +16,7 @@ const WATCH_TIME: Duration = Duration::from_secs(30);
 /// The latest deliveries of all pumps.
 #[derive(Debug, Default)]
 pub struct Tail {
-    /// Saves pumps the lock while nobody watches.
+    /// Lets pumps skip locking `state` while nobody watches.
     is_watched: AtomicBool,
     state: Mutex<State>,
 }

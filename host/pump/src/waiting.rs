@@ -67,7 +67,7 @@ impl Inner {
 
     /// Waits for a future during the handler's call or after it. Fails when a shutdown aborts calls.
     ///
-    /// The call's deadline starts when it first gets a processor, so the lease may have to be extended.
+    /// A call may wait for a processor before its deadline starts, so it can outlast the original lease.
     pub(crate) async fn wait_during_call<T>(
         &self,
         delivery: &mut Delivery,

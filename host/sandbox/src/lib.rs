@@ -1,6 +1,6 @@
 //! Runs handlers as sandboxed WebAssembly components.
 //!
-//! A [`Sandbox`] loads components and implements the contract's ports: [`LoadedHandler`] is a
+//! A [`Sandbox`] loads components and implements the traits in `pumphouse_contract::ports`: [`LoadedHandler`] is a
 //! [`Handler`](pumphouse_contract::ports::Handler), [`LoadedVersion`] is a
 //! [`Version`](pumphouse_contract::ports::Version), and the sandbox itself is
 //! [`Handlers`](pumphouse_contract::ports::Handlers).

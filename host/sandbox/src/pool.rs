@@ -22,7 +22,7 @@ use crate::tenant::{Owner, TenantRegistry};
 use crate::util::lock;
 use crate::worlds::{Exports, LinkedComponent};
 
-/// The instances of one profile, for all handlers.
+/// The instances of one kind of guest (a `Profile`), for all handlers.
 pub(crate) struct Pool {
     pub(crate) profile: Profile,
     pub(crate) engine: Engine,
@@ -67,7 +67,7 @@ impl Pool {
         let mut permit = Permit::new(self.semaphore.clone(), owner.tenant.id);
         poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict instances that are already idle. While we wait, no instance whose slot we could use becomes idle.
+            // Evict idle instances. While we wait, `WarmPool::release` drops any instance whose slot we could use.
             while acquired.is_pending() && self.evict_for(owner.tenant.id).is_some() {
                 acquired = permit.poll_acquire(cx);
             }

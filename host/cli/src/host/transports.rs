@@ -170,7 +170,7 @@ impl Transports {
             }
             #[cfg(feature = "sqs")]
             (SourceConfig::Sqs(spec), Self { sqs: Some(sqs), .. }) => {
-                let (source, facts) = sqs.source_with_facts(spec.clone()).await?;
+                let (source, facts) = sqs.source_with_properties(spec.clone()).await?;
                 let (native_limit, retention) = (facts.native_limit, facts.retention);
                 Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
             }
@@ -180,7 +180,7 @@ impl Transports {
                 if spec.provision == Provision::Assume {
                     return Ok((source, unknown));
                 }
-                let facts = pubsub.facts(spec).await?;
+                let facts = pubsub.properties(spec).await?;
                 let (native_limit, retention) = (facts.native_limit, facts.retention);
                 Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
             }
@@ -190,7 +190,7 @@ impl Transports {
                 if spec.provision == Provision::Assume {
                     return Ok((source, unknown));
                 }
-                let advisory_limit = client.connection.facts(spec).await?.retry_limit;
+                let advisory_limit = client.connection.properties(spec).await?.retry_limit;
                 Ok((source, BrokerInfo { advisory_limit, ..unknown }))
             }
             _ => Err(OpenError::not_connected(config.endpoint())),

@@ -114,7 +114,7 @@ impl Guest {
                 return Err(DeadlinePassed.into());
             }
             record_yield();
-            // Not the engine's own yield, which wakes the task immediately, before timers and I/O are checked.
+            // Use Tokio's yield: wasmtime's wakes the task immediately, before timers and I/O are checked.
             Ok(UpdateDeadline::YieldCustom(1, Box::pin(tokio::task::yield_now())))
         });
         store

@@ -39,6 +39,7 @@ impl Call {
     pub(super) fn new(version: Arc<VersionContext>) -> Self {
         let handler = &version.component.handler;
         handler.owner.tenant.concurrency.start_call();
+        // From the first call on, calls take priority over compiling.
         handler.resources.compiler.lower_priority();
         Self { version, created: Instant::now(), is_finished: false, is_timely: false }
     }
@@ -78,8 +79,8 @@ impl Call {
         let mut instantiation_time = None;
         let result = {
             // Pinned here because the future is large: passing it on by value would copy it.
-            let guest = pin!(instance.call(&loaded.linked, invocation, &mut instantiation_time));
-            timeout_at(deadline.into(), slicer.run(guest)).await
+            let call = pin!(instance.call(&loaded.linked, invocation, &mut instantiation_time));
+            timeout_at(deadline.into(), slicer.run(call)).await
         };
         slicer.stop_waiting();
 
@@ -107,6 +108,7 @@ impl Call {
         usage.bytes_in += invocation_size(invocation);
         usage.bytes_out += answer_size(&result);
         match result {
+            // The handler returned normally, with an outcome or with an error.
             Ok(_) | Err(Fault { kind: FaultKind::Error, .. }) => instances.release(instance),
             Err(_) => drop(instance),
         }
@@ -128,7 +130,7 @@ impl Drop for Call {
     }
 }
 
-/// A call that can start immediately.
+/// A call that has its component and a pool slot. It may still have to wait for a processor.
 pub(super) struct ReadyCall {
     slot: Slot,
     component: Arc<LoadedComponent>,

@@ -45,7 +45,7 @@ impl LoadedVersion {
 
     /// Calls the handler on the caller's own task, instead of moving the call to the guests' runtime as
     /// [`Version::call`] does. The guest blocks the thread between
-    /// ticks, so avoid runtimes that must respond quickly.
+    /// its yields, about 1 ms at a time, so avoid runtimes that must respond quickly.
     pub async fn call_inline(&self, invocation: Invocation) -> CallReport {
         match Call::new(self.context.clone()).reserve().await {
             Ok(call) => call.run_inline(invocation).await,

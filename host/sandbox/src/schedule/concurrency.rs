@@ -1,4 +1,4 @@
-//! Limits the number of unfinished calls of a tenant. At the limit, its subscriptions receive no more messages (C-18).
+//! Limits a tenant's unfinished calls. At the limit, its subscriptions stop receiving (C-18 in docs/delivery.md).
 //!
 //! The limit grows while calls end in time, and shrinks when one has to wait too long. A tenant whose calls compute
 //! endlessly therefore receives few messages in advance, and one with short calls soon has no limit.

@@ -17,7 +17,7 @@ use crate::util::thread_cpu_time;
 /// A call is late if it waited for more than a tenth of its deadline. Its tenant then has too many calls.
 const LATE_DIVISOR: u32 = 10;
 
-/// Maximum duration of one poll. If more time passed, the thread wasn't running, because a guest yields at every tick.
+/// The most that a first poll is charged. Guests yield at every tick, so a longer poll means the thread was preempted.
 const MAX_POLL_TIME: Duration = TICK.saturating_mul(2);
 
 thread_local! {
@@ -43,7 +43,7 @@ pub(crate) struct TimeSlicer<'a> {
 }
 
 impl<'a> TimeSlicer<'a> {
-    /// Takes the time that the call has already waited.
+    /// `waited` is how long the call has already waited.
     pub(crate) fn new(
         permit: Permit<&'a FairSemaphore>,
         concurrency: &'a ConcurrencyLimiter,
@@ -130,11 +130,11 @@ impl Drop for TimeSlicer<'_> {
 pub(crate) struct Meter {
     /// Processor time.
     pub(crate) cpu: Duration,
-    /// Time when the guest could have run, but had no processor, slot or instance.
+    /// Time spent waiting for the component, a permit, a pool slot or a thread.
     pub(crate) waited: Duration,
     /// The part of `waited` before the deadline started.
     waited_before_start: Duration,
-    /// Why the call last had to wait for a slot.
+    /// Why the call last had to wait for a processor.
     pub(crate) limited_by: Option<LimitedBy>,
     ready_since: Option<Instant>,
     was_polled: bool,
@@ -154,7 +154,7 @@ impl Meter {
         self.waited.saturating_sub(self.waited_before_start)
     }
 
-    /// Starts waiting for a slot, unless the call already waits.
+    /// Starts waiting for a processor, unless the call already waits.
     fn start_waiting(&mut self, limited_by: Option<LimitedBy>) {
         self.limited_by = limited_by;
         self.ready_since.get_or_insert_with(Instant::now);

@@ -78,14 +78,16 @@ impl Pubsub {
     /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if Pub/Sub is unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
         let pubsub = self.with_project(&spec.subscription)?;
-        let facts = provision::source(&pubsub, &spec).await?;
+        let properties = provision::source(&pubsub, &spec).await?;
         // Pub/Sub counts deliveries only if the subscription has a dead-letter policy (C-8).
-        let count_advances = facts.native_limit.is_some();
+        let count_advances = properties.native_limit.is_some();
         let capabilities = Capabilities { count_advances, ..capabilities(spec.mode, spec.ordered) };
         let settler =
             Settler { subscription: pubsub.subscription_name(&spec.subscription), pubsub };
         Ok(match spec.mode {
-            Mode::Pull => Arc::new(PullSource { settler, lease: facts.ack_deadline, capabilities }),
+            Mode::Pull => {
+                Arc::new(PullSource { settler, lease: properties.ack_deadline, capabilities })
+            }
             Mode::Stream => Arc::new(StreamSource::new(settler, &spec, capabilities)),
         })
     }
@@ -105,8 +107,11 @@ impl Pubsub {
     ///
     /// # Errors
     /// The subscription doesn't exist, or can't be read.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<SubscriptionProperties, ProvisionError> {
+    pub async fn properties(
+        &self,
+        spec: &SourceSpec,
+    ) -> Result<SubscriptionProperties, ProvisionError> {
         let pubsub = self.with_project(&spec.subscription)?;
-        provision::facts(&pubsub, &pubsub.subscription_name(&spec.subscription)).await
+        provision::properties(&pubsub, &pubsub.subscription_name(&spec.subscription)).await
     }
 }

@@ -59,7 +59,7 @@ impl Rocketmq {
     ///
     /// # Errors
     /// The topic is missing, or the brokers can't be asked.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<GroupProperties, ProvisionError> {
-        provision::facts(self, spec).await
+    pub async fn properties(&self, spec: &SourceSpec) -> Result<GroupProperties, ProvisionError> {
+        provision::properties(self, spec).await
     }
 }

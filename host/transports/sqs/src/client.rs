@@ -51,7 +51,7 @@ impl fmt::Debug for Sqs {
 
 impl Sqs {
     /// Takes settings that are `None` from the AWS environment. Calls neither SQS nor SNS. If no region is
-    /// configured, it asks the instance metadata service, which takes seconds if there is none.
+    /// configured, it asks the instance metadata service, which takes seconds to time out outside EC2.
     ///
     /// # Errors
     /// No region is configured, or the endpoint isn't an HTTP URL.

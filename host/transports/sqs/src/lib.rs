@@ -2,12 +2,12 @@
 //!
 //! Start at [`Sqs`], the connection. It creates or checks a queue as [`Provision`] says, and then opens it as a
 //! [`Source`] or a [`Sink`].
-//! Nothing here retries: the pump does. [`Timeouts`] limit every call.
+//! Nothing here retries: the caller, the message loop in `host/pump`, does. [`Timeouts`] limit every call.
 //!
 //! - The delivery count is `ApproximateReceiveCount` minus one. It can be too high, because SQS also counts a
 //!   receive whose response was lost (C-3).
 //! - A release is `ChangeMessageVisibility`. SQS allows a message to stay invisible for 12 hours after its receive.
-//! - A rejected copy carries its metadata in one attribute, `pumphouse`.
+//! - The dead-letter copy of a message ("rejected copy") has its metadata in one attribute, `pumphouse`.
 
 mod calls;
 mod client;
@@ -43,20 +43,20 @@ impl Sqs {
     /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS or SNS is
     /// unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        self.source_with_facts(spec).await.map(|(source, _)| source)
+        self.source_with_properties(spec).await.map(|(source, _)| source)
     }
 
-    /// Like [`source`](Self::source), but also returns the queue's [`facts`](Self::facts), without another request.
-    /// They are empty under `Assume`.
+    /// Like [`source`](Self::source), but also returns the queue's [`properties`](Self::facts), without another request.
+    /// They are empty with `Provision::Assume`, which doesn't read the queue's attributes.
     ///
     /// # Errors
     /// The same as [`source`](Self::source).
-    pub async fn source_with_facts(
+    pub async fn source_with_properties(
         &self,
         spec: SourceSpec,
     ) -> Result<(Arc<dyn Source>, QueueProperties), ProvisionError> {
-        let (url, facts) = provision::source(self, &spec).await?;
-        Ok((Arc::new(SqsSource::new(self, &spec, url)), facts))
+        let (url, properties) = provision::source(self, &spec).await?;
+        Ok((Arc::new(SqsSource::new(self, &spec, url)), properties))
     }
 
     /// Creates or checks a queue as its specification says, and opens it for publishing. Under `Assume` it may be
@@ -73,7 +73,7 @@ impl Sqs {
     ///
     /// # Errors
     /// The queue doesn't exist, or can't be read.
-    pub async fn facts(&self, spec: &SourceSpec) -> Result<QueueProperties, ProvisionError> {
-        provision::facts(self, &spec.queue).await
+    pub async fn properties(&self, spec: &SourceSpec) -> Result<QueueProperties, ProvisionError> {
+        provision::properties(self, &spec.queue).await
     }
 }

@@ -103,7 +103,7 @@ fn visibility_timeout(delay: Duration, received: Mono, now: Mono) -> u64 {
     ceil_seconds(delay).min(remaining)
 }
 
-/// Collects the failed entries. Those that the response doesn't mention are retried.
+/// Collects the failed entries. An entry that the response doesn't mention counts as a retryable failure.
 fn collect_failures<'a>(
     indexes: &[usize],
     successful: impl Iterator<Item = &'a str>,

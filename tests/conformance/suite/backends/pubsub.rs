@@ -203,7 +203,7 @@ impl Pubsub {
 
     pub(crate) async fn facts(&self, names: &QueueNames) -> Result<QueueSettings> {
         let spec = self.spec(&names.of(Role::Source), Provision::Assume);
-        let found = self.direct_client.facts(&spec).await?;
+        let found = self.direct_client.properties(&spec).await?;
         Ok(QueueSettings {
             native_limit: found.native_limit,
             retention: found.retention,

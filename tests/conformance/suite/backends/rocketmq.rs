@@ -199,7 +199,8 @@ impl Rocketmq {
     }
 
     pub(crate) async fn facts(&self, names: &QueueNames) -> Result<QueueSettings> {
-        let found = self.service.direct_client.facts(&self.spec(&names.of(Role::Source))).await?;
+        let found =
+            self.service.direct_client.properties(&self.spec(&names.of(Role::Source))).await?;
         ensure!(found.kind == Some(self.kind()), "the topic's kind is {:?}", found.kind);
         Ok(QueueSettings { advisory_limit: found.retry_limit, ..QueueSettings::default() })
     }

@@ -137,7 +137,7 @@ impl Sqs {
     pub(crate) async fn facts(&self, names: &QueueNames) -> Result<QueueSettings> {
         let found = self
             .direct_client
-            .facts(&self.spec(names, QueueOptions::default(), Provision::Assume))
+            .properties(&self.spec(names, QueueOptions::default(), Provision::Assume))
             .await?;
         Ok(QueueSettings {
             native_limit: found.native_limit,

@@ -68,7 +68,7 @@ pub(crate) async fn source(
     if may_create && let Some(topic) = dead_letter_topic {
         iam::grant_roles(pubsub, name, topic).await?;
     }
-    Ok(subscription::facts(&actual))
+    Ok(subscription::properties(&actual))
 }
 
 pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), ProvisionError> {
@@ -82,12 +82,14 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     ProvisionError::check_differences(&topic, problem.into_iter().collect())
 }
 
-pub(crate) async fn facts(
+pub(crate) async fn properties(
     pubsub: &Pubsub,
     name: &str,
 ) -> Result<SubscriptionProperties, ProvisionError> {
     let actual = Admin::new(pubsub, name).await?.find_subscription(name).await?;
-    Ok(subscription::facts(&actual.ok_or_else(|| ProvisionError::missing("subscription", name))?))
+    Ok(subscription::properties(
+        &actual.ok_or_else(|| ProvisionError::missing("subscription", name))?,
+    ))
 }
 
 fn with_full_names(pubsub: &Pubsub, mut spec: SourceSpec) -> SourceSpec {

@@ -122,7 +122,7 @@ fn check_pullable(actual: &Subscription) -> Option<String> {
     ))
 }
 
-pub(crate) fn facts(actual: &Subscription) -> SubscriptionProperties {
+pub(crate) fn properties(actual: &Subscription) -> SubscriptionProperties {
     let policy = actual.dead_letter_policy.as_ref();
     SubscriptionProperties {
         native_limit: policy.map(max_attempts),
@@ -196,8 +196,11 @@ mod tests {
     fn missing_settings_have_their_defaults() {
         let policy = DeadLetterPolicy::new().set_dead_letter_topic("projects/p/topics/d");
         let actual = Subscription::new().set_dead_letter_policy(policy);
-        let facts = facts(&actual);
-        assert_eq!((facts.native_limit, facts.ack_deadline), (Some(5), Duration::from_secs(10)));
+        let properties = properties(&actual);
+        assert_eq!(
+            (properties.native_limit, properties.ack_deadline),
+            (Some(5), Duration::from_secs(10))
+        );
     }
 
     #[test]

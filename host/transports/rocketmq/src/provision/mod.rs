@@ -47,23 +47,24 @@ pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<(), Pro
     ProvisionError::check_differences(&spec.topic, differences)
 }
 
-pub(crate) async fn facts(
+pub(crate) async fn properties(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
 ) -> Result<GroupProperties, ProvisionError> {
     let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
     let admin = Admin::new(rocketmq, &topic);
     let brokers = admin.find_route(&topic).await?;
-    let mut facts = GroupProperties::default();
+    let mut properties = GroupProperties::default();
     for broker in &brokers.ok_or_else(|| ProvisionError::missing("topic", &topic))? {
         if let Some(settings) = admin.find_topic(broker, &topic).await? {
-            facts.kind = facts.kind.or(topic::kind(&settings));
+            properties.kind = properties.kind.or(topic::kind(&settings));
         }
         if let Some(settings) = admin.find_group(broker, &group).await? {
-            facts.retry_limit = facts.retry_limit.into_iter().chain(retry_limit(&settings)).min();
+            properties.retry_limit =
+                properties.retry_limit.into_iter().chain(retry_limit(&settings)).min();
         }
     }
-    Ok(facts)
+    Ok(properties)
 }
 
 /// Returns the masters that have the topic, and their differences from `spec`. The name includes the namespace.

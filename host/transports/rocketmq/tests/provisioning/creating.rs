@@ -30,8 +30,9 @@ async fn create_makes_topic_and_group_on_every_broker() {
             rocketmq.source(spec(&name, kind, provision)).await.expect("it fits");
             rocketmq.sink(destination(&name, kind, provision)).await.expect("it fits");
         }
-        let facts = rocketmq.facts(&spec(&name, kind, Provision::Assume)).await.expect("facts");
-        assert_eq!((facts.retry_limit, facts.kind), (Some(17), Some(kind)));
+        let properties =
+            rocketmq.properties(&spec(&name, kind, Provision::Assume)).await.expect("facts");
+        assert_eq!((properties.retry_limit, properties.kind), (Some(17), Some(kind)));
     }
     rocketmq.close().await;
 }
@@ -51,8 +52,8 @@ async fn create_changes_no_existing_settings() {
     rocketmq.sink(destination(&name, Kind::Normal, Provision::Create)).await.expect("it fits");
     assert_eq!((topic(first, &name).await, group(first, &name).await), before);
     assert_eq!((topic(second, &name).await, group(second, &name).await), (None, None));
-    let facts = rocketmq.facts(&config).await.expect("facts");
-    assert_eq!((facts.retry_limit, facts.kind), (Some(4), None));
+    let properties = rocketmq.properties(&config).await.expect("facts");
+    assert_eq!((properties.retry_limit, properties.kind), (Some(4), None));
     // `create` doesn't change a topic that differs either, and doesn't create the group for it.
     let other = SourceSpec { group: unique("other"), kind: Kind::Fifo, ..config };
     let found = differences(&rocketmq, other.clone()).await;

@@ -13,7 +13,7 @@ async fn validate_reports_missing_resources_and_creates_nothing() {
     let error = rocketmq.sink(destination(&name, Kind::Normal, Provision::Validate)).await;
     let error = error.err().expect("an error");
     assert!(matches!(&error, ProvisionError::Differs { .. }), "{error}");
-    let error = rocketmq.facts(&config).await.expect_err("no topic");
+    let error = rocketmq.properties(&config).await.expect_err("no topic");
     assert!(!error.is_retryable(), "{error}");
     for broker in server.brokers() {
         assert_eq!((topic(&broker, &name).await, group(&broker, &name).await), (None, None));
@@ -86,9 +86,9 @@ async fn a_topic_without_a_type_is_a_normal_one() {
     wait_for_route(server, &name, 2).await;
     let config = spec(&name, Kind::Normal, Provision::Validate);
     rocketmq.source(config.clone()).await.expect("it fits");
-    let facts = rocketmq.facts(&config).await.expect("facts");
-    assert_eq!((facts.kind, facts.retry_limit), (None, Some(1)));
+    let properties = rocketmq.properties(&config).await.expect("facts");
+    assert_eq!((properties.kind, properties.retry_limit), (None, Some(1)));
     let strange = SourceSpec { group: unique("unknown"), ..config };
-    assert_eq!(rocketmq.facts(&strange).await.expect("facts").retry_limit, None);
+    assert_eq!(rocketmq.properties(&strange).await.expect("facts").retry_limit, None);
     rocketmq.close().await;
 }

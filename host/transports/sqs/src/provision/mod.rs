@@ -1,4 +1,4 @@
-//! Creates and checks queues, topics and subscriptions before they are used. Existing settings are never changed.
+//! Creates and checks queues, topics and subscriptions before use. May add a missing policy, but overwrites nothing.
 
 mod policy;
 mod queue;
@@ -42,7 +42,7 @@ pub(crate) async fn source(
         differences.extend(admin.ensure_topic(topic, &queue, spec.envelope).await?);
     }
     ProvisionError::check_differences(&spec.queue, differences)?;
-    Ok((queue.url.clone(), queue.facts()))
+    Ok((queue.url.clone(), queue.properties()))
 }
 
 /// Returns the queue's URL and its maximum message size. Under `Assume`, the size is unknown and the queue may be
@@ -61,7 +61,7 @@ pub(crate) async fn sink(
     Ok((Some(queue.url), max_message_bytes))
 }
 
-pub(crate) async fn facts(sqs: &Sqs, queue: &str) -> Result<QueueProperties, ProvisionError> {
+pub(crate) async fn properties(sqs: &Sqs, queue: &str) -> Result<QueueProperties, ProvisionError> {
     let admin = Admin::new(sqs, queue, Provision::Validate)?;
-    Ok(admin.find_queue(queue).await?.ok_or_else(|| admin.missing_error())?.facts())
+    Ok(admin.find_queue(queue).await?.ok_or_else(|| admin.missing_error())?.properties())
 }

@@ -58,7 +58,7 @@ impl<'a> Admin<'a> {
             .map(|response| Queue { url, attributes: response.attributes.unwrap_or_default() }))
     }
 
-    /// A new destination keeps messages for as long as SQS allows.
+    /// Finds or creates a sink's queue or a redrive target. A new one keeps messages for as long as SQS allows.
     pub(super) async fn ensure_destination(
         &self,
         name: &str,
@@ -180,7 +180,7 @@ impl Queue {
         self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default()
     }
 
-    pub(super) fn facts(&self) -> QueueProperties {
+    pub(super) fn properties(&self) -> QueueProperties {
         let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
         QueueProperties {
             native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),

@@ -50,7 +50,7 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
 
     let packed = take_packed(&mut attributes).unwrap_or_default();
-    // A copy that was moved back lost its envelope when it was first received.
+    // A dead letter that was moved back to this queue has no SNS envelope: we removed it before making the copy.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
     let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
     if !attributes.iter().chain(&packed.headers).any(|attribute| attribute.name == TRACEPARENT)

@@ -72,7 +72,7 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
     check_size(wire, limits)
 }
 
-/// Encodes a copy that has no space for metadata. It keeps the original's attributes, including a `pumphouse` attribute.
+/// Encodes a copy that has no space for new metadata. Keeps the original's attributes, even one named `pumphouse`.
 fn encode_bare_copy(
     wire: WireMessage,
     mut headers: Vec<Attribute>,
@@ -94,8 +94,10 @@ fn encode_plain(
 ) -> Result<WireMessage, String> {
     for (index, header) in headers.iter().enumerate() {
         let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
-        let is_inherited_json = is_bare_copy && !is_duplicate && header.name == PACKED;
-        if let Some(problem) = header_problem(header, is_duplicate).filter(|_| !is_inherited_json) {
+        let may_use_reserved_name = is_bare_copy && !is_duplicate && header.name == PACKED;
+        if let Some(problem) =
+            header_problem(header, is_duplicate).filter(|_| !may_use_reserved_name)
+        {
             return Err(format!("header {:?}: {problem}", header.name));
         }
     }
@@ -132,7 +134,7 @@ fn split_headers(headers: Vec<Attribute>, max_plain: usize) -> (Vec<Attribute>, 
             Some(_) => packed.push(attribute),
         }
     }
-    // If too many remain, pack the smallest ones that aren't in `PACK_LAST`.
+    // If too many remain, sort the `PACK_LAST` headers first and the rest by size. Pack the smallest of the rest.
     plain.sort_by_cached_key(|header| {
         (!PACK_LAST.contains(&header.name.as_str()), entry_length(header))
     });

@@ -59,7 +59,7 @@ async fn a_redrive_policy_is_created_only_if_configured(endpoint: &str) {
         let plain = SourceSpec::new(&queue, Provision::Create);
         sqs.source(plain.clone()).await.expect("a source");
         assert_eq!(
-            sqs.facts(&plain).await.map(|facts| facts.native_limit),
+            sqs.properties(&plain).await.map(|properties| properties.native_limit),
             Ok(None),
             "none is implied"
         );
@@ -67,8 +67,8 @@ async fn a_redrive_policy_is_created_only_if_configured(endpoint: &str) {
         for _ in 0..2 {
             sqs.source(configured.clone()).await.expect("a source");
         }
-        let facts: QueueProperties = sqs.facts(&plain).await.expect("facts");
-        assert_eq!(facts.native_limit, Some(5));
+        let properties: QueueProperties = sqs.properties(&plain).await.expect("facts");
+        assert_eq!(properties.native_limit, Some(5));
         let policy = attributes(endpoint, &queue).await["RedrivePolicy"].to_string();
         assert!(policy.contains(&format!(":{dead}")), "{policy}");
         let validated = SourceSpec { provision: Provision::Validate, ..configured };
@@ -99,8 +99,9 @@ async fn a_missing_queue_or_redrive_policy_is_reported() {
     let (sqs, queue, dead) = (connect(endpoint).await, unique("other"), unique("other-dead"));
     sqs.source(SourceSpec::new(&queue, Provision::Create)).await.expect("a source");
     set(endpoint, &queue, "MessageRetentionPeriod", "3600".into()).await;
-    let facts = sqs.facts(&SourceSpec::new(&queue, Provision::Assume)).await.expect("facts");
-    assert_eq!(facts.retention, Some(Duration::from_secs(3_600)));
+    let properties =
+        sqs.properties(&SourceSpec::new(&queue, Provision::Assume)).await.expect("facts");
+    assert_eq!(properties.retention, Some(Duration::from_secs(3_600)));
     let configured =
         SourceSpec { native: native(3, &dead), ..SourceSpec::new(&queue, Provision::Validate) };
     let error = sqs.source(configured.clone()).await.err().expect("it differs");

@@ -53,17 +53,18 @@ async fn f_2_facts_come_from_the_subscription() {
         ..spec(&name, Provision::Create)
     };
     pubsub.source(config.clone()).await.expect("a source");
-    let facts = pubsub.facts(&SourceSpec::new(&name, Provision::Assume)).await.expect("facts");
-    assert_eq!(facts.native_limit, Some(9));
-    assert_eq!(facts.retention, Some(Duration::from_secs(7 * 24 * 60 * 60)));
-    assert_eq!(facts.ack_deadline, Duration::from_secs(30));
+    let properties =
+        pubsub.properties(&SourceSpec::new(&name, Provision::Assume)).await.expect("facts");
+    assert_eq!(properties.native_limit, Some(9));
+    assert_eq!(properties.retention, Some(Duration::from_secs(7 * 24 * 60 * 60)));
+    assert_eq!(properties.ack_deadline, Duration::from_secs(30));
 
     let plain = unique("facts");
     let source = pubsub.source(spec(&plain, Provision::Create)).await.expect("a source");
     assert!(!source.capabilities().count_advances, "F-3: nothing counts without a policy");
-    let facts = pubsub.facts(&spec(&plain, Provision::Assume)).await.expect("facts");
-    assert_eq!(facts.native_limit, None);
-    let absent = pubsub.facts(&spec(&unique("absent"), Provision::Assume)).await;
+    let properties = pubsub.properties(&spec(&plain, Provision::Assume)).await.expect("facts");
+    assert_eq!(properties.native_limit, None);
+    let absent = pubsub.properties(&spec(&unique("absent"), Provision::Assume)).await;
     let error = absent.expect_err("there is none");
     assert!(error.to_string().contains("does not exist"), "{error}");
 }
@@ -165,7 +166,7 @@ async fn an_unreachable_or_silent_broker_is_a_retryable_error() {
             assert!(error.is_retryable(), "{error}");
         }
         let error =
-            pubsub.facts(&spec("orders", Provision::Assume)).await.expect_err("unavailable");
+            pubsub.properties(&spec("orders", Provision::Assume)).await.expect_err("unavailable");
         assert!(error.is_retryable(), "{error}");
     }
     assert!(start.elapsed() < Duration::from_secs(15));
