@@ -12,9 +12,9 @@ use crate::Failure;
 ///
 /// Fails if the configuration doesn't contain it.
 #[track_caller]
-pub fn setting(name: &str) -> Result<String, Failure> {
-    let missing = || format!("the setting is missing; add `grants.config.{name} = \"value\"`");
-    Ok(get(name)?.ok_or_else(missing)?)
+pub fn setting(key: &str) -> Result<String, Failure> {
+    let missing = || format!("the setting is missing; add `grants.config.{key} = \"value\"`");
+    Ok(get(key)?.ok_or_else(missing)?)
 }
 
 /// Why a setting can't be read.
@@ -42,8 +42,8 @@ impl std::error::Error for Error {}
 /// # Errors
 ///
 /// Fails if the host can't read its settings. With `?`, the message is tried again later.
-pub fn get(name: &str) -> Result<Option<String>, Error> {
-    imp::get(name)
+pub fn get(key: &str) -> Result<Option<String>, Error> {
+    imp::get(key)
 }
 
 /// Returns all settings, sorted by name.
@@ -73,17 +73,17 @@ mod imp {
     }
 
     /// Sets a setting for the current test.
-    pub fn set_for_test(name: impl Into<String>, value: impl Into<String>) {
-        SETTINGS.with_borrow_mut(|settings| settings.insert(name.into(), value.into()));
+    pub fn set_for_test(key: impl Into<String>, value: impl Into<String>) {
+        SETTINGS.with_borrow_mut(|settings| settings.insert(key.into(), value.into()));
     }
 
-    pub(super) fn get(name: &str) -> Result<Option<String>, Error> {
-        Ok(SETTINGS.with_borrow(|settings| settings.get(name).cloned()))
+    pub(super) fn get(key: &str) -> Result<Option<String>, Error> {
+        Ok(SETTINGS.with_borrow(|settings| settings.get(key).cloned()))
     }
 
     pub(super) fn all() -> Result<Vec<(String, String)>, Error> {
         Ok(SETTINGS.with_borrow(|settings| {
-            settings.iter().map(|(name, value)| (name.clone(), value.clone())).collect()
+            settings.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
         }))
     }
 }

@@ -11,15 +11,15 @@ use crate::Failure;
 ///
 /// Fails if the configuration doesn't grant it.
 #[track_caller]
-pub fn secret(name: &str) -> Result<String, Failure> {
-    Ok(get(name).ok_or_else(|| {
-        format!("the secret is missing; add `grants.secrets.{name} = {{ env = \"VARIABLE\" }}`")
+pub fn secret(key: &str) -> Result<String, Failure> {
+    Ok(get(key).ok_or_else(|| {
+        format!("the secret is missing; add `grants.secrets.{key} = {{ env = \"VARIABLE\" }}`")
     })?)
 }
 
 /// Returns the secret with this name, or `None` if the configuration doesn't grant it.
-pub fn get(name: &str) -> Option<String> {
-    imp::get(name)
+pub fn get(key: &str) -> Option<String> {
+    imp::get(key)
 }
 
 #[cfg(target_family = "wasm")]
@@ -38,12 +38,12 @@ mod imp {
     }
 
     /// Sets a secret for the current test.
-    pub fn set_for_test(name: impl Into<String>, value: impl Into<String>) {
-        SECRETS.with_borrow_mut(|secrets| secrets.insert(name.into(), value.into()));
+    pub fn set_for_test(key: impl Into<String>, value: impl Into<String>) {
+        SECRETS.with_borrow_mut(|secrets| secrets.insert(key.into(), value.into()));
     }
 
-    pub(super) fn get(name: &str) -> Option<String> {
-        SECRETS.with_borrow(|secrets| secrets.get(name).cloned())
+    pub(super) fn get(key: &str) -> Option<String> {
+        SECRETS.with_borrow(|secrets| secrets.get(key).cloned())
     }
 }
 

@@ -250,7 +250,11 @@ mod tests {
         for language in [Language::Python, Language::Js, Language::Go, Language::C] {
             let project = Project::of(language);
             for (path, text) in project.files.iter().copied().flatten() {
-                if path.contains("pumphouse") || path.starts_with("sdk/") || *path == "app.py" {
+                if path.starts_with("sdk/")
+                    || path.contains("pumphouse")
+                    || path.starts_with("sdk/")
+                    || *path == "app.py"
+                {
                     assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
                 }
             }
