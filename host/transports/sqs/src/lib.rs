@@ -46,8 +46,8 @@ impl Sqs {
         self.source_with_properties(spec).await.map(|(source, _)| source)
     }
 
-    /// Like [`source`](Self::source), but also returns the queue's [`properties`](Self::facts), without another request.
-    /// They are empty with `Provision::Assume`, which doesn't read the queue's attributes.
+    /// Like [`source`](Self::source), but also returns the queue's [`properties`](Self::properties), without another
+    /// request. They are empty with `Provision::Assume`, which doesn't read the queue's attributes.
     ///
     /// # Errors
     /// The same as [`source`](Self::source).

@@ -247,14 +247,10 @@ mod tests {
 
     #[test]
     fn the_libraries_are_copied_unchanged() {
-        for language in [Language::Python, Language::Js, Language::Go, Language::C] {
+        for language in ALL {
             let project = Project::of(language);
             for (path, text) in project.files.iter().copied().flatten() {
-                if path.starts_with("sdk/")
-                    || path.contains("pumphouse")
-                    || path.starts_with("sdk/")
-                    || *path == "app.py"
-                {
+                if path.starts_with("sdk/") || path.contains("pumphouse") || *path == "app.py" {
                     assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
                 }
             }
