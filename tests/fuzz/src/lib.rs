@@ -6,6 +6,7 @@
 
 mod config;
 mod guest;
+#[cfg(any(feature = "sqs", feature = "rocketmq"))]
 mod input;
 pub mod mutation;
 #[cfg(feature = "pubsub")]
