@@ -46,6 +46,23 @@ impl Fingerprint {
     }
 }
 
+/// Detects that a file is no longer being written although its [`Fingerprint`] keeps changing, as it does on some network
+/// file systems.
+#[derive(Debug, Default)]
+pub struct RepeatCounter<T> {
+    content: T,
+    scans: u32,
+}
+
+impl<T: PartialEq> RepeatCounter<T> {
+    /// Returns how many scans in a row have found this content, including this one.
+    pub fn record(&mut self, content: T) -> u32 {
+        self.scans = if content == self.content { self.scans.saturating_add(1) } else { 1 };
+        self.content = content;
+        self.scans
+    }
+}
+
 /// Reads a whole file. Fails if it has more than `limit` bytes, or changes while it is read.
 pub(crate) fn read(path: &Path, limit: u64) -> Result<(Vec<u8>, Fingerprint), ComponentError> {
     let check = |metadata: io::Result<Metadata>| match metadata {

@@ -48,7 +48,7 @@ mod worlds;
 
 pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
-pub use file::Fingerprint;
+pub use file::{Fingerprint, RepeatCounter};
 pub use handler::{Fallback, LoadedHandler, LoadedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use sandbox::Sandbox;

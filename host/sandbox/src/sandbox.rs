@@ -55,7 +55,7 @@ impl Sandbox {
     /// Loads a handler. Compiles its component unless the cache has it. If the memory for components is full, a cached
     /// component is loaded at its first call.
     ///
-    /// The handler is listed and watched until its last reference is dropped or [`Sandbox::unload`] is called. If
+    /// The handler is listed and watched until its last reference is dropped or [`LoadedHandler::unload`] is called. If
     /// several handlers have the same name, only the last one is listed. This allows preparing a new configuration
     /// while the current one is in use.
     ///
@@ -109,13 +109,6 @@ impl Sandbox {
         self.shared.resources.memory_cache.len()
     }
 
-    /// Stops listing and watching the handlers with this name. Callers that still have a reference can go on calling
-    /// them.
-    pub fn unload(&self, name: &str) {
-        let keep = |handler: &Arc<LoadedHandler>| handler.name() != name;
-        lock(&self.shared.handlers).retain(|handler| handler.upgrade().as_ref().is_some_and(keep));
-    }
-
     /// Stops watching files and aborts all calls, which end with a fault of the kind `host`. Does not wait.
     pub fn shutdown(&self) {
         drop(lock(&self.shared.watcher).take());
@@ -131,8 +124,9 @@ impl Tenants for Sandbox {
 
 impl Handlers for Sandbox {
     fn list(&self) -> Vec<HandlerStatus> {
-        let handlers: Vec<_> =
+        let mut handlers: Vec<_> =
             lock(&self.shared.handlers).iter().filter_map(Weak::upgrade).collect();
+        handlers.retain(|handler| !handler.is_unloaded());
         let by_name: BTreeMap<_, _> =
             handlers.iter().map(|handler| (handler.name(), handler)).collect();
         by_name.values().map(|handler| handler.status()).collect()

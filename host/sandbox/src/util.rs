@@ -12,7 +12,7 @@ use crate::errors::SandboxError;
 
 /// Gives background work about a tenth of the normal share of a busy processor. With the lowest priority, starting a
 /// host on a busy machine would take minutes.
-pub(crate) const LOW_PRIORITY: i32 = 10;
+const LOW_PRIORITY: i32 = 10;
 
 /// Locks a mutex and ignores poisoning, so that a panic in one call doesn't fail all later ones.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

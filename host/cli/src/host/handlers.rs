@@ -1,6 +1,7 @@
 //! Loads the configured tenants and handlers into the sandbox.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,10 +18,10 @@ use crate::host::grants;
 
 /// Maximum number of handlers that are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 64;
-/// How long a start waits for components. One that compiles slowly must not delay the other handlers.
-const START_TIMEOUT: Duration = Duration::from_secs(3);
-/// A reload can wait longer, because the old configuration keeps running meanwhile.
-const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a start or a reload waits for components. One that compiles slowly must not delay the other handlers.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
+/// A reload that gives a handler another file waits longer, because the old component may not work with the new settings.
+const NEW_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Loaded handlers by full name.
 pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
@@ -66,11 +67,14 @@ pub(crate) async fn load(
 ) -> Result<LoadedHandlers> {
     let handlers = names.iter().filter_map(|name| config.handlers.get(name));
     let started = Instant::now();
-    let timeout = if previous.is_empty() { START_TIMEOUT } else { RELOAD_TIMEOUT };
     let loads = handlers.map(|handler| async move {
+        let previous = previous.get(&handler.name);
+        let has_new_path =
+            previous.is_some_and(|old| Path::new(&old.status().component) != handler.component);
+        let timeout = if has_new_path { NEW_PATH_TIMEOUT } else { LOAD_TIMEOUT };
         let fallback = Fallback {
             timeout: timeout.saturating_sub(started.elapsed()),
-            version: previous.get(&handler.name).and_then(|handler| handler.current()),
+            version: previous.and_then(|handler| handler.current()),
         };
         let loaded = load_one(sandbox, handler.clone(), fallback).await;
         loaded

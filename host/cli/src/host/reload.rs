@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use pumphouse_config::{Changes, Config, Delta};
-use pumphouse_sandbox::Fingerprint;
+use pumphouse_sandbox::{Fingerprint, RepeatCounter};
 
 use crate::host::active::{ActiveConfig, Services};
 use crate::host::handlers;
@@ -26,14 +26,14 @@ pub(crate) struct Watch {
     path: PathBuf,
     loaded: Fingerprint,
     last_seen: Fingerprint,
-    /// The content after the last change of metadata, and whether it was reported.
-    content: Option<(Vec<u8>, bool)>,
+    /// The content after the last change of metadata.
+    content: RepeatCounter<Vec<u8>>,
 }
 
 impl Watch {
     pub(crate) fn new(path: PathBuf) -> Self {
         let loaded = Fingerprint::read(&path);
-        Self { path, loaded, last_seen: loaded, content: None }
+        Self { path, loaded, last_seen: loaded, content: RepeatCounter::default() }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -45,26 +45,17 @@ impl Watch {
         let now = Fingerprint::read(&self.path);
         let is_stable = std::mem::replace(&mut self.last_seen, now) == now;
         let is_new = now != self.loaded && now != Fingerprint::default();
-        let has_changed = is_new && (is_stable || self.has_content_settled());
+        let has_changed = is_new
+            && (is_stable || self.read().is_some_and(|bytes| self.content.record(bytes) == 2));
         if has_changed {
             self.loaded = now;
         }
         has_changed
     }
 
-    /// True when a check finds the same content for the second time. Some file systems keep changing the metadata.
-    fn has_content_settled(&mut self) -> bool {
+    fn read(&self) -> Option<Vec<u8>> {
         let is_readable = (1..=MAX_FILE_BYTES).contains(&self.last_seen.size);
-        let Some(Ok(now)) = is_readable.then(|| std::fs::read(&self.path)) else { return false };
-        match &mut self.content {
-            Some((previous, was_reported)) if *previous == now => {
-                !std::mem::replace(was_reported, true)
-            }
-            content => {
-                *content = Some((now, false));
-                false
-            }
-        }
+        is_readable.then(|| std::fs::read(&self.path))?.ok()
     }
 }
 
@@ -141,11 +132,11 @@ async fn apply(
     let to_stop: Vec<_> = names().filter_map(|name| registry.get(name)).collect();
     join_all(to_stop.iter().map(|subscription| subscription.stop(services.shutdown_timeout))).await;
     names().for_each(|name| registry.remove(name));
+    let old = registry.active();
     registry.set_active(new);
     registry.start(attempts, services);
-    for name in &changes.handlers.stopped {
-        services.sandbox.unload(name);
-    }
+    let outdated = changes.handlers.stopped.iter().chain(&changes.handlers.restarted);
+    outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
     registry.warn_about_unread_queues();
     log_changes(changes);
 }

@@ -32,7 +32,13 @@ const MAX_UNUSED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// Maximum number of compatibility results in a manifest. The oldest is dropped and must be checked again.
 const MAX_RESULTS: usize = 32;
 
-/// The folder of artifacts. Its functions identify a component by its digest.
+/// Identifies a component's artifact. Tenants don't share artifacts, because a fast deployment would reveal that another
+/// tenant has the same component.
+pub(crate) fn artifact_key(tenant: &str, digest: &str) -> Arc<str> {
+    format!("components/{tenant}/{digest}").into()
+}
+
+/// The folder of artifacts. Its functions identify a component by its [`artifact_key`].
 pub(crate) struct DiskCache {
     folder: PathBuf,
     /// A hash of the engine's settings that affect the compiled code.
@@ -147,7 +153,12 @@ impl DiskCache {
 
     /// Returns the bytes that were inserted under this name, if they are unchanged.
     pub(crate) fn load_bytes(&self, name: &str) -> Option<Vec<u8>> {
-        self.verified_copy(name)?.bytes().ok()
+        let manifest = self.read_manifest(name)?;
+        self.read(&manifest.artifact_name(), |file| {
+            let mut bytes = Vec::new();
+            file.take(MAX_ARTIFACT_BYTES).read_to_end(&mut bytes)?;
+            manifest.verify(&sha256(&bytes)).map(|()| bytes)
+        })
     }
 
     /// Copies an artifact, so that nobody can change or truncate it after the check or while its code runs.
@@ -156,10 +167,7 @@ impl DiskCache {
         self.read(&manifest.artifact_name(), |file| {
             let (copy, digest) =
                 files::copy_privately(file.take(MAX_ARTIFACT_BYTES), &self.folder)?;
-            if digest != manifest.digest {
-                return Err(io::Error::other("digest mismatch"));
-            }
-            Ok(CachedArtifact(copy))
+            manifest.verify(&digest).map(|()| CachedArtifact(copy))
         })
     }
 
@@ -269,6 +277,10 @@ impl IndexEntry {
 }
 
 impl Manifest {
+    fn verify(&self, digest: &str) -> io::Result<()> {
+        if digest == self.digest { Ok(()) } else { Err(io::Error::other("digest mismatch")) }
+    }
+
     fn artifact_name(&self) -> String {
         format!("{}{ARTIFACT}", self.key)
     }

@@ -15,7 +15,9 @@ impl Fixture {
     }
 
     fn get(&self, component: &str) -> Option<Vec<u8>> {
-        self.cache.verified_copy(component).map(|copy| copy.bytes().unwrap())
+        let bytes = self.cache.verified_copy(component).map(|copy| copy.bytes().unwrap());
+        assert_eq!(self.cache.load_bytes(component), bytes);
+        bytes
     }
 
     fn path(&self, component: &str, suffix: &str) -> PathBuf {

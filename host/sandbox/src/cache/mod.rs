@@ -4,5 +4,5 @@ mod disk;
 mod files;
 mod memory;
 
-pub(crate) use disk::{ArtifactPin, DiskCache};
+pub(crate) use disk::{ArtifactPin, DiskCache, artifact_key};
 pub(crate) use memory::{CacheEntry, DropQueue, MemoryCache};

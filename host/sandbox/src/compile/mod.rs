@@ -1,7 +1,7 @@
-//! Compiles components two at a time, with a fair queue for tenants.
+//! Compiles components on a few threads, with a fair queue for tenants.
 //!
 //! A component is read only when its turn has come, so waiting jobs need little memory. The result goes to the cache,
-//! where the next job for the same component finds it.
+//! where the tenant's next job for the same component finds it.
 
 mod functions;
 mod process;
@@ -9,8 +9,6 @@ mod protocol;
 mod queue;
 mod worker;
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -19,18 +17,18 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use crate::cache::DiskCache;
+use crate::cache::{DiskCache, artifact_key};
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
 use crate::file;
 use crate::settings::{CompileMode, CompileWorker, SandboxSettings};
 use crate::util::{lock, lower_thread_priority, sha256, spawn_thread};
-use queue::RoundRobin;
+use queue::{MAX_RUNNING_PER_TENANT, RoundRobin};
 
 pub use worker::compile_worker;
 
 const THREAD_NAME: &str = "pumphouse-compile";
-/// Two, so that one slow component doesn't delay the others. Each worker may use gigabytes of memory.
-const THREADS: usize = 2;
+/// One more than a tenant can occupy. Each worker may use gigabytes of memory.
+const THREADS: usize = MAX_RUNNING_PER_TENANT + 1;
 
 /// Each waiting job needs some hundred bytes.
 const MAX_JOBS_PER_TENANT: usize = 10_000;
@@ -43,9 +41,7 @@ struct Shared {
     max_component_bytes: u64,
     cache: Option<Arc<DiskCache>>,
     queue: Mutex<RoundRobin<Job>>,
-    /// The digests that are being compiled, each with the other jobs that need it.
-    in_progress: Mutex<HashMap<String, Vec<Job>>>,
-    job_added: Notify,
+    queue_changed: Notify,
     stop: CancellationToken,
     is_low_priority: AtomicBool,
 }
@@ -55,6 +51,10 @@ struct Job {
     path: PathBuf,
     /// The digest of the expected component. The file may have changed when it is read.
     digest: String,
+    /// The artifact's key in the cache.
+    key: Arc<str>,
+    /// Cancelled at the shutdown, and when the caller stops waiting.
+    cancel: CancellationToken,
     /// Whether the cache has an unusable artifact of the component.
     replaces_artifact: bool,
     reply: oneshot::Sender<Result<CompileOutput, ComponentError>>,
@@ -76,8 +76,7 @@ impl Compiler {
             max_component_bytes: settings.max_component_bytes,
             cache,
             queue: Mutex::new(RoundRobin::new(MAX_JOBS_PER_TENANT)),
-            in_progress: Mutex::default(),
-            job_added: Notify::new(),
+            queue_changed: Notify::new(),
             stop: CancellationToken::new(),
             is_low_priority: AtomicBool::new(false),
         });
@@ -93,27 +92,35 @@ impl Compiler {
     /// Compiles a component that couldn't be loaded from the cache. This takes seconds for a large component, and
     /// longer if others are waiting.
     ///
-    /// Dropping the future cancels the job unless it has started.
+    /// Dropping the future cancels the job and kills its worker.
     pub(crate) async fn compile(
         &self,
         tenant: &Arc<str>,
         path: &Path,
         digest: &str,
     ) -> Result<CompileOutput, ComponentError> {
-        if self.0.stop.is_cancelled() {
-            return Err(ComponentError::ShutDown);
-        }
         let (reply, result) = oneshot::channel();
-        let replaces_artifact = self.0.is_cached(digest);
+        let key = artifact_key(tenant, digest);
         let job = Job {
             tenant: tenant.clone(),
             path: path.into(),
             digest: digest.into(),
-            replaces_artifact,
+            replaces_artifact: self.0.is_cached(&key),
+            key: key.clone(),
+            cancel: self.0.stop.child_token(),
             reply,
         };
-        self.0.enqueue(job);
+        let _cancel_on_drop = job.cancel.clone().drop_guard();
+        if !lock(&self.0.queue).push(tenant, key, job) && !self.0.stop.is_cancelled() {
+            return Err(ComponentError::CompilerBusy(tenant.to_string()));
+        }
+        self.0.queue_changed.notify_waiters();
         result.await.unwrap_or(Err(ComponentError::ShutDown))
+    }
+
+    /// Whether a thread is compiling the artifact with this key.
+    pub(crate) fn is_compiling(&self, key: &str) -> bool {
+        lock(&self.0.queue).is_running(key)
     }
 
     /// Starts all further workers at low priority, because the host now handles messages.
@@ -124,7 +131,7 @@ impl Compiler {
         }
     }
 
-    /// Aborts the current compilation and rejects further jobs.
+    /// Aborts the current compilations and rejects further jobs.
     pub(crate) fn stop(&self) {
         self.0.stop.cancel();
         *lock(&self.0.queue) = RoundRobin::new(0);
@@ -144,38 +151,25 @@ impl Shared {
             lower_thread_priority();
         }
         while !self.stop.is_cancelled() {
-            let job = lock(&self.queue).pop();
-            match job {
-                Some(job) if job.reply.is_closed() => {}
-                Some(job) => self.run_unless_in_progress(job).await,
-                None => _ = self.stop.run_until_cancelled(self.job_added.notified()).await,
-            }
+            // Created first, so that it also notices a change right after `pop`.
+            let queue_changed = self.queue_changed.notified();
+            let Some(job) = lock(&self.queue).pop() else {
+                self.stop.run_until_cancelled(queue_changed).await;
+                continue;
+            };
+            let result = self.run_job(&job).await;
+            lock(&self.queue).finish(&job.key);
+            self.queue_changed.notify_waiters();
+            // The caller may have stopped waiting.
+            drop(job.reply.send(result));
         }
-    }
-
-    fn enqueue(&self, job: Job) {
-        let tenant = job.tenant.clone();
-        match lock(&self.queue).push(&tenant, job) {
-            Ok(()) => self.job_added.notify_one(),
-            Err(job) => drop(job.reply.send(Err(ComponentError::CompilerBusy(tenant.to_string())))),
-        }
-    }
-
-    /// If the other thread is compiling the same component, the job returns to the queue after that.
-    async fn run_unless_in_progress(&self, job: Job) {
-        match lock(&self.in_progress).entry(job.digest.clone()) {
-            Entry::Occupied(waiting) => return waiting.into_mut().push(job),
-            Entry::Vacant(entry) => entry.insert(Vec::new()),
-        };
-        let result = self.run_job(&job).await;
-        let waiting = lock(&self.in_progress).remove(&job.digest);
-        waiting.into_iter().flatten().for_each(|job| self.enqueue(job));
-        // The caller may have stopped waiting.
-        drop(job.reply.send(result));
     }
 
     async fn run_job(&self, job: &Job) -> Result<CompileOutput, ComponentError> {
-        if !job.replaces_artifact && self.is_cached(&job.digest) {
+        if job.cancel.is_cancelled() {
+            return Err(ComponentError::ShutDown);
+        }
+        if !job.replaces_artifact && self.is_cached(&job.key) {
             return Ok(CompileOutput { artifact: None, is_cached: true });
         }
         let (component, _) = file::read(&job.path, self.max_component_bytes)?;
@@ -186,8 +180,7 @@ impl Shared {
             CompileMode::InProcess => self.compile_in_process(&component)?,
             CompileMode::Worker(worker) => self.compile_in_worker(worker, job, &component).await?,
         };
-        let is_cached =
-            self.cache.as_ref().is_some_and(|cache| cache.insert(&job.digest, &artifact));
+        let is_cached = self.cache.as_ref().is_some_and(|cache| cache.insert(&job.key, &artifact));
         Ok(CompileOutput { artifact: Some(artifact), is_cached })
     }
 
@@ -204,7 +197,7 @@ impl Shared {
         let mut functions = cache.and_then(|cache| cache.load_bytes(&key)).unwrap_or_default();
         let is_low_priority = self.is_low_priority.load(Relaxed);
         let artifact =
-            process::compile(worker, component, &mut functions, is_low_priority, &self.stop)
+            process::compile(worker, component, &mut functions, is_low_priority, &job.cancel)
                 .await?;
         if let Some(cache) = cache.filter(|_| !functions.is_empty()) {
             cache.insert(&key, &functions);
@@ -218,7 +211,24 @@ impl Shared {
             .map_err(ComponentError::Invalid)
     }
 
-    fn is_cached(&self, digest: &str) -> bool {
-        self.cache.as_ref().is_some_and(|cache| cache.contains(digest))
+    fn is_cached(&self, key: &str) -> bool {
+        self.cache.as_ref().is_some_and(|cache| cache.contains(key))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn waiting_and_later_jobs_report_the_shutdown() {
+        let compiler = Compiler::start(&SandboxSettings::default(), None).unwrap();
+        let tenant: Arc<str> = "acme".into();
+        // Reading this file would fail with another error.
+        let compile = || compiler.compile(&tenant, Path::new("missing.wasm"), "digest");
+        lock(&compiler.0.queue).start(tenant.clone(), artifact_key(&tenant, "digest"));
+        let (waiting, ()) = tokio::join!(biased; compile(), async { compiler.stop() });
+        assert!(matches!(waiting, Err(ComponentError::ShutDown)));
+        assert!(matches!(compile().await, Err(ComponentError::ShutDown)));
     }
 }

@@ -9,14 +9,16 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use rustix::process::{
-    Pid, Resource, Rlimit, Signal, getppid, set_parent_process_death_signal, setpriority_process,
-    setrlimit, setsid,
+    Pid, Resource, Rlimit, Signal, getppid, nice, set_parent_process_death_signal, setrlimit,
+    setsid,
 };
 
 use super::functions::FunctionCache;
 use super::protocol::{WorkerArgs, write_frame};
 use crate::engine;
-use crate::util::LOW_PRIORITY;
+
+/// Gives a low-priority worker a quarter of a processor that it shares with a busy thread.
+const NICENESS: i32 = 5;
 
 /// Standard input, output and error, and the files in `/proc` and `/sys` that the engine reads.
 const MAX_OPEN_FILES: u64 = 16;
@@ -56,10 +58,10 @@ fn restrict_process(args: WorkerArgs) -> io::Result<()> {
     // A new session receives no signals from a terminal. This fails only if the process already leads a group.
     let _ = setsid();
     if args.is_low_priority {
-        setpriority_process(None, LOW_PRIORITY)?;
+        nice(NICENESS)?;
         // If the kernel schedules each session as a group, a priority counts only within the session. This sets the
         // session's own priority.
-        let _ = fs::write("/proc/self/autogroup", LOW_PRIORITY.to_string());
+        let _ = fs::write("/proc/self/autogroup", NICENESS.to_string());
     }
     set_limit(Resource::As, args.max_memory, args.max_memory)?;
     // The soft limit sends a distinct signal, so the host knows which limit was exceeded.

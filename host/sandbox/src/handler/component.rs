@@ -9,7 +9,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 use wasmtime::component::Component;
 
-use crate::cache::{ArtifactPin, CacheEntry};
+use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
 use crate::compile::CompileOutput;
 use crate::errors::ComponentError;
 use crate::file::Fingerprint;
@@ -45,6 +45,8 @@ pub(super) struct HandlerContext {
 pub(super) struct LazyComponent {
     pub(super) handler: Arc<HandlerContext>,
     pub(super) digest: Arc<str>,
+    /// The artifact's key in the disk cache.
+    pub(super) key: Arc<str>,
     pub(super) pool: Arc<Pool>,
     entry: Arc<CacheEntry<LoadedComponent>>,
     /// The time and text of the last failure. Locked during a load, which prevents concurrent loads.
@@ -54,13 +56,15 @@ pub(super) struct LazyComponent {
 
 impl LazyComponent {
     pub(super) fn new(handler: &Arc<HandlerContext>, digest: &str, pool: Arc<Pool>) -> Arc<Self> {
+        let key = artifact_key(&handler.owner.tenant.name, digest);
         Arc::new(Self {
             handler: handler.clone(),
             digest: digest.into(),
             pool,
             entry: CacheEntry::empty(),
             last_failure: Arc::default(),
-            _pin: handler.resources.disk_cache.as_ref().map(|cache| cache.pin(digest)),
+            _pin: handler.resources.disk_cache.as_ref().map(|cache| cache.pin(&key)),
+            key,
         })
     }
 
@@ -113,16 +117,19 @@ impl LazyComponent {
     /// Loads the component from the disk cache. Returns `None` if there is no usable artifact. Blocks.
     pub(super) fn load_cached(&self) -> Option<LoadResult> {
         let cache = self.handler.resources.disk_cache.as_ref()?;
-        Some(self.link(cache.load(&self.pool.engine, &self.digest)?, true))
+        Some(self.link(cache.load(&self.pool.engine, &self.key)?, true))
     }
 
     /// Compiles the component and loads it.
     pub(super) async fn compile(self: &Arc<Self>) -> LoadResult {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
         let tenant = &owner.tenant.name;
+        // After a reload, the previous handler may have started this compilation.
+        let is_logged = resources.compiler.is_compiling(&self.key);
         let mut compiling = pin!(resources.compiler.compile(tenant, &spec.component, &self.digest));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
+            Err(_) if is_logged => compiling.await?,
             Err(_) => {
                 let seconds =
                     Fingerprint::read(&spec.component).size.div_ceil(COMPILED_BYTES_PER_SECOND);

@@ -8,7 +8,7 @@ use super::component::{HandlerContext, LazyComponent};
 use super::version::LoadedVersion;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
-use crate::file::{self, Fingerprint};
+use crate::file::{self, Fingerprint, RepeatCounter};
 use crate::resources::LoadedComponent;
 use crate::util::{lock, lower_thread_priority, sha256};
 use crate::worlds::{compat, precheck};
@@ -45,7 +45,12 @@ pub(super) async fn from_file(
         Content::Cached(component) => component,
         Content::NotCompiled(component) => {
             *lock(&component.handler.compiling) = Some(component.digest.to_string());
-            let loaded = component.compile().await;
+            let loaded = tokio::select! {
+                loaded = component.compile() => loaded,
+                () = wait_until_replaced(&component, fingerprint), if component.handler.spec.watch => {
+                    Err(ComponentError::FileChanged)
+                }
+            };
             *lock(&component.handler.compiling) = None;
             let loaded = loaded?;
             let record = move || {
@@ -56,6 +61,24 @@ pub(super) async fn from_file(
         }
     };
     Ok((Some(LoadedVersion::new(component)?), fingerprint))
+}
+
+/// Returns when the handler's file has another content than this component, and is no longer being written.
+async fn wait_until_replaced(component: &LazyComponent, mut known: Fingerprint) {
+    let HandlerContext { resources, spec, .. } = &*component.handler;
+    let mut content = RepeatCounter::default();
+    loop {
+        tokio::time::sleep(resources.settings.scan_interval).await;
+        let path = spec.component.clone();
+        let now = resources.run_blocking(move || Ok(Fingerprint::read(&path))).await;
+        let Some(now) = now.ok().filter(|now| *now != known) else { continue };
+        let Some(digest) = file_digest(&component.handler).await else { continue };
+        if *digest == *component.digest {
+            known = now;
+        } else if content.record(digest) == 2 {
+            return;
+        }
+    }
 }
 
 /// Creates a version from an earlier version's component, with the handler's current limits and grants.
@@ -103,7 +126,7 @@ fn inspect(
     // changed by the time of that call.
     if resources.memory_cache.is_full()
         && let Some(cache) = &resources.disk_cache
-        && cache.is_compatible(&digest, &settings_digest(&component))
+        && cache.is_compatible(&component.key, &settings_digest(&component))
     {
         return Ok((Content::Cached(component), fingerprint));
     }
@@ -118,7 +141,7 @@ fn inspect(
 
 fn record_compatibility(component: &LazyComponent, loaded: &LoadedComponent) {
     if let (true, Some(cache)) = (loaded.is_cached, &component.handler.resources.disk_cache) {
-        cache.add_compatibility(&component.digest, settings_digest(component));
+        cache.add_compatibility(&component.key, settings_digest(component));
     }
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::errors::ComponentError;
-use crate::file::Fingerprint;
+use crate::file::{Fingerprint, RepeatCounter};
 use crate::resources::Resources;
 use crate::settings::HandlerSpec;
 use crate::util::lock;
@@ -34,6 +34,7 @@ pub struct LoadedHandler {
     current: ArcSwapOption<LoadedVersion>,
     /// Whether the file is being loaded.
     is_loading: AtomicBool,
+    is_unloaded: AtomicBool,
     file: Mutex<FileState>,
 }
 
@@ -43,8 +44,8 @@ struct FileState {
     last_seen: Fingerprint,
     /// The state of the file when it was last loaded or rejected.
     last_tried: Option<Fingerprint>,
-    /// For a file whose metadata keeps changing: its last digest, and the number of scans in a row that found it.
-    content: Option<(String, u32)>,
+    /// The digest of a file whose metadata keeps changing.
+    content: RepeatCounter<String>,
     /// When to try the same file again.
     retry_at: Option<Instant>,
     /// Why the current file is not in use.
@@ -83,6 +84,7 @@ impl LoadedHandler {
             }),
             current: ArcSwapOption::empty(),
             is_loading: AtomicBool::new(true),
+            is_unloaded: AtomicBool::new(false),
             file: Mutex::new(FileState { last_seen: fingerprint, ..FileState::default() }),
         });
         let first_load = handler.clone().load_first(fingerprint, fallback.clone());
@@ -135,10 +137,24 @@ impl LoadedHandler {
         }
     }
 
+    /// Stops listing and watching the handler. It can still be called. A compilation continues silently, because the
+    /// handler's replacement may need the result.
+    pub fn unload(&self) {
+        self.is_unloaded.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_unloaded(&self) -> bool {
+        self.is_unloaded.load(Ordering::Relaxed)
+    }
+
+    fn is_watched(&self) -> bool {
+        self.context.spec.watch && !self.is_unloaded()
+    }
+
     /// Checks the file. Loads it in the background if it is new and didn't change since the last scan, or if another
     /// attempt is due.
     pub(crate) fn check_file(self: &Arc<Self>) {
-        if !self.context.spec.watch || self.is_loading.load(Ordering::Acquire) {
+        if !self.is_watched() || self.is_loading.load(Ordering::Acquire) {
             return;
         }
         let fingerprint = Fingerprint::read(&self.context.spec.component);
@@ -153,8 +169,13 @@ impl LoadedHandler {
         let handler = self.clone();
         self.context.resources.guest_runtime.spawn(async move {
             let _guard = LoadingGuard(&handler.is_loading);
-            if previous != fingerprint && !handler.has_content_settled(is_due).await {
-                return;
+            if previous != fingerprint {
+                let Some(digest) = deploy::file_digest(&handler.context).await else { return };
+                let scans = lock(&handler.file).content.record(digest);
+                // The second scan loads the content, and later ones only retry.
+                if scans < 2 || (scans > 2 && !is_due) {
+                    return;
+                }
             }
             let current_digest = handler.current().map(|version| version.digest().to_owned());
             if let Err(error) = handler.deploy(current_digest).await {
@@ -163,23 +184,13 @@ impl LoadedHandler {
         });
     }
 
-    /// Whether to load a file although its metadata has changed again, which it always does on some network file systems.
-    /// True when the second scan finds the same content, and later only if another attempt is due.
-    async fn has_content_settled(&self, is_due: bool) -> bool {
-        let Some(digest) = deploy::file_digest(&self.context).await else { return false };
-        let mut file = lock(&self.file);
-        let same = file.content.take().filter(|(previous, _)| *previous == digest);
-        let scans = same.map_or(1, |(_, scans)| scans.saturating_add(1));
-        file.content = Some((digest, scans));
-        scans == 2 || (scans > 2 && is_due)
-    }
-
     /// Loads the file, and replaces the current version if the content is new.
     async fn deploy(&self, current_digest: Option<String>) -> Result<(), ComponentError> {
         let (version, fingerprint) = deploy::from_file(&self.context, current_digest).await?;
         if let Some(new) = version {
             let (handler, to) = (self.name(), new.digest());
             match self.current.swap(Some(new.clone())) {
+                _ if !self.is_watched() => {}
                 Some(old) => tracing::info!(handler, from = old.digest(), to, "handler replaced"),
                 None => tracing::info!(handler, version = to, "handler loaded"),
             }
@@ -205,7 +216,7 @@ impl LoadedHandler {
     fn reject(&self, fingerprint: Fingerprint, error: ComponentError) {
         // Record nothing: the next scans notice the change and load the file when it no longer changes.
         if matches!(error, ComponentError::FileChanged) {
-            lock(&self.file).content = None;
+            lock(&self.file).content = RepeatCounter::default();
             return;
         }
         let mut file = lock(&self.file);
@@ -214,7 +225,7 @@ impl LoadedHandler {
         let problem = error.with_path(&self.context.spec.component).to_string();
         let previous = file.problem.replace(problem.clone());
         drop(file);
-        if previous.as_ref() != Some(&problem) {
+        if previous.as_ref() != Some(&problem) && !self.is_unloaded() {
             self.log_rejection(&problem, previous.is_none());
         }
     }

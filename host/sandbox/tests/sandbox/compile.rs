@@ -5,15 +5,15 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, Sandbox,
-    SandboxSettings,
+    CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, Fallback,
+    HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
 };
-use tempfile::TempPath;
+use rustix::process::{Pid, getpriority_process};
+use tempfile::{TempDir, TempPath};
 
 use crate::common::{self, call, component, eventually, guest, handler_with};
 
@@ -186,6 +186,8 @@ async fn a_worker_does_not_outlive_its_host() {
     let pid = pid.trim().to_owned();
     eventually("it is confined", || limits_of(&pid).contains("4294967296")).await;
     assert!(!is_gone(&pid));
+    let niceness = |pid| getpriority_process(pid).unwrap();
+    assert_eq!(niceness(Pid::from_raw(pid.parse().unwrap())), (niceness(None) + 5).min(19));
     host.kill().unwrap();
     eventually("it is gone", || is_gone(&pid)).await;
     host.wait().unwrap();
@@ -201,34 +203,91 @@ fn is_gone(pid: &str) -> bool {
     status.is_empty() || status.contains("State:\tZ")
 }
 
+/// A sandbox whose workers wait for [`Paused::resume`] before they compile a component from [`heavy`].
+struct Paused {
+    sandbox: Sandbox,
+    dir: TempDir,
+}
+
+impl Paused {
+    fn new() -> Self {
+        let (dir, program) = (tempfile::tempdir().unwrap(), worker().program);
+        let pause =
+            format!("cd {:?}; echo $$ >> pids; while [ -e pause ]; do sleep 0.1; done", dir.path());
+        fs::write(dir.path().join("pause"), "").unwrap();
+        let line = format!(r#"if [ $4 -gt 4000 ]; then {pause}; fi; exec {program:?} "$@""#);
+        let settings = SandboxSettings {
+            max_instances: 8,
+            cache: Some(dir.path().join("cache")),
+            compile_mode: CompileMode::Worker(shell(&line)),
+            ..common::settings()
+        };
+        Self { sandbox: Sandbox::new(settings).unwrap(), dir }
+    }
+
+    async fn start_loading(&self, name: &str, path: &Path) -> Arc<LoadedHandler> {
+        let fallback = Fallback { timeout: Duration::ZERO, version: None };
+        let handler =
+            self.sandbox.load_with_fallback(HandlerSpec::new(name, path), fallback).await.unwrap();
+        eventually("it is queued", || handler.status().compiling.is_some()).await;
+        handler
+    }
+
+    /// The process ids of the workers that were paused.
+    fn workers(&self) -> Vec<String> {
+        let pids = fs::read_to_string(self.dir.path().join("pids")).unwrap_or_default();
+        pids.lines().map(str::to_owned).collect()
+    }
+
+    fn resume(&self) {
+        fs::remove_file(self.dir.path().join("pause")).unwrap();
+    }
+}
+
+impl Drop for Paused {
+    fn drop(&mut self) {
+        self.sandbox.shutdown();
+    }
+}
+
 #[tokio::test]
 async fn a_tenant_with_many_components_does_not_delay_others() {
-    const COMPONENTS: usize = 12;
-    // Each of the many components takes at least a second.
-    let program = worker().program;
-    let sandbox = sandbox(shell(&format!(r#"[ $4 -gt 4000 ] && sleep 1; exec {program:?} "$@""#)));
-    let done = Arc::new(AtomicUsize::new(0));
-    let mut loads = tokio::task::JoinSet::new();
-    for n in 0..COMPONENTS {
-        let (sandbox, done, component) = (sandbox.clone(), done.clone(), heavy(500 + n));
-        loads.spawn(async move {
-            let mut spec = common::spec("many", &component);
-            spec.name = format!("many/{n}");
-            let handler = sandbox.load(spec).await.unwrap();
-            done.fetch_add(1, Ordering::SeqCst);
-            handler
-        });
+    let (paused, slow, quick) = (Paused::new(), [500, 501, 502, 503].map(heavy), ack());
+    for (n, path) in slow.iter().enumerate() {
+        paused.start_loading(&format!("many/{n}"), path).await;
     }
-    eventually("the first", || done.load(Ordering::SeqCst) > 0).await;
-    let component = ack();
-    let mut spec = common::spec("one", &component);
-    spec.name = "one/handler".to_owned();
-    sandbox.load(spec).await.unwrap();
-    assert!(
-        done.load(Ordering::SeqCst) < COMPONENTS - 1,
-        "it waited for all of the other tenant's"
-    );
-    assert_eq!(loads.join_all().await.len(), COMPONENTS);
+    eventually("two workers", || paused.workers().len() == 2).await;
+    let load = paused.sandbox.load(HandlerSpec::new("one/handler", &*quick));
+    tokio::time::timeout(Duration::from_secs(60), load).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn replacing_the_file_cancels_its_compilation() {
+    let (paused, path) = (Paused::new(), heavy(500));
+    let handler = paused.start_loading("test/outdated", &path).await;
+    eventually("a worker", || paused.workers().len() == 1).await;
+    fs::rename(ack(), &path).unwrap();
+    eventually("the newer version", || handler.current().is_some()).await;
+    eventually("the worker is gone", || is_gone(&paused.workers()[0])).await;
+}
+
+#[tokio::test]
+async fn a_reload_repeats_neither_a_compilation_nor_its_log_lines() {
+    let (log, paused, path) = (common::log(), Paused::new(), heavy(500));
+    let count = |text| log.lines_with("test/reloaded").concat().matches(text).count();
+    let old = paused.start_loading("test/reloaded", &path).await;
+    eventually("a worker", || paused.workers().len() == 1).await;
+    let new = paused.start_loading("test/reloaded", &path).await;
+    old.unload();
+    // When a later compilation is logged, the line for `new` is also due.
+    paused.start_loading("later/logged", &path).await;
+    eventually("a later line", || log.lines_with("later/logged").concat().contains("compiling"))
+        .await;
+    paused.resume();
+    eventually("both are loaded", || old.current().and(new.current()).is_some()).await;
+    eventually("it is logged", || count("handler loaded") > 0).await;
+    assert_eq!((count("compiling"), count("handler loaded")), (1, 1));
+    assert_eq!(paused.workers().len(), 2, "one for each tenant");
 }
 
 #[tokio::test]
@@ -271,7 +330,7 @@ async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
     let sandbox =
         sandbox(shell(&format!(r#"[ $4 -gt 20000 ] && exec sleep 600; exec {program:?} "$@""#)));
     let (slow, quick) = (heavy(3_000), ack());
-    let fallback = pumphouse_sandbox::Fallback { timeout: Duration::ZERO, version: None };
+    let fallback = Fallback { timeout: Duration::ZERO, version: None };
     let handler = sandbox.load_with_fallback(common::spec("stuck", &slow), fallback).await.unwrap();
     eventually("it is logged", || log.lines_with("test/stuck").concat().contains("compiling"))
         .await;

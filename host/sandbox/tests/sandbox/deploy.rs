@@ -125,7 +125,7 @@ async fn handlers_are_listed_by_name_with_their_version() {
     assert_eq!(sandbox.list()[0].digest, again.version().digest());
     drop(again);
     assert_eq!(sandbox.list()[0].digest, a.version().digest());
-    sandbox.unload("test/a");
+    a.unload();
     assert_eq!(sandbox.list().len(), 1);
     drop(b);
     assert_eq!(sandbox.list().len(), 0);

@@ -261,3 +261,13 @@ async fn compatibility_is_checked_for_each_handler() {
     }
     assert!(matches!(call(&handler, "{}").await.result, Ok(Outcome::Ack | Outcome::Reject(_))));
 }
+
+#[tokio::test]
+async fn only_handlers_of_the_same_tenant_share_an_artifact() {
+    let fixture = Fixture::new();
+    let sandbox = fixture.sandbox(10);
+    for (name, artifacts) in [("a/one", 1), ("a/two", 1), ("b/one", 2)] {
+        sandbox.load(HandlerSpec::new(name, fixture.component(77))).await.unwrap();
+        assert_eq!(fixture.artifacts().len(), artifacts, "{name}");
+    }
+}

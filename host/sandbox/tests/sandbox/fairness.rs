@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{Limits, LoadedHandler, TenantLimits};
+use pumphouse_sandbox::{Limits, LoadedHandler, Sandbox, TenantLimits};
 use tokio::task::JoinSet;
 
 use crate::common::{self, call, deadline_ms, fault, invocation};
@@ -55,18 +55,29 @@ async fn a_busy_guest_does_not_starve_anyone_else() {
     assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
 }
 
+/// Loads all handlers before it starts their endless calls, which would slow the compiler down.
+async fn keep_looping(
+    sandbox: &Sandbox,
+    names: &[&str],
+    calls: usize,
+    limits: Limits,
+) -> Vec<JoinSet<()>> {
+    let mut handlers = Vec::new();
+    for name in names {
+        handlers.push(load(sandbox, name, "hostile", limits).await);
+    }
+    handlers.iter().map(|handler| keep_calling(handler, calls, "loop")).collect()
+}
+
 /// Three tenants fill all slots with calls of up to a minute. A fourth one must get a slot within a few ticks.
 #[tokio::test(flavor = "multi_thread")]
 async fn endless_guests_cannot_hold_all_slots() {
     let sandbox = two_threads(128);
-    let mut running = Vec::new();
-    for name in ["a/loop", "b/loop", "c/loop"] {
-        let endless = load(&sandbox, name, "hostile", deadline_ms(60_000)).await;
-        running.push(keep_calling(&endless, 8, "loop"));
-    }
+    let busy = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
+    let _running =
+        keep_looping(&sandbox, &["a/loop", "b/loop", "c/loop"], 8, deadline_ms(60_000)).await;
     let all = || sandbox.tenants().iter().map(|tenant| tenant.running).sum::<usize>() == 8;
     common::eventually("all slots are taken", all).await;
-    let busy = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
     let start = Instant::now();
     for _ in 0..20 {
         assert_eq!(call(&busy, MILLISECOND).await.result, Ok(Outcome::Ack));
@@ -97,11 +108,8 @@ async fn processor_time_is_shared_by_weight() {
     let limits = |weight| TenantLimits { weight, max_running: 8, ..TenantLimits::default() };
     sandbox.set_tenant("light", limits(100));
     sandbox.set_tenant("heavy", limits(200));
-    let mut running = Vec::new();
-    for name in ["light/loop", "heavy/loop"] {
-        let endless = load(&sandbox, name, "hostile", deadline_ms(200)).await;
-        running.push(keep_calling(&endless, 16, "loop"));
-    }
+    let _running =
+        keep_looping(&sandbox, &["light/loop", "heavy/loop"], 16, deadline_ms(200)).await;
     let used = |name| tenant(&sandbox, name).usage.cpu.as_secs_f64();
     tokio::time::sleep(Duration::from_secs(1)).await;
     let before = (used("light"), used("heavy"));
@@ -201,13 +209,28 @@ async fn dropped_calls_release_their_slots_and_instances() {
 async fn each_of_many_tenants_gets_its_turn() {
     let sandbox = two_threads(128);
     let endless = load(&sandbox, "x/loop", "hostile", deadline_ms(60_000)).await;
+    // Each tenant's component is compiled separately, so this one is tiny. It counts for about a millisecond.
+    let busy = common::component(&common::handler_with(
+        r#"(core module $guest
+          (memory (export "memory") 1)
+          (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
+          (func (export "handle") (param i32) (result i32) (local $n i32)
+            (loop (br_if 0 (i32.ne (local.tee $n (i32.add (local.get $n) (i32.const 1))) (i32.const 2000000))))
+            (i32.const 16))
+          (func (export "post") (param i32)))"#,
+    ));
+    let mut handlers = Vec::new();
+    for n in 0..200 {
+        let mut spec = common::spec("", &busy);
+        (spec.name, spec.limits) = (format!("t{n}/busy"), deadline_ms(60_000));
+        handlers.push(sandbox.load(spec).await.unwrap());
+    }
     let _running = keep_calling(&endless, 16, "loop");
     let mut calls = JoinSet::new();
-    for n in 0..200 {
-        let busy = load(&sandbox, &format!("t{n}/busy"), "hostile", deadline_ms(60_000)).await;
+    for busy in handlers {
         for _ in 0..2 {
             let busy = busy.clone();
-            calls.spawn(async move { call(&busy, MILLISECOND).await.result == Ok(Outcome::Ack) });
+            calls.spawn(async move { call(&busy, "").await.result == Ok(Outcome::Ack) });
         }
     }
     let all = tokio::time::timeout(Duration::from_secs(60), calls.join_all()).await;

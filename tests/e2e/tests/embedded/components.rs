@@ -79,12 +79,16 @@ fn warnings(host: &Host, name: &str) -> usize {
 /// Checks that the subscription waits and that readiness, status, metrics and log say why.
 fn assert_reported(env: &TestEnv, host: &Host, name: &str) {
     wait_for_condition(host, name, "waiting");
+    let file = format!("{name}.wasm");
+    // Some problems are found only after compiling.
+    host.wait_until(TIMEOUT, "the problem", || {
+        host.status_of("subscriptions", name)["problem"].to_string().contains(&file)
+    });
     let readiness = get(&format!("{}/readyz", env.admin())).unwrap();
     assert_eq!(readiness.status, 503);
     let not_ready = readiness.json()["not_ready"].as_array().unwrap().clone();
     let problem =
         not_ready.iter().find(|entry| entry["name"] == name).unwrap()["problem"].to_string();
-    let file = format!("{name}.wasm");
     assert!(problem.contains(&file) && problem.contains(&format!("{name}/{name}")), "{problem}");
     let status = env.command("status", &[]).ok().stdout;
     let line = status.lines().find(|line| line.starts_with(&format!("{name}/{name}")));
