@@ -65,6 +65,7 @@ fn delivery_json(record: &DeliveryRecord) -> Value {
     set("at", record.at.rfc3339().into());
     set("subscription", (*record.subscription).into());
     set("message_id", record.message_id.as_str().into());
+    set("version", record.version.as_str().into());
     set("delivery_count", record.count.0.into());
     if let Some(call) = &record.call {
         set("duration_seconds", call.took.as_secs_f64().into());

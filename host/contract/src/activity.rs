@@ -42,6 +42,8 @@ pub struct DeliveryRecord {
     pub subscription: Arc<str>,
     /// The message's id.
     pub message_id: String,
+    /// The digest of the handler's version for this delivery.
+    pub version: String,
     /// The delivery count that the handler saw.
     pub count: Count,
     /// What the host did with the message. It may differ from the handler's answer, for example at `max_deliveries`.

@@ -115,6 +115,7 @@ impl Inner {
                 at: clock.wall(),
                 subscription: name.clone(),
                 message_id: short_id(job.delivery),
+                version: job.version.digest().to_owned(),
                 count: job.count,
                 outcome,
                 call: job.call.take(),

@@ -6,6 +6,7 @@ use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Li
 use serde_json::{Value, json};
 
 use crate::args::Check;
+use crate::commands::render::count;
 use crate::exit::{Exit, print};
 use crate::host;
 
@@ -38,7 +39,8 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         let rows = subscription.rows().into_iter().filter(|_| arguments.verbose);
         rows.for_each(|(name, value)| print(format!("  {name:<22}{value}")));
     }
-    print(format!("{} errors, {} warnings", findings.errors(), findings.warnings()));
+    let (errors, warnings) = (findings.errors() as u64, findings.warnings() as u64);
+    print(format!("{}, {}", count(errors, "error"), count(warnings, "warning")));
     Ok(exit)
 }
 

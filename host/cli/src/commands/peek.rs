@@ -8,6 +8,7 @@ use pumphouse_telemetry::Escaped;
 use crate::args::Peek;
 use crate::commands::check_name;
 use crate::commands::client::Client;
+use crate::commands::render::count;
 use crate::exit::{Exit, print};
 use crate::host;
 
@@ -42,7 +43,12 @@ pub(crate) fn peek(arguments: &Peek) -> Result<Exit> {
 
 fn show(message: &JsonMessage) {
     let state = message.state.as_deref().unwrap_or_default();
-    print(format!("{} ({state}, delivered {} times)", message.id, message.delivery_count));
+    // A dead letter's `deliveryCount` header is about its original queue.
+    let deliveries = match message.delivery_count {
+        0 => String::new(),
+        times => format!(", delivered {} from this queue", count(times.into(), "time")),
+    };
+    print(format!("{} ({state}{deliveries})", message.id));
     for (name, value) in &message.headers {
         print(format!("  {}: {}", Escaped(name), Escaped(value)));
     }

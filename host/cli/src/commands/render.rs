@@ -19,6 +19,16 @@ pub(super) fn list<'a>(entry: &'a Value, field: &str) -> &'a [Value] {
     entry.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
 }
 
+/// Enough of a digest to distinguish versions.
+pub(super) fn short_digest(digest: &str) -> String {
+    digest.chars().take(12).collect()
+}
+
+/// A number with its noun: `1 error`, `2 errors`.
+pub(super) fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
 /// Puts each text of a list on a new, indented line.
 pub(super) fn indented(entry: &Value, field: &str) -> String {
     let lines = list(entry, field).iter().filter_map(Value::as_str);
@@ -44,6 +54,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_one_is_singular() {
+        assert_eq!([0, 1, 2].map(|n| count(n, "error")), ["0 errors", "1 error", "2 errors"]);
+    }
 
     #[test]
     fn a_result_is_one_line_that_cannot_control_the_terminal() {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::args::Status;
 use crate::commands::client::Client;
-use crate::commands::render::{list, text};
+use crate::commands::render::{list, short_digest, text};
 use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
@@ -42,6 +42,11 @@ const QUEUES: &[(Column, &str)] = &[
     (Left("NOTE"), "is_destination"),
 ];
 
+const WAITING_UNKNOWN: &str = "
+WAITING is - if the broker didn't report it. These brokers show their backlog elsewhere:
+  Pub/Sub   subscription/num_undelivered_messages in Cloud Monitoring
+  RocketMQ  mqadmin consumerProgress -n NAME_SERVER -g GROUP";
+
 pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     let client = Client::find(&arguments.host);
     if arguments.ready {
@@ -59,7 +64,7 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
             "the configuration file has errors, and an earlier one is in use: {problem}\n"
         ));
     }
-    print(section(SUBSCRIPTIONS, list(&response, "subscriptions")));
+    print(subscriptions(list(&response, "subscriptions")));
     let handlers = list(&response, "handlers");
     let mut failed = handlers.to_vec();
     failed.retain(|handler| handler.get("last_error").is_some_and(Value::is_object));
@@ -87,6 +92,12 @@ fn show_readiness(response: &Value, as_json: bool) -> Exit {
     if is_ready { Exit::Done } else { Exit::Failed }
 }
 
+fn subscriptions(entries: &[Value]) -> String {
+    let is_unknown = entries.iter().any(|entry| text(entry, "waiting").is_empty());
+    let table = section(SUBSCRIPTIONS, entries);
+    if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
+}
+
 fn section(columns: &[(Column, &str)], entries: &[Value]) -> String {
     let (columns, paths): (Vec<Column>, Vec<&str>) = columns.iter().copied().unzip();
     let rows = entries.iter().map(|entry| paths.iter().map(|path| cell(entry, path)).collect());
@@ -95,11 +106,23 @@ fn section(columns: &[(Column, &str)], entries: &[Value]) -> String {
 
 fn cell(entry: &Value, path: &str) -> String {
     match (path, &*text(entry, path)) {
-        // Enough of the digest to distinguish versions.
-        ("digest" | "compiling", digest) => digest.chars().take(12).collect(),
+        ("digest" | "compiling", digest) => short_digest(digest),
         ("waiting", "") => "-".to_owned(),
         ("is_destination", "true") => "rejected messages".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),
         (_, text) => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_note_says_where_to_find_an_unknown_backlog() {
+        assert!(subscriptions(&[json!({ "waiting": null })]).contains("Cloud Monitoring"));
+        assert!(!subscriptions(&[json!({ "waiting": 0 })]).contains("Cloud Monitoring"));
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::args::Tail;
 use crate::commands::check_name;
 use crate::commands::client::Client;
-use crate::commands::render::{indented, result, text};
+use crate::commands::render::{indented, result, short_digest, text};
 use crate::exit::{Exit, note, try_print};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -47,6 +47,7 @@ pub(crate) fn tail(arguments: &Tail) -> Result<Exit> {
 fn describe(delivery: &Value) -> String {
     let [at, subscription, id] =
         ["at", "subscription", "message_id"].map(|name| text(delivery, name));
+    let version = short_digest(&text(delivery, "version"));
     let time = at.split('T').next_back().unwrap_or_default();
     let attempt = delivery.get("delivery_count").and_then(Value::as_u64).unwrap_or_default() + 1;
     let took = match delivery.get("duration_seconds").and_then(Value::as_f64) {
@@ -54,5 +55,7 @@ fn describe(delivery: &Value) -> String {
         None => "no call".to_owned(),
     };
     let (result, output) = (result(delivery), indented(delivery, "output"));
-    format!("{time}  {subscription}  {id}  attempt {attempt}  {took:>7}  {result}{output}")
+    format!(
+        "{time}  {subscription}@{version}  {id}  attempt {attempt}  {took:>7}  {result}{output}"
+    )
 }

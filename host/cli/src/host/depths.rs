@@ -64,6 +64,7 @@ pub(crate) async fn of_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
             source @ SourceConfig::Sqs(_) => {
                 requests.push(async { Some((name, active.transports.depth(source).await?)) });
             }
+            // A RocketMQ group's lag omits deferred messages, because a pop on a normal topic advances the offset.
             SourceConfig::Pubsub(_) | SourceConfig::Rocketmq(_) => {}
         }
     }

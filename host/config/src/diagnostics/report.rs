@@ -1,13 +1,16 @@
 //! Collects errors and warnings while a configuration is read.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use pumphouse_contract::Severity;
 
 use super::diagnostic::{Code, Diagnostic, Diagnostics};
+
+/// A longer list of sections that have a key wouldn't help.
+const MAX_SUGGESTED_SECTIONS: usize = 3;
 
 /// The positions of a key and its value, in bytes.
 pub(crate) struct KeySpan {
@@ -21,12 +24,20 @@ pub(crate) struct Problem {
     message: String,
     allowed: Option<String>,
     nearest: Option<String>,
+    unknown_key: Option<String>,
     is_secret: bool,
 }
 
 impl Problem {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), allowed: None, nearest: None, is_secret: false }
+        Self {
+            code,
+            message: message.into(),
+            allowed: None,
+            nearest: None,
+            unknown_key: None,
+            is_secret: false,
+        }
     }
 
     pub(crate) fn wrong_value(message: impl Into<String>) -> Self {
@@ -39,6 +50,11 @@ impl Problem {
 
     pub(crate) fn with_nearest(self, nearest: Option<&str>) -> Self {
         Self { nearest: nearest.map(str::to_owned), ..self }
+    }
+
+    /// Ends the message with the sections that have this key, if there are any.
+    pub(crate) fn with_sections_of(self, key: &str) -> Self {
+        Self { unknown_key: Some(key.to_owned()), ..self }
     }
 
     /// Hides the value in all snippets, because it may be a secret.
@@ -54,12 +70,16 @@ pub(crate) struct Report<'a> {
     spans: RefCell<HashMap<String, KeySpan>>,
     diagnostics: RefCell<Vec<Diagnostic>>,
     secrets: RefCell<Vec<Range<usize>>>,
+    /// The keys that each section allows. Complete only after the whole file is read.
+    sections: RefCell<BTreeMap<String, Vec<&'static str>>>,
+    /// Each unknown key, after the index of its diagnostic.
+    unknown_keys: RefCell<Vec<(usize, String)>>,
 }
 
 impl<'a> Report<'a> {
     pub(crate) fn new(file: &'a Path, text: &'a str) -> Self {
-        let (spans, diagnostics, secrets) = Default::default();
-        Self { file, text, spans, diagnostics, secrets }
+        let (spans, diagnostics, secrets, sections, unknown_keys) = Default::default();
+        Self { file, text, spans, diagnostics, secrets, sections, unknown_keys }
     }
 
     /// The directory of the configuration file.
@@ -69,6 +89,10 @@ impl<'a> Report<'a> {
 
     pub(crate) fn record_span(&self, key: String, span: KeySpan) {
         self.spans.borrow_mut().insert(key, span);
+    }
+
+    pub(crate) fn record_section(&self, section: &str, keys: &[&'static str]) {
+        self.sections.borrow_mut().entry(section.to_owned()).or_insert_with(|| keys.to_vec());
     }
 
     /// Adds an error that underlines the key's value.
@@ -88,6 +112,9 @@ impl<'a> Report<'a> {
     pub(crate) fn add(&self, severity: Severity, key: &str, span: Range<usize>, problem: Problem) {
         if problem.is_secret {
             self.secrets.borrow_mut().push(span.clone());
+        }
+        if let Some(key) = problem.unknown_key {
+            self.unknown_keys.borrow_mut().push((self.diagnostics.borrow().len(), key));
         }
         let (line, column) = position(self.text, span.start);
         self.diagnostics.borrow_mut().push(Diagnostic {
@@ -120,7 +147,24 @@ impl<'a> Report<'a> {
 
     pub(crate) fn finish(self) -> Diagnostics {
         let text = redact(self.text, &self.secrets.borrow());
-        Diagnostics::new(self.diagnostics.into_inner(), text.into())
+        let mut diagnostics = self.diagnostics.take();
+        for (index, key) in self.unknown_keys.take() {
+            if let Some((diagnostic, sections)) =
+                diagnostics.get_mut(index).zip(self.list_sections(&key))
+            {
+                diagnostic.message += &format!("; it belongs {sections}");
+            }
+        }
+        Diagnostics::new(diagnostics, text.into())
+    }
+
+    fn list_sections(&self, key: &str) -> Option<String> {
+        let sections = self.sections.borrow();
+        let names = sections.iter().filter(|(_, keys)| keys.contains(&key)).map(|(name, _)| {
+            if name.is_empty() { "at the top level".to_owned() } else { format!("in `[{name}]`") }
+        });
+        let names: Vec<_> = names.collect();
+        (1..=MAX_SUGGESTED_SECTIONS).contains(&names.len()).then(|| names.join(" or "))
     }
 
     fn value_span(&self, key: &str) -> Range<usize> {

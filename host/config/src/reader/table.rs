@@ -19,6 +19,8 @@ const MAX_NAME_LEN: usize = 64;
 pub(crate) struct Table<'a> {
     report: &'a Report<'a>,
     path: String,
+    /// The path without the user's names, such as `subscriptions.NAME.retry`. `None` within a list.
+    section: Option<String>,
     value: Option<&'a Value<'a>>,
     known_keys: RefCell<Vec<&'static str>>,
     /// Unknown keys that already have a more specific error.
@@ -33,7 +35,8 @@ impl<'a> Table<'a> {
             report.record_span(join(&path, &key.name), span);
         }
         let (known_keys, rejected_keys, children) = Default::default();
-        Self { report, path, value, known_keys, rejected_keys, children }
+        let section = path.is_empty().then(String::new);
+        Self { report, path, section, value, known_keys, rejected_keys, children }
     }
 
     /// Reads a value. `None` if it's missing or wrong.
@@ -78,7 +81,7 @@ impl<'a> Table<'a> {
                 let allowed = format!("letters, digits, `-` and `_`, at most {MAX_NAME_LEN}");
                 map.key_error(name, problem.with_allowed(allowed));
             }
-            let table = map.open(name);
+            let table = Self { section: map.subsection("NAME"), ..map.open(name) };
             read(name, &table);
             table.finish();
         }
@@ -150,6 +153,9 @@ impl<'a> Table<'a> {
 
     /// Reports the keys that weren't read, here and in the nested tables.
     pub(crate) fn finish(&self) {
+        if let Some(section) = &self.section {
+            self.report.record_section(section, &self.known_keys.borrow());
+        }
         if let Some(value) = self.value.filter(|_| !self.exists()) {
             let allowed = list_names(self.known_keys.borrow().iter());
             self.report.key_error(&self.path, wrong_type("a table", value).with_allowed(allowed));
@@ -169,7 +175,13 @@ impl<'a> Table<'a> {
         };
         let nested = self.find_nested(key);
         let similar = nearest(key, self.known_keys.borrow().iter().copied());
-        Problem::new(Code::UnknownKey, message).with_nearest(nested.as_deref().or(similar))
+        let problem =
+            Problem::new(Code::UnknownKey, message).with_nearest(nested.as_deref().or(similar));
+        if nested.is_none() || self.path.is_empty() {
+            problem.with_sections_of(key)
+        } else {
+            problem
+        }
     }
 
     /// Finds a key that belongs in a nested table: `retry.backoff` for `backoff`.
@@ -193,7 +205,12 @@ impl<'a> Table<'a> {
     }
 
     fn open(&self, key: &str) -> Self {
-        Self::new(self.report, join(&self.path, key), self.get(key))
+        let table = Self::new(self.report, join(&self.path, key), self.get(key));
+        Self { section: self.subsection(key), ..table }
+    }
+
+    fn subsection(&self, key: &str) -> Option<String> {
+        self.section.as_ref().map(|section| join(section, key))
     }
 
     /// Opens a table that accepts any key.

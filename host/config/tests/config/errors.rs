@@ -271,6 +271,21 @@ fn a_misplaced_key_gets_a_hint() {
 }
 
 #[test]
+fn a_key_in_the_wrong_section_names_the_right_one() {
+    let valid = with_subscription("");
+    for (before, after, hint) in [
+        ("admin.listen = 'off'", "", "in `[host]`"),
+        ("", "admin.listen = 'off'", "in `[host]`"),
+        ("", "grants.logging = true", "in `[tenants.NAME.handlers.NAME]`"),
+        ("", "host.state = 'state'", "at the top level"),
+        ("tenants.other.max_deliveries = 3", "", "in `[subscriptions.NAME]`"),
+    ] {
+        let error = single_error(&format!("{before}\n{valid}{after}"));
+        assert!(error.message.ends_with(&format!("; it belongs {hint}")), "{error}");
+    }
+}
+
+#[test]
 fn an_unknown_handler_names_the_nearest() {
     let error = single_error(&with_handler(
         "[subscriptions.s]\nsource = { embedded.queue = \"q\" }\nhandler = \"acme/order\"\n",

@@ -138,6 +138,7 @@ fn publish_and_peek_reach_the_running_host() {
     );
     assert_eq!(copy["body"], reject.as_str());
     let printed = env.command("peek", &["dead"]).ok().stdout;
+    assert!(!printed.contains("delivered 0"), "{printed}");
     assert!(
         printed.contains("rejectionReason: None") && printed.ends_with("1 shown\n"),
         "{printed}"

@@ -41,10 +41,12 @@ fn tail_and_status_show_successes_and_failures() {
     assert_line(&status, &["acme/work", "Z 2 ", "boom"]);
     assert_line(&status, &["dead 1 rejected messages"]);
     assert!(!host.metrics().has("pumphouse_unread_queue_messages"));
+    let handler = host.status_of("handlers", "acme/work");
+    let version = format!("work@{:.12} ", handler["digest"].as_str().unwrap());
 
     assert_eq!(host.stop(), 0);
     assert_eq!(tail.wait().unwrap().code(), Some(1));
-    assert_line(&shown(), &[&good, "attempt 1", "ms ack"]);
+    assert_line(&shown(), &[&version, &good, "attempt 1", "ms ack"]);
     assert_line(&shown(), &[&bad, "attempt 2", "failed (trap), rejected", "boom"]);
 }
 

@@ -345,6 +345,7 @@ fn invoke_takes_grants_from_the_command_line() {
     );
     let output = invoke("http", &http, &[]);
     assert!(output.stderr.contains("grants.http"), "{output:#?}");
+    assert!(!output.stderr.contains("handler loaded"), "{output:#?}");
     // The guest doesn't know this body, because it is quoted. The answer repeats the body but not the secret.
     let granted = ["--config", "url=x", "--secret", "token=env:ACME_TOKEN"];
     let output = invoke("secrets", &json!("length"), &granted).ok();
