@@ -1,16 +1,23 @@
 //! What all endpoints share: access to the host, and JSON responses.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
+use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use pumphouse_contract::dead_letters::DeadLetters;
 use pumphouse_contract::ports::{
-    Deliveries, EffectiveLimits, Handlers, Queues, Subscriptions, Tenants,
+    Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
 use serde::Serialize;
-use serde_json::json;
+use utoipa::ToSchema;
+use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
+
+const PROBLEM_JSON: &str = "application/problem+json";
+const DEFAULT_PAGE_SIZE: usize = 100;
+const MAX_PAGE_SIZE: usize = 1_000;
 
 /// Returns the host's metrics as OpenMetrics text. Must not block.
 pub type Metrics = Arc<dyn Fn() -> String + Send + Sync>;
@@ -22,6 +29,8 @@ pub struct AdminPorts {
     pub subscriptions: Arc<dyn Subscriptions>,
     /// The latest deliveries.
     pub deliveries: Arc<dyn Deliveries>,
+    /// The dead letters.
+    pub dead_letters: Arc<dyn DeadLetters>,
     /// The handlers.
     pub handlers: Arc<dyn Handlers>,
     /// The tenants and their usage.
@@ -32,6 +41,8 @@ pub struct AdminPorts {
     pub metrics: Metrics,
     /// The queues of the embedded broker, if there is one.
     pub queues: Option<Arc<dyn Queues>>,
+    /// The token that requests must have. Without one, only this machine may use more than health and metrics.
+    pub token: Option<Arc<str>>,
     /// The host's version.
     pub version: &'static str,
 }
@@ -41,6 +52,10 @@ pub(crate) fn json_response(status: StatusCode, body: impl Serialize) -> Respons
     (status, [(header::CACHE_CONTROL, "no-store")], Json(body)).into_response()
 }
 
+pub(crate) fn page_size(limit: Option<usize>) -> usize {
+    limit.unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE)
+}
+
 pub(crate) type ApiResult<T = Response> = Result<T, ApiError>;
 
 /// The status and the message of a failed request.
@@ -48,12 +63,49 @@ pub(crate) struct ApiError(pub(crate) StatusCode, pub(crate) String);
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        json_response(self.0, json!({ "error": self.1 }))
+        let Self(status, detail) = self;
+        let title = status.canonical_reason().unwrap_or_default();
+        let problem = json_response(status, Problem { status: status.as_u16(), title, detail });
+        let challenge =
+            (status == StatusCode::UNAUTHORIZED).then_some([(header::WWW_AUTHENTICATE, "Bearer")]);
+        (challenge, [(header::CONTENT_TYPE, PROBLEM_JSON)], problem).into_response()
     }
 }
 
 impl From<QueryRejection> for ApiError {
     fn from(error: QueryRejection) -> Self {
         Self(StatusCode::BAD_REQUEST, error.body_text())
+    }
+}
+
+impl From<JsonRejection> for ApiError {
+    fn from(error: JsonRejection) -> Self {
+        Self(error.status(), error.body_text())
+    }
+}
+
+impl From<StateError> for ApiError {
+    fn from(error: StateError) -> Self {
+        Self(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
+    }
+}
+
+/// An error, as in RFC 9457.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Problem {
+    /// The HTTP status.
+    status: u16,
+    /// The name of that status.
+    title: &'static str,
+    /// What is wrong, and what to do.
+    detail: String,
+}
+
+impl utoipa::IntoResponses for Problem {
+    fn responses() -> BTreeMap<String, RefOr<openapi::Response>> {
+        let content = Content::new(Some(Ref::from_schema_name(Self::name())));
+        let response =
+            ResponseBuilder::new().description("An error").content(PROBLEM_JSON, content);
+        [("default".to_owned(), response.build().into())].into()
     }
 }

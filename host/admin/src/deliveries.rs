@@ -2,28 +2,29 @@
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::activity::DeliveryRecord;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use utoipa::IntoParams;
 
-use crate::api::{AdminPorts, ApiError, ApiResult, json_response};
-use crate::queues::check_host;
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 
-#[derive(Deserialize)]
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct ReadQuery {
     subscription: Option<String>,
     after: Option<u64>,
 }
 
-/// `GET /v1/deliveries?subscription=NAME&after=CURSOR`.
-pub(crate) async fn read(
+/// Returns the deliveries since the previous request
+#[utoipa::path(get, path = "/v1/deliveries", params(ReadQuery),
+    responses((status = OK, description = "`deliveries`, `skipped` and `next`", body = Object), Problem))]
+pub(crate) async fn read_deliveries(
     State(ports): State<AdminPorts>,
     query: Result<Query<ReadQuery>, QueryRejection>,
-    headers: HeaderMap,
 ) -> ApiResult {
-    check_host(&headers)?;
     let Query(ReadQuery { subscription, after }) = query?;
     if let Some(name) = &subscription
         && !ports.subscriptions.list().iter().any(|status| status.name == *name)

@@ -1,14 +1,13 @@
 //! The admin HTTP interface of a host.
 //!
-//! - `/healthz`, `/readyz`, `/status` and `/metrics` report the host's state.
-//! - `/v1/tenants` and `/v1/handlers` list tenants and handlers with their limits, grants and usage.
-//! - `/v1/deliveries` shows deliveries as they happen.
-//! - `/v1/queues/{queue}/messages` publishes to a queue of the embedded broker and shows its messages.
-//!
-//! There is no encryption and no authentication. Keep it on a loopback address or a trusted network.
+//! `routes.rs` lists the endpoints. Their comments and attributes become `/openapi.json`, of which `docs/openapi.json` is
+//! a copy. `access.rs` decides who may use them. There is no encryption.
 
+mod access;
 mod api;
+mod dead_letters;
 mod deliveries;
+mod jobs;
 mod message;
 mod queues;
 mod routes;
@@ -18,6 +17,7 @@ mod status;
 mod tenants;
 
 pub use api::{AdminPorts, Metrics};
+pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use message::{JsonMessage, MessageList};
 pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};

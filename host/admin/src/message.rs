@@ -9,16 +9,17 @@ use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
+use utoipa::ToSchema;
 
 /// The messages in a queue.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct MessageList {
     /// Oldest first.
     pub messages: Vec<JsonMessage>,
 }
 
 /// A message as JSON. Every field is optional.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields, expecting = "a message")]
 pub struct JsonMessage {
     /// The broker's id.
@@ -32,6 +33,7 @@ pub struct JsonMessage {
     pub state: Option<String>,
     /// An object, or a list of pairs if a name occurs twice.
     #[serde(serialize_with = "write_headers", deserialize_with = "read_headers")]
+    #[schema(value_type = Value)]
     pub headers: Vec<(String, String)>,
     /// The media type of the body.
     #[serde(skip_serializing_if = "Option::is_none")]

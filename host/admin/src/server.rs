@@ -113,8 +113,11 @@ async fn serve_connection(
     mut stopping: watch::Receiver<()>,
 ) {
     let service_tracker = tracker.clone();
-    let service =
-        service_fn(move |request| handle(request, router.clone(), service_tracker.clone()));
+    let Ok(peer) = stream.peer_addr() else { return };
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(peer);
+        handle(request, router.clone(), service_tracker.clone())
+    });
     let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)

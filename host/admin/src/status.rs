@@ -1,43 +1,50 @@
-//! Health, readiness, status and metrics.
+//! Health, readiness, status, pausing and metrics.
 
 use std::collections::BTreeMap;
 
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::extract::{Extension, Path, Query, State};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::activity::RecentError;
-use pumphouse_contract::ports::{Condition, HandlerStatus, SubscriptionStatus};
+use pumphouse_contract::ports::{HandlerStatus, SubscriptionStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use utoipa::{IntoParams, ToSchema};
 
-use crate::api::{AdminPorts, ApiResult, json_response};
-use crate::queues::check_host;
+use crate::access::Operator;
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
+/// Answers while the process works
+#[utoipa::path(get, path = "/healthz", security(()), responses((status = OK, description = "Alive", body = Object)))]
 pub(crate) async fn health() -> Response {
     json_response(StatusCode::OK, json!({ "status": "alive" }))
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct Readiness {
     ready: bool,
     not_ready: Vec<NotReady>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct NotReady {
     name: String,
     condition: &'static str,
     problem: Option<String>,
 }
 
+/// Says whether every subscription works
+#[utoipa::path(get, path = "/readyz", security(()), responses(
+    (status = OK, description = "Ready", body = Readiness),
+    (status = SERVICE_UNAVAILABLE, description = "Not ready", body = Readiness)))]
 pub(crate) async fn readiness(State(ports): State<AdminPorts>) -> Response {
     let statuses = ports.subscriptions.list().into_iter();
     let mut not_ready: Vec<NotReady> =
-        statuses.filter(|s| s.condition != Condition::Running).map(NotReady::from).collect();
+        statuses.filter(|s| !s.condition.is_ready()).map(NotReady::from).collect();
     let handlers = ports.handlers.list().into_iter().map(|handler| (handler.name, handler.problem));
     let configuration = ("configuration".to_owned(), ports.subscriptions.rejected_configuration());
     let rejected = handlers.chain([configuration]).filter(|(_, problem)| problem.is_some());
@@ -58,7 +65,7 @@ impl From<SubscriptionStatus> for NotReady {
     }
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct Status {
     version: &'static str,
     /// Why the configuration file isn't in use.
@@ -68,7 +75,7 @@ struct Status {
     unread_queues: Vec<Value>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct Subscription {
     name: String,
     condition: &'static str,
@@ -103,7 +110,8 @@ impl Subscription {
     }
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = HandlerStatus)]
 struct Handler {
     name: String,
     last_error: Option<Value>,
@@ -122,34 +130,29 @@ impl From<HandlerStatus> for Handler {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct StatusQuery {
     /// Whether to ask the brokers how many messages wait. That takes time, and SQS charges for it.
     #[serde(default)]
     waiting: bool,
 }
 
-/// `GET /status?waiting=true`.
+/// Returns the state of subscriptions and handlers
+#[utoipa::path(get, path = "/status", params(StatusQuery),
+    responses((status = OK, description = "The status", body = Status), Problem))]
 pub(crate) async fn status(
     State(ports): State<AdminPorts>,
-    headers: HeaderMap,
     query: Result<Query<StatusQuery>, QueryRejection>,
 ) -> ApiResult {
-    // Errors may quote messages, so web pages must not read them.
-    let is_trusted = check_host(&headers).is_ok();
-    let depths = if query?.waiting && is_trusted {
-        ports.subscriptions.depths().await
-    } else {
-        BTreeMap::new()
-    };
+    let depths = if query?.waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
     let subscriptions = ports.subscriptions.list();
     let mut errors = BTreeMap::<&str, Vec<_>>::new();
     for status in &subscriptions {
         errors.entry(&status.handler).or_default().extend(&status.activity.last_error);
     }
     let handlers = ports.handlers.list().into_iter().map(|status| {
-        let last_error =
-            errors.get(&*status.name).filter(|_| is_trusted).and_then(|errors| last_error(errors));
+        let last_error = errors.get(&*status.name).and_then(|errors| last_error(errors));
         Handler { last_error, ..status.into() }
     });
     let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| {
@@ -176,6 +179,52 @@ fn last_error(errors: &[&RecentError]) -> Option<Value> {
     Some(json!({ "fault": kind.label(), "detail": detail, "times": times, "at": at.rfc3339() }))
 }
 
+/// Pauses a subscription, also across restarts
+#[utoipa::path(put, path = "/v1/subscriptions/{name}/pause",
+    responses((status = NO_CONTENT, description = "Paused"), Problem))]
+pub(crate) async fn pause(
+    State(ports): State<AdminPorts>,
+    Extension(operator): Extension<Operator>,
+    Path(name): Path<String>,
+) -> ApiResult<StatusCode> {
+    set_paused(&ports, &name, true, &operator)
+}
+
+/// Resumes a subscription, and closes its circuit breaker
+#[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
+    responses((status = NO_CONTENT, description = "Resumed"), Problem))]
+pub(crate) async fn resume(
+    State(ports): State<AdminPorts>,
+    Extension(operator): Extension<Operator>,
+    Path(name): Path<String>,
+) -> ApiResult<StatusCode> {
+    set_paused(&ports, &name, false, &operator)
+}
+
+fn set_paused(
+    ports: &AdminPorts,
+    subscription: &str,
+    is_paused: bool,
+    Operator(operator): &Operator,
+) -> ApiResult<StatusCode> {
+    if !ports.subscriptions.list().iter().any(|status| status.name == subscription) {
+        let error = format!("unknown subscription {subscription:?}; `pumphouse status` lists them");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    }
+    let event = if is_paused { "subscription paused" } else { "subscription resumed" };
+    tracing::info!(target: "pumphouse::audit", subscription, operator, "{event}");
+    ports.subscriptions.set_paused(subscription, is_paused).map_err(|error| {
+        let error = format!(
+            "{event}, but only until the host restarts: can't write to host.state: {error}"
+        );
+        ApiError(StatusCode::INTERNAL_SERVER_ERROR, error)
+    })?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Returns metrics for Prometheus
+#[utoipa::path(get, path = "/metrics", security(()),
+    responses((status = OK, description = "The metrics", body = String, content_type = OPEN_METRICS)))]
 pub(crate) async fn metrics(State(ports): State<AdminPorts>) -> Response {
     ([(header::CONTENT_TYPE, OPEN_METRICS)], (ports.metrics)()).into_response()
 }

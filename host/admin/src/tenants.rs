@@ -8,15 +8,13 @@ use axum::http::StatusCode;
 use pumphouse_contract::Usage;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
 use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
-use crate::api::{AdminPorts, ApiError, ApiResult, json_response};
-
-/// Page size if the request has none.
-const DEFAULT_PAGE_SIZE: usize = 100;
-const MAX_PAGE_SIZE: usize = 1_000;
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, page_size};
 
 /// A page of a list: at most `limit` entries with names after `after`.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TenantsQuery {
     limit: Option<usize>,
@@ -24,7 +22,8 @@ pub(crate) struct TenantsQuery {
     after: String,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HandlersQuery {
     limit: Option<usize>,
@@ -35,20 +34,20 @@ pub(crate) struct HandlersQuery {
 
 type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct TenantList {
     tenants: Vec<Tenant>,
     /// The value of `after` for the next page. `None` on the last page.
     next: Option<String>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct HandlerList {
     handlers: Vec<Handler>,
     next: Option<String>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct Tenant {
     name: String,
     handlers: usize,
@@ -62,7 +61,7 @@ struct Tenant {
     usage: UsageJson,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct Handler {
     name: String,
     tenant: String,
@@ -77,7 +76,7 @@ struct Handler {
 }
 
 /// Resource usage in JSON.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 struct UsageJson {
     calls: u64,
     acks: u64,
@@ -128,7 +127,9 @@ impl From<Usage> for UsageJson {
     }
 }
 
-/// `GET /v1/tenants?limit=N&after=NAME`.
+/// Lists tenants with their limits and usage
+#[utoipa::path(get, path = "/v1/tenants", params(TenantsQuery),
+    responses((status = OK, description = "One page", body = TenantList), Problem))]
 pub(crate) async fn list_tenants(
     State(ports): State<AdminPorts>,
     query: ParsedQuery<TenantsQuery>,
@@ -143,7 +144,9 @@ pub(crate) async fn list_tenants(
     Ok(json_response(StatusCode::OK, TenantList { tenants, next }))
 }
 
-/// `GET /v1/tenants/{tenant}`.
+/// Returns a tenant
+#[utoipa::path(get, path = "/v1/tenants/{name}",
+    responses((status = OK, description = "The tenant", body = Tenant), Problem))]
 pub(crate) async fn get_tenant(
     State(ports): State<AdminPorts>,
     Path(name): Path<String>,
@@ -156,7 +159,9 @@ pub(crate) async fn get_tenant(
     Ok(json_response(StatusCode::OK, describe_tenant(&ports, tenant, &problems)))
 }
 
-/// `GET /v1/handlers?tenant=NAME&limit=N&after=NAME`.
+/// Lists handlers with their limits, grants and usage
+#[utoipa::path(get, path = "/v1/handlers", params(HandlersQuery),
+    responses((status = OK, description = "One page", body = HandlerList), Problem))]
 pub(crate) async fn list_handlers(
     State(ports): State<AdminPorts>,
     query: ParsedQuery<HandlersQuery>,
@@ -176,7 +181,9 @@ pub(crate) async fn list_handlers(
     Ok(json_response(StatusCode::OK, HandlerList { handlers, next }))
 }
 
-/// `GET /v1/handlers/{tenant}/{handler}`.
+/// Returns a handler
+#[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}",
+    responses((status = OK, description = "The handler", body = Handler), Problem))]
 pub(crate) async fn get_handler(
     State(ports): State<AdminPorts>,
     Path((tenant, handler)): Path<(String, String)>,
@@ -196,7 +203,7 @@ fn paginate<T>(
     limit: Option<usize>,
     name: impl Fn(&T) -> &String,
 ) -> (Vec<T>, Option<String>) {
-    let limit = limit.unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
+    let limit = page_size(limit);
     let page: Vec<T> = remaining.by_ref().take(limit).collect();
     let has_more = remaining.next().is_some();
     let next = page.last().filter(|_| has_more).map(|last| name(last).clone());

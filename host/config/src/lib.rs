@@ -18,6 +18,7 @@ mod reader;
 mod sections;
 
 pub use analysis::changes::{Changes, Delta};
+pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
 pub use diagnostics::{Code, Diagnostic, Diagnostics};
 pub use load::{Loaded, check, load, parse};

@@ -40,6 +40,16 @@ pub mod names {
         DELIVERY_COUNT,
     ];
 
+    /// The id that a redriven message had before (D-2).
+    pub const REDRIVEN_FROM: &str = "redrivenFrom";
+    /// How often a message was redriven (D-4).
+    pub const REDRIVE_COUNT: &str = "redriveCount";
+    /// When and why a redriven message was first rejected.
+    pub const FIRST_REJECTION: &str = "firstRejection";
+
+    /// The headers that a redriven message carries only for its next rejected copy. Its handler doesn't see them.
+    pub const HISTORY: [&str; 2] = [REDRIVE_COUNT, FIRST_REJECTION];
+
     /// The names that brokers and their clients use for delivery counters. A header with such a name is an old copy of a
     /// counter. It is never read, shown to a handler or published (C-6).
     pub const COUNTERS: [&str; 3] =
@@ -160,7 +170,7 @@ pub fn shorten(text: &str, max: usize) -> String {
 
 /// Replaces characters that some brokers refuse by U+FFFD: U+FFFE, U+FFFF, and control characters except tabs and line
 /// breaks.
-fn clean(text: &str) -> String {
+pub(crate) fn clean(text: &str) -> String {
     let is_refused = |c: char| match c {
         '\t' | '\n' | '\r' => false,
         '\u{fffe}' | '\u{ffff}' => true,
@@ -182,8 +192,8 @@ pub fn count_in_copy(headers: &Headers) -> Count {
     Count(headers.text(names::DELIVERY_COUNT).and_then(|text| text.parse().ok()).unwrap_or(0))
 }
 
-/// The message as its handler sees it: without headers that look like a broker's delivery counter (C-6), and without
-/// the metadata of a copy that another tool moved back to its source. Only copies the message if it has such headers.
+/// The message as its handler sees it: without headers that look like a broker's delivery counter (C-6), the history of
+/// its redrives, or the metadata of a copy that another tool moved back. Only copies the message if it has such headers.
 #[must_use]
 pub fn for_handler(message: &Arc<Message>, reads_dead_letters: bool) -> Arc<Message> {
     // A sender may use one of the reserved names for something else, but hardly all three.
@@ -192,7 +202,11 @@ pub fn for_handler(message: &Arc<Message>, reads_dead_letters: bool) -> Arc<Mess
             .iter()
             .all(|name| message.headers.get(name).is_some());
     let is_hidden = |name: &str| {
-        names::COUNTERS.contains(&name) || (was_moved_back && names::RESERVED.contains(&name))
+        names::COUNTERS.contains(&name)
+            || (was_moved_back && names::RESERVED.contains(&name))
+            || (!reads_dead_letters
+                && names::HISTORY.contains(&name)
+                && message.headers.get(names::REDRIVEN_FROM).is_some())
     };
     if !message.headers.iter().any(|(name, _)| is_hidden(name)) {
         return message.clone();

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::policy::{Budget, OnFault, Policy};
+use crate::policy::{Budget, Policy};
 use crate::{Count, Fault, FaultKind, Outcome, Reason, Rejection};
 
 /// After this many calls that started and never ended, the handler doesn't get the message again (C-17).
@@ -100,7 +100,7 @@ pub enum RejectionCause {
         /// The fault that counted as a deferral, if there was one.
         fault: Option<(FaultKind, String)>,
     },
-    /// The call failed, and the subscription has `on_fault = "reject"`.
+    /// The call failed, and `on_fault` rejects this kind of fault.
     Fault(FaultKind, String),
     /// The host was killed during earlier calls for this message (C-17).
     KillsHost {
@@ -109,6 +109,15 @@ pub enum RejectionCause {
     },
     /// The transport couldn't decode the message.
     Undecodable(String),
+}
+
+impl RejectionCause {
+    /// Finds the fault's own text in the text of a cause. `None` if the cause has no fault.
+    pub(crate) fn fault_in(text: &str) -> Option<&str> {
+        let prefixes = ["max_deliveries reached: ", "retry.window is over: ", "handler failed ("];
+        let is_from_host = prefixes.iter().any(|prefix| text.starts_with(prefix));
+        text.split_once("): ").filter(|_| is_from_host).map(|(_, fault)| fault)
+    }
 }
 
 impl fmt::Display for RejectionCause {
@@ -184,13 +193,11 @@ pub fn decide(
             delay: short_backoff(delivery, policy, jitter),
             is_shortened: false,
         },
-        Err(fault) => match policy.on_fault {
-            OnFault::Defer => defer(None, Some(fault), delivery, policy, jitter),
-            OnFault::Reject => Decision::Reject(
-                Reason::DeliveryError,
-                RejectionCause::Fault(fault.kind, fault.detail.clone()),
-            ),
-        },
+        Err(fault) if policy.on_fault.rejects(fault.kind) => Decision::Reject(
+            Reason::DeliveryError,
+            RejectionCause::Fault(fault.kind, fault.detail.clone()),
+        ),
+        Err(fault) => defer(None, Some(fault), delivery, policy, jitter),
     }
 }
 
@@ -245,7 +252,7 @@ pub fn short_backoff(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Backoff, Jitter};
+    use crate::{Backoff, Jitter, OnFault};
 
     fn delivery(count: u32) -> DeliveryInfo<'static> {
         DeliveryInfo {
@@ -308,6 +315,7 @@ mod tests {
         let rejection =
             |reason| Ok(Outcome::Reject(Rejection { reason, description: "no".into() }));
         let reject_on_fault = Policy { on_fault: OnFault::Reject, ..policy(-1) };
+        let only = |kind| Policy { on_fault: OnFault::RejectOnly(vec![kind]), ..policy(-1) };
         let rejected = |reason| Decision::Reject(reason, RejectionCause::Handler("no".into()));
         let fault = RejectionCause::Fault(FaultKind::Trap, "boom".into());
         let table: Vec<(Result<Outcome, Fault>, Policy, Decision)> = vec![
@@ -318,6 +326,8 @@ mod tests {
             (rejection(Reason::DeliveryError), policy(5), rejected(Reason::DeliveryError)),
             (rejection(Reason::None), policy(5), rejected(Reason::None)),
             (trap(), policy(-1), release(1)),
+            (trap(), only(FaultKind::Memory), release(1)),
+            (trap(), only(FaultKind::Trap), Decision::Reject(Reason::DeliveryError, fault.clone())),
             (trap(), reject_on_fault, Decision::Reject(Reason::DeliveryError, fault)),
         ];
         for (result, policy, expected) in table {

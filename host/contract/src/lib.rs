@@ -7,6 +7,7 @@ pub mod activity;
 pub mod causes;
 pub mod copy;
 pub mod count;
+pub mod dead_letters;
 pub mod decide;
 pub mod effective_limits;
 pub mod findings;

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{BrokerCount, Lease, Timestamp};
 
@@ -11,7 +12,7 @@ use crate::{BrokerCount, Lease, Timestamp};
 pub const TYPE_HEADER: &str = "type";
 
 /// A header's value, with the broker's data type, so that a rejected copy can keep it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HeaderValue {
     /// Text.
     Text(String),
@@ -60,7 +61,7 @@ impl From<String> for HeaderValue {
 }
 
 /// Headers in the broker's order. Names are case-sensitive.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Headers(Vec<(String, HeaderValue)>);
 
 impl Headers {

@@ -35,6 +35,9 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// Every reason.
+    pub const ALL: [Self; 3] = [Self::Unacceptable, Self::DeliveryError, Self::None];
+
     /// The name in `rejectionReason`, the same on every transport.
     #[must_use]
     pub fn wire_name(self) -> &'static str {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::{Count, JitterSample, Reason};
+use crate::{Count, FaultKind, JitterSample, Reason};
 
 /// `max_deliveries`: the maximum number of deliveries, including the first. If the last one is deferred, the message is
 /// rejected.
@@ -119,13 +119,25 @@ impl Backoff {
 }
 
 /// What happens to a message after a fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum OnFault {
     /// It's deferred. The budget and the window apply.
     #[default]
     Defer,
     /// It's rejected as `delivery-error`.
     Reject,
+    /// It's rejected after these kinds of fault, and deferred after the others.
+    RejectOnly(Vec<FaultKind>),
+}
+
+impl OnFault {
+    pub(crate) fn rejects(&self, kind: FaultKind) -> bool {
+        match self {
+            Self::Defer => false,
+            Self::Reject => true,
+            Self::RejectOnly(kinds) => kinds.contains(&kind),
+        }
+    }
 }
 
 /// The settings that [`decide`](crate::decide()) applies.

@@ -353,6 +353,10 @@ pub enum Condition {
     Starting,
     /// The broker answered the last receive.
     Running,
+    /// An operator has paused the subscription.
+    Paused,
+    /// The circuit breaker is open: the pump receives only an occasional message.
+    Probing,
     /// The last receive failed or timed out.
     Waiting,
     /// The pump receives nothing more, and finishes or releases its messages.
@@ -362,12 +366,20 @@ pub enum Condition {
 }
 
 impl Condition {
+    /// Whether the pump works as intended, even if it receives little or nothing.
+    #[must_use]
+    pub fn is_ready(self) -> bool {
+        matches!(self, Self::Running | Self::Paused | Self::Probing)
+    }
+
     /// The name in logs and in the status.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
             Self::Starting => "starting",
             Self::Running => "running",
+            Self::Paused => "paused",
+            Self::Probing => "probing",
             Self::Waiting => "waiting",
             Self::Draining => "draining",
             Self::Stopped => "stopped",
@@ -408,6 +420,12 @@ pub trait Subscriptions: Send + Sync {
 
     /// The embedded queues whose messages no subscription reads, sorted by name.
     fn unread_queues(&self) -> Vec<UnreadQueue>;
+
+    /// Pauses or resumes a subscription. A pause lasts across restarts. Resuming also closes the circuit breaker.
+    ///
+    /// # Errors
+    /// The change is in effect, but couldn't be saved.
+    fn set_paused(&self, subscription: &str, is_paused: bool) -> std::io::Result<()>;
 }
 
 /// The status of a handler.

@@ -2,9 +2,30 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
 /// A time of the wall clock, in milliseconds since 1970-01-01T00:00:00Z.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
+#[serde(into = "String", try_from = "String")]
+#[schema(value_type = String, format = DateTime, description = "A time in RFC 3339.")]
 pub struct Timestamp(pub u64);
+
+impl From<Timestamp> for String {
+    fn from(at: Timestamp) -> Self {
+        at.rfc3339()
+    }
+}
+
+impl TryFrom<String> for Timestamp {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        Self::parse(&text).ok_or("expected a time such as 2026-12-24T18:00:00Z")
+    }
+}
 
 impl Timestamp {
     /// The time since `earlier`. Zero if the clock was set back.

@@ -28,22 +28,25 @@ const EMPTY_PAUSE: Duration = Duration::from_millis(200);
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
 
 /// The right to process one message. Dropping it lets the next message start.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Slot {
-    _own: OwnedSemaphorePermit,
+    /// `None` for a redriven message.
+    _own: Option<OwnedSemaphorePermit>,
+    /// A permit of [`Capacity::calls`], from just before the call.
+    call: Option<OwnedSemaphorePermit>,
     /// One permit of each shared limit. `None` while they are lent.
     shared: Option<Vec<OwnedSemaphorePermit>>,
 }
 
 impl Slot {
-    /// Lets other subscriptions use the shared permits until [`Capacity::reacquire_shared`]. A message that waits for
-    /// another one must lend its slot, because the other one may need it.
-    pub(crate) fn lend(&mut self) {
-        self.shared = None;
+    fn new(own: OwnedSemaphorePermit, shared: Option<Vec<OwnedSemaphorePermit>>) -> Self {
+        Self { _own: Some(own), call: None, shared }
     }
 
-    pub(crate) fn is_lent(&self) -> bool {
-        self.shared.is_none()
+    /// Lets other subscriptions use the shared permits until [`Capacity::prepare_call`]. A message that waits for
+    /// another one must lend its slot, because the other one may need it.
+    pub(crate) fn lend(&mut self) {
+        (self.shared, self.call) = (None, None);
     }
 }
 
@@ -59,6 +62,10 @@ pub(crate) struct Batch {
 pub(crate) struct Capacity {
     /// The subscription's own `concurrency`.
     own: Arc<Semaphore>,
+    /// The same limit for the calls of received and redriven messages together. A redrive can't use `own`, because
+    /// receives that wait for messages hold all its permits.
+    calls: Arc<Semaphore>,
+    concurrency: usize,
     /// The limits of the handler and the tenant. All subscriptions acquire them in this order, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
     rate_limiter: Option<Arc<RateLimiter>>,
@@ -84,6 +91,8 @@ impl Capacity {
         let concurrency = subscription.handler.max_calls().unwrap_or(concurrency).min(concurrency);
         Self {
             own: Arc::new(Semaphore::new(concurrency.max(1))),
+            calls: Arc::new(Semaphore::new(concurrency.max(1))),
+            concurrency: concurrency.max(1),
             shared: subscription.limits.clone(),
             rate_limiter: subscription.rate_limiter.clone(),
             handler: subscription.handler.clone(),
@@ -101,10 +110,10 @@ impl Capacity {
         }
     }
 
-    /// The number of slots. Only valid before the first receive.
-    pub(crate) fn initial_slots(&self) -> usize {
+    /// The maximum number of concurrent calls.
+    pub(crate) fn max_calls(&self) -> usize {
         let shared = self.shared.iter().map(|limit| limit.max());
-        shared.fold(self.own.available_permits(), usize::min)
+        shared.fold(self.concurrency, usize::min)
     }
 
     /// The maximum number of messages of one receive.
@@ -126,7 +135,7 @@ impl Capacity {
         } else {
             Some(self.acquire_shared().await)
         };
-        let mut slots = vec![Slot { _own: own, shared }];
+        let mut slots = vec![Slot::new(own, shared)];
         self.fill(&mut slots, self.max_batch.min(room).min(allowed)).await;
         Batch { slots, _receive_lock: receive_lock }
     }
@@ -171,7 +180,7 @@ impl Capacity {
             }
             let Ok(own) = timeout_at(until, acquire(&self.own)).await else { break };
             let Some(shared) = self.try_acquire_shared() else { break };
-            slots.push(Slot { _own: own, shared: Some(shared) });
+            slots.push(Slot::new(own, Some(shared)));
         }
     }
 
@@ -180,7 +189,7 @@ impl Capacity {
             && let Ok(own) = self.own.clone().try_acquire_owned()
             && let Some(shared) = self.try_acquire_shared()
         {
-            slots.push(Slot { _own: own, shared: Some(shared) });
+            slots.push(Slot::new(own, Some(shared)));
         }
     }
 
@@ -196,9 +205,18 @@ impl Capacity {
         permits
     }
 
-    /// Gets the shared permits of a lent slot back. Cancel-safe.
-    pub(crate) async fn reacquire_shared(&self, slot: &mut Slot) {
-        slot.shared = Some(self.acquire_shared().await);
+    /// Acquires the permits that a slot still needs for a call. Cancel-safe.
+    pub(crate) async fn prepare_call(&self, slot: &mut Slot) {
+        // The waits are boxed, because they are large and few messages need them.
+        if slot.shared.is_none() {
+            slot.shared = Some(Box::pin(self.acquire_shared()).await);
+        }
+        if slot.call.is_none() {
+            slot.call = self.calls.clone().try_acquire_owned().ok();
+        }
+        if slot.call.is_none() {
+            slot.call = Some(Box::pin(acquire(&self.calls)).await);
+        }
     }
 
     /// Runs a receive. If it waits for messages while other subscriptions need its slots, lends the slots.

@@ -54,7 +54,7 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running => state.state_store_error.is_none(),
+            Condition::Running | Condition::Paused | Condition::Probing => state.state_store_error.is_none(),
             Condition::Draining | Condition::Stopped => true,
         }
     }
@@ -72,9 +72,9 @@ impl Health {
     pub(crate) fn receive_succeeded(&self, subscription: &str) {
         let mut state = self.state();
         match state.condition {
-            Condition::Running | Condition::Draining | Condition::Stopped => return,
             Condition::Starting => tracing::info!(subscription, "receiving"),
             Condition::Waiting => tracing::info!(subscription, "receiving again"),
+_ => return,
         }
         state.condition = Condition::Running;
         state.receive_error = None;

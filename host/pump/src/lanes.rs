@@ -42,6 +42,13 @@ impl Lanes {
         Some((delivery, slot))
     }
 
+    /// Creates a key's lane if it has none, and returns whether it did. The caller must then process all that
+    /// [`Lanes::next`] returns.
+    pub(crate) fn try_create(&self, key: &str) -> bool {
+        let mut lanes = self.lanes();
+        !lanes.contains_key(key) && lanes.insert(key.to_owned(), VecDeque::new()).is_none()
+    }
+
     /// Returns the next delivery of a key. Removes the key's lane if there is none.
     pub(crate) fn next(&self, key: &str) -> Option<Received> {
         let mut lanes = self.lanes();

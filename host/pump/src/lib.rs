@@ -4,11 +4,14 @@
 //! [`admit`](pumphouse_contract::admit()) and [`decide`](pumphouse_contract::decide()) make the decisions.
 
 mod activity;
+mod breaker;
 mod capacity;
 mod clock;
 mod crash_guard;
+pub mod dead_letters;
 mod deduplicate;
 mod health;
+mod inject;
 mod lanes;
 mod log;
 mod process;

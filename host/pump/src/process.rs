@@ -37,7 +37,7 @@ pub(crate) struct Job<'a> {
     pub(crate) count: Count,
     pub(crate) version: Arc<dyn Version>,
     /// The handler's call, after it has ended.
-    call: Option<CallRecord>,
+    pub(crate) call: Option<CallRecord>,
 }
 
 impl Inner {
@@ -51,10 +51,17 @@ impl Inner {
     pub(crate) async fn process(
         &self,
         delivery: &mut Delivery,
-        slot: Slot,
+        mut slot: Slot,
         undecided: Undecided,
     ) -> Disposition {
-        if self.drain.is_cancelled() {
+        let mut must_release = self.drain.is_cancelled();
+        // A receive that began before a pause can still return messages. Releasing them would cost a delivery.
+        if self.is_paused() {
+            slot.lend();
+            let resumed = Box::pin(self.wait_before_call(delivery, self.wait_until_resumed()));
+            must_release |= resumed.await.is_err();
+        }
+        if must_release {
             drop(undecided);
             return Box::pin(self.release_without_call(delivery, slot, Duration::ZERO)).await;
         }
@@ -74,7 +81,9 @@ impl Inner {
             }
             Some(_) | None => self.handle(&mut job).await,
         };
-        let decision = decision.unwrap_or_else(|MustRelease| self.release_decision(job.delivery));
+        let mut decision =
+            decision.unwrap_or_else(|MustRelease| self.release_decision(job.delivery));
+        self.update_breaker(&job, &mut decision);
         let action = match decision {
             Decision::Ack => Action::Ack,
             Decision::Release { delay, is_shortened } => {
@@ -109,6 +118,10 @@ impl Inner {
                 Outcome::Ack
             }
         };
+        self.show_in_tail(job, outcome);
+    }
+
+    pub(crate) fn show_in_tail(&self, job: &mut Job<'_>, outcome: Outcome) {
         let Subscription { name, tail, clock, .. } = &self.subscription;
         if tail.is_watching(name) {
             tail.push(DeliveryRecord {
@@ -138,7 +151,7 @@ impl Inner {
     }
 
     /// Checks the message, waits for an instance and calls the handler.
-    async fn handle(&self, job: &mut Job<'_>) -> Result<Decision, MustRelease> {
+    pub(crate) async fn handle(&self, job: &mut Job<'_>) -> Result<Decision, MustRelease> {
         let unfinished_calls = 0; // only looked up for suspect messages
         if let Some(decision) = self.check_admission(job, unfinished_calls) {
             return Ok(decision);
@@ -152,7 +165,7 @@ impl Inner {
 
     /// Handles a message unless it's a duplicate, and marks it as handled (S-5). The caller must keep the lock until the
     /// message is settled.
-    async fn handle_unless_duplicate<'a>(
+    pub(crate) async fn handle_unless_duplicate<'a>(
         &self,
         deduplicator: &'a Deduplicator,
         key_lock: &mut Option<KeyLock<'a>>,
@@ -270,7 +283,7 @@ impl Inner {
         }
     }
 
-    fn max_delay(&self, delivery: &Delivery) -> Duration {
+    pub(crate) fn max_delay(&self, delivery: &Delivery) -> Duration {
         let capabilities = self.subscription.source.capabilities();
         if !capabilities.delay_counts_from_receive {
             return capabilities.max_delay;

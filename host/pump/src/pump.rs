@@ -10,11 +10,13 @@ use pumphouse_contract::ports::{
     Condition, Event, Ordering, ReceiveError, ReceiveRequest, SubscriptionStatus,
 };
 use pumphouse_contract::{Delivery, Mono};
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::activity::ActivityRecorder;
+use crate::breaker::{Breaker, Probe};
 use crate::capacity::{Batch, Capacity};
 use crate::deduplicate::Deduplicator;
 use crate::health::{Health, receive_backoff};
@@ -32,7 +34,7 @@ const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 
 /// The pump of one subscription. Dropping it doesn't stop it; call [`Pump::stop`].
 pub struct Pump {
-    inner: Arc<Inner>,
+    pub(crate) inner: Arc<Inner>,
     settler: tokio::task::JoinHandle<()>,
 }
 
@@ -46,7 +48,10 @@ pub(crate) struct Inner {
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
     pub(crate) activity: ActivityRecorder,
-    tasks: TaskTracker,
+    pub(crate) breaker: Breaker,
+    is_paused: AtomicBool,
+    pub(crate) resumed: Notify,
+    pub(crate) tasks: TaskTracker,
     /// Cancelled to stop receiving. Calls in progress continue.
     pub(crate) drain: CancellationToken,
     /// Cancelled to abort calls in progress.
@@ -77,6 +82,14 @@ impl Pump {
     /// Starts a pump on the current runtime.
     #[must_use]
     pub fn start(subscription: Subscription) -> Self {
+        let pump = Self::start_paused(subscription);
+        pump.resume();
+        pump
+    }
+
+    /// Starts a pump that receives nothing until [`Pump::resume`].
+    #[must_use]
+    pub fn start_paused(subscription: Subscription) -> Self {
         let progress = Arc::new(Progress::default());
         let (settle_queue, settler) = Settler::new(&subscription, progress.clone());
         let inner = Arc::new(Inner::new(subscription, settle_queue, progress));
@@ -84,6 +97,18 @@ impl Pump {
             inner.tasks.spawn(inner.clone().run());
         }
         Self { inner, settler: tokio::spawn(settler.run()) }
+    }
+
+    /// Stops receiving until [`Pump::resume`]. Calls in progress continue, and dead letters can still be redriven.
+    pub fn pause(&self) {
+        self.inner.is_paused.store(true, AtomicOrdering::SeqCst);
+    }
+
+    /// Ends a pause, and closes the circuit breaker.
+    pub fn resume(&self) {
+        self.inner.breaker.close(usize::MAX);
+        self.inner.is_paused.store(false, AtomicOrdering::SeqCst);
+        self.inner.resumed.notify_waiters();
     }
 
     /// The current status.
@@ -152,6 +177,9 @@ impl Inner {
             progress,
             health,
             activity: ActivityRecorder::default(),
+            breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
+            is_paused: AtomicBool::new(true),
+            resumed: Notify::new(),
             tasks: TaskTracker::new(),
             drain: CancellationToken::new(),
             abort: CancellationToken::new(),
@@ -167,13 +195,13 @@ impl Inner {
     fn polls(&self) -> usize {
         let rate = self.subscription.rate_limiter.as_ref().map(|rate| rate.per_second() as usize);
         let max = rate.map_or(MAX_POLLS, |rate| rate.div_ceil(RATE_PER_POLL).min(MAX_POLLS));
-        self.capacity.initial_slots().div_ceil(self.capacity.max_batch()).clamp(1, max)
+        self.capacity.max_calls().div_ceil(self.capacity.max_batch()).clamp(1, max)
     }
 
     /// Receives until shutdown. Requests only as many messages as the handler can start now (C-18).
     async fn run(self: Arc<Self>) {
         let mut failures = 0;
-        while let Some(mut batch) = self.acquire_batch().await {
+        while let Some((mut batch, _probe)) = self.acquire_batch().await {
             match self.receive(&mut batch).await {
                 Ok(deliveries) if deliveries.is_empty() => {
                     failures = 0;
@@ -187,7 +215,7 @@ impl Inner {
                 Err(error) => {
                     drop(batch); // other subscriptions of the tenant can use the slots meanwhile
                     self.health.receive_failed(self.name(), error);
-                    self.pause(receive_backoff(failures)).await;
+                    self.drain.run_until_cancelled(sleep(receive_backoff(failures))).await;
                     failures = failures.saturating_add(1);
                 }
             }
@@ -195,14 +223,26 @@ impl Inner {
     }
 
     /// Waits until the handler can start messages, and reserves slots for them. Returns `None` at shutdown.
-    async fn acquire_batch(&self) -> Option<Batch> {
+    async fn acquire_batch(&self) -> Option<(Batch, Option<Probe<'_>>)> {
+        let acquire = async {
+            loop {
+                self.wait_until_resumed().await;
+                self.wait_for_state_store().await;
+                let probe = self.breaker.wait_for_probe().await;
+                let mut batch = self.capacity.acquire_batch().await;
+                if probe.is_some() {
+                    batch.slots.truncate(1);
+                }
+                // A pause may have begun meanwhile, or the breaker may have opened.
+                if !self.is_paused() && (probe.is_some() || !self.breaker.is_open()) {
+                    return (batch, probe);
+                }
+            }
+        };
         tokio::select! {
             biased;
             () = self.drain.cancelled() => None,
-            batch = async {
-                self.wait_for_state_store().await;
-                self.capacity.acquire_batch().await
-            } => Some(batch),
+            acquired = acquire => Some(acquired),
         }
     }
 
@@ -269,7 +309,12 @@ impl Inner {
 
     /// Processes the messages of one ordering key, one after another. If a message returns to its source, the messages
     /// behind it must return, too. Otherwise, they would overtake it.
-    async fn process_lane(self: Arc<Self>, key: String, first: Received, undecided: Undecided) {
+    pub(crate) async fn process_lane(
+        self: Arc<Self>,
+        key: String,
+        first: Received,
+        undecided: Undecided,
+    ) {
         let (mut previous, slot) = first;
         let mut disposition = self.process(&mut previous, slot, undecided).await;
         while let Some((mut next, slot)) = self.lanes.next(&key) {
@@ -286,11 +331,8 @@ impl Inner {
         }
     }
 
-    async fn pause(&self, pause: Duration) {
-        tokio::select! {
-            () = sleep(pause) => {}
-            () = self.drain.cancelled() => {}
-        }
+    pub(crate) fn is_paused(&self) -> bool {
+        self.is_paused.load(AtomicOrdering::SeqCst)
     }
 
     pub(crate) fn now(&self) -> Mono {
@@ -302,7 +344,14 @@ impl Inner {
     }
 
     fn status(&self) -> SubscriptionStatus {
-        let (condition, problem) = self.health.status();
+        let (condition, problem) = match self.health.status() {
+            stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
+            _ if self.is_paused() => (Condition::Paused, None),
+            (Condition::Running, _) if self.breaker.is_open() => {
+                (Condition::Probing, Some("the handler fails for nearly every message".to_owned()))
+            }
+            other => other,
+        };
         let version = self.subscription.handler.version();
         SubscriptionStatus {
             name: self.name().to_owned(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Handler, Observer, Sink, Source, State};
+use pumphouse_contract::settings::CircuitBreaker;
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Policy, Reason};
 
@@ -19,6 +20,8 @@ pub struct Settings {
     pub concurrency: usize,
     /// When messages are retried and rejected.
     pub policy: Policy,
+    /// When a failing handler slows the pump down. `None` for never.
+    pub circuit_breaker: Option<CircuitBreaker>,
     /// Whether the source holds rejected copies, which keep the delivery counts of their originals (C-7).
     pub reads_dead_letters: bool,
     /// The lease, and the time limits for settling and publishing.

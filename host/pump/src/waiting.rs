@@ -27,13 +27,20 @@ impl Inner {
     ) -> Result<Result<Box<dyn Call>, Fault>, MustRelease> {
         let Job { delivery, slot, version, .. } = job;
         let ready = async {
-            if slot.is_lent() {
-                // Boxed, because it's large and few messages need it.
-                Box::pin(self.capacity.reacquire_shared(slot)).await;
-            }
+            self.capacity.prepare_call(slot).await;
             version.ready().await
         };
         self.wait_before_call(delivery, ready).await
+    }
+
+    /// Waits while the pump is paused. Cancel-safe.
+    pub(crate) async fn wait_until_resumed(&self) {
+        while self.is_paused() {
+            let resumed = self.resumed.notified();
+            if self.is_paused() {
+                resumed.await;
+            }
+        }
     }
 
     /// Waits for other messages. Lends the slot, because they may need it.

@@ -235,7 +235,7 @@ fn is_rolled_back(error: &rusqlite::Error) -> bool {
 }
 
 /// Milliseconds as a signed integer. Later times become the latest possible one.
-fn to_sql(at: Timestamp) -> i64 {
+pub(crate) fn to_sql(at: Timestamp) -> i64 {
     i64::try_from(at.0).unwrap_or(i64::MAX)
 }
 

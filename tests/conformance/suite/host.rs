@@ -123,10 +123,11 @@ impl HostOptions {
                 budget: Budget::from_configured(self.budget),
                 backoff: self.backoff,
                 window: self.window,
-                on_fault: self.on_fault,
+                on_fault: self.on_fault.clone(),
             },
             reads_dead_letters: self.reads != Role::Source,
             lease: if self.short_lease { SHORT_LEASE } else { LONG_LEASE },
+            circuit_breaker: None,
             receive_wait: ms(1_000),
             receive_margin: ms(10_000),
         }

@@ -8,7 +8,8 @@ use pumphouse_config::Config;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use ureq::Agent;
+use ureq::http::{Method, Request, Response};
+use ureq::{Agent, AsSendBody, Body};
 
 use crate::args::RunningHost;
 use crate::host;
@@ -17,17 +18,19 @@ use crate::host;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
+const UNREADABLE: &str = "can't read the host's response";
 
 pub(crate) struct Client {
     agent: Agent,
     base: String,
+    token: Option<String>,
 }
 
 impl Client {
     /// A client for the host that the command line names.
     pub(crate) fn find(arguments: &RunningHost) -> Result<Self> {
         match arguments.admin {
-            Some(address) => Ok(Self::new(address)),
+            Some(address) => Ok(Self::new(address, None)),
             None => Self::from_config(&host::load(&arguments.config)?.config),
         }
     }
@@ -36,10 +39,12 @@ impl Client {
         let Some(listen) = config.host.admin_listen else {
             bail!("can't reach the host, because the configuration has admin.listen = \"off\"");
         };
-        Ok(Self::new(listen))
+        // Health checks work without the token. For other requests, the host says that it's missing.
+        let token = config.host.admin_token.as_ref().and_then(|token| token.resolve().ok());
+        Ok(Self::new(listen, token))
     }
 
-    fn new(listen: SocketAddr) -> Self {
+    fn new(listen: SocketAddr, token: Option<String>) -> Self {
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
@@ -48,26 +53,41 @@ impl Client {
             .proxy(None)
             .build()
             .into();
-        Self { agent, base: format!("http://{listen}") }
+        let token = std::env::var("PUMPHOUSE_ADMIN_TOKEN").ok().or(token);
+        Self { agent, base: format!("http://{listen}"), token }
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
-        let url = format!("{}{path}", self.base);
-        let response = self.agent.get(&url).call().with_context(|| self.unreachable())?;
-        read(response)
+        parse(&read(self.request(Method::GET, path, ())?)?)
     }
 
     /// The body of `/readyz`, whose status is an error if the host isn't ready.
     pub(crate) fn readiness(&self) -> Result<Value> {
-        let url = format!("{}/readyz", self.base);
-        let mut response = self.agent.get(&url).call().with_context(|| self.unreachable())?;
-        response.body_mut().read_json().context("can't read the host's response")
+        self.request(Method::GET, "/readyz", ())?.body_mut().read_json().context(UNREADABLE)
     }
 
     pub(crate) fn post(&self, path: &str, body: &impl Serialize) -> Result<Value> {
-        let url = format!("{}{path}", self.base);
-        let response = self.agent.post(&url).send_json(body).with_context(|| self.unreachable())?;
-        read(response)
+        parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
+    }
+
+    /// Sends a request that has no body and gets none.
+    pub(crate) fn send(&self, method: Method, path: &str) -> Result<()> {
+        read(self.request(method, path, "")?).map(drop)
+    }
+
+    fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.base))
+            .header("content-type", "application/json");
+        if let Some(token) = &self.token {
+            request = request.header("authorization", format!("Bearer {token}"));
+        }
+        // For the audit log.
+        if let Ok(user) = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")) {
+            request = request.header("from", encode(&user));
+        }
+        self.agent.run(request.body(body)?).with_context(|| self.unreachable())
     }
 
     fn unreachable(&self) -> String {
@@ -78,14 +98,28 @@ impl Client {
     }
 }
 
-fn read<T: DeserializeOwned>(mut response: ureq::http::Response<ureq::Body>) -> Result<T> {
+/// Returns the body, or the host's error.
+fn read(mut response: Response<Body>) -> Result<String> {
     let status = response.status();
     let body = response.body_mut().with_config().limit(MAX_RESPONSE_BYTES);
-    let text = body.read_to_string().context("can't read the host's response")?;
+    let text = body.read_to_string().context(UNREADABLE)?;
     if !status.is_success() {
-        let value: Value = serde_json::from_str(&text).unwrap_or_default();
-        let error = value.get("error").and_then(Value::as_str).unwrap_or(&text);
-        bail!("the host answers {status}: {error}");
+        let problem: Value = serde_json::from_str(&text).unwrap_or_default();
+        let detail = problem.get("detail").and_then(Value::as_str).unwrap_or(&text);
+        bail!("the host answers {status}: {detail}");
     }
-    serde_json::from_str(&text).context("can't read the host's response")
+    Ok(text)
+}
+
+fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
+    serde_json::from_str(text).context(UNREADABLE)
+}
+
+/// Percent-encodes a text for a URL.
+pub(crate) fn encode(text: &str) -> String {
+    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
 }

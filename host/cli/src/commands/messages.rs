@@ -42,7 +42,8 @@ impl SavedMessage {
             *id = headers.text(names::ORIGINAL_MESSAGE_ID).unwrap_or(id).to_owned();
             self.source = headers.text(names::ORIGINAL_TOPIC).unwrap_or(&self.source).to_owned();
             self.count = Count(count_in_copy(headers).0.saturating_sub(1));
-            headers.retain(|name| !names::RESERVED.contains(&name));
+            headers
+                .retain(|name| !names::RESERVED.contains(&name) && !names::HISTORY.contains(&name));
         }
         self
     }

@@ -2,9 +2,11 @@
 
 mod check;
 mod client;
+mod dead_letters;
 mod invoke;
 mod messages;
 mod new;
+mod pause;
 mod peek;
 mod publish;
 mod render;
@@ -16,8 +18,10 @@ mod tenants;
 mod wrap;
 
 pub(crate) use check::check;
+pub(crate) use dead_letters::dead_letters;
 pub(crate) use invoke::invoke;
 pub(crate) use new::new;
+pub(crate) use pause::{pause, resume};
 pub(crate) use peek::peek;
 pub(crate) use publish::publish;
 pub(crate) use run::run;

@@ -16,7 +16,7 @@ pub(crate) fn run(arguments: &Run) -> Result<Exit> {
         .thread_name("pumphouse-io")
         .enable_all()
         .build()?;
-    let exit = runtime.block_on(host::run(watch, loaded))?;
+    let exit = runtime.block_on(host::run(watch, loaded, arguments.paused))?;
     runtime.shutdown_timeout(std::time::Duration::from_secs(1));
     Ok(exit)
 }

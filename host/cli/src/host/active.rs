@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_config::Config;
+use pumphouse_config::{Config, RejectionDestination, Subscription};
 use pumphouse_contract::ports::State;
 use pumphouse_contract::{Clock, SubscriptionInfo};
 use pumphouse_pump::{RateLimiter, SharedLimit, Tail};
 use pumphouse_sandbox::Sandbox;
+use pumphouse_state::SqliteIndex;
 use pumphouse_telemetry::Metrics;
 
 use crate::host::handlers::LoadedHandlers;
@@ -20,6 +21,7 @@ pub(crate) struct Services {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
     pub(crate) state: Arc<dyn State>,
+    pub(crate) index: Arc<SqliteIndex>,
     pub(crate) metrics: Metrics,
     pub(crate) tail: Arc<Tail>,
     pub(crate) shutdown_timeout: Duration,
@@ -39,6 +41,7 @@ pub(crate) struct ActiveConfig {
     /// The limits on messages per second, by tenant.
     pub(crate) rate_limiters: BTreeMap<String, Arc<RateLimiter>>,
     pub(crate) facts: Vec<SubscriptionInfo>,
+    pub(crate) destinations: BTreeMap<String, RejectionDestination>,
 }
 
 impl ActiveConfig {
@@ -67,7 +70,15 @@ impl ActiveConfig {
             Some((tenant.clone(), reused.unwrap_or_else(|| Arc::new(RateLimiter::new(rate)))))
         });
         let (limits, rate_limiters) = (limits.collect(), rate_limiters.collect());
-        let facts = config.facts();
-        Arc::new(Self { config, transports, handlers, limits, rate_limiters, facts })
+        let (facts, destinations) = (config.facts(), config.rejection_destinations());
+        Arc::new(Self { config, transports, handlers, limits, rate_limiters, facts, destinations })
+    }
+
+    pub(crate) fn subscription(&self, name: &str) -> Option<&Subscription> {
+        self.config.subscriptions.iter().find(|subscription| subscription.name == name)
+    }
+
+    pub(crate) fn facts_of(&self, subscription: &str) -> Option<&SubscriptionInfo> {
+        self.facts.iter().find(|facts| facts.name == subscription)
     }
 }

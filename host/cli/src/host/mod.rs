@@ -1,12 +1,14 @@
 //! The host, as `run` starts it, and helpers for the other commands. Start at `run.rs`.
 
 mod active;
+mod catalog;
 mod crypto;
 mod depths;
 pub(crate) mod grants;
 mod handlers;
 mod lock;
 mod open;
+mod pauses;
 mod registry;
 mod reload;
 mod run;
@@ -36,6 +38,8 @@ pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
 /// RocketMQ's client logs every failed request as two errors, about a dozen per second while a broker is unavailable.
 /// The transport logs what matters. Use `RUST_LOG=info,rocketmq=info` to see the client's log.
 const QUIET: &str = "rocketmq=off";
+/// Audit records appear at every log level (D-9).
+const AUDIT: &str = "pumphouse::audit=info";
 
 pub(crate) fn is_terminal() -> bool {
     std::io::stdout().is_terminal()
@@ -51,7 +55,7 @@ pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
 pub(crate) fn log(config: &Config) -> Result<()> {
     let format = config.host.log.format;
     let filter = filter(config.host.log.level);
-    Ok(init_logs(&LogSettings { format, filter, library_filter: QUIET.to_owned() })?)
+    Ok(init_logs(&LogSettings { format, filter, library_filter: format!("{QUIET},{AUDIT}") })?)
 }
 
 /// The log filter for this level. Libraries never log below `info`: the compiler's traces would delay the start by

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use crate::host::active::{ActiveConfig, Services};
 use crate::host::depths;
 use crate::host::open::Attempt;
+use crate::host::pauses::Pauses;
 use crate::host::starter;
 use crate::host::subscription::SubscriptionState;
 
@@ -22,6 +23,7 @@ pub(crate) struct Registry {
     active: Mutex<Arc<ActiveConfig>>,
     /// Why the last reload failed.
     reload_error: Mutex<Option<String>>,
+    pauses: Mutex<Pauses>,
     /// Cancelled when the host stops. No subscription starts after that.
     pub(crate) closing: CancellationToken,
 }
@@ -31,11 +33,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Registry {
-    pub(crate) fn new(active: Arc<ActiveConfig>) -> Self {
+    pub(crate) fn new(active: Arc<ActiveConfig>, pauses: Pauses) -> Self {
         Self {
             subscriptions: Mutex::default(),
             active: Mutex::new(active),
             reload_error: Mutex::default(),
+            pauses: Mutex::new(pauses),
             closing: CancellationToken::new(),
         }
     }
@@ -53,8 +56,10 @@ impl Registry {
         if self.closing.is_cancelled() {
             return;
         }
+        let pauses = lock(&self.pauses);
         for attempt in attempts {
-            let subscription = starter::start(attempt, services, &self.active());
+            let is_paused = pauses.contains(&attempt.0.name);
+            let subscription = starter::start(attempt, services, &self.active(), is_paused);
             lock(&self.subscriptions).insert(subscription.name().to_owned(), subscription);
         }
     }
@@ -108,6 +113,12 @@ impl Subscriptions for Registry {
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {
         depths::unread_queues(&self.active())
+    }
+
+    fn set_paused(&self, name: &str, is_paused: bool) -> std::io::Result<()> {
+        let mut pauses = lock(&self.pauses);
+        self.get(name).inspect(|subscription| subscription.set_paused(is_paused));
+        pauses.set(name, is_paused)
     }
 }
 

@@ -7,12 +7,13 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use pumphouse_admin::AdminPorts;
-use pumphouse_config::{Code, Config, Loaded, Store};
+use pumphouse_config::{Code, Config, Loaded, Secret, Store};
 use pumphouse_contract::ports::{Handlers, State, Subscriptions, Tenants};
 use pumphouse_contract::{Clock, Rule};
 use pumphouse_pump::SystemClock;
+use pumphouse_pump::dead_letters::DeadLetterService;
 use pumphouse_sandbox::{Sandbox, SandboxSettings};
-use pumphouse_state::{MemoryState, SqliteState};
+use pumphouse_state::{MemoryState, SqliteIndex, SqliteState};
 use pumphouse_telemetry::{HostStatus, Metrics};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -23,13 +24,14 @@ use crate::host::active::{ActiveConfig, Services};
 use crate::host::handlers;
 use crate::host::lock::StateLock;
 use crate::host::open::{log_broker_findings, open_all};
+use crate::host::pauses::Pauses;
 use crate::host::registry::Registry;
 use crate::host::reload::{SCAN_INTERVAL, Watch, reload};
 use crate::host::transports::Transports;
 use crate::host::usage;
 
 /// Runs the host until a signal stops it.
-pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
+pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result<Exit> {
     // Listen for signals first, so that one during a slow start doesn't kill the process.
     let mut signals = Signals::new()?;
     // F-3 is logged when a subscription opens, because its broker may know more than the file.
@@ -45,13 +47,18 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
         lock = StateLock::acquire(&config.host.state) => lock?,
         () = signals.stop() => return Ok(Exit::Done),
     };
+    let token = config.host.admin_token.as_ref().map(Secret::resolve).transpose();
+    let token = token.context("host.admin.token")?;
     let listener = bind_admin(&config).await?;
     let stop = CancellationToken::new();
     let (services, registry) = tokio::select! {
-        started = start(config) => started?,
+        started = start(config, is_paused) => started?,
         () = signals.stop() => return Ok(Exit::Done),
     };
-    let admin = listener.map(|listener| serve_admin(listener, &services, &registry, stop.clone()));
+    let (index, clock) = (services.index.clone(), services.clock.clone());
+    let dead_letters = Arc::new(DeadLetterService::new(index, registry.clone(), clock));
+    let ports = admin_ports(&services, &registry, dead_letters.clone(), token);
+    let admin = listener.map(|listener| tokio::spawn(serve_admin(listener, ports, stop.clone())));
     let usage = tokio::spawn(usage::log(services.sandbox.clone(), stop.clone()));
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
@@ -60,7 +67,9 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
         "pumphouse started"
     );
     watch_until_stopped(watch, &lock, &services, &registry, &mut signals).await;
-    let clean = drain(&registry, services.shutdown_timeout, &mut signals).await;
+    let jobs = tokio::time::timeout(services.shutdown_timeout, dead_letters.stop());
+    let (_, clean) = tokio::join!(jobs, drain(&registry, services.shutdown_timeout, &mut signals));
+    services.index.flush().await;
     stop.cancel();
     for task in admin.into_iter().chain([usage]) {
         let _ = tokio::time::timeout(Duration::from_secs(2), task).await;
@@ -70,10 +79,10 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded) -> Result<Exit> {
     Ok(if clean && lock.is_held() { Exit::Done } else { Exit::Failed })
 }
 
-async fn start(config: Config) -> Result<(Services, Arc<Registry>)> {
+async fn start(config: Config, is_paused: bool) -> Result<(Services, Arc<Registry>)> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
     let transports = Transports::open(&config, &clock).await?;
-    let state = open_state(&config)?;
+    let (state, index) = open_state(&config)?;
     let sandbox = create_sandbox(&config)?;
     handlers::set_tenants(&sandbox, &config, config.tenants.keys());
     let names: Vec<String> = config.handlers.keys().cloned().collect();
@@ -86,13 +95,15 @@ async fn start(config: Config) -> Result<(Services, Arc<Registry>)> {
         clock,
         sandbox,
         state,
+        index: Arc::new(index),
         metrics: Metrics::new(),
         tail: Arc::default(),
         shutdown_timeout: config.host.shutdown_timeout,
         suspect_lock: Arc::default(),
         warned_uncounted: Arc::default(),
     };
-    let registry = Registry::new(ActiveConfig::new(config, transports, loaded, None));
+    let pauses = Pauses::new(&config.host.state, is_paused);
+    let registry = Registry::new(ActiveConfig::new(config, transports, loaded, None), pauses);
     registry.start(attempts, &services);
     registry.warn_about_unread_queues();
     Ok((services, Arc::new(registry)))
@@ -110,14 +121,15 @@ fn create_sandbox(config: &Config) -> Result<Sandbox> {
     Ok(sandbox)
 }
 
-/// Opens the state store. It is also needed without deduplication, because a reload may enable it.
-fn open_state(config: &Config) -> Result<Arc<dyn State>> {
-    // If all messages are in memory, the marks needn't survive a restart either.
+/// Opens the state store and the index of dead letters, even if only a reload would need them.
+fn open_state(config: &Config) -> Result<(Arc<dyn State>, SqliteIndex)> {
+    // If all messages are in memory, these needn't survive a restart either.
     let clouds = config.sqs.is_some() || config.pubsub.is_some() || config.rocketmq.is_some();
     if config.embedded.store == Store::Memory && !clouds {
-        return Ok(Arc::new(MemoryState::new()));
+        return Ok((Arc::new(MemoryState::new()), SqliteIndex::open(None)?));
     }
-    Ok(Arc::new(SqliteState::open(&config.host.state)?))
+    let directory = &config.host.state;
+    Ok((Arc::new(SqliteState::open(directory)?), SqliteIndex::open(Some(directory))?))
 }
 
 /// Binds the port before any message is received, so that a port in use costs no deliveries.
@@ -129,13 +141,21 @@ async fn bind_admin(config: &Config) -> Result<Option<TcpListener>> {
     Ok(Some(listener))
 }
 
-fn serve_admin(
-    listener: TcpListener,
+async fn serve_admin(listener: TcpListener, ports: AdminPorts, stop: CancellationToken) {
+    if let Err(error) = pumphouse_admin::serve(listener, ports, stop.cancelled_owned()).await {
+        tracing::error!(%error, "admin listener ended");
+    }
+}
+
+fn admin_ports(
     services: &Services,
     registry: &Arc<Registry>,
-    stop: CancellationToken,
-) -> tokio::task::JoinHandle<()> {
-    let ports = AdminPorts {
+    dead_letters: Arc<DeadLetterService>,
+    token: Option<String>,
+) -> AdminPorts {
+    AdminPorts {
+        dead_letters,
+        token: token.map(Into::into),
         subscriptions: registry.clone(),
         deliveries: services.tail.clone(),
         handlers: Arc::new(services.sandbox.clone()),
@@ -144,12 +164,7 @@ fn serve_admin(
         metrics: metrics_encoder(services, registry),
         queues: Some(registry.clone()),
         version: env!("CARGO_PKG_VERSION"),
-    };
-    tokio::spawn(async move {
-        if let Err(error) = pumphouse_admin::serve(listener, ports, stop.cancelled_owned()).await {
-            tracing::error!(%error, "admin listener ended");
-        }
-    })
+    }
 }
 
 fn metrics_encoder(

@@ -4,9 +4,10 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::findings::budget_unenforceable;
-use pumphouse_contract::ports::Handler;
-use pumphouse_contract::{Backoff, Jitter};
-use pumphouse_pump::{CrashGuard, Deduplicate, Settings, Subscription};
+use pumphouse_contract::ports::{Handler, Sink};
+use pumphouse_contract::{Address, Backoff, Jitter};
+use pumphouse_pump::dead_letters::IndexingSink;
+use pumphouse_pump::{CrashGuard, Deduplicate, Settings, Sinks, Subscription};
 use pumphouse_transport::Provision;
 
 use crate::host::active::{ActiveConfig, Services};
@@ -33,8 +34,10 @@ pub(crate) fn start(
     (subscription, result): Attempt,
     services: &Services,
     active: &Arc<ActiveConfig>,
+    is_paused: bool,
 ) -> Arc<SubscriptionState> {
     let state = Arc::new(SubscriptionState::new(&subscription.name, &subscription.handler));
+    state.set_paused(is_paused);
     let (services, active) = (services.clone(), active.clone());
     let starter = Starter { subscription, state: state.clone(), services, active };
     tokio::spawn(starter.run(result));
@@ -121,7 +124,7 @@ impl Starter {
     /// Logs finding F-3 with what the broker reported, once per subscription and process.
     fn warn_if_uncounted(&self, endpoints: &Endpoints) {
         let all = &self.active.facts;
-        let Some(facts) = all.iter().find(|facts| facts.name == self.name()) else { return };
+        let Some(facts) = self.active.facts_of(self.name()) else { return };
         let Some(finding) = budget_unenforceable(&with_broker_facts(facts, endpoints), all) else {
             return;
         };
@@ -148,7 +151,7 @@ impl Starter {
             settings: self.settings()?,
             source: endpoints.source,
             handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
-            sinks: endpoints.sinks,
+            sinks: self.with_index(endpoints.sinks)?,
             deduplicate: self.deduplicate(&scope),
             crash_guard: Some(CrashGuard {
                 state: services.state.clone(),
@@ -163,11 +166,25 @@ impl Starter {
         })
     }
 
+    /// Makes the destinations record rejected messages in the index of dead letters.
+    fn with_index(&self, sinks: Sinks) -> Option<Sinks> {
+        let facts = self.active.facts_of(self.name())?;
+        let wrap = |(sink, address): (Arc<dyn Sink>, &Address)| -> Arc<dyn Sink> {
+            let index = self.services.index.clone();
+            Arc::new(IndexingSink { sink, destination: address.to_string(), index })
+        };
+        Some(Sinks {
+            dead_letter: sinks.dead_letter.zip(facts.dead_letter.as_ref()).map(wrap),
+            invalid_message: sinks.invalid_message.zip(facts.invalid_message.as_ref()).map(wrap),
+        })
+    }
+
     fn settings(&self) -> Option<Settings> {
         let subscription = &self.subscription;
         Some(Settings {
             concurrency: subscription.concurrency,
             policy: subscription.policy.clone(),
+            circuit_breaker: subscription.circuit_breaker,
             reads_dead_letters: subscription.reads_dead_letters,
             lease: self.active.config.handlers.get(&subscription.handler)?.lease(),
             // A drain waits for the open receive request, and then needs time for the messages it returns.

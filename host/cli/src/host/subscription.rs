@@ -1,5 +1,6 @@
 //! One subscription of a running host, with or without a running pump.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -18,6 +19,8 @@ pub(crate) struct SubscriptionState {
     name: String,
     handler: String,
     phase: Mutex<Phase>,
+    /// Only changed while `phase` is locked.
+    is_paused: AtomicBool,
     /// Cancelled when the subscription stops.
     pub(crate) stopping: CancellationToken,
 }
@@ -28,6 +31,7 @@ impl SubscriptionState {
             name: name.to_owned(),
             handler: handler.to_owned(),
             phase: Mutex::new(Phase::Waiting(None)),
+            is_paused: AtomicBool::new(false),
             stopping: CancellationToken::new(),
         }
     }
@@ -49,11 +53,23 @@ impl SubscriptionState {
         let mut phase = self.phase();
         if matches!(*phase, Phase::Waiting(_)) {
             let source = subscription.source.clone();
-            *phase = Phase::Running(Arc::new(Pump::start(subscription)), source);
+            let is_paused = self.is_paused.load(Ordering::Relaxed);
+            let start = if is_paused { Pump::start_paused } else { Pump::start };
+            *phase = Phase::Running(Arc::new(start(subscription)), source);
         }
     }
 
-    fn pump(&self) -> Option<Arc<Pump>> {
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        let phase = self.phase();
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+        match &*phase {
+            Phase::Running(pump, _) if is_paused => pump.pause(),
+            Phase::Running(pump, _) => pump.resume(),
+            Phase::Waiting(_) | Phase::Stopped => {}
+        }
+    }
+
+    pub(crate) fn pump(&self) -> Option<Arc<Pump>> {
         match &*self.phase() {
             Phase::Running(pump, _) => Some(pump.clone()),
             Phase::Waiting(_) | Phase::Stopped => None,

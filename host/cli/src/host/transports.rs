@@ -133,6 +133,45 @@ impl Transports {
         queue.depth().await.ok()?.messages
     }
 
+    /// Opens a sink that publishes to a source.
+    pub(crate) async fn publisher(&self, source: &SourceConfig) -> Result<Arc<dyn Sink>> {
+        Box::pin(self.open_sink(&to_sink(source)?)).await.map_err(|error| anyhow!(error.message))
+    }
+
+    /// Opens a rejection destination for reading.
+    pub(crate) async fn open_dead_letters(
+        &self,
+        reader: &SourceConfig,
+    ) -> Result<Arc<dyn Source>, OpenError> {
+        let opened = Box::pin(self.open_source(reader)).await;
+        let variant = match (reader.clone(), &opened) {
+            // The configuration doesn't say whether this subscription is ordered.
+            (SourceConfig::Pubsub(spec), Err(error)) if !error.is_retryable => {
+                Some(SourceConfig::Pubsub(specs::pubsub::SourceSpec { ordered: true, ..spec }))
+            }
+            // If a FIFO topic is read in order, one dead letter hides all others in its queue.
+            (SourceConfig::Rocketmq(spec), Ok(_)) => {
+                let (kind, provision) = (specs::rocketmq::Kind::Normal, Provision::Assume);
+                Some(SourceConfig::Rocketmq(specs::rocketmq::SourceSpec {
+                    kind,
+                    provision,
+                    ..spec
+                }))
+            }
+            _ => None,
+        };
+        let (source, info) = match variant {
+            Some(variant) => Box::pin(self.open_source(&variant)).await.or(opened)?,
+            None => opened?,
+        };
+        if info.native_limit.is_some() {
+            return Err(OpenError::fatal(
+                "it has a dead-letter policy itself, so reading it could move its messages away; remove that policy",
+            ));
+        }
+        Ok(source)
+    }
+
     /// Closes the embedded broker and the clients. Call it after all pumps have stopped.
     pub(crate) async fn close(&self) {
         if let Some(broker) = &self.embedded {
@@ -252,8 +291,7 @@ pub(crate) async fn open_publisher(
 ) -> Result<(Arc<dyn Sink>, Transports)> {
     let clock: Arc<dyn Clock> = Arc::new(pumphouse_pump::SystemClock::new());
     let transports = Transports::default().connect(None, config, &clock).await?;
-    let sink = transports.open_sink(&to_sink(source)?).await;
-    Ok((sink.map_err(|error| anyhow!(error.message))?, transports))
+    Ok((transports.publisher(source).await?, transports))
 }
 
 /// The queue or topic from which a source gets its messages.

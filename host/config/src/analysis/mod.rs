@@ -2,6 +2,7 @@
 
 mod address;
 pub(crate) mod changes;
+pub(crate) mod destinations;
 pub(crate) mod effective;
 pub(crate) mod findings;
 mod limits;

@@ -34,9 +34,11 @@ pub(crate) fn check(config: &Config, build: &Build, report: &Report<'_>) {
 }
 
 fn check_admin_listener(config: &Config, report: &Report<'_>) {
-    if let Some(address) = config.host.admin_listen.filter(|it| !it.ip().is_loopback()) {
+    if let Some(address) = config.host.admin_listen.filter(|it| !it.ip().is_loopback())
+        && config.host.admin_token.is_none()
+    {
         let message = format!(
-            "{address} isn't on loopback, and the admin listener has no authentication: put it behind an authenticating proxy"
+            "{address} isn't on loopback, and `admin.token` isn't set: other machines get only health and metrics"
         );
         report.warn("host.admin.listen", Problem::new(Code::Exposed, message));
     }

@@ -25,6 +25,11 @@ impl<T> Parser<T> {
         Self { allowed: allowed.into(), parse: Box::new(parse) }
     }
 
+    /// Mentions another form of the value in errors. The caller reads that form.
+    pub(crate) fn or_described(self, other: &str) -> Self {
+        Self { allowed: format!("{}, or {other}", self.allowed), ..self }
+    }
+
     pub(crate) fn parse(&self, value: &Value<'_>) -> Result<T, Problem> {
         (self.parse)(value).map_err(|problem| problem.with_allowed(&self.allowed))
     }

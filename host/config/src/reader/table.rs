@@ -122,6 +122,10 @@ impl<'a> Table<'a> {
         self.get(key).is_some()
     }
 
+    pub(crate) fn has_table(&self, key: &str) -> bool {
+        self.get(key).and_then(Value::as_table).is_some()
+    }
+
     /// Whether this key has been read, even if the file doesn't set it.
     pub(crate) fn is_known(&self, key: &str) -> bool {
         self.known_keys.borrow().contains(&key)

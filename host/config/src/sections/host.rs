@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::settings::LogFormat;
 
+use super::secret::Secret;
 use crate::reader::parser::{duration, integer, one_of, string};
 use crate::reader::units::{HOUR, SECOND};
 use crate::reader::{Parser, Table};
@@ -19,6 +20,8 @@ pub struct Host {
     pub state: PathBuf,
     /// `admin.listen`. `None` if it's `off`.
     pub admin_listen: Option<SocketAddr>,
+    /// `admin.token`.
+    pub admin_token: Option<Secret>,
     /// How long running handlers may finish after SIGTERM.
     pub shutdown_timeout: Duration,
     /// The format and level of the log.
@@ -37,6 +40,7 @@ impl Host {
                 .table("admin")
                 .optional("listen", listen_address())
                 .unwrap_or(Some(DEFAULT_LISTEN)),
+            admin_token: table.table("admin").optional("token", Secret::parser(table.directory())),
             shutdown_timeout: table
                 .optional("shutdown_timeout", duration(SECOND..=HOUR))
                 .unwrap_or(30 * SECOND),
@@ -48,10 +52,19 @@ impl Host {
 
     /// Each key, and whether `new` changes it. A change takes effect only after a restart.
     pub(crate) fn compare(&self, new: &Self) -> Vec<(&'static str, bool)> {
-        let Self { state, admin_listen, shutdown_timeout, log, max_instances, http_ca_file } = self;
+        let Self {
+            state,
+            admin_listen,
+            admin_token,
+            shutdown_timeout,
+            log,
+            max_instances,
+            http_ca_file,
+        } = self;
         vec![
             ("host.state", *state != new.state),
             ("host.admin.listen", *admin_listen != new.admin_listen),
+            ("host.admin.token", *admin_token != new.admin_token),
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),
             ("host.log", *log != new.log),
             ("host.max_instances", *max_instances != new.max_instances),

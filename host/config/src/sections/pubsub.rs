@@ -44,7 +44,9 @@ pub(super) fn read_source(table: &Table<'_>, provision: Provision) -> Option<Sou
 }
 
 pub(super) fn read_sink(table: &Table<'_>, provision: Provision) -> Option<SinkSpec> {
-    Some(SinkSpec::new(table.required("topic", resource("topic"))?, provision))
+    let topic = table.required("topic", resource("topic"));
+    let subscription = table.optional("subscription", resource("subscription"));
+    Some(SinkSpec { topic: topic?, subscription, provision })
 }
 
 /// An id or a full name. `kind` is `topic` or `subscription`.

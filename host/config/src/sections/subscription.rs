@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use pumphouse_contract::ports::Ordering;
-use pumphouse_contract::settings::DeduplicationKey;
-use pumphouse_contract::{Backoff, Budget, Jitter, OnFault, Policy};
+use pumphouse_contract::settings::{CircuitBreaker, DeduplicationKey};
+use pumphouse_contract::{Backoff, Budget, FaultKind, Jitter, OnFault, Policy};
 
 use super::endpoint::{Context, SinkConfig, SourceConfig};
 use super::native;
@@ -32,6 +32,8 @@ pub struct Subscription {
     pub concurrency: usize,
     /// `max_deliveries`, `retry` and `on_fault`.
     pub policy: Policy,
+    /// `None` if it's off.
+    pub circuit_breaker: Option<CircuitBreaker>,
     /// The destination of rejected messages.
     pub dead_letter: Option<SinkConfig>,
     /// The destination of messages that are rejected as `unacceptable`.
@@ -63,6 +65,7 @@ impl Subscription {
             handler,
             concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
             policy: read_policy(table),
+            circuit_breaker: read_circuit_breaker(&table.table("circuit_breaker")),
             dead_letter: SinkConfig::read(table, "dead_letter", source.as_ref(), context),
             invalid_message: SinkConfig::read(table, "invalid_message", source.as_ref(), context),
             deduplicate: Deduplicate::read(&table.table("deduplicate")),
@@ -107,7 +110,6 @@ fn read_policy(table: &Table<'_>) -> Policy {
     let delay = || duration(Duration::ZERO..=7 * DAY);
     let jitters =
         one_of([("equal", Jitter::Equal), ("full", Jitter::Full), ("none", Jitter::None)]);
-    let actions = one_of([("defer", OnFault::Defer), ("reject", OnFault::Reject)]);
     Policy {
         budget: max_deliveries.map_or(defaults.budget, Budget::from_configured),
         backoff: Backoff {
@@ -116,8 +118,31 @@ fn read_policy(table: &Table<'_>) -> Policy {
             jitter: retry.optional("jitter", jitters).unwrap_or(defaults.backoff.jitter),
         },
         window: retry.optional("window", duration(MILLISECOND..=365 * DAY)),
-        on_fault: table.optional("on_fault", actions).unwrap_or(defaults.on_fault),
+        on_fault: read_on_fault(table),
     }
+}
+
+/// Reads one action for all faults, or a table with an action for each kind.
+fn read_on_fault(subscription: &Table<'_>) -> OnFault {
+    let rejects = || one_of([("defer", false), ("reject", true)]);
+    if !subscription.has_table("on_fault") {
+        let parser = rejects().or_described("a table of these by kind of fault");
+        let rejects_all = subscription.optional("on_fault", parser).unwrap_or(false);
+        return if rejects_all { OnFault::Reject } else { OnFault::Defer };
+    }
+    let table = subscription.table("on_fault");
+    let default = table.optional("default", rejects()).unwrap_or(false);
+    let kinds = FaultKind::ALL.into_iter().filter(|kind| !kind.is_host_fault());
+    let rejected = kinds.filter(|kind| table.optional(kind.label(), rejects()).unwrap_or(default));
+    OnFault::RejectOnly(rejected.collect())
+}
+
+fn read_circuit_breaker(table: &Table<'_>) -> Option<CircuitBreaker> {
+    let defaults = CircuitBreaker::default();
+    let failures = table.optional("failures", integer(0..=10_000)).unwrap_or(defaults.failures);
+    let probe_interval = table.optional("probe_interval", duration(MILLISECOND..=DAY));
+    let probe_interval = probe_interval.unwrap_or(defaults.probe_interval);
+    (failures > 0).then_some(CircuitBreaker { failures, probe_interval })
 }
 
 fn handler_name() -> Parser<String> {

@@ -1,13 +1,21 @@
 //! The metrics that count the events of a subscription.
 
 use prometheus_client::metrics::counter::Counter;
+use pumphouse_contract::dead_letters::EntryResult;
 use pumphouse_contract::ports::{Event, Observer, SettleFailure};
 use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
 
 use super::histogram::{COUNTS, Histogram, MEMORY, SHORT_LATENCY};
 use super::series::{CounterVec, Families, Scope, Timer};
 
-const REASONS: [Reason; 3] = [Reason::Unacceptable, Reason::DeliveryError, Reason::None];
+const REDRIVE_RESULTS: [EntryResult; 6] = [
+    EntryResult::Handled,
+    EntryResult::Published,
+    EntryResult::Removed,
+    EntryResult::NotRemoved,
+    EntryResult::NotFound,
+    EntryResult::Failed,
+];
 const RECEIVE_ERRORS: [&str; 4] = ["unavailable", "missing", "denied", "other"];
 const SETTLE_FAILURES: [&str; 3] = ["retry", "gone", "refused"];
 
@@ -49,6 +57,7 @@ pub(super) struct Recorder {
     dead_letters: CounterVec<2>,
     dead_letter_failures: CounterVec<2>,
     discarded: CounterVec<1>,
+    redriven: CounterVec<1>,
 
     settle_duration: Timer,
     settle_failures: CounterVec<2>,
@@ -160,7 +169,13 @@ impl Recorder {
                 "pumphouse_discarded_messages_total",
                 "Rejected messages discarded because no destination is configured",
                 ["reason"],
-                REASONS.map(|reason| [reason.label()]),
+                Reason::ALL.map(|reason| [reason.label()]),
+            ),
+            redriven: scope.counter_vec(
+                "pumphouse_redrive_messages_total",
+                "Dead letters that a redrive selected, by result",
+                ["result"],
+                REDRIVE_RESULTS.map(|result| [result.label()]),
             ),
 
             settle_duration: request_timer("settle", &SETTLE_FAILURES),
@@ -245,6 +260,7 @@ impl Observer for Recorder {
                 self.dead_letter_failures.inc([to.label(), reason.label()]);
             }
             Event::Discarded { reason } => self.discarded.inc([reason.label()]),
+            Event::Redriven { result } => self.redriven.inc([result.label()]),
             Event::Settled { action, failure, took } => {
                 self.settle_duration.observe(took, failure.map(failure_label));
                 if let Some(failure) = failure {
@@ -264,17 +280,17 @@ fn delivery_outcomes() -> Vec<[&'static str; 3]> {
     let mut outcomes = Vec::new();
     for redelivered in ["false", "true"] {
         outcomes.extend([["ack", "", redelivered], ["defer", "", redelivered]]);
-        outcomes.extend(REASONS.map(|reason| ["reject", reason.label(), redelivered]));
+        outcomes.extend(Reason::ALL.map(|reason| ["reject", reason.label(), redelivered]));
     }
     outcomes.extend([["duplicate", "", ""], ["released", "", ""]]);
-    outcomes.extend(REASONS.map(|reason| ["reject", reason.label(), ""]));
+    outcomes.extend(Reason::ALL.map(|reason| ["reject", reason.label(), ""]));
     outcomes
 }
 
 /// The combinations of `destination` and `reason`. Only unacceptable messages go to the invalid-message destination
 /// (C-10).
 fn rejection_routes() -> impl Iterator<Item = [&'static str; 2]> {
-    let dead_letter = REASONS.map(|reason| [Destination::DeadLetter.label(), reason.label()]);
+    let dead_letter = Reason::ALL.map(|reason| [Destination::DeadLetter.label(), reason.label()]);
     let invalid = [Destination::InvalidMessage.label(), Reason::Unacceptable.label()];
     dead_letter.into_iter().chain([invalid])
 }

@@ -230,8 +230,18 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
     );
     scrape.gauge(
         "pumphouse_subscription_ready",
-        "1 if the last receive request of the subscription succeeded, else 0",
-        statuses.map(|status| f64::from(status.condition == Condition::Running)),
+        "1 if the last receive request of the subscription succeeded or it is paused, else 0",
+        statuses.map(|status| f64::from(status.condition.is_ready())),
+    );
+    scrape.gauge(
+        "pumphouse_subscription_paused",
+        "1 if an operator has paused the subscription, else 0",
+        statuses.map(|status| f64::from(status.condition == Condition::Paused)),
+    );
+    scrape.gauge(
+        "pumphouse_circuit_breaker_open",
+        "1 if the subscription receives only probes because nearly every message fails, else 0",
+        statuses.map(|status| f64::from(status.condition == Condition::Probing)),
     );
 }
 

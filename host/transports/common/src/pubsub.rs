@@ -103,6 +103,8 @@ impl SourceSpec {
 pub struct SinkSpec {
     /// The topic's id, or `projects/P/topics/T`.
     pub topic: String,
+    /// The subscription from which its dead letters are read. By default, the one with the topic's id.
+    pub subscription: Option<String>,
     /// What to do at startup. Publishing never creates the topic.
     pub provision: Provision,
 }
@@ -111,7 +113,7 @@ impl SinkSpec {
     /// A topic with default settings.
     #[must_use]
     pub fn new(topic: impl Into<String>, provision: Provision) -> Self {
-        Self { topic: topic.into(), provision }
+        Self { topic: topic.into(), subscription: None, provision }
     }
 }
 

@@ -50,7 +50,7 @@ pub(crate) async fn source(
         }
     }
     if let Some(topic) = dead_letter_topic {
-        let problem = ensure_destination(pubsub, &admin, topic, may_create).await?;
+        let problem = ensure_destination(pubsub, &admin, topic, None, may_create).await?;
         differences.extend(problem.map(|problem| format!("dead-letter {problem}")));
     }
     if may_create
@@ -78,7 +78,9 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     let topic = pubsub.topic_name(&spec.topic);
     let admin = Admin::new(pubsub, &topic).await?;
     let may_create = spec.provision == Provision::Create;
-    let problem = ensure_destination(pubsub, &admin, &topic, may_create).await?;
+    let problem =
+        ensure_destination(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
+            .await?;
     ProvisionError::check_differences(&topic, problem.into_iter().collect())
 }
 
@@ -102,11 +104,12 @@ fn with_full_names(pubsub: &Pubsub, mut spec: SourceSpec) -> SourceSpec {
 }
 
 /// Returns a problem if the topic is missing, or would lose messages because it has no subscription. A new
-/// subscription gets the topic's id.
+/// subscription gets the given name, or the topic's id.
 async fn ensure_destination(
     pubsub: &Pubsub,
     admin: &Admin,
     topic: &str,
+    subscription: Option<&str>,
     may_create: bool,
 ) -> Result<Option<String>, ProvisionError> {
     match admin.find_topic(topic).await? {
@@ -128,7 +131,7 @@ async fn ensure_destination(
         )));
     }
 
-    let name = pubsub.subscription_name(topic.rsplit('/').next().unwrap_or(topic));
+    let name = pubsub.subscription_name(subscription.or(topic.rsplit('/').next()).unwrap_or(topic));
     let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
     let subscription = never_expiring(&name, topic).set_message_retention_duration(retention);
     let actual = match admin.create_subscription(subscription).await {

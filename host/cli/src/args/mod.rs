@@ -1,5 +1,7 @@
 //! The command line.
 
+pub(crate) mod dead_letters;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -30,6 +32,12 @@ pub(crate) enum Command {
     Status(Status),
     /// Show the deliveries of a running host as they happen
     Tail(Tail),
+    /// Show rejected messages by cause, and redrive or discard them
+    DeadLetters(Box<dead_letters::DeadLetters>),
+    /// Stop receiving the messages of a subscription
+    Pause(Pause),
+    /// Receive the messages of a paused subscription again
+    Resume(Pause),
     /// Show what the tenants of a running host use
     Tenants(Tenants),
     /// Create a handler project
@@ -49,6 +57,9 @@ pub(crate) enum Command {
 pub(crate) struct Run {
     /// The configuration file
     pub(crate) config: PathBuf,
+    /// Start all subscriptions paused, for example to work only on dead letters
+    #[arg(long)]
+    pub(crate) paused: bool,
 }
 
 #[derive(Debug, Args)]
@@ -178,6 +189,31 @@ pub(crate) struct RunningHost {
     /// The host's admin address, instead of the configuration file
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     pub(crate) admin: Option<std::net::SocketAddr>,
+}
+
+// Like `RunningHost`, for commands that have other positional arguments.
+#[derive(Debug, Args)]
+pub(crate) struct HostOptions {
+    /// The host's configuration file
+    #[arg(long, short, global = true, value_name = "FILE", default_value = "pumphouse.toml")]
+    config: PathBuf,
+    /// The host's admin address, instead of the configuration file
+    #[arg(long, global = true, value_name = "ADDRESS", conflicts_with = "config")]
+    admin: Option<std::net::SocketAddr>,
+}
+
+impl From<&HostOptions> for RunningHost {
+    fn from(options: &HostOptions) -> Self {
+        Self { config: options.config.clone(), admin: options.admin }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Pause {
+    /// The subscription
+    pub(crate) subscription: String,
+    #[command(flatten)]
+    pub(crate) host: HostOptions,
 }
 
 #[derive(Debug, Args)]

@@ -1,0 +1,96 @@
+//! Shows the dead letters in the host's index.
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, Page, Summary};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, page_size};
+use crate::message::JsonMessage;
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ListQuery {
+    /// Ids of entries or of their original messages, separated by commas.
+    ids: Option<String>,
+    /// The id of a group in the summary.
+    group: Option<String>,
+    /// The subscription that rejected them.
+    subscription: Option<String>,
+    /// The handler that failed: `tenant/name`.
+    handler: Option<String>,
+    /// `unacceptable`, `delivery-error` or `none`.
+    reason: Option<String>,
+    /// A part of the error.
+    text: Option<String>,
+    /// The earliest time of rejection.
+    since: Option<Timestamp>,
+    /// The latest time of rejection.
+    until: Option<Timestamp>,
+    /// For lists: the previous page's `next`.
+    after: Option<String>,
+    /// The number of entries or groups: 100 by default, at most 1,000.
+    limit: Option<usize>,
+}
+
+impl From<ListQuery> for Filter {
+    fn from(query: ListQuery) -> Self {
+        let ListQuery { ids, group, subscription, handler, reason, text, since, until, .. } = query;
+        let ids = ids.map(|ids| ids.split(',').map(str::to_owned).collect());
+        Self { ids, group, subscription, handler, reason, text, since, until }
+    }
+}
+
+/// A dead letter with its message.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct JsonDeadLetter {
+    /// Its description.
+    pub entry: Entry,
+    /// The message in the destination, with the rejection metadata as headers.
+    pub message: JsonMessage,
+}
+
+/// Groups the dead letters by handler and cause
+#[utoipa::path(get, path = "/v1/dead-letters/summary", params(ListQuery),
+    responses((status = OK, description = "The largest groups", body = Summary), Problem))]
+pub(crate) async fn summarize_dead_letters(
+    State(ports): State<AdminPorts>,
+    query: Result<Query<ListQuery>, QueryRejection>,
+) -> ApiResult {
+    let Query(query) = query?;
+    let limit = page_size(query.limit);
+    let mut summary = ports.dead_letters.summary(query.into()).await?;
+    summary.groups.truncate(limit);
+    Ok(json_response(StatusCode::OK, summary))
+}
+
+/// Lists dead letters, oldest first
+#[utoipa::path(get, path = "/v1/dead-letters", params(ListQuery),
+    responses((status = OK, description = "One page", body = Page), Problem))]
+pub(crate) async fn list_dead_letters(
+    State(ports): State<AdminPorts>,
+    query: Result<Query<ListQuery>, QueryRejection>,
+) -> ApiResult {
+    let Query(mut query) = query?;
+    let (after, limit) = (query.after.take(), page_size(query.limit));
+    Ok(json_response(StatusCode::OK, ports.dead_letters.list(query.into(), after, limit).await?))
+}
+
+/// Returns a dead letter with its message
+#[utoipa::path(get, path = "/v1/dead-letters/{id}",
+    responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
+pub(crate) async fn get_dead_letter(
+    State(ports): State<AdminPorts>,
+    Path(id): Path<String>,
+) -> ApiResult {
+    let Some(DeadLetter { entry, message }) = ports.dead_letters.get(id.clone()).await? else {
+        let error = format!("this host knows no dead letter {id:?}; a scan may find it");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    };
+    let message = JsonMessage::new(&message, &entry.destination);
+    Ok(json_response(StatusCode::OK, JsonDeadLetter { entry, message }))
+}

@@ -1,0 +1,190 @@
+//! Starts jobs that scan, redrive or discard dead letters, and returns their results (D-6, D-7).
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use pumphouse_contract::dead_letters::{Filter, JobRequest, JobStatus, Operation, Redrive, Via};
+use serde::Deserialize;
+use utoipa::{IntoParams, IntoResponses, ToSchema};
+
+use crate::access::Operator;
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
+
+/// Half of a connection's maximum duration.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct WaitQuery {
+    /// How long to wait for the job's end. The default and the maximum are 5,000.
+    wait_ms: Option<u64>,
+    /// The previous response's `next`.
+    after: Option<usize>,
+}
+
+#[derive(IntoResponses)]
+pub(crate) enum JobResponse {
+    /// The job has ended, and every entry has succeeded.
+    #[response(status = 200)]
+    Succeeded(JobStatus),
+    /// The job has more to do or to report. Continue with `GET /v1/jobs/{id}?after={next}`.
+    #[response(status = 202)]
+    Running(JobStatus),
+    /// The job has ended, and `failures` or `errors` isn't empty.
+    #[response(status = 207)]
+    PartlyFailed(JobStatus),
+}
+
+impl IntoResponse for JobResponse {
+    fn into_response(self) -> Response {
+        match self {
+            Self::Succeeded(job) => json_response(StatusCode::OK, job),
+            Self::Running(job) => json_response(StatusCode::ACCEPTED, job),
+            Self::PartlyFailed(job) => json_response(StatusCode::MULTI_STATUS, job),
+        }
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScanRequest {
+    /// Skips destinations that can't have matching entries.
+    #[serde(default)]
+    filter: Filter,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RedriveRequest {
+    filter: Filter,
+    /// Only report what would go where.
+    #[serde(default)]
+    dry_run: bool,
+    /// The maximum number of entries per second.
+    #[schema(value_type = Option<u32>, minimum = 1)]
+    rate: Option<NonZeroU32>,
+    via: Option<Via>,
+    /// The subscription for entries that name none.
+    to: Option<String>,
+    /// A corrected body. The filter must have exactly one id.
+    body_base64: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DiscardRequest {
+    filter: Filter,
+    /// Only report what would be removed.
+    #[serde(default)]
+    dry_run: bool,
+}
+
+/// Reads the destinations, and updates the host's index
+#[utoipa::path(post, path = "/v1/dead-letters/scan", params(WaitQuery), request_body = ScanRequest,
+    responses(JobResponse, Problem))]
+pub(crate) async fn scan(
+    State(ports): State<AdminPorts>,
+    Extension(Operator(operator)): Extension<Operator>,
+    query: Result<Query<WaitQuery>, QueryRejection>,
+    body: Result<Json<ScanRequest>, JsonRejection>,
+) -> ApiResult<JobResponse> {
+    let Json(ScanRequest { filter }) = body?;
+    let request = JobRequest { operation: Operation::Scan, filter, dry_run: false, operator };
+    start(&ports, request, query?.0).await
+}
+
+/// Redrives dead letters
+///
+/// A dead letter is removed only after its handler or its source has confirmed the message.
+#[utoipa::path(post, path = "/v1/dead-letters/redrive", params(WaitQuery), request_body = RedriveRequest,
+    responses(JobResponse, Problem))]
+pub(crate) async fn redrive(
+    State(ports): State<AdminPorts>,
+    Extension(Operator(operator)): Extension<Operator>,
+    query: Result<Query<WaitQuery>, QueryRejection>,
+    body: Result<Json<RedriveRequest>, JsonRejection>,
+) -> ApiResult<JobResponse> {
+    let Json(RedriveRequest { filter, dry_run, rate, via, to, body_base64 }) = body?;
+    let invalid = |error| ApiError(StatusCode::UNPROCESSABLE_ENTITY, error);
+    if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
+        return Err(invalid("a corrected body needs exactly one id".into()));
+    }
+    let body = body_base64.map(|text| STANDARD.decode(text)).transpose();
+    let body =
+        body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
+    let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
+    start(&ports, JobRequest { operation, filter, dry_run, operator }, query?.0).await
+}
+
+/// Removes dead letters permanently
+#[utoipa::path(post, path = "/v1/dead-letters/discard", params(WaitQuery), request_body = DiscardRequest,
+    responses(JobResponse, Problem))]
+pub(crate) async fn discard(
+    State(ports): State<AdminPorts>,
+    Extension(Operator(operator)): Extension<Operator>,
+    query: Result<Query<WaitQuery>, QueryRejection>,
+    body: Result<Json<DiscardRequest>, JsonRejection>,
+) -> ApiResult<JobResponse> {
+    let Json(DiscardRequest { filter, dry_run }) = body?;
+    let request = JobRequest { operation: Operation::Discard, filter, dry_run, operator };
+    start(&ports, request, query?.0).await
+}
+
+/// Waits for a job, and returns its next results
+///
+/// A job begins further entries only while a request waits for it. After 30 seconds without one, it stops.
+#[utoipa::path(get, path = "/v1/jobs/{id}", params(WaitQuery), responses(JobResponse, Problem))]
+pub(crate) async fn wait_for_job(
+    State(ports): State<AdminPorts>,
+    Path(id): Path<String>,
+    query: Result<Query<WaitQuery>, QueryRejection>,
+) -> ApiResult<JobResponse> {
+    wait(&ports, &id, query?.0).await
+}
+
+/// Stops a job after the entries that it has begun
+#[utoipa::path(delete, path = "/v1/jobs/{id}",
+    responses((status = NO_CONTENT, description = "The job is stopping"), Problem))]
+pub(crate) async fn cancel_job(
+    State(ports): State<AdminPorts>,
+    Path(id): Path<String>,
+) -> ApiResult<StatusCode> {
+    ports.dead_letters.cancel(&id).then_some(StatusCode::NO_CONTENT).ok_or_else(|| unknown(&id))
+}
+
+async fn start(
+    ports: &AdminPorts,
+    request: JobRequest,
+    query: WaitQuery,
+) -> ApiResult<JobResponse> {
+    let Some(id) = ports.dead_letters.start(request) else {
+        let error = "too many jobs are running, or the host is stopping; try again";
+        return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into()));
+    };
+    wait(ports, &id, query).await
+}
+
+async fn wait(ports: &AdminPorts, id: &str, query: WaitQuery) -> ApiResult<JobResponse> {
+    let wait = query.wait_ms.map_or(MAX_WAIT, Duration::from_millis).min(MAX_WAIT);
+    let job = ports.dead_letters.wait(id, query.after.unwrap_or(0), wait).await;
+    Ok(match job.ok_or_else(|| unknown(id))? {
+        job if !job.done => JobResponse::Running(job),
+        job if job.is_success() => JobResponse::Succeeded(job),
+        job => JobResponse::PartlyFailed(job),
+    })
+}
+
+fn unknown(id: &str) -> ApiError {
+    ApiError(
+        StatusCode::NOT_FOUND,
+        format!("unknown job {id:?}; a restart of the host ends all jobs"),
+    )
+}

@@ -1,0 +1,143 @@
+//! The command line of `pumphouse dead-letters`.
+
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, ValueEnum};
+use pumphouse_config::parse_duration;
+use pumphouse_contract::dead_letters::Filter;
+use pumphouse_contract::{Clock, Reason, Timestamp};
+use pumphouse_pump::SystemClock;
+
+use super::HostOptions;
+
+#[derive(Debug, Args)]
+pub(crate) struct DeadLetters {
+    #[command(subcommand)]
+    pub(crate) command: Option<DeadLetterCommand>,
+    #[command(flatten)]
+    pub(crate) host: HostOptions,
+    /// Read the destinations first, to find dead letters that this host hasn't seen
+    #[arg(long, global = true)]
+    pub(crate) scan: bool,
+    /// Print JSON
+    #[arg(long, global = true)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) filter: FilterOptions,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum DeadLetterCommand {
+    /// List dead letters, oldest first
+    List {
+        #[command(flatten)]
+        selection: Selection,
+        /// Maximum number of dead letters to show
+        #[arg(long, default_value_t = 50, conflicts_with = "all")]
+        max: usize,
+    },
+    /// Show why a message failed, with its headers and body
+    Show {
+        #[command(flatten)]
+        selection: Selection,
+        /// How to show the body [default: text, or hex if it isn't text]
+        #[arg(long, value_enum, value_name = "FORMAT")]
+        body: Option<BodyFormat>,
+    },
+    /// Hand dead letters back to their handlers, and remove those that succeed
+    Redrive(RedriveOptions),
+    /// Remove dead letters permanently
+    Discard {
+        #[command(flatten)]
+        selection: Selection,
+        /// Only show what would be removed
+        #[arg(long)]
+        dry_run: bool,
+        /// Don't ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Print dead letters as JSON, one per line, for `invoke` and `publish --message`
+    Export(Selection),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Selection {
+    /// Ids of dead letters, or of their original messages
+    #[arg(value_name = "ID")]
+    pub(crate) ids: Vec<String>,
+    /// All dead letters, or all that match the filters
+    #[arg(long, conflicts_with = "ids")]
+    pub(crate) all: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RedriveOptions {
+    #[command(flatten)]
+    pub(crate) selection: Selection,
+    /// Only show what would go where
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Maximum number of messages per second
+    #[arg(long, value_name = "NUMBER")]
+    pub(crate) rate: Option<NonZeroU32>,
+    /// Replace the body of one dead letter; `-` reads standard input
+    #[arg(long, value_name = "FILE")]
+    pub(crate) with_body: Option<PathBuf>,
+    /// Call the handler once, or publish to the subscription's source [default: source for messages of an ordered
+    /// queue, otherwise handler]
+    #[arg(long, value_parser = ["handler", "source"])]
+    pub(crate) via: Option<String>,
+    /// The subscription for dead letters that name none, such as those that the broker moved
+    #[arg(long, value_name = "SUBSCRIPTION")]
+    pub(crate) to: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum BodyFormat {
+    Text,
+    Json,
+    Hex,
+}
+
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Filters")]
+pub(crate) struct FilterOptions {
+    /// Only this group of the summary
+    #[arg(long, global = true, value_name = "ID")]
+    group: Option<String>,
+    /// Only messages of this subscription
+    #[arg(long, global = true, value_name = "NAME")]
+    subscription: Option<String>,
+    /// Only messages of this handler
+    #[arg(long, global = true, value_name = "TENANT/NAME")]
+    handler: Option<String>,
+    /// Only messages that were rejected for this reason
+    #[arg(long, global = true, value_parser = Reason::ALL.map(Reason::label))]
+    reason: Option<String>,
+    /// Only messages whose error contains this text
+    #[arg(long, global = true, value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    text: Option<String>,
+    /// Only messages that were rejected since then: `2h` (ago), or `2026-12-24T14:02:00Z`
+    #[arg(long, global = true, value_name = "TIME", value_parser = time)]
+    since: Option<Timestamp>,
+    /// Only messages that were rejected until then
+    #[arg(long, global = true, value_name = "TIME", value_parser = time)]
+    until: Option<Timestamp>,
+}
+
+impl FilterOptions {
+    pub(crate) fn with_ids(&self, ids: &[String]) -> Filter {
+        let Self { group, subscription, handler, reason, text, since, until } = self.clone();
+        let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
+        Filter { ids, group, subscription, handler, reason, text, since, until }
+    }
+}
+
+fn time(text: &str) -> Result<Timestamp, &'static str> {
+    let ago = parse_duration(text).map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX));
+    let at = ago.map(|ago| Timestamp(SystemClock::new().wall().0.saturating_sub(ago)));
+    at.or_else(|| Timestamp::parse(text))
+        .ok_or("expected a duration such as 2h, or a time such as 2026-12-24T14:02:00Z")
+}

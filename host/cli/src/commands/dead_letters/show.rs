@@ -1,0 +1,156 @@
+//! Formats dead letters for people. Escapes all text, because handlers and senders write it.
+
+use anyhow::{Error, Result};
+use pumphouse_admin::JsonDeadLetter;
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::dead_letters::{DestinationCount, Entry, Summary};
+use pumphouse_telemetry::Escaped;
+
+use crate::args::dead_letters::BodyFormat;
+use crate::commands::table::Column::{Left, Right};
+use crate::commands::table::table;
+
+pub(super) const NONE: &str = "no dead letters found";
+const MAX_CAUSE_BYTES: usize = 160;
+
+pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
+    if groups.is_empty() {
+        return NONE.to_owned();
+    }
+    let columns = [
+        Left("GROUP"),
+        Right("COUNT"),
+        Left("HANDLER"),
+        Left("FIRST"),
+        Left("LAST"),
+        Left("CAUSE"),
+    ];
+    let rows = groups.iter().map(|group| {
+        let handler = handler(group.handler.as_deref(), &group.destination);
+        let (first, last) = (time(group.first), time(group.last));
+        vec![group.id.clone(), group.count.to_string(), handler, first, last, cause(&group.cause)]
+    });
+    let table = table(&columns, &rows.collect::<Vec<_>>());
+    match total - groups.iter().map(|group| group.count).sum::<u64>() {
+        0 => table,
+        others => format!("{table}\nand {} in smaller groups", count(others)),
+    }
+}
+
+/// Warns if the host may not know all dead letters of a destination.
+pub(super) fn hint(destination: &DestinationCount, was_scanned: bool) -> Option<String> {
+    let DestinationCount { name, indexed, depth } = destination;
+    let advice = match was_scanned {
+        true => "some may be leased, or wait behind others with the same ordering key",
+        false => "--scan reads it",
+    };
+    match depth {
+        Some(depth) if depth != indexed => Some(format!(
+            "note: {name} has {}, but this host knows {indexed}; {advice}",
+            count(*depth)
+        )),
+        None if !was_scanned => {
+            Some(format!("note: {name} may have dead letters that this host hasn't seen; {advice}"))
+        }
+        Some(_) | None => None,
+    }
+}
+
+pub(super) fn list(entries: &[Entry]) -> String {
+    if entries.is_empty() {
+        return NONE.to_owned();
+    }
+    let columns = [Left("ID"), Left("REJECTED"), Left("HANDLER"), Right("REDRIVES"), Left("CAUSE")];
+    let rows = entries.iter().map(|entry| {
+        let handler = handler(entry.handler.as_deref(), &entry.destination);
+        let redrives = entry.redrives.to_string();
+        vec![entry.id.clone(), time(entry.rejected_at), handler, redrives, cause(entry.cause())]
+    });
+    table(&columns, &rows.collect::<Vec<_>>())
+}
+
+pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Result<String> {
+    let (entry, message) = (letter.entry, letter.message.into_message().map_err(Error::msg)?);
+    let fields = [
+        ("id", Some(entry.id)),
+        ("destination", Some(entry.destination)),
+        ("message id", Some(entry.message_id)),
+        ("subscription", entry.subscription),
+        ("handler", entry.handler),
+        ("version", entry.version),
+        ("rejected", Some(entry.rejected_at.rfc3339())),
+        ("reason", entry.reason),
+        ("attempts", entry.attempts.map(|attempts| attempts.to_string())),
+        ("first error", entry.first_error),
+        ("error", Some(entry.error)),
+        ("redrives", (entry.redrives > 0).then(|| entry.redrives.to_string())),
+        ("last redrive", entry.redrive_error),
+        ("ordering key", entry.ordering_key),
+        ("content type", message.content_type),
+    ];
+    let is_metadata = |name| names::RESERVED.contains(&name) || names::HISTORY.contains(&name);
+    let headers = message.headers.iter().filter(|(name, _)| !is_metadata(name));
+    let headers =
+        headers.map(|(name, value)| ("header", value.as_str().map(|it| format!("{name}: {it}"))));
+    let lines = fields.into_iter().chain(headers);
+    let lines = lines.filter_map(|(name, text)| Some(format!("{name:<14}{}\n", Escaped(&text?))));
+    Ok(format!("{}\n{}\n", lines.collect::<String>(), body(&message.body, format)))
+}
+
+fn body(bytes: &[u8], format: Option<BodyFormat>) -> String {
+    let text = match format {
+        Some(BodyFormat::Hex) => return hex(bytes),
+        None if std::str::from_utf8(bytes).is_err() => return hex(bytes),
+        None | Some(BodyFormat::Text) => String::from_utf8_lossy(bytes).into_owned(),
+        Some(BodyFormat::Json) => match serde_json::from_slice::<serde_json::Value>(bytes) {
+            Ok(json) => format!("{json:#}"),
+            Err(error) => format!("the body isn't JSON: {error}"),
+        },
+    };
+    text.lines().map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
+}
+
+/// Like `hexdump -C`.
+fn hex(bytes: &[u8]) -> String {
+    let lines = bytes.chunks(16).enumerate().map(|(number, chunk)| {
+        let digits: String = chunk.iter().map(|byte| format!("{byte:02x} ")).collect();
+        let printable =
+            |byte: &u8| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' };
+        format!(
+            "{:08x}  {digits:<48} {}",
+            number * 16,
+            String::from_iter(chunk.iter().map(printable))
+        )
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+pub(super) fn count(number: u64) -> String {
+    format!("{number} dead letter{}", if number == 1 { "" } else { "s" })
+}
+
+fn handler(name: Option<&str>, destination: &str) -> String {
+    name.map_or_else(|| format!("unknown, in {destination}"), |name| Escaped(name).to_string())
+}
+
+fn cause(text: &str) -> String {
+    Escaped(&shorten(text, MAX_CAUSE_BYTES)).to_string()
+}
+
+/// RFC 3339 without milliseconds.
+fn time(at: Timestamp) -> String {
+    format!("{:.19}Z", at.rfc3339())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_body_is_shown_as_text_json_or_hex_and_cannot_control_the_terminal() {
+        assert_eq!(body(b"a\n\x1b[2J", None), "a\n\\u{1b}[2J");
+        assert_eq!(body(br#"{"a":1}"#, Some(BodyFormat::Json)), "{\n  \"a\": 1\n}");
+        assert_eq!(body(b"a\xff", None), format!("00000000  {:<48} a.", "61 ff"));
+    }
+}

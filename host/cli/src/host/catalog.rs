@@ -1,0 +1,82 @@
+//! Describes the active configuration to the jobs that redrive and discard dead letters.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use pumphouse_config::{RejectionDestination, SourceConfig, Subscription};
+use pumphouse_contract::ports::{BoxFuture, Ordering, Sink, Source};
+use pumphouse_pump::dead_letters::{Catalog, DestinationInfo, Publishing, Target};
+use pumphouse_transport::sqs::Envelope;
+
+use crate::host::active::ActiveConfig;
+use crate::host::registry::Registry;
+
+const REMOVED: &str = "it was removed from the configuration";
+
+impl Catalog for Registry {
+    fn destinations(&self) -> Vec<DestinationInfo> {
+        let describe = |(name, destination): (&String, &RejectionDestination)| {
+            let tenants: BTreeSet<_> = destination.subscriptions.values().collect();
+            DestinationInfo {
+                name: name.clone(),
+                subscriptions: destination.subscriptions.keys().cloned().collect(),
+                allows_forgery: destination.is_native && tenants.len() > 1,
+                is_embedded: matches!(destination.reader, SourceConfig::Embedded(_)),
+            }
+        };
+        self.active().destinations.iter().map(describe).collect()
+    }
+
+    fn open_destination<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
+        Box::pin(async move {
+            let active = self.active();
+            let reader = &active.destinations.get(name).ok_or(REMOVED)?.reader;
+            active.transports.open_dead_letters(reader).await.map_err(|error| error.message)
+        })
+    }
+
+    fn depth<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, Option<u64>> {
+        Box::pin(async move {
+            let active = self.active();
+            let reader = &active.destinations.get(destination)?.reader;
+            active.transports.publisher(reader).await.ok()?.depth().await.ok()?.messages
+        })
+    }
+
+    fn target(&self, name: &str) -> Option<Target> {
+        let active = self.active();
+        let subscription = active.subscription(name)?;
+        Some(Target {
+            handler: subscription.handler.clone(),
+            source: subscription.source.endpoint().name.to_owned(),
+            is_ordered: subscription.source.ordering() == Ordering::Key,
+            publishing: publishing(subscription, &active),
+            pump: self.get(name).and_then(|subscription| subscription.pump()),
+        })
+    }
+
+    fn open_source<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
+        Box::pin(async move {
+            let active = self.active();
+            let source = &active.subscription(name).ok_or(REMOVED)?.source;
+            active.transports.publisher(source).await.map_err(|error| error.to_string())
+        })
+    }
+}
+
+fn publishing(subscription: &Subscription, active: &ActiveConfig) -> Publishing {
+    let source = active.facts_of(&subscription.name).map(|facts| &facts.source);
+    if active.facts.iter().filter(|other| Some(&other.source) == source).count() > 1 {
+        return Publishing::Unsafe("another subscription reads it too");
+    }
+    match &subscription.source {
+        SourceConfig::Sqs(spec) if spec.envelope == Envelope::Enveloped => {
+            Publishing::Unsafe("its messages need an SNS envelope")
+        }
+        SourceConfig::Embedded(_) | SourceConfig::Sqs(_) => Publishing::Safe,
+        SourceConfig::Pubsub(_) | SourceConfig::Rocketmq(_) => Publishing::Unknown,
+    }
+}

@@ -1,0 +1,192 @@
+//! One dead letter, the message that redrives it, and filters.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use utoipa::ToSchema;
+
+use crate::copy::{clean, is_rejected_copy, names, shorten};
+use crate::{Message, Reason, RejectionCause, Timestamp};
+
+/// The maximum length of an entry's texts, in bytes. The message has the whole texts.
+const MAX_TEXT: usize = 2_048;
+/// The maximum length of a header that a redrive adds, in bytes. Pub/Sub allows 1,024.
+const MAX_HEADER: usize = 512;
+/// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of them is a counter.
+const PUBSUB_PREFIX: &str = "CloudPubSubDeadLetterSource";
+const NO_METADATA: &str = "no rejection metadata; the broker or another program put it there";
+
+/// Describes a dead letter. Fields are null if the message has no rejection metadata.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Entry {
+    /// Identifies the dead letter. It is the same on every host.
+    pub id: String,
+    /// Where it waits: the broker, and the queue or topic.
+    pub destination: String,
+    /// The id of the original message, as in the log.
+    pub message_id: String,
+    /// The subscription that rejected it.
+    pub subscription: Option<String>,
+    /// The handler that failed: `tenant/name`.
+    pub handler: Option<String>,
+    /// The start of that handler's digest.
+    pub version: Option<String>,
+    /// `unacceptable`, `delivery-error` or `none`.
+    pub reason: Option<String>,
+    /// Why it was rejected.
+    pub error: String,
+    /// The number of deliveries before it was rejected.
+    pub attempts: Option<u32>,
+    /// When it was rejected, or else when it was published.
+    pub rejected_at: Timestamp,
+    /// Its ordering key.
+    pub ordering_key: Option<String>,
+    /// How often it was redriven.
+    pub redrives: u32,
+    /// When and why it was first rejected, if it has been through its source again since.
+    pub first_error: Option<String>,
+    /// Why the handler didn't acknowledge its last redrive.
+    pub redrive_error: Option<String>,
+    /// The API shows only waiting entries.
+    #[serde(skip)]
+    pub state: EntryState,
+}
+
+/// What has happened to an entry. The index stores the numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum EntryState {
+    /// It waits in its destination.
+    #[default]
+    Waiting = 0,
+    /// It was redriven or discarded, but is still in its destination. The next job removes it.
+    Resolved = 1,
+    /// It was resolved and removed. If the broker delivers it again, the next job removes it again.
+    Removed = 2,
+    /// A job didn't find it in its destination. If a later one does, it waits again.
+    Missing = 3,
+}
+
+impl Entry {
+    /// Whether a transport couldn't decode the message. Its body is then not the one that the sender meant.
+    #[must_use]
+    pub fn is_undecodable(&self) -> bool {
+        self.error.starts_with(&RejectionCause::Undecodable(String::new()).to_string())
+    }
+}
+
+/// An entry and its message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeadLetter {
+    /// Its description.
+    pub entry: Entry,
+    /// The message in the destination, with the rejection metadata as headers.
+    pub message: Message,
+}
+
+impl DeadLetter {
+    /// Reads the rejection metadata of a message in a destination. Uses `now` if the message has no time.
+    #[must_use]
+    pub fn new(destination: &str, message: Message, now: Timestamp) -> Self {
+        let header = |name| message.headers.text(name).map(|text| shorten(text, MAX_TEXT));
+        let metadata = |name| header(name).filter(|_| is_rejected_copy(&message.headers));
+        let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
+        let (subscription, rest) = rejected_by.split_once('/').unzip();
+        let (handler, version) = rest.and_then(|rest| rest.rsplit_once('@')).unzip();
+        let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
+        let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
+        let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));
+        let entry = Entry {
+            // Includes the body, because a sender can choose the id on RocketMQ.
+            id: hash([destination.as_bytes(), message.id.as_bytes(), &message.body], 16),
+            destination: destination.to_owned(),
+            message_id: metadata(names::ORIGINAL_MESSAGE_ID)
+                .unwrap_or_else(|| shorten(&message.id, MAX_TEXT)),
+            subscription: subscription.map(str::to_owned),
+            handler: handler.map(str::to_owned),
+            version: version.map(str::to_owned),
+            reason: reason.map(|reason| reason.label().to_owned()),
+            error: metadata(names::REJECTION_MESSAGE).unwrap_or_else(|| NO_METADATA.to_owned()),
+            attempts: metadata(names::DELIVERY_COUNT).and_then(|count| count.parse().ok()),
+            rejected_at: rejected_at.or(message.published_at).unwrap_or(now),
+            ordering_key: message.ordering_key.clone(),
+            redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
+            first_error: header(names::FIRST_REJECTION),
+            redrive_error: None,
+            state: EntryState::Waiting,
+        };
+        Self { entry, message }
+    }
+
+    /// The message that redrives this dead letter (D-2): the original with a new id, and headers that record the redrive.
+    /// The id stays the same until the handler fails again or `body` changes, so that a repeat can be deduplicated.
+    #[must_use]
+    pub fn into_redriven(self, body: Option<Bytes>) -> Message {
+        let Self { entry, mut message } = self;
+        let redrives = entry.redrives.saturating_add(1).to_string();
+        let first = entry.first_error.clone();
+        let first =
+            first.unwrap_or_else(|| format!("{} {}", entry.rejected_at.rfc3339(), entry.cause()));
+        message.body = body.unwrap_or(message.body);
+        message.id = hash([entry.id.as_bytes(), redrives.as_bytes(), &message.body], 32);
+        let headers = &mut message.headers;
+        headers.retain(|name| {
+            !names::RESERVED.contains(&name)
+                && !names::COUNTERS.contains(&name)
+                && !name.starts_with(PUBSUB_PREFIX)
+        });
+        headers.set(names::REDRIVEN_FROM, shorten(&clean(&entry.message_id), MAX_HEADER));
+        headers.set(names::REDRIVE_COUNT, redrives);
+        headers.set(names::FIRST_REJECTION, shorten(&clean(&first), MAX_HEADER));
+        message
+    }
+}
+
+/// The first hexadecimal digits of a hash of all parts.
+pub(super) fn hash(parts: [&[u8]; 3], digits: usize) -> String {
+    let mut hasher = Sha256::new();
+    for part in parts {
+        hasher.update((part.len() as u64).to_le_bytes());
+        hasher.update(part);
+    }
+    hasher.finalize().iter().take(digits / 2).map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Selects dead letters. An entry must match all fields that are set, so `{}` selects all.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Filter {
+    /// Ids of entries, or of their original messages. An empty list selects nothing.
+    pub ids: Option<BTreeSet<String>>,
+    /// The id of a group in the summary.
+    pub group: Option<String>,
+    /// The subscription that rejected them.
+    pub subscription: Option<String>,
+    /// The handler that failed: `tenant/name`.
+    pub handler: Option<String>,
+    /// `unacceptable`, `delivery-error` or `none`.
+    pub reason: Option<String>,
+    /// A part of the error. Case-sensitive.
+    pub text: Option<String>,
+    /// The earliest time of rejection.
+    pub since: Option<Timestamp>,
+    /// The latest time of rejection.
+    pub until: Option<Timestamp>,
+}
+
+impl Filter {
+    /// Whether it selects this entry.
+    #[must_use]
+    pub fn matches(&self, entry: &Entry) -> bool {
+        let Self { ids, group, subscription, handler, reason, text, since, until } = self;
+        ids.as_ref().is_none_or(|ids| ids.contains(&entry.id) || ids.contains(&entry.message_id))
+            && (subscription.is_none() || *subscription == entry.subscription)
+            && (handler.is_none() || *handler == entry.handler)
+            && (reason.is_none() || *reason == entry.reason)
+            && text.as_ref().is_none_or(|text| entry.error.contains(text))
+            && since.is_none_or(|since| entry.rejected_at >= since)
+            && until.is_none_or(|until| entry.rejected_at <= until)
+            && group.as_ref().is_none_or(|group| *group == entry.group_id())
+    }
+}

@@ -1,0 +1,89 @@
+//! Groups dead letters by handler and cause.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::entry::{Entry, hash};
+use crate::{RejectionCause, Timestamp};
+
+/// Dead letters of one handler with the same cause, in one destination.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Group {
+    /// Selects the group in a filter.
+    pub id: String,
+    /// The number of dead letters.
+    pub count: u64,
+    /// The handler that failed. Null if the messages have no rejection metadata.
+    pub handler: Option<String>,
+    /// Where they wait.
+    pub destination: String,
+    /// The handler's error or description. `*` replaces numbers and ids that differ.
+    pub cause: String,
+    /// The time of the first rejection.
+    pub first: Timestamp,
+    /// The time of the last rejection.
+    pub last: Timestamp,
+}
+
+impl Entry {
+    /// The first line of the handler's own error, or else of the whole text.
+    #[must_use]
+    pub fn cause(&self) -> &str {
+        let cause = RejectionCause::fault_in(&self.error).unwrap_or(&self.error);
+        cause.lines().next().unwrap_or_default()
+    }
+
+    /// The same for entries whose causes differ only in numbers and ids.
+    pub(super) fn group_id(&self) -> String {
+        let words = self.cause().split(' ').map(|word| if varies(word) { "*" } else { word });
+        let pattern = words.collect::<Vec<_>>().join(" ");
+        let handler = self.handler.as_deref().unwrap_or_default();
+        hash([&self.destination, handler, &pattern].map(str::as_bytes), 12)
+    }
+}
+
+/// Whether a word looks like a number or an id. A location such as `(handler.py:17)` doesn't.
+fn varies(word: &str) -> bool {
+    let is_location = word.starts_with('(') && word.contains(':');
+    !is_location && word.bytes().any(|byte| byte.is_ascii_digit())
+}
+
+/// Collects entries into groups.
+#[derive(Debug, Default)]
+pub struct Groups(HashMap<String, Group>);
+
+impl Groups {
+    /// Counts an entry in its group.
+    pub fn add(&mut self, entry: &Entry) {
+        let cause = entry.cause();
+        let group = self.0.entry(entry.group_id()).or_insert_with_key(|id| Group {
+            id: id.clone(),
+            count: 0,
+            handler: entry.handler.clone(),
+            destination: entry.destination.clone(),
+            cause: cause.to_owned(),
+            first: entry.rejected_at,
+            last: entry.rejected_at,
+        });
+        group.count += 1;
+        group.first = group.first.min(entry.rejected_at);
+        group.last = group.last.max(entry.rejected_at);
+        if group.cause != cause {
+            let pairs = group.cause.split(' ').zip(cause.split(' '));
+            let words: Vec<_> =
+                pairs.map(|(old, new)| if old == new { old } else { "*" }).collect();
+            group.cause = words.join(" ");
+        }
+    }
+
+    /// The groups, largest first.
+    #[must_use]
+    pub fn into_sorted(self) -> Vec<Group> {
+        let mut groups: Vec<_> = self.0.into_values().collect();
+        groups.sort_by_key(|group| (Reverse(group.count), group.first));
+        groups
+    }
+}

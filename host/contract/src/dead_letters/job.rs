@@ -1,0 +1,155 @@
+//! A job reads rejection destinations, and redrives or discards the entries that it selects.
+
+use std::num::NonZeroU32;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Filter;
+
+/// What a job does.
+#[derive(Debug, Clone)]
+pub struct JobRequest {
+    /// What it does with the selected entries.
+    pub operation: Operation,
+    /// Selects entries. Those that are rejected after the job's start are never selected.
+    pub filter: Filter,
+    /// Whether it only reports what it would do.
+    pub dry_run: bool,
+    /// Who started it, for the audit log (D-9).
+    pub operator: String,
+}
+
+/// What a job does with each selected entry.
+#[derive(Debug, Clone)]
+pub enum Operation {
+    /// Nothing. Like every job, a scan updates the index.
+    Scan,
+    /// Hands it back for processing, then removes it.
+    Redrive(Redrive),
+    /// Removes it.
+    Discard,
+}
+
+/// The options of a redrive.
+#[derive(Debug, Clone, Default)]
+pub struct Redrive {
+    /// The maximum number of entries per second.
+    pub rate: Option<NonZeroU32>,
+    /// How messages reach the handler. By default, the host chooses.
+    pub via: Option<Via>,
+    /// The subscription for entries that name none.
+    pub to: Option<String>,
+    /// Replaces the body.
+    pub body: Option<Bytes>,
+}
+
+/// How a redriven message reaches its handler (D-1).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Via {
+    /// The host calls the handler once.
+    Handler,
+    /// The host publishes the message to the subscription's source.
+    Source,
+}
+
+/// What a job did with an entry (D-7).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum EntryResult {
+    /// The handler acknowledged the message, and the entry was removed.
+    Handled,
+    /// The source confirmed the message, and the entry was removed.
+    Published,
+    /// The entry was removed.
+    Discarded,
+    /// An earlier job had redriven or discarded the entry. This one removed it.
+    Removed,
+    /// A dry run selected the entry.
+    Planned,
+    /// The entry was redriven or discarded, but is still in its destination.
+    NotRemoved,
+    /// The entry wasn't in its destination.
+    NotFound,
+    /// The entry stays in its destination.
+    Failed,
+}
+
+impl EntryResult {
+    /// Every result.
+    pub const ALL: [Self; 8] = [
+        Self::Handled,
+        Self::Published,
+        Self::Discarded,
+        Self::Removed,
+        Self::Planned,
+        Self::NotRemoved,
+        Self::NotFound,
+        Self::Failed,
+    ];
+
+    /// The name in the API, metrics and logs.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Handled => "handled",
+            Self::Published => "published",
+            Self::Discarded => "discarded",
+            Self::Removed => "removed",
+            Self::Planned => "planned",
+            Self::NotRemoved => "not-removed",
+            Self::NotFound => "not-found",
+            Self::Failed => "failed",
+        }
+    }
+
+    /// Whether the job did everything that it should for the entry.
+    #[must_use]
+    pub fn is_success(self) -> bool {
+        !matches!(self, Self::NotRemoved | Self::NotFound | Self::Failed)
+    }
+}
+
+/// The result for one entry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct EntryReport {
+    /// The entry's id.
+    pub id: String,
+    /// What happened.
+    pub result: EntryResult,
+    /// Where the message went, or why it failed.
+    pub detail: String,
+}
+
+/// The progress of a job, and its next results.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct JobStatus {
+    /// The job's id.
+    pub id: String,
+    /// Whether the job has ended and these are its last results.
+    pub done: bool,
+    /// The number of messages that it has read from destinations.
+    pub read: u64,
+    /// The number of entries that it has selected so far.
+    pub selected: u64,
+    /// The number of results that are `failed`, `not-found` or `not-removed`.
+    pub failures: u64,
+    /// What it waits for, if that may take long.
+    pub waiting_for: Option<String>,
+    /// Problems that aren't about one entry, such as a destination that can't be read.
+    pub errors: Vec<String>,
+    /// At most 1,000 results.
+    pub results: Vec<EntryReport>,
+    /// The value of `after` for the next request.
+    pub next: usize,
+}
+
+impl JobStatus {
+    /// Whether nothing has gone wrong so far.
+    #[must_use]
+    pub fn is_success(&self) -> bool {
+        self.failures == 0 && self.errors.is_empty()
+    }
+}

@@ -1,0 +1,101 @@
+//! Dead letters: the messages in rejection destinations, and what operators do with them (D-1 to D-9).
+//!
+//! A dead letter stays in its destination until it's redriven or discarded. Each host also keeps an [`Index`] of the
+//! dead letters that it has seen, so that it can list them without asking a broker. The types that derive `ToSchema` are
+//! part of the admin API.
+
+mod entry;
+mod group;
+mod job;
+
+use std::time::Duration;
+
+pub use entry::{DeadLetter, Entry, EntryState, Filter};
+pub use group::{Group, Groups};
+pub use job::{EntryReport, EntryResult, JobRequest, JobStatus, Operation, Redrive, Via};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::ports::{BoxFuture, StateError};
+
+/// The result of a request to the [`Index`].
+pub type IndexResult<'a, T> = BoxFuture<'a, Result<T, StateError>>;
+
+/// The dead letters that a host has seen. If the index is lost, a scan of the destinations fills it again.
+pub trait Index: Send + Sync {
+    /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the message if the index is
+    /// full or fails.
+    fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
+
+    /// Adds messages that were read from a destination, unless the index has them. Returns their entries, in order.
+    fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Returns the next `limit` entries after the one with the id `after`, oldest first. Includes only those that are
+    /// still in their destinations: [`EntryState::Waiting`] and [`EntryState::Resolved`].
+    fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Returns a waiting entry with its message. `id` is the entry's id, or that of the original message.
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
+
+    /// Changes the state of entries, and deletes the index's copies of their messages.
+    fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()>;
+
+    /// Records that the handler didn't acknowledge a redriven message.
+    fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()>;
+
+    /// Records whether this host may hold leases in a destination. Returns the previous value.
+    fn set_leased(&self, destination: String, is_leased: bool) -> IndexResult<'_, bool>;
+}
+
+/// The dead letters of a running host, for the admin API.
+pub trait DeadLetters: Send + Sync {
+    /// Groups the waiting entries that match.
+    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary>;
+
+    /// Returns at most `limit` waiting entries that match, after the one with the id `after`.
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page>;
+
+    /// Like [`Index::get`].
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
+
+    /// Starts a job and returns its id. `None` if too many jobs are running, or the host is stopping.
+    fn start(&self, request: JobRequest) -> Option<String>;
+
+    /// Waits until a job ends, for at most `wait`. Returns its status without the first `skip` results, or `None` if the
+    /// job doesn't exist. A job begins further entries only while somebody waits for it (D-6).
+    fn wait(&self, job: &str, skip: usize, wait: Duration) -> BoxFuture<'_, Option<JobStatus>>;
+
+    /// Stops a job after the entries that it has begun. Returns whether the job exists.
+    fn cancel(&self, job: &str) -> bool;
+}
+
+/// The dead letters that a host knows, grouped by handler and cause.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Summary {
+    /// The number of dead letters that match the filter.
+    pub total: u64,
+    /// The largest group comes first.
+    pub groups: Vec<Group>,
+    /// Shows whether the host knows all dead letters.
+    pub destinations: Vec<DestinationCount>,
+}
+
+/// The number of messages in a destination. If the two numbers differ, scan the destination.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct DestinationCount {
+    /// The broker, and the queue or topic.
+    pub name: String,
+    /// According to the host's index.
+    pub indexed: u64,
+    /// According to the broker, if it reports that within half a second.
+    pub depth: Option<u64>,
+}
+
+/// A part of a list of dead letters.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Page {
+    /// Oldest first.
+    pub entries: Vec<Entry>,
+    /// The value of `after` for the next page. Null on the last page.
+    pub next: Option<String>,
+}

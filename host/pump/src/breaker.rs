@@ -1,0 +1,124 @@
+//! A circuit breaker. If the handler fails for nearly every message, the pump receives only an occasional probe.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use pumphouse_contract::settings::CircuitBreaker;
+use pumphouse_contract::{Decision, RejectionCause};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use crate::log::short_id;
+use crate::process::Job;
+use crate::pump::Inner;
+
+/// One success cancels this many failures. So failures add up only if more than nine of ten messages fail.
+const FAILURES_PER_SUCCESS: usize = 10;
+/// The maximum time for which a failed probe makes way for other messages.
+const MAX_PROBE_DELAY: Duration = Duration::from_mins(5);
+
+pub(crate) struct Breaker {
+    subscription: Arc<str>,
+    settings: Option<CircuitBreaker>,
+    /// The ids of the messages that failed, oldest first.
+    failed: Mutex<VecDeque<String>>,
+    /// Saves the lock while nothing fails.
+    has_failures: AtomicBool,
+    open_since: watch::Sender<Option<Instant>>,
+    /// Held by the receive that waits for the next probe.
+    probe_lock: tokio::sync::Mutex<()>,
+}
+
+/// Allows one receive of one message.
+pub(crate) type Probe<'a> = tokio::sync::MutexGuard<'a, ()>;
+
+impl Breaker {
+    pub(crate) fn new(subscription: Arc<str>, settings: Option<CircuitBreaker>) -> Self {
+        let (failed, has_failures, open_since, probe_lock) = Default::default();
+        Self { subscription, settings, failed, has_failures, open_since, probe_lock }
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.has_failures.load(Ordering::Relaxed) && self.open_since.borrow().is_some()
+    }
+
+    /// Waits until the next probe is due. Returns `None` if the breaker is closed, or closes meanwhile. Cancel-safe.
+    pub(crate) async fn wait_for_probe(&self) -> Option<Probe<'_>> {
+        let interval = self.settings.filter(|_| self.is_open())?.probe_interval;
+        let probe = self.probe_lock.lock().await;
+        let mut open_since = self.open_since.subscribe();
+        let is_due = timeout(interval, open_since.wait_for(Option::is_none)).await.is_err();
+        is_due.then_some(probe)
+    }
+
+    /// Closes the breaker, and forgets this many of the oldest failures.
+    pub(crate) fn close(&self, failures: usize) {
+        if !self.has_failures.load(Ordering::Relaxed) {
+            return;
+        }
+        let mut failed = self.failed();
+        let forgotten = failures.min(failed.len());
+        failed.drain(..forgotten);
+        self.has_failures.store(!failed.is_empty(), Ordering::Relaxed);
+        if self.open_since.send_replace(None).is_some() {
+            tracing::info!(
+                subscription = &*self.subscription,
+                "circuit breaker closed; receiving at full speed"
+            );
+        }
+    }
+
+    fn record_failure(&self, message_id: String) {
+        let Some(CircuitBreaker { failures, probe_interval }) = self.settings else { return };
+        let mut failed = self.failed();
+        if failed.len() >= failures || failed.contains(&message_id) {
+            return;
+        }
+        failed.push_back(message_id);
+        self.has_failures.store(true, Ordering::Relaxed);
+        if failed.len() == failures {
+            self.open_since.send_replace(Some(Instant::now()));
+            tracing::warn!(
+                subscription = &*self.subscription,
+                failures,
+                probe_interval_s = probe_interval.as_secs_f64(),
+                "circuit breaker opened, because nearly every message fails; receiving only probes"
+            );
+        }
+    }
+
+    /// The minimum delay of a failed message. It grows while the breaker is open, so that probes get past a series of bad
+    /// messages at the head of the queue.
+    fn min_delay(&self) -> Duration {
+        let open_for = self.open_since.borrow().map(|since| since.elapsed());
+        open_for.unwrap_or_default().min(MAX_PROBE_DELAY)
+    }
+
+    fn failed(&self) -> MutexGuard<'_, VecDeque<String>> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Inner {
+    /// Reports the result of a call to the breaker. Extends the delay of a failed probe.
+    pub(crate) fn update_breaker(&self, job: &Job<'_>, decision: &mut Decision) {
+        let Some(call) = &job.call else { return };
+        let has_failed = call.fault.as_ref().is_some_and(|(kind, _)| !kind.is_host_fault());
+        match decision {
+            Decision::Ack | Decision::Reject(_, RejectionCause::Handler(_)) => {
+                self.breaker.close(FAILURES_PER_SUCCESS);
+            }
+            Decision::Reject(..) => self.breaker.record_failure(short_id(job.delivery)),
+            Decision::Release { delay, .. } if has_failed => {
+                *delay = self.breaker.min_delay().min(self.max_delay(job.delivery)).max(*delay);
+                // Retries don't count: in a quiet queue, a few bad messages cause nearly all calls.
+                if job.count.0 == 0 {
+                    self.breaker.record_failure(short_id(job.delivery));
+                }
+            }
+            Decision::Release { .. } => {}
+        }
+    }
+}

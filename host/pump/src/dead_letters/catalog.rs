@@ -1,0 +1,70 @@
+//! What jobs need to know about the host's configuration.
+
+use std::sync::Arc;
+
+use pumphouse_contract::ports::{BoxFuture, Sink, Source};
+
+use crate::Pump;
+
+/// The rejection destinations and subscriptions of a host. Errors are texts for the operator.
+pub trait Catalog: Send + Sync {
+    /// All rejection destinations, sorted by name.
+    fn destinations(&self) -> Vec<DestinationInfo>;
+
+    /// Opens a destination for reading. Fails if reading could lose messages (D-5).
+    fn open_destination<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Source>, String>>;
+
+    /// The number of messages in a destination, if its broker reports it.
+    fn depth<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, Option<u64>>;
+
+    /// Describes a subscription. `None` if it doesn't exist.
+    fn target(&self, subscription: &str) -> Option<Target>;
+
+    /// Opens a subscription's source for publishing.
+    fn open_source<'a>(
+        &'a self,
+        subscription: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>>;
+}
+
+/// A queue or topic with dead letters.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DestinationInfo {
+    /// The broker, and the queue or topic.
+    pub name: String,
+    /// The subscriptions whose messages go there. Only they can get its dead letters (D-3).
+    pub subscriptions: Vec<String>,
+    /// Whether one tenant's senders could forge the rejection metadata of another's. They can if tenants share the
+    /// destination and a broker moves messages there unchanged.
+    pub allows_forgery: bool,
+    /// Whether it's in the embedded broker. There, an empty receive proves that no message is available.
+    pub is_embedded: bool,
+}
+
+/// A subscription that dead letters can be redriven to.
+pub struct Target {
+    /// Its handler: `tenant/name`.
+    pub handler: String,
+    /// Its source, as configured.
+    pub source: String,
+    /// Whether the source keeps messages with the same key in order.
+    pub is_ordered: bool,
+    /// Whether a redrive can publish to the source.
+    pub publishing: Publishing,
+    /// Its pump, if it has started.
+    pub pump: Option<Arc<Pump>>,
+}
+
+/// Whether a message that is published to a subscription's source reaches that subscription, and no other reader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Publishing {
+    /// It does.
+    Safe,
+    /// The source is a topic, and may have readers that the host doesn't know.
+    Unknown,
+    /// It doesn't, for this reason.
+    Unsafe(&'static str),
+}

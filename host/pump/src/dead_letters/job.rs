@@ -1,0 +1,200 @@
+//! The progress of a job, its connection to the operator (D-6) and its audit log (D-9).
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::dead_letters::{
+    Entry, EntryReport, EntryResult, JobRequest, JobStatus, Operation, Redrive,
+};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::{Shared, lock};
+use crate::RateLimiter;
+
+/// A job stops if nobody has waited for it for this long.
+const ABANDON_AFTER: Duration = Duration::from_secs(30);
+const MAX_RESULTS_PER_STATUS: usize = 1_000;
+const AUDIT: &str = "pumphouse::audit";
+
+pub(super) struct Job {
+    pub(super) id: String,
+    pub(super) request: JobRequest,
+    pub(super) shared: Arc<Shared>,
+    pub(super) started_at: Timestamp,
+    /// Cancelled if no further entry may begin.
+    pub(super) stopping: CancellationToken,
+    ended: CancellationToken,
+    rate_limiter: Option<RateLimiter>,
+    /// The number of requests that wait for the job.
+    waiters: watch::Sender<usize>,
+    /// Without the results.
+    status: Mutex<JobStatus>,
+    results: Mutex<Vec<EntryReport>>,
+    /// The ids in the filter that have no result yet.
+    open_ids: Mutex<Option<BTreeSet<String>>>,
+}
+
+/// Counts a request as waiting until it's dropped.
+struct Waiter<'a>(&'a watch::Sender<usize>);
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        self.0.send_modify(|waiters| *waiters -= 1);
+    }
+}
+
+impl Job {
+    pub(super) fn new(request: JobRequest, shared: Arc<Shared>) -> Self {
+        let mut job = Self {
+            id: format!("{:016x}", rand::random::<u64>()),
+            open_ids: Mutex::new(request.filter.ids.clone()),
+            request,
+            started_at: shared.clock.wall(),
+            shared,
+            stopping: CancellationToken::new(),
+            ended: CancellationToken::new(),
+            rate_limiter: None,
+            waiters: watch::Sender::new(0),
+            status: Mutex::default(),
+            results: Mutex::default(),
+        };
+        let rate = job.redrive().and_then(|redrive| redrive.rate).filter(|_| !job.request.dry_run);
+        job.rate_limiter = rate.map(|rate| RateLimiter::new(rate.get()));
+        job
+    }
+
+    /// The options, if this is a redrive.
+    pub(super) fn redrive(&self) -> Option<&Redrive> {
+        match &self.request.operation {
+            Operation::Redrive(redrive) => Some(redrive),
+            Operation::Scan | Operation::Discard => None,
+        }
+    }
+
+    pub(super) fn is_scan(&self) -> bool {
+        matches!(self.request.operation, Operation::Scan)
+    }
+
+    /// Whether the job redrives or discards this entry. It ignores later rejections, which may be its own messages.
+    pub(super) fn selects(&self, entry: &Entry) -> bool {
+        let filter = &self.request.filter;
+        let is_named = filter.ids.is_some();
+        !self.is_scan() && (is_named || !self.is_later(entry)) && filter.matches(entry)
+    }
+
+    pub(super) fn is_later(&self, entry: &Entry) -> bool {
+        entry.rejected_at > self.started_at
+    }
+
+    /// Whether the filter lists ids, and each of them has a result.
+    pub(super) fn has_found_all_ids(&self) -> bool {
+        lock(&self.open_ids).as_ref().is_some_and(BTreeSet::is_empty)
+    }
+
+    /// Waits until entries may begin, and returns how many, at most `max`. Returns `None` if the job must stop.
+    pub(super) async fn wait_to_begin(&self, max: usize) -> Option<usize> {
+        let wait = async {
+            let mut allowed = max;
+            if let Some(rate_limiter) = &self.rate_limiter {
+                allowed = rate_limiter.wait().await.min(max);
+                rate_limiter.charge(allowed);
+            }
+            let mut waiters = self.waiters.subscribe();
+            if timeout(ABANDON_AFTER, waiters.wait_for(|waiters| *waiters > 0)).await.is_err() {
+                self.stop("nobody asked for its results for 30 s");
+            }
+            allowed
+        };
+        self.stopping.run_until_cancelled(wait).await.filter(|_| !self.stopping.is_cancelled())
+    }
+
+    pub(super) async fn wait(&self, skip: usize, wait: Duration) -> JobStatus {
+        self.waiters.send_modify(|waiters| *waiters += 1);
+        let _waiter = Waiter(&self.waiters);
+        let has_ended = timeout(wait, self.ended.cancelled()).await.is_ok();
+        let status = self.status().clone();
+        let all = lock(&self.results);
+        let results: Vec<_> = all.iter().skip(skip).take(MAX_RESULTS_PER_STATUS).cloned().collect();
+        let next = skip + results.len();
+        let done = has_ended && next >= all.len();
+        JobStatus { id: self.id.clone(), done, results, next, ..status }
+    }
+
+    pub(super) fn stop(&self, why: &str) {
+        if !self.stopping.is_cancelled() && !self.has_ended() {
+            self.status().errors.push(format!("stopped early, because {why}"));
+            self.stopping.cancel();
+        }
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.ended.is_cancelled()
+    }
+
+    pub(super) fn status(&self) -> MutexGuard<'_, JobStatus> {
+        lock(&self.status)
+    }
+
+    /// The name of the operation, if the job changes anything.
+    fn audited_operation(&self) -> Option<&'static str> {
+        let name = if self.redrive().is_some() { "redrive" } else { "discard" };
+        (!self.is_scan() && !self.request.dry_run).then_some(name)
+    }
+
+    pub(super) fn log_start(&self) {
+        let Some(operation) = self.audited_operation() else { return };
+        tracing::info!(
+            target: AUDIT,
+            job = self.id,
+            operation,
+            operator = self.request.operator,
+            replaces_body = self.redrive().is_some_and(|redrive| redrive.body.is_some()),
+            "dead-letter job started"
+        );
+    }
+
+    /// Records a step of an entry in the audit log. Omits error texts, which may quote the message.
+    pub(super) fn audit(&self, entry: &Entry, result: &str) {
+        let Some(operation) = self.audited_operation() else { return };
+        tracing::info!(
+            target: AUDIT,
+            job = self.id,
+            operation,
+            operator = self.request.operator,
+            subscription = entry.subscription,
+            entry = entry.id,
+            message_id = entry.message_id,
+            result,
+            "dead letter"
+        );
+    }
+
+    pub(super) fn report(&self, entry: &Entry, result: EntryResult, detail: String) {
+        self.audit(entry, result.label());
+        if let Some(ids) = &mut *lock(&self.open_ids) {
+            ids.remove(&entry.id);
+            ids.remove(&entry.message_id);
+        }
+        self.add_result(EntryReport { id: entry.id.clone(), result, detail });
+    }
+
+    fn add_result(&self, report: EntryReport) {
+        self.status().failures += u64::from(!report.result.is_success());
+        lock(&self.results).push(report);
+    }
+
+    /// Reports the ids that matched nothing, and wakes the waiting requests.
+    pub(super) fn end(&self) {
+        let has_read_all = self.status().errors.is_empty();
+        let unknown = lock(&self.open_ids).take().filter(|_| has_read_all && !self.is_scan());
+        for id in unknown.into_iter().flatten() {
+            let detail = "no dead letter has this id and matches the filter".to_owned();
+            self.add_result(EntryReport { id, result: EntryResult::NotFound, detail });
+        }
+        self.ended.cancel();
+    }
+}

@@ -1,0 +1,186 @@
+//! Lists, redrives and discards dead letters (D-1 to D-9).
+//!
+//! Lists come from the index. Everything else is a job, which reads each destination once: start at `pass.rs`.
+
+mod catalog;
+mod job;
+mod pass;
+mod reader;
+mod redrive;
+mod sink;
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use pumphouse_contract::Clock;
+use pumphouse_contract::dead_letters::{
+    DeadLetter, DeadLetters, DestinationCount, Entry, EntryState, Filter, Groups, Index,
+    IndexResult, JobRequest, JobStatus, Page, Summary,
+};
+use pumphouse_contract::ports::{BoxFuture, StateError};
+use tokio::time::sleep;
+use tokio_util::task::TaskTracker;
+
+pub use self::catalog::{Catalog, DestinationInfo, Publishing, Target};
+use self::job::Job;
+pub use self::sink::IndexingSink;
+
+/// The maximum number of jobs. A new job replaces the oldest one that has ended.
+const MAX_JOBS: usize = 16;
+/// How many entries one request reads from the index. Rejections wait meanwhile.
+const PAGE_SIZE: usize = 1_000;
+/// How long a summary waits for the brokers.
+const DEPTH_TIMEOUT: Duration = Duration::from_millis(500);
+const MAX_CONCURRENT_DESTINATIONS: usize = 16;
+
+/// The dead letters of a host.
+pub struct DeadLetterService {
+    shared: Arc<Shared>,
+    jobs: Mutex<VecDeque<Arc<Job>>>,
+    tasks: TaskTracker,
+}
+
+/// What all jobs use.
+struct Shared {
+    index: Arc<dyn Index>,
+    catalog: Arc<dyn Catalog>,
+    clock: Arc<dyn Clock>,
+    /// By destination. Two jobs in one destination would hide messages from each other.
+    locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Shared {
+    /// Visits the entries after the one with the id `after`, oldest first, for as long as `visit` returns true.
+    async fn visit_entries(
+        &self,
+        mut after: Option<String>,
+        mut visit: impl FnMut(Entry) -> bool,
+    ) -> Result<(), StateError> {
+        loop {
+            let page = self.index.page(after, PAGE_SIZE).await?;
+            after = page.get(PAGE_SIZE - 1).map(|last| last.id.clone());
+            if !page.into_iter().all(&mut visit) || after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl DeadLetterService {
+    /// Creates the service. It does nothing until it's called.
+    #[must_use]
+    pub fn new(index: Arc<dyn Index>, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
+        let shared = Arc::new(Shared { index, catalog, clock, locks: Mutex::default() });
+        Self { shared, jobs: Mutex::default(), tasks: TaskTracker::new() }
+    }
+
+    /// Stops all jobs. Waits until they have finished the entries that they began, and released the others.
+    pub async fn stop(&self) {
+        self.tasks.close();
+        lock(&self.jobs).iter().for_each(|job| job.stop("the host is stopping"));
+        self.tasks.wait().await;
+    }
+
+    fn job(&self, id: &str) -> Option<Arc<Job>> {
+        lock(&self.jobs).iter().find(|job| job.id == id).cloned()
+    }
+
+    /// The destinations in the configuration. The index may still have entries of others.
+    fn destination_names(&self) -> impl Iterator<Item = String> + use<> {
+        self.shared.catalog.destinations().into_iter().map(|destination| destination.name)
+    }
+
+    async fn summarize(&self, filter: Filter) -> Result<Summary, StateError> {
+        let mut groups = Groups::default();
+        let mut counts: HashMap<_, _> = self.destination_names().map(|name| (name, 0)).collect();
+        let count = self.shared.visit_entries(None, |entry| {
+            if let Some(count) = counts.get_mut(&entry.destination)
+                && entry.state == EntryState::Waiting
+            {
+                *count += 1;
+                if filter.matches(&entry) {
+                    groups.add(&entry);
+                }
+            }
+            true
+        });
+        let (counted, depths) = tokio::join!(count, self.depths());
+        counted?;
+        let destinations = self.destination_names().map(|name| DestinationCount {
+            indexed: counts.get(&name).copied().unwrap_or(0),
+            depth: depths.get(&name).copied().flatten(),
+            name,
+        });
+        let groups = groups.into_sorted();
+        let total = groups.iter().map(|group| group.count).sum();
+        Ok(Summary { total, groups, destinations: destinations.collect() })
+    }
+
+    async fn depths(&self) -> HashMap<String, Option<u64>> {
+        let requests = stream::iter(self.destination_names()).map(|name| async move {
+            let depth = self.shared.catalog.depth(&name).await;
+            (name, depth)
+        });
+        let answers = requests.buffer_unordered(MAX_CONCURRENT_DESTINATIONS);
+        answers.take_until(sleep(DEPTH_TIMEOUT)).collect().await
+    }
+}
+
+impl DeadLetters for DeadLetterService {
+    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
+        Box::pin(self.summarize(filter))
+    }
+
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page> {
+        Box::pin(async move {
+            let destinations: Vec<_> = self.destination_names().collect();
+            let mut entries = Vec::new();
+            let collect = |entry: Entry| {
+                let is_selected = entry.state == EntryState::Waiting && filter.matches(&entry);
+                if is_selected && destinations.contains(&entry.destination) {
+                    entries.push(entry);
+                }
+                entries.len() <= limit
+            };
+            self.shared.visit_entries(after, collect).await?;
+            let has_more = entries.len() > limit;
+            entries.truncate(limit);
+            let next = entries.last().filter(|_| has_more).map(|last| last.id.clone());
+            Ok(Page { entries, next })
+        })
+    }
+
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+        self.shared.index.get(id)
+    }
+
+    fn start(&self, request: JobRequest) -> Option<String> {
+        let mut jobs = lock(&self.jobs);
+        if self.tasks.is_closed() {
+            return None;
+        }
+        if jobs.len() >= MAX_JOBS {
+            let oldest = jobs.iter().position(|job| job.has_ended())?;
+            jobs.remove(oldest);
+        }
+        let job = Arc::new(Job::new(request, self.shared.clone()));
+        jobs.push_back(job.clone());
+        self.tasks.spawn(pass::run_all(job.clone()));
+        Some(job.id.clone())
+    }
+
+    fn wait(&self, job: &str, skip: usize, wait: Duration) -> BoxFuture<'_, Option<JobStatus>> {
+        let job = self.job(job);
+        Box::pin(async move { Some(job?.wait(skip, wait).await) })
+    }
+
+    fn cancel(&self, job: &str) -> bool {
+        self.job(job).map(|job| job.stop("it was cancelled")).is_some()
+    }
+}

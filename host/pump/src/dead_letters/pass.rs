@@ -1,0 +1,379 @@
+//! One pass of a job over one destination.
+//!
+//! Brokers can't look up a message. So a pass receives all of them, and releases those that it hasn't removed at the end.
+//! A selected entry is redriven, marked as resolved in the index, and removed, in this order (D-1). After a crash, the
+//! entry is still in the destination. The next pass removes it if it has the mark, and otherwise redrives it again.
+
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::dead_letters::{Entry, EntryResult, EntryState};
+use pumphouse_contract::ports::Event;
+use tokio::time::{Instant, timeout};
+
+use super::catalog::DestinationInfo;
+use super::job::Job;
+use super::reader::Reader;
+use super::redrive::{Attempt, Redriver};
+use super::{MAX_CONCURRENT_DESTINATIONS, lock};
+
+const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
+const RECEIVE_WAIT: Duration = Duration::from_secs(1);
+/// A pass ends after this time without a new message.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same while known entries are missing. RocketMQ needs some seconds to deliver a released message again.
+const MISSING_TIMEOUT: Duration = Duration::from_secs(15);
+const MAX_CONCURRENT_ENTRIES: usize = 32;
+
+const NOT_FOUND: &str =
+    "not in its destination: it has expired, or another host or program has removed or leased it";
+
+/// Why a pass ended early.
+type PassResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
+
+/// Runs a job: one pass over each destination that may have selected entries.
+pub(super) async fn run_all(job: Arc<Job>) {
+    job.log_start();
+    match find_destinations(&job).await {
+        Ok(destinations) => {
+            let passes: Vec<_> = destinations.iter().map(|it| Pass::new(&job, it).run()).collect();
+            stream::iter(passes).buffer_unordered(MAX_CONCURRENT_DESTINATIONS).count().await;
+        }
+        Err(error) => job.status().errors.push(error.to_string()),
+    }
+    job.end();
+}
+
+async fn find_destinations(job: &Job) -> PassResult<Vec<DestinationInfo>> {
+    let (filter, catalog) = (&job.request.filter, &job.shared.catalog);
+    let mut with_matches = HashSet::new();
+    let mut unknown_ids = filter.ids.clone();
+    if *filter != Default::default() {
+        let visit = |entry: Entry| {
+            if filter.matches(&entry) {
+                unknown_ids.iter_mut().for_each(|ids| _ = ids.remove(&entry.id));
+                with_matches.insert(entry.destination);
+            }
+            true
+        };
+        job.shared.visit_entries(None, visit).await?;
+    }
+    // Each id and each group belongs to one destination.
+    let is_located = unknown_ids.as_ref().is_some_and(BTreeSet::is_empty)
+        || (filter.group.is_some() && !with_matches.is_empty());
+    let may_match = |name: &String| {
+        let handler = || catalog.target(name).map(|target| target.handler);
+        filter.subscription.as_ref().is_none_or(|wanted| wanted == name)
+            && (filter.handler.is_none() || filter.handler == handler())
+    };
+    let mut destinations = catalog.destinations();
+    destinations.retain(|it| {
+        with_matches.contains(&it.name) || (!is_located && it.subscriptions.iter().any(may_match))
+    });
+    Ok(destinations)
+}
+
+struct Pass<'a> {
+    job: &'a Job,
+    destination: &'a DestinationInfo,
+    /// `None` unless the job redrives.
+    redriver: Option<Redriver<'a>>,
+    /// The entries that the pass isn't done with, by id. Their numbers order entries with the same time.
+    pending: HashMap<String, (usize, Entry)>,
+    /// The number for the next pending entry.
+    next_number: usize,
+    /// The entries that it has received, by id, with their ordering keys and times.
+    received: HashMap<String, (Option<String>, Timestamp)>,
+    /// The entries that failed, by subscription and ordering key. Later ones must not overtake them.
+    failed: HashMap<(Option<String>, String), String>,
+}
+
+impl<'a> Pass<'a> {
+    fn new(job: &'a Job, destination: &'a DestinationInfo) -> Self {
+        let (sources, pending, received, failed) = Default::default();
+        let redriver = job.redrive().map(|options| Redriver { job, options, destination, sources });
+        Self { job, destination, redriver, pending, next_number: 0, received, failed }
+    }
+
+    /// If the broker or the index fails, so does each entry that has no result yet.
+    async fn run(mut self) {
+        let (job, name) = (self.job, &self.destination.name);
+        let mutex = lock(&job.shared.locks).entry(name.clone()).or_default().clone();
+        job.status().waiting_for = Some(format!("another job that reads {name}"));
+        let Some(_lock) = job.stopping.run_until_cancelled(mutex.lock()).await else { return };
+        job.status().waiting_for = None;
+        if let Err(error) = self.try_run().await {
+            job.status().errors.push(format!("{name}: {error}"));
+            for entry in self.sorted_pending() {
+                self.report(&entry, EntryResult::Failed, error.to_string());
+            }
+        }
+    }
+
+    async fn try_run(&mut self) -> PassResult {
+        let (shared, name) = (&self.job.shared, &self.destination.name);
+        let expect = |entry: Entry| {
+            if entry.destination == *name && (self.job.is_scan() || self.job.selects(&entry)) {
+                self.add_pending(entry);
+            }
+            true
+        };
+        shared.visit_entries(None, expect).await?;
+        let source = timeout(OPEN_TIMEOUT, shared.catalog.open_destination(name)).await;
+        let source = source.map_err(|_| "its broker did not answer in time")??;
+        let reader = Reader::new(name.clone(), source, shared.clock.clone());
+        // If an earlier pass didn't release its messages, they return only when their leases end.
+        let was_leased = shared.index.set_leased(name.clone(), true).await?;
+        let old_lease = if was_leased { reader.lease() } else { Duration::ZERO };
+        let result = tokio::select! {
+            result = self.process_all(&reader, Instant::now() + old_lease) => result,
+            never = reader.keep_leases() => match never {},
+        };
+        let has_waited = !was_leased || !self.job.stopping.is_cancelled();
+        if reader.close().await && result.is_ok() && has_waited {
+            shared.index.set_leased(name.clone(), false).await?;
+        }
+        result
+    }
+
+    async fn process_all(&mut self, reader: &Reader, old_leases_end: Instant) -> PassResult {
+        let wait = if self.destination.is_embedded { Duration::ZERO } else { RECEIVE_WAIT };
+        let mut last_new_at = Instant::now();
+        while !(self.pending.is_empty() && self.job.has_found_all_ids()) {
+            if self.job.stopping.is_cancelled() {
+                return Ok(());
+            }
+            let letters = reader.receive(wait).await?;
+            let mut entries = self.job.shared.index.add(letters).await?;
+            entries.retain(|entry| self.mark_received(entry));
+            // Later rejections don't prolong the pass, because they may never stop.
+            let has_new = entries.iter().any(|entry| !self.job.is_later(entry));
+            self.process_batch(reader, entries).await?;
+            if has_new {
+                last_new_at = Instant::now();
+            } else if self.has_read_all(reader, last_new_at, old_leases_end) {
+                break;
+            }
+        }
+        self.job.status().waiting_for = None;
+        self.process_rest(reader).await
+    }
+
+    /// Returns whether the entry is new to this pass.
+    fn mark_received(&mut self, entry: &Entry) -> bool {
+        let position = (entry.ordering_key.clone(), entry.rejected_at);
+        let is_new = self.received.insert(entry.id.clone(), position).is_none();
+        self.job.status().read += u64::from(is_new);
+        is_new
+    }
+
+    /// Cloud brokers don't say that a queue is empty, so this depends on how long nothing new has arrived.
+    fn has_read_all(&self, reader: &Reader, last_new_at: Instant, old_leases_end: Instant) -> bool {
+        if self.destination.is_embedded {
+            return true;
+        }
+        if last_new_at.elapsed() < IDLE_TIMEOUT {
+            return false;
+        }
+        let missing = self.missing(reader).len();
+        let end = last_new_at.max(old_leases_end) + MISSING_TIMEOUT;
+        let left = end.saturating_duration_since(Instant::now());
+        self.job.status().waiting_for = Some(format!(
+            "{missing} dead letters that may still be leased, for up to {} s",
+            left.as_secs()
+        ));
+        missing == 0 || left.is_zero()
+    }
+
+    /// The pending entries that the broker hasn't delivered, although no earlier message with their key blocks them.
+    fn missing(&self, reader: &Reader) -> Vec<Entry> {
+        let blocking = self.received.iter().filter(|(id, _)| reader.blocks_its_key(id));
+        let blocked_since: HashMap<_, _> = blocking.map(|(_, (key, at))| (key, *at)).collect();
+        let is_missing = |entry: &&Entry| {
+            let since = blocked_since.get(&entry.ordering_key);
+            !self.received.contains_key(&entry.id) && since.is_none_or(|at| entry.rejected_at < *at)
+        };
+        self.pending.values().map(|(_, entry)| entry).filter(is_missing).cloned().collect()
+    }
+
+    async fn process_batch(&mut self, reader: &Reader, entries: Vec<Entry>) -> PassResult {
+        let (mut ready, mut resolved) = (VecDeque::new(), Vec::new());
+        for entry in entries {
+            let is_waiting = entry.state == EntryState::Waiting;
+            if !is_waiting && !self.job.request.dry_run {
+                let detail = "after an earlier redrive or discard".to_owned();
+                resolved.push((entry, EntryResult::Removed, detail));
+            } else if self.job.selects(&entry) {
+                self.add_pending(entry.clone());
+                // If the destination has lost the order, `process_rest` restores it.
+                if reader.is_ordered() || self.order_of(&entry).is_none() {
+                    ready.push_back(entry);
+                }
+            } else {
+                self.pending.remove(&entry.id);
+            }
+        }
+        self.remove(reader, resolved).await?;
+        self.process(reader, ready).await
+    }
+
+    /// Reports the missing entries. Then processes those that had to be sorted, and those that are blocked.
+    async fn process_rest(&mut self, reader: &Reader) -> PassResult {
+        let (mut not_found, mut removed) = (Vec::new(), Vec::new());
+        for entry in self.missing(reader) {
+            if entry.state == EntryState::Waiting {
+                self.report(&entry, EntryResult::NotFound, NOT_FOUND.to_owned());
+                not_found.push(entry.id);
+            } else {
+                self.report(&entry, EntryResult::Removed, "by an earlier job".to_owned());
+                removed.push(entry.id);
+            }
+        }
+        self.job.shared.index.set_state(not_found, EntryState::Missing).await?;
+        self.job.shared.index.set_state(removed, EntryState::Removed).await?;
+        if self.job.is_scan() {
+            return Ok(());
+        }
+        self.process(reader, self.sorted_pending().into()).await
+    }
+
+    /// Redrives or discards entries, several at a time.
+    async fn process(&mut self, reader: &Reader, mut entries: VecDeque<Entry>) -> PassResult {
+        while !entries.is_empty()
+            && let Some(count) = self.job.wait_to_begin(self.count_concurrent(&entries)).await
+        {
+            let begun: Vec<_> = entries.drain(..count).collect();
+            let attempts = join_all(begun.iter().map(|entry| self.attempt(entry))).await;
+            let mut resolved = Vec::new();
+            for (entry, attempt) in begun.into_iter().zip(attempts) {
+                match attempt {
+                    Ok((result @ EntryResult::Planned, detail)) => {
+                        self.report(&entry, result, detail)
+                    }
+                    Ok((result, detail)) => resolved.push((entry, result, detail)),
+                    Err(error) => {
+                        if let Some(order) = self.order_of(&entry) {
+                            self.failed.entry(order).or_insert_with(|| entry.id.clone());
+                        }
+                        self.report(&entry, EntryResult::Failed, error);
+                    }
+                }
+            }
+            self.remove(reader, resolved).await?;
+        }
+        Ok(())
+    }
+
+    /// How many of the first entries can run concurrently: at most their subscriptions' `concurrency`, and one per key.
+    fn count_concurrent(&self, entries: &VecDeque<Entry>) -> usize {
+        let mut orders = HashSet::new();
+        let fits = |(before, entry): &(usize, &Entry)| {
+            let pump = self.redriver.as_ref().and_then(|redriver| redriver.target(entry)?.pump);
+            pump.is_none_or(|pump| *before < pump.inner.capacity.max_calls())
+                && self.order_of(entry).is_none_or(|order| orders.insert(order))
+        };
+        entries.iter().take(MAX_CONCURRENT_ENTRIES).enumerate().take_while(fits).count().max(1)
+    }
+
+    /// The entry's subscription and key, if it must be redriven in order.
+    fn order_of(&self, entry: &Entry) -> Option<(Option<String>, String)> {
+        let key = entry.ordering_key.clone()?;
+        let target = self.redriver.as_ref()?.target(entry)?;
+        target.is_ordered.then(|| (entry.subscription.clone(), key))
+    }
+
+    /// Does everything that comes before an entry's removal.
+    async fn attempt(&self, entry: &Entry) -> Attempt {
+        let (destination, dry_run) = (&self.destination.name, self.job.request.dry_run);
+        if let Some(earlier) = self.order_of(entry).and_then(|order| self.failed.get(&order)) {
+            return Err(format!("{earlier} has the same ordering key, comes first, and failed"));
+        }
+        self.job.audit(entry, "started");
+        let (result, detail) = match (&self.redriver, entry.state) {
+            (Some(redriver), EntryState::Waiting) => redriver.redrive(entry).await?,
+            _ if dry_run => (EntryResult::Planned, format!("to remove it from {destination}")),
+            (None, EntryState::Waiting) => (EntryResult::Discarded, format!("from {destination}")),
+            _ => (EntryResult::Removed, "from the list by an earlier job".to_owned()),
+        };
+        if !dry_run {
+            // Remove the entry even if this fails. `remove` then reports the index's error.
+            let ids = vec![entry.id.clone()];
+            let _ = self.job.shared.index.set_state(ids, EntryState::Resolved).await;
+        }
+        Ok((result, detail))
+    }
+
+    /// Removes resolved entries from the destination, and reports their results.
+    async fn remove(
+        &mut self,
+        reader: &Reader,
+        resolved: Vec<(Entry, EntryResult, String)>,
+    ) -> PassResult {
+        let ids: Vec<_> = resolved.iter().map(|(entry, ..)| entry.id.clone()).collect();
+        let errors = reader.remove(&ids).await;
+        for (entry, result, detail) in resolved {
+            let why = match errors.get(&entry.id) {
+                Some(error) if reader.holds(&entry.id) => error,
+                Some(_) => "an earlier dead letter with its ordering key must be removed first",
+                None => {
+                    self.report(&entry, result, detail);
+                    continue;
+                }
+            };
+            let text = format!(
+                "{} {detail}, but still in its destination: {why}; don't redrive it, discard it later",
+                result.label()
+            );
+            self.report(&entry, EntryResult::NotRemoved, text);
+        }
+        let (left, removed): (Vec<_>, _) = ids.into_iter().partition(|id| errors.contains_key(id));
+        for (ids, state) in [(left, EntryState::Resolved), (removed, EntryState::Removed)] {
+            if !ids.is_empty() {
+                self.job.shared.index.set_state(ids, state).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_pending(&mut self, entry: Entry) {
+        if !self.pending.contains_key(&entry.id) {
+            self.job.status().selected += u64::from(!self.job.is_scan());
+            self.pending.insert(entry.id.clone(), (self.next_number, entry));
+            self.next_number += 1;
+        }
+    }
+
+    /// The pending entries in the order of their rejection.
+    fn sorted_pending(&self) -> Vec<Entry> {
+        let mut entries: Vec<_> = self.pending.values().collect();
+        entries.sort_by_key(|(number, entry)| (entry.rejected_at, *number));
+        entries.into_iter().map(|(_, entry)| entry.clone()).collect()
+    }
+
+    /// Finishes an entry. Reports its result if the job selects it.
+    fn report(&mut self, entry: &Entry, result: EntryResult, detail: String) {
+        self.pending.remove(&entry.id);
+        if !self.job.selects(entry) {
+            return;
+        }
+        self.job.report(entry, result, detail);
+        if self.redriver.is_some() && !self.job.request.dry_run {
+            self.count_redrive(entry, result);
+        }
+    }
+
+    /// Counts a result in the metrics of the entry's subscription, or else of the destination's first one.
+    fn count_redrive(&self, entry: &Entry, result: EntryResult) {
+        let subscriptions = &self.destination.subscriptions;
+        let own = entry.subscription.as_ref().filter(|name| subscriptions.contains(name));
+        let name = own.or(subscriptions.first());
+        if let Some(pump) = name.and_then(|name| self.job.shared.catalog.target(name)?.pump) {
+            pump.inner.subscription.observer.record(Event::Redriven { result });
+        }
+    }
+}

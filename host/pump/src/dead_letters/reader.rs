@@ -1,0 +1,167 @@
+//! Receives the messages of a destination and keeps them leased, so that the broker delivers each one only once.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use pumphouse_contract::dead_letters::DeadLetter;
+use pumphouse_contract::ports::{
+    Action, Ordering, ReceiveError, ReceiveRequest, SettleError, SettleFailure, Settlement, Source,
+};
+use pumphouse_contract::{Clock, Delivery, Lease, Receipt, RejectionCause};
+use tokio::time::sleep;
+
+use super::lock;
+
+const LEASE: Duration = Duration::from_secs(60);
+/// The lease on brokers that can't extend it.
+const FIXED_LEASE: Duration = Duration::from_mins(5);
+const EXTEND_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_CONCURRENT_REQUESTS: usize = 16;
+/// A batch is in memory until the index has stored it.
+const MAX_BATCH: usize = 32;
+const SETTLE_ATTEMPTS: usize = 3;
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) struct Reader {
+    destination: String,
+    source: Arc<dyn Source>,
+    clock: Arc<dyn Clock>,
+    /// By the entry's id.
+    leased: Mutex<HashMap<String, Leased>>,
+}
+
+struct Leased {
+    receipt: Receipt,
+    lease: Lease,
+    has_ordering_key: bool,
+}
+
+impl Reader {
+    pub(super) fn new(destination: String, source: Arc<dyn Source>, clock: Arc<dyn Clock>) -> Self {
+        Self { destination, source, clock, leased: Mutex::default() }
+    }
+
+    /// Whether the destination delivers messages with the same key in order.
+    pub(super) fn is_ordered(&self) -> bool {
+        self.source.capabilities().ordering == Ordering::Key
+    }
+
+    /// How long messages stay invisible if the host is killed.
+    pub(super) fn lease(&self) -> Duration {
+        if self.source.capabilities().extends_lease { LEASE } else { FIXED_LEASE }
+    }
+
+    pub(super) fn holds(&self, id: &str) -> bool {
+        lock(&self.leased).contains_key(id)
+    }
+
+    /// Whether the broker keeps back the later messages with this entry's key.
+    pub(super) fn blocks_its_key(&self, id: &str) -> bool {
+        self.is_ordered() && lock(&self.leased).get(id).is_some_and(|it| it.has_ordering_key)
+    }
+
+    pub(super) async fn receive(&self, wait: Duration) -> Result<Vec<DeadLetter>, ReceiveError> {
+        let max = self.source.capabilities().receive_batch.min(MAX_BATCH);
+        let request = ReceiveRequest { max, wait, lease: self.lease() };
+        let deliveries = self.source.receive(request).await?;
+        Ok(deliveries.into_iter().map(|delivery| self.hold(delivery)).collect())
+    }
+
+    fn hold(&self, Delivery { message, undecodable, receipt, lease, .. }: Delivery) -> DeadLetter {
+        let leased = Leased { receipt, lease, has_ordering_key: message.ordering_key.is_some() };
+        let message = Arc::unwrap_or_clone(message);
+        let mut letter = DeadLetter::new(&self.destination, message, self.clock.wall());
+        if let Some(error) = undecodable {
+            letter.entry.error = RejectionCause::Undecodable(error).to_string();
+        }
+        lock(&self.leased).insert(letter.entry.id.clone(), leased);
+        letter
+    }
+
+    /// Extends the leases until it's dropped. If that fails, the broker delivers the message again, which does no harm.
+    pub(super) async fn keep_leases(&self) -> Infallible {
+        loop {
+            sleep(EXTEND_INTERVAL).await;
+            let due = stream::iter(self.expiring());
+            due.for_each_concurrent(MAX_CONCURRENT_REQUESTS, |id| self.extend(id)).await;
+        }
+    }
+
+    fn expiring(&self) -> Vec<String> {
+        let (now, can_extend) = (self.clock.mono(), self.source.capabilities().extends_lease);
+        let is_due = |lease: Lease| can_extend && lease.until > now && lease.left(now) < LEASE / 2;
+        let leased = lock(&self.leased);
+        leased.iter().filter(|(_, it)| is_due(it.lease)).map(|(id, _)| id.clone()).collect()
+    }
+
+    async fn extend(&self, id: String) {
+        let Some(receipt) = lock(&self.leased).get(&id).map(|it| it.receipt.clone()) else {
+            return;
+        };
+        let until = self.clock.mono().plus(LEASE);
+        if self.source.extend(receipt, LEASE).await.is_ok()
+            && let Some(leased) = lock(&self.leased).get_mut(&id)
+        {
+            leased.lease.until = until;
+        }
+    }
+
+    /// Removes entries from the destination. Returns the errors by id.
+    pub(super) async fn remove(&self, ids: &[String]) -> HashMap<String, String> {
+        let (mut errors, mut ids_by_receipt) = (HashMap::new(), HashMap::new());
+        for id in ids {
+            // Some brokers confirm a removal after the lease has ended, but keep the message.
+            match lock(&self.leased).get(id).filter(|it| it.lease.until > self.clock.mono()) {
+                Some(leased) => ids_by_receipt.insert(leased.receipt.clone(), id.clone()),
+                None => errors.insert(id.clone(), "its lease has ended".to_owned()),
+            };
+        }
+        for error in self.settle(ids_by_receipt.keys().cloned().collect(), Action::Ack).await {
+            let id = ids_by_receipt.remove(&error.settlement.receipt);
+            errors.extend(id.map(|id| (id, error.text)));
+        }
+        ids_by_receipt.values().for_each(|id| _ = lock(&self.leased).remove(id));
+        errors
+    }
+
+    /// Releases the remaining messages, and closes the source. Returns whether no message is still leased.
+    pub(super) async fn close(&self) -> bool {
+        let now = self.clock.mono();
+        let leased = std::mem::take(&mut *lock(&self.leased)).into_values();
+        let receipts = leased.filter(|it| it.lease.until > now).map(|it| it.receipt).collect();
+        let release = self.settle(receipts, Action::Release(Duration::ZERO));
+        let errors = tokio::time::timeout(LEASE, release).await;
+        self.source.close().await;
+        errors.is_ok_and(|errors| errors.iter().all(|error| error.failure == SettleFailure::Gone))
+    }
+
+    async fn settle(&self, receipts: Vec<Receipt>, action: Action) -> Vec<SettleError> {
+        let all: Vec<_> =
+            receipts.into_iter().map(|receipt| Settlement { receipt, action }).collect();
+        let batches = all.chunks(self.source.capabilities().settle_batch);
+        let requests: Vec<_> = batches.map(|batch| self.settle_batch(batch.to_vec())).collect();
+        stream::iter(requests).buffer_unordered(MAX_CONCURRENT_REQUESTS).concat().await
+    }
+
+    async fn settle_batch(&self, mut batch: Vec<Settlement>) -> Vec<SettleError> {
+        let mut errors = Vec::new();
+        for attempt in 1..=SETTLE_ATTEMPTS {
+            let results = self.source.settle(std::mem::take(&mut batch)).await;
+            for error in results.into_iter().filter_map(Result::err) {
+                if error.failure == SettleFailure::Retry && attempt < SETTLE_ATTEMPTS {
+                    batch.push(error.settlement);
+                } else {
+                    errors.push(error);
+                }
+            }
+            if batch.is_empty() {
+                break;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        errors
+    }
+}

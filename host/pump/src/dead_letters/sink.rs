@@ -1,0 +1,50 @@
+//! Adds rejected messages to the index when they are published.
+
+use std::sync::Arc;
+
+use pumphouse_contract::dead_letters::{DeadLetter, Index};
+use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::{Message, Outgoing, RejectionMetadata};
+
+/// A rejection destination that records each confirmed copy in the index.
+pub struct IndexingSink {
+    /// The destination.
+    pub sink: Arc<dyn Sink>,
+    /// Its name in the index.
+    pub destination: String,
+    /// The index.
+    pub index: Arc<dyn Index>,
+}
+
+impl IndexingSink {
+    async fn record(&self, id: String, copy: Outgoing) {
+        let Outgoing { mut headers, content_type, ordering_key, body, rejection, .. } = copy;
+        let Some(metadata) = rejection else { return };
+        let now = metadata.timestamp;
+        // The index gets all metadata, even if the destination had no room for it.
+        for (name, value) in (RejectionMetadata { kept: usize::MAX, ..metadata }).pairs() {
+            headers.set(name, value);
+        }
+        let published_at = Some(now);
+        let message = Message { id, headers, content_type, ordering_key, published_at, body };
+        self.index.record(DeadLetter::new(&self.destination, message, now)).await;
+    }
+}
+
+impl Sink for IndexingSink {
+    fn name(&self) -> &str {
+        self.sink.name()
+    }
+
+    fn publish(&self, copy: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        Box::pin(async {
+            let id = self.sink.publish(copy.clone()).await?;
+            self.record(id.clone(), copy).await;
+            Ok(id)
+        })
+    }
+
+    fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
+        self.sink.depth()
+    }
+}

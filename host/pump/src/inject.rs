@@ -1,0 +1,122 @@
+//! Calls the handler with a redriven message, which doesn't come from the source (D-1).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Ordering;
+use pumphouse_contract::{
+    BrokerCount, Count, Decision, Delivery, Lease, Message, Outcome, Receipt, RejectionCause,
+};
+use tokio::time::{sleep, timeout};
+
+use crate::capacity::Slot;
+use crate::process::Job;
+use crate::pump::Inner;
+use crate::settings::DeduplicationKey;
+use crate::waiting::MustRelease;
+
+/// The time limit of one message, unless the handler's lease is longer (D-6).
+pub(crate) const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
+/// How often to check whether an ordering key is free.
+const LANE_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Why a redriven message wasn't handled.
+#[derive(Debug)]
+pub(crate) enum InjectError {
+    /// The handler failed, deferred or rejected.
+    Handler(String),
+    /// The handler wasn't called, or its call was aborted.
+    Host(&'static str),
+}
+
+const STOPPING: InjectError = InjectError::Host("the subscription is stopping; try again");
+const BUSY: InjectError = InjectError::Host("the handler or the state store is busy; try again");
+const DUPLICATE: InjectError = InjectError::Host(
+    "a message with the same `deduplicate.key` has been handled; discard this one",
+);
+
+impl Inner {
+    /// Calls the handler once, with the subscription's limits, order and deduplication. Not cancel-safe.
+    pub(crate) async fn inject(self: &Arc<Self>, message: Message) -> Result<(), InjectError> {
+        let _delays_shutdown = self.tasks.token();
+        let time_limit = self.subscription.settings.lease.length().max(MIN_TIME_LIMIT);
+        let is_ordered = self.subscription.source.capabilities().ordering == Ordering::Key;
+        let key = message.ordering_key.clone().filter(|_| is_ordered);
+        let slot = timeout(time_limit, self.wait_for_turn(key.as_deref()));
+        let slot = self.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
+        let result = timeout(time_limit, self.handle_injected(message, slot)).await;
+        // Process the messages with the same key that have arrived meanwhile.
+        if let Some(key) = key
+            && let Some(next) = self.lanes.next(&key)
+        {
+            self.tasks.spawn(self.clone().process_lane(key, next, self.progress.add_undecided()));
+        }
+        result.unwrap_or(Err(BUSY))
+    }
+
+    /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
+    async fn wait_for_turn(&self, key: Option<&str>) -> Slot {
+        if let Some(rate_limiter) = &self.subscription.rate_limiter {
+            rate_limiter.wait().await;
+            rate_limiter.charge(1);
+        }
+        loop {
+            let mut slot = Slot::default();
+            self.capacity.prepare_call(&mut slot).await;
+            if key.is_none_or(|key| self.lanes.try_create(key)) {
+                return slot;
+            }
+            drop(slot); // the message in progress may need it
+            sleep(LANE_INTERVAL).await;
+        }
+    }
+
+    async fn handle_injected(&self, message: Message, slot: Slot) -> Result<(), InjectError> {
+        let _in_progress = self.progress.begin(self.now());
+        let delivery = &mut Delivery {
+            message: Arc::new(message),
+            undecodable: None,
+            broker_count: BrokerCount::Exact(Count(0)),
+            first_received_at: Some(self.subscription.clock.wall()),
+            // Longer than any time limit, so that the pump never asks the source to extend it.
+            lease: Lease::from(self.now(), Duration::from_hours(1_000)),
+            receipt: Receipt::from(String::new()),
+        };
+        let version = self.subscription.handler.version();
+        let mut job = Job { delivery, slot, count: Count(0), version, call: None };
+        let decision = match &self.deduplicator {
+            Some(deduplicator) => {
+                self.handle_unless_duplicate(deduplicator, &mut None, &mut job).await
+            }
+            None => self.handle(&mut job).await,
+        };
+        let result = self.to_result(decision.map_err(|MustRelease| STOPPING)?, &job);
+        if result.is_ok() {
+            self.activity.handled.increment();
+        }
+        let outcome = if result.is_ok() { Outcome::Ack } else { Outcome::Defer(None) };
+        self.show_in_tail(&mut job, outcome);
+        result
+    }
+
+    /// Only an acknowledgement is a success (D-4).
+    fn to_result(&self, decision: Decision, job: &Job<'_>) -> Result<(), InjectError> {
+        let Some(call) = &job.call else {
+            let key = self.subscription.deduplicate.as_ref().map(|settings| &settings.key);
+            return match (decision, key) {
+                // An earlier attempt of the same redrive has handled it.
+                (Decision::Ack, Some(DeduplicationKey::Id)) => Ok(()),
+                (Decision::Ack, _) => Err(DUPLICATE),
+                _ => Err(STOPPING),
+            };
+        };
+        Err(InjectError::Handler(match (decision, &call.fault) {
+            (Decision::Ack, _) => return Ok(()),
+            (_, Some((kind, detail))) => RejectionCause::Fault(*kind, detail.clone()).to_string(),
+            (Decision::Reject(reason, RejectionCause::Handler(text)), None) => {
+                format!("handler rejected it ({reason}): {text}")
+            }
+            _ => "handler deferred it".to_owned(),
+        }))
+    }
+}
