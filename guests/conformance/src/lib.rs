@@ -7,6 +7,7 @@
 //! | `ack` | acknowledges | |
 //! | `defer` | defers | `ms`: the delay |
 //! | `reject` | rejects | `reason`: `unacceptable`, `delivery-error` or `none` (the default); `text` |
+//! | `reject-until-redriven` | rejects the original message, and runs `then` for a redriven one | those of `reject`; `then` |
 //! | `trap` | panics | `text` |
 //! | `loop` | never ends | |
 //! | `memory` | allocates until it gets no more | |
@@ -45,7 +46,10 @@ fn run(command: &Value, message: &Message) -> Outcome {
         "defer" => {
             Outcome::Defer(command.get("ms").and_then(Value::as_u64).map(Duration::from_millis))
         }
-        "reject" => reject(command),
+        "reject-until-redriven" if message.header("redrivenFrom").is_some() => {
+            then(command, message)
+        }
+        "reject" | "reject-until-redriven" => reject(command),
         "trap" => panic!("trap: {}", text(command)),
         "loop" => compute_forever(),
         "memory" => allocate(),

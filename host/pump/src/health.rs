@@ -54,7 +54,9 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running | Condition::Paused | Condition::Probing => state.state_store_error.is_none(),
+            Condition::Running | Condition::Paused | Condition::Probing => {
+                state.state_store_error.is_none()
+            }
             Condition::Draining | Condition::Stopped => true,
         }
     }
@@ -74,7 +76,7 @@ impl Health {
         match state.condition {
             Condition::Starting => tracing::info!(subscription, "receiving"),
             Condition::Waiting => tracing::info!(subscription, "receiving again"),
-_ => return,
+            _ => return,
         }
         state.condition = Condition::Running;
         state.receive_error = None;

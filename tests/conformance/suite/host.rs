@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use pumphouse_contract::dead_letters::Index;
 use pumphouse_contract::ports::{Capabilities, Sink, Source, State};
 use pumphouse_contract::{Backoff, Budget, Jitter, LeaseBudget, OnFault, Policy};
+use pumphouse_pump::dead_letters::IndexingSink;
 use pumphouse_pump::{
     CrashGuard, Deduplicate, DeduplicationKey, Pump, Settings, SharedLimit, Sinks, Subscription,
 };
@@ -74,6 +76,8 @@ pub(crate) struct HostOptions {
     pub(crate) deduplicate: Option<(Arc<dyn State>, DeduplicationKey)>,
     /// The store that records calls in progress, to detect messages that kill the host (C-17).
     pub(crate) state: Option<Arc<dyn State>>,
+    /// Records the copies in the dead-letter destination.
+    pub(crate) index: Option<Arc<dyn Index>>,
     /// Limits shared with other hosts.
     pub(crate) limits: Vec<Arc<SharedLimit>>,
     pub(crate) guest: Guest,
@@ -96,6 +100,7 @@ impl Default for HostOptions {
             loses_first_response: false,
             deduplicate: None,
             state: None,
+            index: None,
             limits: Vec::new(),
             guest: Guest::Scripted,
             calls: Arc::default(),
@@ -143,7 +148,7 @@ pub(crate) struct Host {
     queues: Queues,
     dead_letter: Option<Arc<FaultySink>>,
     invalid_message: Option<Arc<FaultySink>>,
-    pump: Pump,
+    pub(crate) pump: Arc<Pump>,
 }
 
 impl Host {
@@ -179,7 +184,14 @@ impl Host {
             source: source.clone(),
             handler: Arc::new(RecordingHandler { inner: handler, calls: options.calls.clone() }),
             sinks: Sinks {
-                dead_letter: dead_letter.clone().map(|sink| sink as Arc<dyn Sink>),
+                dead_letter: dead_letter.clone().map(|sink| match options.index {
+                    Some(index) => Arc::new(IndexingSink {
+                        sink,
+                        destination: queues.queue(Role::DeadLetter),
+                        index,
+                    }),
+                    None => sink as Arc<dyn Sink>,
+                }),
                 invalid_message: invalid_message.clone().map(|sink| sink as Arc<dyn Sink>),
             },
             deduplicate: options.deduplicate.map(|(state, key)| Deduplicate {
@@ -200,7 +212,7 @@ impl Host {
             clock: shared.clock.clone(),
             settings,
         });
-        let calls = options.calls;
+        let (calls, pump) = (options.calls, Arc::new(pump));
         let queues = queues.clone();
         let host = Self { name, calls, events, source, queues, dead_letter, invalid_message, pump };
         let host = Arc::new(host);

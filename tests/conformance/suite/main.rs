@@ -19,6 +19,7 @@ mod fixture;
 mod host;
 mod logs;
 mod matrix;
+mod operator;
 mod recorder;
 mod report;
 mod shared;

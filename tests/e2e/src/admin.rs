@@ -43,17 +43,22 @@ pub fn get(url: &str) -> Option<Response> {
     Some(Response { status: response.status().as_u16(), text })
 }
 
+/// Sends a POST request with JSON.
+#[must_use]
+pub fn post(url: &str, body: &Value) -> Response {
+    let mut response = agent().post(url).send_json(body).expect("an answer");
+    let text = response.body_mut().read_to_string().expect("an answer");
+    Response { status: response.status().as_u16(), text }
+}
+
 /// Publishes to an embedded queue over HTTP and returns the message's id. Doesn't need the configuration file, which
 /// the command `publish` reads.
 #[must_use]
 pub fn publish_to(base: &str, queue: &str, body: &Value) -> String {
     let text = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
     let message = json!({ "body_base64": STANDARD.encode(text) });
-    let url = format!("{base}/v1/queues/{queue}/messages");
-    let mut response = agent().post(&url).send_json(message).expect("an answer");
-    let text = response.body_mut().read_to_string().expect("an answer");
-    let response: Value = serde_json::from_str(&text).expect("JSON");
-    response["id"].as_str().unwrap_or_else(|| panic!("{text}")).to_owned()
+    let response = post(&format!("{base}/v1/queues/{queue}/messages"), &message);
+    response.json()["id"].as_str().unwrap_or_else(|| panic!("{response:?}")).to_owned()
 }
 
 /// The text of `/metrics`.

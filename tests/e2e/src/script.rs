@@ -40,6 +40,12 @@ pub fn reject() -> Value {
     json!({ "do": "reject", "reason": "delivery-error", "text": "on purpose" })
 }
 
+/// Rejects the message, and runs `then` after a redrive.
+#[must_use]
+pub fn reject_until_redriven(then: &Value) -> Value {
+    json!({ "do": "reject-until-redriven", "text": "on purpose", "then": then })
+}
+
 /// Each delivery takes the next step.
 #[must_use]
 pub fn sequence(steps: &[Value]) -> Value {

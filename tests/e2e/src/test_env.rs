@@ -10,10 +10,11 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::build::{binary, guests, shared_folder};
-use crate::cli::{Output, run};
+use crate::cli::{Output, run, run_within};
 use crate::host::Host;
 use crate::log::{Call, Line, Log};
 use crate::port::Port;
+use crate::wait::TIMEOUT;
 
 /// A folder with `pumphouse.toml` and the state directory `state`, and a port for the admin API.
 #[derive(Debug)]
@@ -138,6 +139,13 @@ impl TestEnv {
         let config = config.to_str().expect("a UTF-8 path");
         let mut command = self.pumphouse(&[&[name, config], extra].concat());
         run(&mut command, "")
+    }
+
+    /// Runs `pumphouse dead-letters …` to its end.
+    #[must_use]
+    pub fn dead_letters(&self, arguments: &[&str]) -> Output {
+        // A job may wait a minute for the leases of an earlier one.
+        run_within(3 * TIMEOUT, self.pumphouse(&["dead-letters"]).args(arguments), "")
     }
 
     /// Starts a host and waits until it is ready.

@@ -6,12 +6,16 @@ mod server;
 mod tenants;
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use pumphouse_admin::{AdminPorts, Metrics, serve};
 use pumphouse_contract::activity::DeliveryPage;
+use pumphouse_contract::dead_letters::{
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
+};
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus,
     Handlers, SubscriptionStatus, Subscriptions, TenantStatus, Tenants, UnreadQueue,
@@ -45,6 +49,10 @@ impl Subscriptions for FakeHost {
         Box::pin(async { [("orders".to_owned(), 12)].into() })
     }
 
+    fn set_paused(&self, _: &str, _: bool) -> std::io::Result<()> {
+        Ok(())
+    }
+
     fn unread_queues(&self) -> Vec<UnreadQueue> {
         vec![UnreadQueue { name: "old".into(), messages: 3, is_destination: false }]
     }
@@ -53,6 +61,33 @@ impl Subscriptions for FakeHost {
 impl Deliveries for FakeHost {
     fn read(&self, _: Option<&str>, _: Option<u64>) -> DeliveryPage {
         DeliveryPage::default()
+    }
+}
+
+/// The end-to-end tests use real dead letters.
+impl DeadLetters for FakeHost {
+    fn summary(&self, _: Filter) -> IndexResult<'_, Summary> {
+        Box::pin(pending())
+    }
+
+    fn list(&self, _: Filter, _: Option<String>, _: usize) -> IndexResult<'_, Page> {
+        Box::pin(pending())
+    }
+
+    fn get(&self, _: String) -> IndexResult<'_, Option<DeadLetter>> {
+        Box::pin(pending())
+    }
+
+    fn start(&self, _: JobRequest) -> Option<String> {
+        None
+    }
+
+    fn wait(&self, _: &str, _: usize, _: Duration) -> BoxFuture<'_, Option<JobStatus>> {
+        Box::pin(pending())
+    }
+
+    fn cancel(&self, _: &str) -> bool {
+        false
     }
 }
 
@@ -162,6 +197,8 @@ impl Admin {
             limits: host.clone(),
             metrics,
             queues: None,
+            token: None,
+            dead_letters: host.clone(),
             version: "1.2.3",
         };
         let (stop, stopped) = oneshot::channel();
@@ -183,7 +220,7 @@ impl Admin {
     }
 
     async fn request(&self, method: &str, path: &str) -> Response {
-        self.send(format!("{method} {path} HTTP/1.1\r\nhost: admin\r\n\r\n").as_bytes()).await
+        self.send(format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").as_bytes()).await
     }
 
     async fn get(&self, path: &str) -> Response {
@@ -220,7 +257,12 @@ impl Response {
     }
 
     fn json(&self) -> Value {
-        assert!(self.head.contains("content-type: application/json"), "{}", self.head);
+        let subtype = if (400..500).contains(&self.status) { "problem+json" } else { "json" };
+        assert!(
+            self.head.contains(&format!("content-type: application/{subtype}")),
+            "{}",
+            self.head
+        );
         serde_json::from_str(&self.body).unwrap()
     }
 }

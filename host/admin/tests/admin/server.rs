@@ -100,7 +100,8 @@ async fn the_status_lists_subscriptions_and_handlers() {
     let admin = Admin::with_tenants(1).await;
     *admin.host.subscriptions.lock().unwrap() =
         vec![subscription("orders", Condition::Waiting, Some("broker unavailable"))];
-    assert!(!admin.get("/status").await.body.contains("boom"), "web pages can't read errors");
+    let from_web_page = admin.send(b"GET /status HTTP/1.1\r\nhost: evil.example\r\n\r\n").await;
+    assert_eq!(from_web_page.status, 403);
     let response =
         admin.send(b"GET /status?waiting=true HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert_eq!(response.status, 200);
@@ -157,13 +158,13 @@ async fn unknown_paths_and_methods_get_a_json_error() {
     for path in ["/", "/healthz/", "/Metrics", "/status/../x", "/%00"] {
         let response = admin.get(path).await;
         assert_eq!(response.status, 404, "{path}");
-        assert!(response.json()["error"].as_str().unwrap().contains("/healthz"), "{path}");
+        assert!(response.json()["detail"].as_str().unwrap().contains("/openapi.json"), "{path}");
     }
     for path in ["/healthz", "/readyz", "/status", "/metrics", "/v1/tenants", "/v1/handlers"] {
         for method in ["POST", "DELETE", "PUT", "BREW"] {
             let response = admin.request(method, path).await;
             assert_eq!(response.status, 405, "{method} {path}");
-            assert!(response.json()["error"].is_string());
+            assert!(response.json()["detail"].is_string());
             assert!(response.head.contains("allow: get,head"), "{}", response.head);
         }
     }
@@ -174,7 +175,7 @@ async fn malformed_and_oversized_requests_are_refused() {
     let admin = Admin::start().await;
     assert_eq!(admin.send(b"no request at all\r\n\r\n").await.status, 400);
     let long =
-        format!("GET /healthz HTTP/1.1\r\nhost: admin\r\nx: {}\r\n\r\n", "y".repeat(64 * 1024));
+        format!("GET /healthz HTTP/1.1\r\nhost: localhost\r\nx: {}\r\n\r\n", "y".repeat(64 * 1024));
     let mut stream = admin.connect().await;
     // The server may respond and close the connection before everything is sent.
     let _ = stream.write_all(long.as_bytes()).await;
@@ -189,7 +190,7 @@ async fn malformed_and_oversized_requests_are_refused() {
 async fn a_request_is_refused_without_waiting_for_its_body() {
     let admin = Admin::start().await;
     let start = Instant::now();
-    let head = "POST /status HTTP/1.1\r\nhost: admin\r\ncontent-length: 99999999999\r\n\r\n";
+    let head = "POST /status HTTP/1.1\r\nhost: localhost\r\ncontent-length: 99999999999\r\n\r\n";
     assert_eq!(admin.send(head.as_bytes()).await.status, 405);
     assert!(start.elapsed() < HEADER_TIMEOUT, "{:?}", start.elapsed());
 }
@@ -201,8 +202,8 @@ async fn slow_clients_do_not_delay_health_checks() {
     for request in [
         "",
         "GET /healthz HTTP/1.1\r\nx",
-        "POST /v1/queues/orders/messages HTTP/1.1\r\nhost: admin\r\ncontent-length: 99\r\n\r\n{",
-        "GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n",
+        "POST /v1/queues/orders/messages HTTP/1.1\r\nhost: localhost\r\ncontent-length: 99\r\n\r\n{",
+        "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n",
     ] {
         let mut slow = Vec::new();
         for _ in 0..600 {
@@ -225,7 +226,7 @@ async fn slow_clients_do_not_delay_health_checks() {
 async fn a_client_that_does_not_read_is_cut_off() {
     let admin = Admin::with_metrics(Arc::new(|| "x".repeat(64 * 1024 * 1024))).await;
     let mut stream = admin.connect().await;
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n").await.unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
     tokio::time::sleep(CONNECTION_TIMEOUT + Duration::from_secs(1)).await;
     let mut bytes = Vec::new();
     let read = stream.read_to_end(&mut bytes).await;
@@ -261,7 +262,7 @@ async fn an_idle_connection_does_not_delay_the_shutdown() {
 async fn a_panic_affects_only_its_request() {
     let admin = Admin::with_metrics(Arc::new(|| panic!("metrics are broken"))).await;
     let mut stream = admin.connect().await;
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: admin\r\n\r\n").await.unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
     let mut bytes = Vec::new();
     let _ = stream.read_to_end(&mut bytes).await;
     assert!(bytes.is_empty(), "{}", String::from_utf8_lossy(&bytes));

@@ -33,7 +33,7 @@ async fn a_tenant_shows_its_limits_and_usage() {
     let (status, page) = admin.get_json("/v1/tenants").await;
     assert_eq!((status, &page["tenants"][1], &page["next"]), (200, &expected, &Value::Null));
     let (status, response) = admin.get_json("/v1/tenants/nobody").await;
-    assert_eq!((status, response["error"].as_str()), (404, Some("unknown tenant \"nobody\"")));
+    assert_eq!((status, response["detail"].as_str()), (404, Some("unknown tenant \"nobody\"")));
 }
 
 #[tokio::test]
@@ -83,6 +83,6 @@ async fn invalid_paging_parameters_are_refused() {
     for path in ["/v1/handlers?limit=many", "/v1/tenants?page=2", "/v1/tenants?limit=-1"] {
         let (status, response) = admin.get_json(path).await;
         assert_eq!(status, 400, "{path}");
-        assert!(response["error"].is_string(), "{path}");
+        assert!(response["detail"].is_string(), "{path}");
     }
 }

@@ -119,7 +119,7 @@ fn every_key_of_a_subscription_is_read() {
     );
     assert_eq!(subscription.concurrency, 1);
     assert_eq!(
-        (subscription.policy.budget, subscription.policy.on_fault),
+        (subscription.policy.budget, subscription.policy.on_fault.clone()),
         (Budget::Deliveries(5), OnFault::Reject)
     );
     assert_eq!(

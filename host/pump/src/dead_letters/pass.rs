@@ -118,7 +118,9 @@ impl<'a> Pass<'a> {
     async fn try_run(&mut self) -> PassResult {
         let (shared, name) = (&self.job.shared, &self.destination.name);
         let expect = |entry: Entry| {
-            if entry.destination == *name && (self.job.is_scan() || self.job.selects(&entry)) {
+            let is_wanted = self.job.is_scan() || self.job.selects(&entry);
+            // Each pass also removes what earlier ones have left.
+            if entry.destination == *name && (is_wanted || entry.state == EntryState::Resolved) {
                 self.add_pending(entry);
             }
             true
@@ -236,9 +238,7 @@ impl<'a> Pass<'a> {
         }
         self.job.shared.index.set_state(not_found, EntryState::Missing).await?;
         self.job.shared.index.set_state(removed, EntryState::Removed).await?;
-        if self.job.is_scan() {
-            return Ok(());
-        }
+        self.pending.retain(|_, (_, entry)| self.job.selects(entry));
         self.process(reader, self.sorted_pending().into()).await
     }
 
@@ -342,7 +342,7 @@ impl<'a> Pass<'a> {
 
     fn add_pending(&mut self, entry: Entry) {
         if !self.pending.contains_key(&entry.id) {
-            self.job.status().selected += u64::from(!self.job.is_scan());
+            self.job.status().selected += u64::from(self.job.selects(&entry));
             self.pending.insert(entry.id.clone(), (self.next_number, entry));
             self.next_number += 1;
         }

@@ -221,6 +221,15 @@ impl Backend {
         dispatch!(self, backend => backend.direct_source(queue).await)
     }
 
+    /// Opens a destination as a job does: it pulls on Pub/Sub, and ignores the order on RocketMQ.
+    pub(crate) async fn job_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
+        #[cfg(feature = "rocketmq")]
+        if let Self::Rocketmq(rocketmq) = self {
+            return rocketmq.unordered_source(queue).await;
+        }
+        self.direct_source(queue).await
+    }
+
     /// Counts the messages of a queue, including leased and delayed ones. Doesn't use the proxy.
     pub(crate) async fn depth(&self, queue: &str) -> Result<u64> {
         dispatch!(self, backend => backend.depth(queue).await)

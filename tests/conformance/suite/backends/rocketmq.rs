@@ -183,6 +183,13 @@ impl Rocketmq {
         Ok(self.service.direct_client.source(spec).await?)
     }
 
+    pub(crate) async fn unordered_source(&self, queue: &str) -> Result<Arc<dyn Source>> {
+        let backlog = Backlog::new(&self.service.log, queue, QUEUES, false);
+        self.backlogs.lock().await.insert(queue.to_owned(), backlog);
+        let spec = SourceSpec { kind: Kind::Normal, ..self.spec(queue) };
+        Ok(self.service.direct_client.source(spec).await?)
+    }
+
     pub(crate) async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         let spec = SinkSpec {
             kind: self.kind(),

@@ -10,7 +10,9 @@ mod crashes;
 mod deduplicating;
 mod failing;
 mod findings;
+mod jobs;
 mod ordering;
+mod redriving;
 mod rejecting;
 mod retrying;
 mod semantics;
@@ -87,7 +89,9 @@ pub(crate) fn all() -> Vec<Case> {
         findings::CASES,
         cost::CASES,
         crashes::CASES,
+        jobs::CASES,
         ordering::CASES,
+        redriving::CASES,
         rejecting::CASES,
         retrying::CASES,
         semantics::CASES,

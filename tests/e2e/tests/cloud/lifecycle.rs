@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::script::{done, done_after, hang_once, reject};
+use pumphouse_e2e::script::{done, done_after, hang_once, reject, reject_until_redriven};
 use pumphouse_e2e::{Signal, TIMEOUT};
 use serde_json::{Value, json};
 
@@ -15,6 +15,7 @@ macro_rules! tests_on {
             $module::$broker,
             the_host_recovers_from_closed_slow_and_silent_connections,
             a_killed_host_loses_nothing,
+            dead_letters_are_found_and_redriven_without_an_index,
             an_idle_host_stays_connected,
             the_host_waits_for_an_unavailable_broker,
             a_shutdown_releases_unfinished_messages,
@@ -209,4 +210,31 @@ pub(crate) fn message_bodies_are_never_logged<B: Broker>() {
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], B::SOURCES.len());
     broker.stop_and_assert_empty(host);
     assert_eq!(env.logs()[0].text().lines().find(|line| line.contains(MARKER)), None);
+}
+
+pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() {
+    let broker = B::new();
+    let env = broker.env();
+    let host = env.start();
+    let send = |key| broker.send_to_all(key, &reject_until_redriven(&done()));
+    let count = ["a", "b"].map(send).concat().len();
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], count);
+    let ids = |arguments: &[&str]| {
+        let mut ids = env.dead_letters(arguments).ok().published_ids();
+        ids.sort();
+        ids
+    };
+    let recorded = ids(&["list", "--json"]);
+    assert_eq!((recorded.len(), host.stop()), (count, 0));
+
+    for suffix in ["", "-wal", "-shm"] {
+        let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
+    }
+    let host = env.start();
+    let summary = env.dead_letters(&[]).ok();
+    assert!(summary.stderr.contains("--scan reads it"), "{summary:?}");
+    assert_eq!(ids(&["list", "--json", "--scan"]), recorded);
+    assert_eq!(ids(&["redrive", "--json", "--all"]), recorded);
+    host.wait_until(TIMEOUT, "all handled", || env.done_ids().len() == count);
+    assert_eq!(env.dead_letters(&["--scan"]).ok().stdout, "no dead letters found\n");
 }

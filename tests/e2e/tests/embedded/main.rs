@@ -12,6 +12,7 @@ mod commands;
 mod common;
 mod components;
 mod configuration;
+mod dead_letters;
 mod deploy;
 mod disk;
 mod kill;
@@ -19,6 +20,7 @@ mod logs;
 mod new_project;
 mod reload;
 mod sandbox;
+mod session;
 mod shutdown;
 mod soak;
 mod status;
@@ -31,6 +33,7 @@ fn main() -> std::process::ExitCode {
             commands::TESTS,
             components::TESTS,
             configuration::TESTS,
+            dead_letters::TESTS,
             deploy::TESTS,
             disk::TESTS,
             kill::TESTS,
@@ -38,6 +41,7 @@ fn main() -> std::process::ExitCode {
             new_project::TESTS,
             reload::TESTS,
             sandbox::TESTS,
+            session::TESTS,
             shutdown::TESTS,
             soak::TESTS,
             status::TESTS,

@@ -127,7 +127,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 pub(super) fn count(number: u64) -> String {
-    format!("{number} dead letter{}", if number == 1 { "" } else { "s" })
+    crate::commands::render::count(number, "dead letter")
 }
 
 fn handler(name: Option<&str>, destination: &str) -> String {

@@ -1,0 +1,103 @@
+//! Pauses and the circuit breaker. Runs on paused time.
+
+#![allow(clippy::unwrap_used, reason = "a test's helpers")]
+
+mod common;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use common::{BOTH, CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop};
+use pumphouse_contract::ports::Condition;
+use pumphouse_contract::{Budget, Fault, FaultKind, Outcome};
+use tokio::time::sleep;
+
+/// A subscription with the default breaker and this many messages. `fails` gets the number of each.
+fn failing(
+    concurrency: usize,
+    messages: usize,
+    fails: impl Fn(usize) -> bool + Send + Sync + 'static,
+) -> Setup {
+    let handler = FakeHandler::new(move |id, _| {
+        let fault = fails(id.parse().unwrap()).then(|| Fault::new(FaultKind::Error, "boom"));
+        async { fault.map_or(Ok(Outcome::Ack), Err) }
+    });
+    let mut setup = setup(CAPABILITIES, concurrency, handler);
+    setup.subscription.settings.circuit_breaker = Some(Default::default());
+    setup.subscription.settings.policy.budget = Budget::Deliveries(20);
+    (0..messages).for_each(|number| setup.source.publish(&format!("{number:04}"), None));
+    setup
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_costs_no_delivery_even_if_a_receive_is_open() {
+    let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
+    let pump = setup.start();
+    sleep(Duration::from_secs(1)).await;
+    pump.pause();
+    for id in ["to an open receive", "later"] {
+        setup.source.publish(id, None);
+        sleep(Duration::from_mins(10)).await;
+    }
+    assert_eq!((pump.status().condition, setup.handler.calls()), (Condition::Paused, vec![]));
+    assert_eq!(setup.source.ready(), ["later"]);
+    pump.resume();
+    eventually("both handled", || setup.source.left() == 0).await;
+    assert_eq!(Vec::from_iter(setup.handler.calls().into_iter().map(|(_, count)| count)), [0, 0]);
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_broken_handler_gets_only_probes_until_it_works_again() {
+    for concurrency in BOTH {
+        let is_broken = Arc::new(AtomicBool::new(true));
+        let flag = is_broken.clone();
+        let setup = failing(concurrency, 500, move |_| flag.load(Ordering::SeqCst));
+        let pump = setup.start();
+        sleep(Duration::from_secs(5)).await;
+        let before = setup.handler.calls().len();
+        assert!((50..=50 + concurrency).contains(&before), "{before}");
+        sleep(Duration::from_hours(1)).await;
+        let probes = setup.handler.calls().len() - before;
+        assert!((355..=360).contains(&probes), "{probes}");
+        assert_eq!((pump.status().condition, setup.source.left()), (Condition::Probing, 500));
+        assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
+        is_broken.store(false, Ordering::SeqCst);
+        sleep(Duration::from_mins(6)).await;
+        assert_eq!(
+            (pump.status().condition, pump.status().activity.handled),
+            (Condition::Running, 500)
+        );
+        stop(&pump).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn retries_of_bad_messages_among_good_ones_do_not_open_the_breaker() {
+    let setup = failing(CONCURRENT, 500, |number| number % 5 != 0);
+    let pump = setup.start();
+    sleep(Duration::from_mins(5)).await;
+    assert_eq!(
+        (pump.status().condition, pump.status().activity.handled),
+        (Condition::Running, 100)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn probes_get_past_bad_messages_at_the_head_of_the_queue() {
+    let setup = failing(1, 100, |number| number < 55);
+    let pump = setup.start();
+    sleep(Duration::from_mins(20)).await;
+    assert_eq!(pump.status().activity.handled, 45);
+}
+
+#[tokio::test(start_paused = true)]
+async fn resuming_closes_the_breaker() {
+    let setup = failing(1, 100, |number| number < 55);
+    let pump = setup.start();
+    eventually("open", || pump.status().condition == Condition::Probing).await;
+    pump.resume();
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!(pump.status().activity.handled, 45);
+}

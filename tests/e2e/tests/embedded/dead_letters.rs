@@ -1,0 +1,223 @@
+//! Redrives and pauses with signals, crashes and a full disk, and the HTTP API for them.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{Write, stderr};
+use std::process::Stdio;
+use std::time::Duration;
+
+use pumphouse_e2e::script::{done, reject, reject_until_redriven};
+use pumphouse_e2e::{Host, Signal, SmallDisk, TIMEOUT, TestEnv, get, post, root, run, run_within};
+use rustix::process::{Pid, kill_process};
+use serde_json::{Value, json};
+
+use crate::common::{set, work};
+
+pumphouse_e2e::tests! {
+    d_8_the_description_the_documentation_and_the_api_agree,
+    ctrl_c_stops_a_redrive_and_a_repeat_finishes_it,
+    a_body_can_be_corrected_and_a_discard_needs_confirmation,
+    a_full_disk_fails_each_entry_and_loses_none,
+    a_pause_lasts_across_reloads_and_restarts,
+    a_configured_token_is_required_except_for_health_and_metrics,
+    // Runs alone.
+    [fifty_kills_lose_none_of_ten_thousand_dead_letters],
+}
+
+const DEAD_LETTER: &str = "dead_letter = { embedded.queue = \"dead\" }";
+
+/// Publishes messages, waits until they are the only dead letters, and returns their ids.
+fn poison(env: &TestEnv, host: &Host, bodies: &[Value]) -> Vec<String> {
+    let ids = bodies.chunks(500).flat_map(|bodies| env.publish_all("work", &[], bodies)).collect();
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], bodies.len());
+    host.wait_until_settled(TIMEOUT);
+    ids
+}
+
+fn fifty_kills_lose_none_of_ten_thousand_dead_letters() {
+    const COUNT: usize = 10_000;
+    let config = work(DEAD_LETTER).replace(r#"deadline = "2s""#, r#"log_rate = "64MiB""#);
+    let env = TestEnv::new(&config);
+    let mut host = env.start();
+    let bodies =
+        (0..COUNT).map(|n| reject_until_redriven(&json!({ "do": "log", "text": n.to_string() })));
+    poison(&env, &host, &Vec::from_iter(bodies));
+    let redrive = || env.pumphouse(&["dead-letters", "redrive", "--all"]);
+    for _ in 0..50 {
+        // The rate ensures that dead letters are left for the last kill.
+        let mut command = redrive();
+        command.args(["--rate", "200"]).stdout(Stdio::null()).stderr(Stdio::null());
+        let mut command = command.spawn().unwrap();
+        host.wait_until(TIMEOUT, "the first entry", || {
+            host.log.text().contains(r#""result":"started""#)
+        });
+        std::thread::sleep(Duration::from_millis(rand::random_range(0..200)));
+        host.kill();
+        assert_eq!(command.wait().unwrap().code(), Some(1));
+        host = env.start();
+    }
+    let _ = run_within(5 * TIMEOUT, &mut redrive(), "").ok();
+    assert!(env.peek("dead").is_empty());
+    let lines = env.lines().into_iter().filter(|line| line.is_from_guest());
+    let handled: Vec<usize> = lines.filter_map(|line| line.field("text").parse().ok()).collect();
+    assert_eq!(BTreeSet::from_iter(&handled).len(), COUNT);
+    let repeated = handled.len() - COUNT;
+    assert!(repeated <= 50 * 16, "{repeated} is more than were in progress");
+    let _ = writeln!(stderr(), "{repeated} of {COUNT} dead letters were handled again");
+}
+
+fn ctrl_c_stops_a_redrive_and_a_repeat_finishes_it() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    poison(&env, &host, &vec![reject_until_redriven(&done()); 60]);
+    let mut command = env.pumphouse(&["dead-letters", "redrive", "--all", "--rate", "1"]);
+    let command = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    host.wait_until(TIMEOUT, "two calls", || env.done_ids().len() >= 2);
+    kill_process(Pid::from_child(&command), Signal::INT).unwrap();
+    let output = command.wait_with_output().unwrap();
+    let (stdout, handled) = (String::from_utf8(output.stdout).unwrap(), env.done_ids().len());
+    assert_eq!(output.status.code(), Some(1));
+    assert!(stdout.ends_with(&format!("\n{handled} handled\n")), "{stdout}");
+    let repeat = env.dead_letters(&["redrive", "--all"]).ok();
+    assert!(repeat.stdout.ends_with(&format!("\n{} handled\n", 60 - handled)), "{repeat:?}");
+    assert_eq!((env.done_ids().len(), set(&env.done_ids()).len()), (60, 60));
+}
+
+fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
+    let mut env = TestEnv::with_host("log.level = \"error\"", &work(DEAD_LETTER));
+    env.set_var("SUDO_USER", "alice");
+    let host = env.start();
+    let ids = poison(&env, &host, &[reject(), reject()]);
+    fs::write(env.path("body"), "{}").unwrap();
+    assert_eq!(env.dead_letters(&["redrive", "--all", "--with-body", "body"]).code, 1);
+    let _ = env.dead_letters(&["redrive", &ids[0], "--with-body", "body"]).ok();
+    let audit = host.wait_for_line("dead-letter job started");
+    assert_eq!(audit.field("operator"), "alice from 127.0.0.1");
+    assert!(audit.text.contains(r#""replaces_body":true"#), "{audit:?}");
+
+    assert_eq!(env.dead_letters(&["discard", "--yes"]).code, 64);
+    assert!(env.dead_letters(&["discard", "--all"]).stderr.contains("add --yes"));
+    let _ = env.dead_letters(&["discard", "--yes", "--until", "1h"]).ok();
+    assert_eq!(
+        env.dead_letters(&["export", "--text", "on purpose"]).ok().stdout.lines().count(),
+        1
+    );
+    let _ = env.dead_letters(&["discard", "--yes", "--since", "1h"]).ok();
+    assert!(env.peek("dead").is_empty());
+}
+
+fn a_full_disk_fails_each_entry_and_loses_none() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let disk = SmallDisk::mount(&env.path("state"), "40m");
+    let compiled = fs::read_link(env.path("state/cache")).unwrap();
+    std::os::unix::fs::symlink(compiled, disk.path().join("cache")).unwrap();
+    let mut host = env.spawn_through(&disk.nsenter());
+    host.wait_ready();
+    poison(&env, &host, &vec![reject_until_redriven(&done()); 3]);
+    assert_eq!(env.dead_letters(&["list", "--json"]).ok().stdout.lines().count(), 3);
+    disk.fill();
+    let output = env.dead_letters(&["redrive", "--all"]);
+    assert_eq!((output.code, output.stdout.matches("disk is full").count()), (1, 3), "{output:?}");
+    disk.free();
+    assert!(env.dead_letters(&["redrive", "--all"]).ok().stdout.ends_with("3 handled\n"));
+}
+
+fn a_pause_lasts_across_reloads_and_restarts() {
+    let env = TestEnv::new(&work(""));
+    let command = |arguments: &[&str]| run(&mut env.pumphouse(arguments), "");
+    let assert_paused = |host: &Host| {
+        host.wait_for_metric("pumphouse_subscription_paused", &[], 1);
+        assert_eq!((host.readiness(), env.calls()), (200, vec![]));
+    };
+    let host = env.spawn_command(&env.pumphouse(&["run", "--paused", "pumphouse.toml"]));
+    assert_paused(&host);
+    assert_eq!(command(&["pause", "typo"]).code, 1);
+    let _ = command(&["pause", "work"]).ok();
+    let id = env.publish("work", &done());
+    host.kill();
+    let host = env.start();
+    env.configure(&work("concurrency = 2"));
+    host.wait_for_line("configuration reloaded");
+    assert_paused(&host);
+    let _ = command(&["resume", "work"]).ok();
+    host.wait_until_done(TIMEOUT, &[id]);
+    host.kill();
+    assert_eq!(env.start().status_of("subscriptions", "work")["condition"], "running");
+}
+
+fn a_configured_token_is_required_except_for_health_and_metrics() {
+    let mut env = TestEnv::with_host("admin.token = { env = \"TOKEN\" }", &work(DEAD_LETTER));
+    env.set_var("TOKEN", "secret");
+    let _host = env.start();
+    let paths = ["healthz", "readyz", "metrics", "status", "v1/dead-letters", "v1/tenants"];
+    let statuses = paths.map(|path| get(&format!("{}/{path}", env.admin())).unwrap().status);
+    assert_eq!(statuses, [200, 200, 200, 401, 401, 401]);
+    let _ = env.dead_letters(&[]).ok();
+    let address = format!("127.0.0.1:{}", env.port());
+    assert!(env.dead_letters(&["--admin", &address]).stderr.contains("PUMPHOUSE_ADMIN_TOKEN"));
+    env.set_var("PUMPHOUSE_ADMIN_TOKEN", "secret");
+    let _ = env.dead_letters(&["--admin", &address]).ok();
+}
+
+fn d_8_the_description_the_documentation_and_the_api_agree() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    let url = |path: &str| env.admin() + path;
+    let (api, file) =
+        (get(&url("/openapi.json")).unwrap().json(), root().join("docs/openapi.json"));
+    if std::env::var_os("PUMPHOUSE_WRITE_OPENAPI").is_some() {
+        fs::write(&file, format!("{api:#}\n")).unwrap();
+    }
+    let committed: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    assert!(api == committed, "update docs/openapi.json with PUMPHOUSE_WRITE_OPENAPI=1");
+    assert_documented(&api);
+
+    let ids = poison(&env, &host, &[reject_until_redriven(&done()), reject()]);
+    let first = get(&url("/v1/dead-letters?limit=1")).unwrap().json();
+    let second = get(&url(&format!("/v1/dead-letters?after={}", first["next"].as_str().unwrap())));
+    let second = second.unwrap().json();
+    assert_eq!((second["entries"].as_array().unwrap().len(), &second["next"]), (1, &Value::Null));
+    for (id, status, result) in
+        [(&ids[0], 200, "handled"), (&ids[1], 207, "failed"), (&ids[0], 207, "not-found")]
+    {
+        let mut response =
+            post(&url("/v1/dead-letters/redrive"), &json!({ "filter": { "ids": [id] } }));
+        while response.status == 202 {
+            response = get(&url(&format!("/v1/jobs/{}", response.json()["id"].as_str().unwrap())))
+                .unwrap();
+        }
+        assert_eq!(
+            (response.status, &response.json()["results"][0]["result"]),
+            (status, &json!(result))
+        );
+    }
+    // A mistake must not select everything.
+    for body in [json!({}), json!({ "filter": { "id": "1" } })] {
+        assert_eq!(post(&url("/v1/dead-letters/discard"), &body).json()["status"], 422);
+    }
+    assert_eq!(env.peek("dead").len(), 1);
+}
+
+/// Compares the documentation's tables of requests and results with the description.
+fn assert_documented(api: &Value) {
+    let page = fs::read_to_string(root().join("docs/dead-letters.md")).unwrap();
+    let first_column = |heading: &str| -> BTreeSet<String> {
+        let rows = page.split_once(heading).unwrap().1.lines().skip(2);
+        rows.map_while(|row| Some(row.split('`').nth(1)?.to_owned())).collect()
+    };
+    let results = api["components"]["schemas"]["EntryResult"]["enum"].clone();
+    assert_eq!(first_column("| result |"), serde_json::from_value(results).unwrap());
+    let mut requests = BTreeSet::new();
+    for (path, methods) in api["paths"].as_object().unwrap() {
+        if ["dead-letters", "jobs", "pause"].iter().any(|part| path.contains(part)) {
+            let methods = methods.as_object().unwrap().keys();
+            requests.extend(methods.map(|method| format!("{} {path}", method.to_uppercase())));
+        }
+    }
+    assert_eq!(first_column("| request |"), requests);
+    let promise = api["paths"]["/v1/dead-letters/redrive"]["post"]["description"].as_str();
+    assert!(page.contains(promise.unwrap()), "{promise:?}");
+    for reference in api.to_string().split("\"$ref\":\"#").skip(1) {
+        assert!(api.pointer(reference.split('"').next().unwrap()).is_some(), "{reference:.60}");
+    }
+}
