@@ -13,6 +13,8 @@ const cases = {
   globals: async () => reject(await useGlobals()),
   random: () => reject(Math.random()),
   json: async (message) => reject(JSON.stringify(message.json()).length),
+  parse: (message) => reject(JSON.parse(message.body).city),
+  environment: () => process.env.TOKEN,
   size: async (message) => reject(await message.body.length),
   records(message) {
     for (const record of message.json().Records) console.log(record); // place: records

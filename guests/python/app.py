@@ -3,8 +3,10 @@
 import _strptime  # datetime.strptime() would import it after the build
 import asyncio
 import encodings.utf_8_sig  # json.loads() would import it after the build
+import importlib.util
 import logging
 import os
+import socket
 import sys
 import time
 import traceback
@@ -90,6 +92,10 @@ def advice(error: BaseException, frames) -> str:
         return "; handlers have no sockets, so use pumphouse.fetch()"
     if isinstance(error, KeyError) and "<frozen os>" in files:
         return "; handlers have no environment variables, so use pumphouse.secret() or pumphouse.setting()"
+    if any("/zoneinfo/" in file for file in files):
+        return "; time zones are loaded during the build, so install tzdata and call ZoneInfo() at the top of handler.py"
+    if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):
+        return "; it has " + ", ".join(name for name in dir(error.obj) if not name.startswith("_"))
     if isinstance(error, FileNotFoundError):
         return "; handlers have no files"
     if isinstance(error, ImportError) and error.name:
@@ -100,8 +106,17 @@ def advice(error: BaseException, frames) -> str:
     return ""
 
 
+def getenv(key, default=None):
+    """Fails if the project reads a variable without a default, because None would cause a confusing error later."""
+    is_required = default is None and sys._getframe(1).f_code.co_filename.startswith(PROJECT)
+    return os.environ[key] if is_required or key in os.environ else default
+
+
 class Host:
     secret = staticmethod(secrets.get)
+
+    def advice(self, name, grant):
+        return f"add `{grant}` to the handler's configuration"
 
     def setting(self, name):
         try:
@@ -153,14 +168,19 @@ class EventLoop(asyncio.BaseEventLoop):
 
 asyncio._set_running_loop(None)  # componentize_py_async_support has set a loop that needs WASI 0.3
 asyncio.new_event_loop = asyncio.events.new_event_loop = EventLoop
+socket.has_ipv6 = False  # urllib3 would try a socket during the build, which leaves an invalid handle behind
 sys.stdout.reconfigure(errors="backslashreplace")
 logging.root.setLevel(logging.INFO)
 
+PROJECT = os.path.dirname(importlib.util.find_spec("handler").origin) + "/"
+LIBRARY_FILES = (__file__, pumphouse.__file__)
+
+os.getenv = os.environ.get = getenv
 pumphouse._host = BuildHost()
-from handler import handle
+try:
+    from handler import handle
+except (KeyError, OSError) as error:
+    raise RuntimeError(describe(error)) from None
 
 pumphouse._host = Host()
 logging.basicConfig(handlers=[LogHandler()], format="%(message)s", force=True)
-
-PROJECT = os.path.dirname(sys.modules["handler"].__file__) + "/"
-LIBRARY_FILES = (__file__, pumphouse.__file__)

@@ -62,10 +62,13 @@ _OTHER_BYTES = bytes(byte for byte in range(256) if byte not in b'[{]}"')
 def _is_too_deep(document: bytes) -> bool:
     if document.count(b"[") + document.count(b"{") <= _MAX_DEPTH:
         return False
-    unescaped = document.replace(b"\\\\", b"").replace(b'\\"', b"")
-    steps_and_quotes = unescaped.translate(_BRACKETS_TO_STEPS, _OTHER_BYTES).replace(b'""', b"")
-    steps_outside_strings = b"".join(steps_and_quotes.split(b'"')[::2])
-    return max(accumulate(memoryview(steps_outside_strings).cast("b")), default=0) > _MAX_DEPTH
+    if b"\\" in document:
+        document = document.replace(b"\\\\", b"").replace(b'\\"', b"")
+    steps_and_quotes = document.translate(_BRACKETS_TO_STEPS, _OTHER_BYTES).replace(b'""', b"")
+    steps = b"".join(steps_and_quotes.split(b'"')[::2])  # outside of strings
+    for _ in range(3):  # joining neighbors keeps the depth, and is faster than adding up their steps
+        steps = steps.replace(b"\xff\x01", b"")
+    return max(accumulate(memoryview(steps).cast("b")), default=0) > _MAX_DEPTH
 
 
 @dataclass(frozen=True)
@@ -132,8 +135,8 @@ def secret(name: str, default: Any = _REQUIRED) -> str:
     """Returns a secret from `grants.secrets`. In tests, returns the environment variable with this name."""
     value = _host.secret(str(name))
     if value is None and default is _REQUIRED:
-        grant = 'grants.secrets.%s = { env = "VARIABLE" }' % name
-        raise LookupError(f"no secret {name!r}; add `{grant}` to the handler's configuration")
+        advice = _host.advice(name, 'grants.secrets.%s = { env = "VARIABLE" }' % name)
+        raise LookupError(f"no secret {name!r}; {advice}")
     return default if value is None else value
 
 
@@ -141,8 +144,8 @@ def setting(name: str, default: Any = _REQUIRED) -> str:
     """Returns a setting from `grants.config`. In tests, returns the environment variable with this name."""
     value = _host.setting(str(name))
     if value is None and default is _REQUIRED:
-        grant = 'grants.config.%s = "VALUE"' % name
-        raise LookupError(f"no setting {name!r}; add `{grant}` to the handler's configuration")
+        advice = _host.advice(name, 'grants.config.%s = "VALUE"' % name)
+        raise LookupError(f"no setting {name!r}; {advice}")
     return default if value is None else value
 
 
@@ -206,6 +209,9 @@ def fetch(
 
 class _TestHost:
     secret = setting = staticmethod(os.getenv)
+
+    def advice(self, name, grant):
+        return "in tests, set the environment variable %s" % name
 
     def fetch(self, method, url, headers, body):
         raise FetchError("tests don't send requests; replace fetch with unittest.mock.patch")

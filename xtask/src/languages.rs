@@ -211,7 +211,13 @@ fn compile_c(builder: &Builder, project: &str, files: &[&str], component: &Path)
     zig.args(["-Wall", "-Wextra", "-Werror", "-UNDEBUG", "-mexec-model=reactor"]);
     zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"]);
     zig.args(["-D__assert_fail=ph_assert_fail", "-Drand=ph_rand", "-Dsrand=ph_srand"]);
-    zig.args(["-Drandom=ph_random", "-Dsrandom=ph_srandom"]);
+    zig.args([
+        "-Drandom=ph_random",
+        "-Dsrandom=ph_srandom",
+        "-Dgetenv=ph_getenv",
+        "-Dfopen=ph_fopen",
+    ]);
+    zig.args(["-Xclang", "-fsanitize=null,array-bounds", "-fstack-protector-strong"]);
     zig.arg("-I").arg(sources.join("sdk"));
     zig.current_dir(sources.join(project)).args(files);
     for file in ["sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {

@@ -3,13 +3,31 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "pricing.h"
+
+__attribute__((noinline)) static void overflow_buffer(ph_text text) {
+    char copy[4];
+    puts(memcpy(copy, text.data, text.len));
+}
+
+__attribute__((noinline)) static void overflow_stack(ph_text text) {
+    char copy[1 << 20];
+    puts(memcpy(copy, text.data, text.len));
+}
 
 ph_outcome handle(const ph_message *message) {
     ph_text id = message->id, body = {(const char *)message->body, message->body_len};
     if (ph_is(id, "fail")) return ph_fail("%.*s", (int)body.len, body.data); /* place: fail */
     if (ph_is(id, "crash")) assert(ph_is(body, "currency"));                 /* place: crash */
+    if (ph_is(id, "null")) putchar(*ph_find_setting("currency"));            /* place: null */
+    if (ph_is(id, "index")) putchar("EUR"[id.len]);                          /* place: index */
+    if (ph_is(id, "buffer")) overflow_buffer(body);
+    if (ph_is(id, "stack")) overflow_stack(body);
+    if (ph_is(id, "pointer")) puts((char *)(1 << 30));
+    if (ph_is(id, "environment")) assert(getenv("TOKEN") != NULL);
+    if (ph_is(id, "file")) assert(fopen("message.json", "r") != NULL);
     if (ph_is(id, "print")) {
         printf("one\n");
         printf("two\n");

@@ -122,21 +122,27 @@ void ph_log(ph_level level, const char *format, ...) {
 }
 
 /* The host reports the last critical line before a crash as its cause. */
-static _Noreturn void missing(const char *file, int line, const char *advice) {
-    ph_log(PH_CRITICAL, "%s to the handler's configuration (%s:%d)", advice, file, line);
+_Noreturn void ph_crash(const char *file, int line, const char *cause) {
+    ph_log(PH_CRITICAL, "%s (%s:%d)", cause, file, line);
     abort();
 }
+
+#ifdef __wasm__
+#define ADVICE(grant) "add `" grant "` to the handler's configuration"
+#else
+#define ADVICE(grant) "in tests, set the environment variable %s"
+#endif
 
 const char *ph_setting_at(const char *file, int line, const char *name) {
     const char *value = ph_find_setting(name);
     if (value != NULL) return value;
-    missing(file, line, ph_format("no setting \"%s\"; add `grants.config.%s = \"VALUE\"`", name, name));
+    ph_crash(file, line, ph_format("no setting \"%s\"; " ADVICE("grants.config.%s = \"VALUE\""), name, name));
 }
 
 const char *ph_secret_at(const char *file, int line, const char *name) {
     const char *value = ph_find_secret(name);
     if (value != NULL) return value;
-    missing(file, line, ph_format("no secret \"%s\"; add `grants.secrets.%s = { env = \"VARIABLE\" }`", name, name));
+    ph_crash(file, line, ph_format("no secret \"%s\"; " ADVICE("grants.secrets.%s = { env = \"VARIABLE\" }"), name, name));
 }
 
 ph_response ph_fetch(ph_request request) {

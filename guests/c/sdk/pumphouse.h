@@ -131,6 +131,13 @@ ph_outcome ph_fail_at(const char *file, int line, const char *error);
 const char *ph_setting_at(const char *file, int line, const char *name);
 const char *ph_secret_at(const char *file, int line, const char *name);
 
+#ifdef __wasm__
+/* For -fstack-protector. The C library's guard is random, which would slow down the start of every instance. They are
+ * in the header because Zig links the library's version as soon as one file lacks them. */
+__attribute__((weak)) uintptr_t __stack_chk_guard = 0xFF0A00C1;
+__attribute__((weak)) void __stack_chk_fail(void) { __builtin_trap(); }
+#endif
+
 #ifdef __cplusplus
 }
 #endif

@@ -1,6 +1,7 @@
 /* The component model's canonical ABI for `pumphouse:handler@1.0.0`. */
 #include "pumphouse_abi.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -210,13 +211,39 @@ ph_response ph_host_fetch(ph_request request) {
     return (ph_response){NULL, response.status, response.headers, response.header_count, response.body};
 }
 
+/* The compiler's checks call these functions. Without them, WebAssembly would continue with corrupted memory. */
+
+typedef struct {
+    const char *file;
+    int line;
+} source_location;
+
+_Noreturn void __ubsan_handle_type_mismatch_v1_abort(const source_location *at, uintptr_t pointer) {
+    (void)pointer;
+    ph_crash(at->file, at->line, "null pointer dereference");
+}
+
+_Noreturn void __ubsan_handle_out_of_bounds_abort(const source_location *at, uintptr_t index) {
+    (void)index;
+    ph_crash(at->file, at->line, "array index out of bounds");
+}
+
 /* These replace functions of the C library. The Makefile renames them, because Zig may link the library's first. */
 
-/* The host reports the last critical line before a crash as its cause. */
 _Noreturn void __assert_fail(const char *condition, const char *file, int line, const char *function) {
     (void)function;
-    ph_log(PH_CRITICAL, "assertion failed: %s (%s:%d)", condition, file, line);
-    abort();
+    ph_crash(file, line, ph_format("assertion failed: %s", condition));
+}
+
+char *getenv(const char *name) {
+    ph_log(PH_WARN, "getenv(\"%s\"): handlers have no environment variables, so use ph_secret() or ph_setting()", name);
+    return NULL;
+}
+
+FILE *fopen(const char *path, const char *mode) {
+    ph_log(PH_WARN, "fopen(\"%s\", \"%s\"): handlers have no files", path, mode);
+    errno = ENOENT;
+    return NULL;
 }
 
 /* With the library's fixed seed, every message would get the same numbers. */

@@ -6,6 +6,7 @@
 
 /* Allocates memory that is freed after the call. */
 void *ph_allocate(size_t size);
+_Noreturn void ph_crash(const char *file, int line, const char *cause);
 void ph_host_log(ph_level level, const char *text);
 ph_response ph_host_fetch(ph_request request);
 

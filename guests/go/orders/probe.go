@@ -41,6 +41,9 @@ func probe(message *pumphouse.Message) error {
 		}
 		length, _ := response.Header("Content-Length")
 		return pumphouse.Reject("%d %s", response.Status, length)
+	case "file":
+		_, err := os.Open("message.json")
+		return err
 	case "json":
 		return message.JSON(new(any))
 	case "memory":

@@ -5,6 +5,7 @@ import { SourceMap } from "node:module";
 import { componentize } from "componentize-qjs";
 import { build } from "esbuild";
 
+import { addAdvice } from "./advice.js";
 import { translateStack } from "./stack.js";
 
 /** The files that stack traces leave out. */
@@ -21,7 +22,7 @@ try {
   const { component } = await componentize({ witPath: "wit", world: "javascript", jsSource, sync: true });
   writeFileSync(output, component);
 } catch (error) {
-  fail(translateStack(error.message, places).replace(/^.*module evaluation: /s, ""));
+  fail(translateStack(addAdvice(error.message), places).replace(/^.*module evaluation: /s, ""));
 }
 
 function fail(reason) {

@@ -1,6 +1,7 @@
 // Turns values and errors into text, and prints them.
 import logging from "wasi:logging/logging@0.1.0-draft";
 
+import { addAdvice } from "./advice.js";
 import { isBuilding } from "./event-loop.js";
 import { translateStack } from "./stack.js";
 
@@ -21,7 +22,7 @@ export function describeError(error, parents = []) {
   const places = Array.from(stack.matchAll(/^ {4}at (?:.* \()?(.+:\d+)\)?$/gm), (found) => found[1]);
   const place = places.find((place) => !place.includes("node_modules/")) ?? places[0];
   const cause = error.cause === undefined ? "" : `\ncaused by ${inspect(error.cause, [...parents, error])}`;
-  const [text, where] = [String(error.message), place ? ` (${place})` : ""];
+  const [text, where] = [addAdvice(String(error.message)), place ? ` (${place})` : ""];
   // The place must stay in the first line, also when the host shortens it.
   const isShort = text.length <= MAX_SHORT_TEXT && !text.includes("\n");
   return forHost((isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack + cause);

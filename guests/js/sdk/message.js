@@ -14,7 +14,7 @@ export class Message {
     this.orderingKey = fields.orderingKey;
     this.publishedAt = fields.publishedAt;
     // The garbage collector doesn't count bytes from the host, so it would start too late. It counts a copy.
-    this.body = fields.body.slice();
+    this.body = new Body(fields.body);
   }
 
   header(name) {
@@ -36,6 +36,14 @@ export class Message {
       // Other errors, such as a lack of memory, say nothing about the message.
       throw error instanceof SyntaxError ? new Unacceptable(`the body isn't JSON: ${error.message}`) : error;
     }
+  }
+}
+
+/** As with Node's Buffer, `JSON.parse(message.body)` works. A Uint8Array would list its bytes as numbers. */
+class Body extends Uint8Array {
+  toString(encoding = "utf8") {
+    if (!/^utf-?8$/i.test(encoding)) throw new TypeError("toString() only decodes UTF-8; use toBase64() or toHex()");
+    return decode(this, rejectEncoding);
   }
 }
 

@@ -5,6 +5,7 @@ import os
 import random
 import socket
 from datetime import datetime
+from zoneinfo import ZoneInfo
 
 from pricing import price
 from pumphouse import Ack, Message, Reject, fetch, setting
@@ -36,6 +37,12 @@ def probe(message: Message):
             import csv  # place: import
         case "environment":
             return os.environ["TOKEN"]
+        case "getenv":
+            return os.getenv(os.environ.get("NAME", "TOKEN"))
+        case "zone":
+            ZoneInfo("Europe/Berlin")
+        case "attribute":
+            return message.data
         case "socket":
             socket.create_connection(("example.com", 80))
         case "file":

@@ -13,7 +13,13 @@ use crate::Failure;
 /// Fails if the configuration doesn't contain it.
 #[track_caller]
 pub fn setting(key: &str) -> Result<String, Failure> {
-    let missing = || format!("the setting is missing; add `grants.config.{key} = \"value\"`");
+    let missing = || {
+        if cfg!(target_family = "wasm") {
+            format!("the setting is missing; add `grants.config.{key} = \"value\"`")
+        } else {
+            format!("the setting is missing; call `config::set_for_test({key:?}, \"value\")`")
+        }
+    };
     Ok(get(key)?.ok_or_else(missing)?)
 }
 

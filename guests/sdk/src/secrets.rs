@@ -13,7 +13,11 @@ use crate::Failure;
 #[track_caller]
 pub fn secret(key: &str) -> Result<String, Failure> {
     Ok(get(key).ok_or_else(|| {
-        format!("the secret is missing; add `grants.secrets.{key} = {{ env = \"VARIABLE\" }}`")
+        if cfg!(target_family = "wasm") {
+            format!("the secret is missing; add `grants.secrets.{key} = {{ env = \"VARIABLE\" }}`")
+        } else {
+            format!("the secret is missing; call `secrets::set_for_test({key:?}, \"value\")`")
+        }
     })?)
 }
 
@@ -56,6 +60,7 @@ mod tests {
         set_for_test("token", "1");
         assert_eq!(get("token").as_deref(), Some("1"));
         assert_eq!(get("other"), None);
+        assert!(format!("{:?}", secret("other")).contains("secrets::set_for_test"));
         assert_eq!(std::thread::spawn(|| get("token")).join().unwrap(), None);
     }
 }

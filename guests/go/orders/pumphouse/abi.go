@@ -229,6 +229,11 @@ func Log(level Level, text string) {
 	abiLog(uint32(level), 0, 0, line.data, line.len)
 }
 
+const (
+	secretAdvice  = "add `grants.secrets.%s = { env = \"VARIABLE\" }` to the handler's configuration"
+	settingAdvice = "add `grants.config.%s = \"VALUE\"` to the handler's configuration"
+)
+
 type abiSetting struct {
 	failed uint8
 	value  struct {

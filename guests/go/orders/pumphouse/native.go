@@ -7,6 +7,11 @@ import (
 	"os"
 )
 
+const (
+	secretAdvice  = "in tests, set the environment variable %s"
+	settingAdvice = secretAdvice
+)
+
 // Log writes a line to standard error during tests.
 func Log(level Level, text string) { fmt.Fprintf(os.Stderr, "%d: %s\n", level, text) }
 

@@ -10,7 +10,7 @@ import (
 func Secret(name string) string {
 	value, found := LookupSecret(name)
 	if !found {
-		panic(fmt.Sprintf("no secret %q; add `grants.secrets.%s = { env = \"VARIABLE\" }` to the handler's configuration", name, name))
+		panic(fmt.Sprintf("no secret %q; "+secretAdvice, name, name))
 	}
 	return value
 }
@@ -19,7 +19,7 @@ func Secret(name string) string {
 func Setting(name string) string {
 	value, found := LookupSetting(name)
 	if !found {
-		panic(fmt.Sprintf("no setting %q; add `grants.config.%s = \"VALUE\"` to the handler's configuration", name, name))
+		panic(fmt.Sprintf("no setting %q; "+settingAdvice, name, name))
 	}
 	return value
 }

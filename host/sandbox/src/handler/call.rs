@@ -12,6 +12,7 @@ use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
+use super::advice::add_advice;
 use super::component::{HandlerContext, LazyComponent};
 use super::faults::FaultContext;
 use crate::guest::Services;
@@ -94,7 +95,9 @@ impl Call {
             last_logs: guest.log.last_lines(),
         };
         let mut result = match result {
-            Ok(Ok(answer)) => answer.map_err(|error| context().guest_fault(&error)),
+            Ok(Ok(answer)) => {
+                answer.map_err(|error| add_advice(context().guest_fault(&error), &spec.grants))
+            }
             Ok(Err(CpuLimitExceeded)) => Err(context().cpu_fault()),
             Err(_timeout) => Err(context().timeout_fault()),
         };

@@ -23,6 +23,9 @@ const MAX_DETAIL_BYTES: usize = 600;
 /// A backtrace of maximum length with at most this many different functions indicates a recursion.
 const MAX_RECURSION_FUNCTIONS: usize = MAX_BACKTRACE_FRAMES / 4;
 
+/// C and Rust put the stack at the start of the memory. It grows downwards, so an overflow wraps around to about 4 GiB.
+const MIN_WRAPPED_ADDRESS: u64 = 0xF000_0000;
+
 /// The state of a call when it failed.
 pub(super) struct FaultContext<'a> {
     pub(super) is_instantiated: bool,
@@ -42,7 +45,7 @@ impl FaultContext<'_> {
         }
         let backtrace = backtrace(error);
         let (kind, detail) = match error.downcast_ref::<Trap>() {
-            Some(trap) => self.explain_trap(*trap, &backtrace),
+            Some(trap) => self.explain_trap(*trap, error),
             None => self.explain_error(error),
         };
         Fault { kind, detail, backtrace, last_logs: self.last_logs }
@@ -81,8 +84,12 @@ impl FaultContext<'_> {
         Fault { kind: FaultKind::Cpu, detail, backtrace: Vec::new(), last_logs: self.last_logs }
     }
 
-    fn explain_trap(&self, trap: Trap, backtrace: &[String]) -> (FaultKind, String) {
+    fn explain_trap(&self, trap: Trap, error: &Error) -> (FaultKind, String) {
         match trap {
+            _ if matches!(&backtrace(error)[..], [name, ..] if name == "__stack_chk_fail") => {
+                let detail = "buffer overflow: the handler wrote past the end of a local array";
+                (FaultKind::Trap, detail.to_owned())
+            }
             Trap::StackOverflow => {
                 let limit = format_size(GUEST_STACK_BYTES as u64);
                 (FaultKind::Stack, format!("stack overflow: recursion too deep, limit {limit}"))
@@ -99,14 +106,7 @@ impl FaultContext<'_> {
             _ => match (panic_text(&self.last_logs), self.denied) {
                 (Some(text), _) => (FaultKind::Trap, format!("the handler panicked: {text}")),
                 (None, Some(denied)) => self.explain_denied_growth(denied),
-                (None, None) if trap == Trap::MemoryOutOfBounds && is_recursion(backtrace) => {
-                    let name = backtrace.first().map_or("a function", String::as_str);
-                    let detail = format!(
-                        "stack overflow in linear memory: recursion through {name}; \
-                         set the stack's size with `-C link-arg=-zstack-size=…`"
-                    );
-                    (FaultKind::Stack, detail)
-                }
+                (None, None) if trap == Trap::MemoryOutOfBounds => explain_invalid_access(error),
                 (None, None) => {
                     let text = trap.to_string().replace("wasm trap: ", "");
                     let cause =
@@ -137,9 +137,9 @@ impl FaultContext<'_> {
             let detail = "a request has too many headers, or they are larger than 32KiB";
             (FaultKind::ResultSize, detail.to_owned())
         } else if error.is::<ThrownException>() {
-            self.explain_trap(Trap::UncaughtException, &[])
+            self.explain_trap(Trap::UncaughtException, error)
         } else if error.is::<GcHeapOutOfMemory<()>>() {
-            self.explain_trap(Trap::AllocationTooLarge, &[])
+            self.explain_trap(Trap::AllocationTooLarge, error)
         } else if error.is::<PoolConcurrencyLimitError>() && self.is_instantiated {
             (
                 FaultKind::Stack,
@@ -222,6 +222,26 @@ fn is_system_error(error: &Error) -> bool {
         || error.is::<std::io::Error>()
         || error.is::<wasmtime::OutOfMemory>();
     is_from_system && !error.is::<WasmBacktrace>()
+}
+
+fn explain_invalid_access(error: &Error) -> (FaultKind, String) {
+    // The engine reports the address only as text, and not for every instruction.
+    let address = error.chain().find_map(|cause| {
+        let text = cause.to_string();
+        let digits = text.strip_prefix("memory fault at wasm address 0x")?.split(' ').next()?;
+        u64::from_str_radix(digits, 16).ok()
+    });
+    let backtrace = backtrace(error);
+    if is_recursion(&backtrace) || address.is_some_and(|address| address >= MIN_WRAPPED_ADDRESS) {
+        let detail = format!(
+            "probable stack overflow in {}: local variables too large or recursion too deep; \
+             move large arrays to the heap, or raise the linker's `-z stack-size`",
+            backtrace.first().map_or("a function", String::as_str)
+        );
+        return (FaultKind::Stack, detail);
+    }
+    let detail = "out of bounds memory access; look for an invalid pointer, index or length, or a large local array";
+    (FaultKind::Trap, detail.to_owned())
 }
 
 fn explain_invalid_value(text: &str) -> (FaultKind, String) {

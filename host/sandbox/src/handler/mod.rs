@@ -1,5 +1,6 @@
 //! A handler: the version in use, and the file for the next one.
 
+mod advice;
 mod call;
 mod component;
 mod deploy;

@@ -139,11 +139,42 @@ async fn a_bug_has_its_text_place_and_stack_trace() {
         ("go", "crash", "panic: assignment to entry in nil map", "main.handle (main.go:"),
         ("go", "goroutine", "panic: boom", "runtime."),
         ("c", "crash", r#"assertion failed: ph_is(body, "currency")"#, "handle"),
+        ("c", "null", "null pointer dereference", "handle"),
+        ("c", "index", "array index out of bounds", "handle"),
     ] {
         let Some(probe) = Probe::of(language).await else { continue };
         let fault = probe.fault(id, "").await;
         assert_eq!(fault.detail, format!("{text} {}", probe.place(id)), "{fault:?}");
         assert!(fault.backtrace.iter().any(|frame| frame.starts_with(function)), "{fault:?}");
+    }
+}
+
+#[tokio::test]
+async fn memory_errors_in_c_are_explained() {
+    let Some(probe) = Probe::of("c").await else { return };
+    for (id, kind, text) in [
+        ("buffer", FaultKind::Trap, "buffer overflow"),
+        ("stack", FaultKind::Stack, "stack overflow"),
+        ("pointer", FaultKind::Trap, "invalid pointer"),
+    ] {
+        let fault = probe.fault(id, "too long").await;
+        assert!(fault.kind == kind && fault.detail.contains(text), "{fault:?}");
+    }
+}
+
+/// The build reports files in JavaScript, and variables in Go.
+#[tokio::test]
+async fn using_files_or_environment_variables_is_explained() {
+    for (id, advice, languages) in [
+        ("file", "handlers have no files", ["c", "go", "python"]),
+        ("environment", "secret() or ", ["c", "ts", "python"]),
+    ] {
+        for language in languages {
+            let Some(probe) = Probe::of(language).await else { continue };
+            let Fault { detail, last_logs, .. } = probe.fault(id, "").await;
+            let shown = detail + &last_logs.concat();
+            assert!(shown.contains(advice), "{language}: {shown}");
+        }
     }
 }
 
@@ -195,6 +226,7 @@ async fn the_error_names_a_missing_grant() {
     for (grants, advice) in [
         (Grants { config: Default::default(), ..all.clone() }, "grants.config.pricing_url = "),
         (Grants { secrets: Default::default(), ..all.clone() }, "grants.secrets.pricing = "),
+        (Grants { secrets: Default::default(), ..all.clone() }, "; granted: config.pricing_url"),
         (Grants { http: Default::default(), ..all }, "grants.http"),
     ] {
         for probe in Probe::all(grants, InstancePolicy::REUSED).await {
@@ -270,8 +302,9 @@ async fn python_explains_code_that_only_works_outside_the_sandbox() {
     let Some(probe) = Probe::of("python").await else { return };
     for (id, advice) in [
         ("import", format!("add `import csv` at the top of handler.py {}", probe.place("import"))),
-        ("environment", "use pumphouse.secret()".into()),
-        ("file", "handlers have no files".into()),
+        ("getenv", "'TOKEN'; handlers have no environment variables".into()),
+        ("zone", "install tzdata".into()),
+        ("attribute", "it has body, ".into()),
         ("socket", "use pumphouse.fetch()".into()),
     ] {
         let fault = probe.fault(id, "").await;

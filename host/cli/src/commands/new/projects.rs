@@ -102,6 +102,7 @@ const NPM: Files = &[
     ("README.md", template!("js/README.md.in")),
     ("pumphouse.js", guests!("js/pumphouse.js")),
     ("pumphouse.d.ts", guests!("js/pumphouse.d.ts")),
+    ("sdk/advice.js", guests!("js/sdk/advice.js")),
     ("sdk/build.js", guests!("js/sdk/build.js")),
     ("sdk/console.js", guests!("js/sdk/console.js")),
     ("sdk/event-loop.js", guests!("js/sdk/event-loop.js")),

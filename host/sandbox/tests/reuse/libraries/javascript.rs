@@ -35,6 +35,12 @@ async fn typical_mistakes_have_a_text_and_a_place() {
 }
 
 #[tokio::test]
+async fn the_body_converts_to_text_like_a_buffer() {
+    let Some(probe) = Probe::of("ts").await else { return };
+    assert_eq!(description(&probe.call("parse", r#"{"city": "Köln"}"#).await), "Köln");
+}
+
+#[tokio::test]
 async fn a_handler_without_an_answer_fails() {
     let Some(probe) = Probe::of("ts").await else { return };
     for (id, text) in [("nothing", "must return ack()"), ("stuck", "nothing will resolve")] {

@@ -1,0 +1,86 @@
+//! Adds advice to a fault if its text shows a typical mistake.
+//!
+//! Host calls can't show these mistakes: standard libraries ask for variables and folders only once, and Go simulates
+//! sockets.
+
+use pumphouse_contract::{Fault, FaultKind};
+
+use crate::settings::Grants;
+use crate::util::escape;
+
+const MAX_NAMES_BYTES: usize = 200;
+
+const NO_FILES: &str = "handlers have no files";
+const NO_SOCKETS_IN_GO: &str = "handlers have no sockets, so use pumphouse.Fetch";
+const NO_VARIABLES: &str = "handlers have no environment variables, so use secret() or setting()";
+
+/// Errors of the engine and of standard libraries, as they are spelled on WASI.
+const KNOWN_ERRORS: [(&str, &str); 9] = [
+    // C
+    ("trapped: uninitialized element", "look for a function pointer or a FILE that is NULL"),
+    // Go
+    ("Bad file number", "handlers have no files, so use go:embed, or time/tzdata for time zones"),
+    ("connect: Connection refused", NO_SOCKETS_IN_GO),
+    (":53: write: Connection reset by peer", NO_SOCKETS_IN_GO),
+    // Rust, with `?` and with `unwrap`
+    ("(os error 44)", NO_FILES),
+    ("Os { code: 44,", NO_FILES),
+    ("address information: Non-recoverable error", "handlers have no sockets, so use fetch()"),
+    ("environment variable not found", NO_VARIABLES),
+    (": NotPresent (at ", NO_VARIABLES),
+];
+
+pub(super) fn add_advice(mut fault: Fault, grants: &Grants) -> Fault {
+    let text = match fault.last_logs.last() {
+        Some(line) if fault.kind == FaultKind::Exit => line,
+        _ => &fault.detail,
+    };
+    if let Some(advice) = find_advice(text, grants) {
+        fault.detail = format!("{}; {advice}", fault.detail);
+    }
+    fault
+}
+
+fn find_advice(text: &str, grants: &Grants) -> Option<String> {
+    if text.contains("add `grants.secrets.") || text.contains("add `grants.config.") {
+        return granted_names(grants);
+    }
+    let (_, advice) = KNOWN_ERRORS.iter().find(|(error, _)| text.contains(error))?;
+    Some((*advice).to_owned())
+}
+
+/// Lists both secrets and settings, because they are easy to confuse.
+fn granted_names(grants: &Grants) -> Option<String> {
+    let secrets = grants.secrets.keys().map(|name| format!("secrets.{name}"));
+    let settings = grants.config.iter().flatten().map(|(name, _)| format!("config.{name}"));
+    let names = secrets.chain(settings).collect::<Vec<_>>().join(", ");
+    (!names.is_empty()).then(|| format!("granted: {}", escape(&names, MAX_NAMES_BYTES)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_from_the_sandbox_get_advice_and_errors_from_a_server_do_not() {
+        for (text, advice) in [
+            ("dial tcp 127.0.0.1:80: connect: Connection refused", Some(NO_SOCKETS_IN_GO)),
+            ("502: dial tcp 127.0.0.1:80: connect: connection refused", None),
+            (
+                "write udp 127.0.0.1:8->[::1]:53: write: Connection reset by peer",
+                Some(NO_SOCKETS_IN_GO),
+            ),
+            ("No such file or directory (os error 44)", Some(NO_FILES)),
+            ("500: No such file or directory (os error 2)", None),
+        ] {
+            assert_eq!(find_advice(text, &Grants::default()).as_deref(), advice, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_last_line_before_an_exit_gets_advice() {
+        let last_logs = vec!["open a.json: Bad file number".to_owned()];
+        let fault = Fault { last_logs, ..Fault::new(FaultKind::Exit, "ended") };
+        assert!(add_advice(fault, &Grants::default()).detail.contains(NO_FILES));
+    }
+}
