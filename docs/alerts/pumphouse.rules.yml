@@ -1,5 +1,5 @@
 # Alerts for Prometheus. Load this file with `rule_files`, and adapt the thresholds.
-# A test checks that the host has these metrics and labels.
+# Tests run these queries on the host's metrics.
 groups:
   # Number, age and rate of rejected messages, for each destination.
   - name: pumphouse-dead-letters
@@ -11,7 +11,16 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} messages wait in {{ $labels.destination }} of {{ $labels.subscription }}"
-          description: "Find out why they failed. Then publish them again or delete them."
+          description: "`pumphouse dead-letters` shows why they failed. Fix the cause, then redrive or discard them."
+
+      - alert: PumphouseDeadLettersGrowing
+        expr: max by (subscription, destination) (delta(pumphouse_dead_letter_depth[10m])) > 0
+        for: 30m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.destination }} of {{ $labels.subscription }} has been growing for half an hour"
+          description: "`pumphouse dead-letters` shows why. `pumphouse pause` stops the subscription meanwhile."
 
       - alert: PumphouseDeadLettersGrowOld
         expr: max by (subscription, destination) (pumphouse_dead_letter_oldest_age_seconds) > 86400
@@ -32,13 +41,13 @@ groups:
           description: "A new version of the handler, or a service that it calls, may be broken."
 
       # For brokers that don't tell how many messages wait, or since when.
-      - alert: PumphouseDeadLetterArrived
+      - alert: PumphouseDeadLettersUnmonitored
         expr: sum by (subscription, destination) (increase(pumphouse_dead_letter_messages_total[15m])) > 0 unless on (subscription, destination) pumphouse_dead_letter_depth
         labels:
           severity: warning
         annotations:
           summary: "Messages of {{ $labels.subscription }} were rejected to {{ $labels.destination }}"
-          description: "The broker doesn't tell how many messages wait there. Look at the destination."
+          description: "The broker doesn't tell how many messages wait there, so this alert ends even if they stay. Run `pumphouse dead-letters --scan`."
 
       - alert: PumphouseDeadLetterPublishFails
         expr: sum by (subscription, destination, reason) (increase(pumphouse_dead_letter_publish_failures_total[10m])) > 0
@@ -47,6 +56,14 @@ groups:
         annotations:
           summary: "Rejected messages of {{ $labels.subscription }} can't be published to {{ $labels.destination }}"
           description: "They are handled again until this works or the broker deletes them. Check that the destination exists and that the host may write to it."
+
+      - alert: PumphouseRedriveFails
+        expr: sum by (subscription, result) (increase(pumphouse_redrive_messages_total{result=~"failed|not-removed"}[15m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Dead letters of {{ $labels.subscription }} stay after a redrive: {{ $labels.result }}"
+          description: "The redrive's output says why. `pumphouse dead-letters show` has the handler's new error."
 
       - alert: PumphouseMessagesDiscarded
         expr: sum by (subscription, reason) (increase(pumphouse_discarded_messages_total[15m])) > 0
@@ -75,6 +92,33 @@ groups:
         annotations:
           summary: "{{ $labels.subscription }} doesn't receive"
           description: "`pumphouse status` says why."
+
+      - alert: PumphouseBrokerUnreachable
+        expr: sum by (subscription) (increase(pumphouse_receive_errors_total{kind="unavailable"}[2m])) > 0
+        for: 4m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.subscription }} can't reach its broker"
+          description: "The host keeps trying. `pumphouse status` shows the error."
+
+      - alert: PumphouseSubscriptionPaused
+        expr: max by (subscription) (pumphouse_subscription_paused) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.subscription }} has been paused for an hour"
+          description: "The broker deletes its messages when their retention ends. Run `pumphouse resume`."
+
+      - alert: PumphouseCircuitBreakerOpen
+        expr: max by (subscription) (pumphouse_circuit_breaker_open) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.subscription }} is slowed down, because nearly every message fails"
+          description: "`pumphouse status` shows the handler's error. The subscription recovers after the first success."
 
       - alert: PumphouseReceiveStalls
         expr: sum by (subscription) (increase(pumphouse_receive_timeouts_total[15m])) > 0

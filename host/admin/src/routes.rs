@@ -4,6 +4,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router, middleware};
+use pumphouse_contract::dead_letters::JobStatus;
 use utoipa::OpenApi;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
 use utoipa_axum::router::OpenApiRouter;
@@ -18,7 +19,7 @@ use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants};
         title = "Pumphouse admin API",
         description = "Watch a host, pause its subscriptions, and manage its dead letters."
     ),
-    components(schemas(Problem)),
+    components(schemas(JobStatus, Problem)),
     security(("token" = []))
 )]
 struct Description;

@@ -84,6 +84,6 @@ pub struct CircuitBreaker {
 
 impl Default for CircuitBreaker {
     fn default() -> Self {
-        Self { failures: 50, probe_interval: Duration::from_secs(10) }
+        Self { failures: 50, probe_interval: Duration::from_secs(5) }
     }
 }

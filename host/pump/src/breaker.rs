@@ -17,7 +17,7 @@ use crate::pump::Inner;
 /// One success cancels this many failures. So failures add up only if more than nine of ten messages fail.
 const FAILURES_PER_SUCCESS: usize = 10;
 /// The maximum time for which a failed probe makes way for other messages.
-const MAX_PROBE_DELAY: Duration = Duration::from_mins(5);
+const MAX_PROBE_DELAY: Duration = Duration::from_mins(10);
 
 pub(crate) struct Breaker {
     subscription: Arc<str>,

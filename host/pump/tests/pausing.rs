@@ -55,16 +55,16 @@ async fn a_broken_handler_gets_only_probes_until_it_works_again() {
         let flag = is_broken.clone();
         let setup = failing(concurrency, 500, move |_| flag.load(Ordering::SeqCst));
         let pump = setup.start();
-        sleep(Duration::from_secs(5)).await;
+        sleep(Duration::from_secs(4)).await;
         let before = setup.handler.calls().len();
         assert!((50..=50 + concurrency).contains(&before), "{before}");
         sleep(Duration::from_hours(1)).await;
         let probes = setup.handler.calls().len() - before;
-        assert!((355..=360).contains(&probes), "{probes}");
+        assert!((710..=720).contains(&probes), "{probes}");
         assert_eq!((pump.status().condition, setup.source.left()), (Condition::Probing, 500));
         assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
         is_broken.store(false, Ordering::SeqCst);
-        sleep(Duration::from_mins(6)).await;
+        sleep(Duration::from_mins(11)).await;
         assert_eq!(
             (pump.status().condition, pump.status().activity.handled),
             (Condition::Running, 500)

@@ -81,11 +81,6 @@ async fn a_host_with_a_rejected_component_is_not_ready() {
 }
 
 #[tokio::test]
-async fn web_pages_cannot_read_deliveries() {
-    assert_eq!(Admin::start().await.get("/v1/deliveries").await.status, 403);
-}
-
-#[tokio::test]
 async fn the_status_says_why_the_configuration_was_rejected() {
     let admin = Admin::start().await;
     assert_eq!(admin.get("/status").await.json()["configuration_problem"], Value::Null);

@@ -6,11 +6,13 @@ use std::time::Duration;
 use pumphouse_config::{Secret, Semantics, Setting, SinkConfig, SourceConfig, Store, parse};
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::settings::{DeduplicationKey, LogFormat};
-use pumphouse_contract::{Budget, Jitter, OnFault, Policy};
+use pumphouse_contract::{Budget, FaultKind, Jitter, OnFault, Policy};
 use pumphouse_transport::Provision;
 use pumphouse_transport::sqs::Envelope;
 
-use crate::common::{full_build, parse_valid, with_handler, with_sqs, with_subscription};
+use crate::common::{
+    full_build, parse_valid, single_error, with_handler, with_pubsub, with_sqs, with_subscription,
+};
 
 const SECONDS: fn(u64) -> Duration = Duration::from_secs;
 
@@ -212,4 +214,49 @@ fn paths_that_need_a_shell_are_errors() {
             errors.iter().filter(|error| error.to_string().contains("write the whole path"));
         assert_eq!(about_paths.count(), 3, "{path}");
     }
+}
+
+#[test]
+fn on_fault_can_differ_by_kind() {
+    let text = |value| with_subscription(&format!("on_fault = {value}"));
+    let read = |value| parse_valid(&text(value)).subscriptions.remove(0).policy.on_fault;
+    let memory = OnFault::RejectOnly(vec![FaultKind::Memory]);
+    assert_eq!(read(r#"{ error = "defer", memory = "reject" }"#), memory);
+    let OnFault::RejectOnly(kinds) = read(r#"{ default = "reject", error = "defer" }"#) else {
+        panic!()
+    };
+    assert!(kinds.contains(&FaultKind::Trap) && !kinds.contains(&FaultKind::Error));
+    assert!(single_error(&text(r#"{ memroy = "reject" }"#)).message.contains("unknown key"));
+}
+
+#[test]
+fn the_circuit_breaker_can_be_changed_or_switched_off() {
+    let read = |value| {
+        let config = parse_valid(&with_subscription(&format!("circuit_breaker = {value}")));
+        config.subscriptions[0].circuit_breaker.map(|it| (it.failures, it.probe_interval))
+    };
+    assert_eq!(read(r#"{ failures = 7, probe_interval = "1m" }"#), Some((7, SECONDS(60))));
+    assert_eq!(read("{ failures = 0 }"), None);
+}
+
+#[test]
+fn a_destination_that_is_named_twice_is_read_with_the_settings_of_both() {
+    let reader = |text: String| {
+        let mut destinations = parse_valid(&text).rejection_destinations();
+        let (_, destination) = destinations.pop_first().expect("a destination");
+        assert!(destination.is_native && destinations.is_empty());
+        destination.reader
+    };
+    let sqs = reader(with_sqs(
+        r#"queue = "orders", topic = "events", envelope = "enveloped""#,
+        r#"dead_letter.sqs.queue = "arn:aws:sqs:eu-west-1:1:dead"
+        native = { max_receive_count = 9, dead_letter.queue = "dead" }"#,
+    ));
+    assert!(matches!(sqs, SourceConfig::Sqs(spec) if spec.envelope == Envelope::Enveloped));
+    let pubsub = reader(with_pubsub(
+        r#"subscription = "orders""#,
+        r#"dead_letter.pubsub = { topic = "dead", subscription = "dead-reader" }
+        native = { max_delivery_attempts = 9, dead_letter.topic = "dead" }"#,
+    ));
+    assert_eq!(pubsub.endpoint().name, "dead-reader");
 }

@@ -36,6 +36,8 @@ pub(super) struct Reader {
 struct Leased {
     receipt: Receipt,
     lease: Lease,
+    /// Its position in the receive that returned it.
+    position: usize,
     has_ordering_key: bool,
 }
 
@@ -67,11 +69,17 @@ impl Reader {
         let max = self.source.capabilities().receive_batch.min(MAX_BATCH);
         let request = ReceiveRequest { max, wait, lease: self.lease() };
         let deliveries = self.source.receive(request).await?;
-        Ok(deliveries.into_iter().map(|delivery| self.hold(delivery)).collect())
+        Ok(deliveries
+            .into_iter()
+            .enumerate()
+            .map(|(position, delivery)| self.hold(delivery, position))
+            .collect())
     }
 
-    fn hold(&self, Delivery { message, undecodable, receipt, lease, .. }: Delivery) -> DeadLetter {
-        let leased = Leased { receipt, lease, has_ordering_key: message.ordering_key.is_some() };
+    fn hold(&self, delivery: Delivery, position: usize) -> DeadLetter {
+        let Delivery { message, undecodable, receipt, lease, .. } = delivery;
+        let leased =
+            Leased { receipt, lease, position, has_ordering_key: message.ordering_key.is_some() };
         let message = Arc::unwrap_or_clone(message);
         let mut letter = DeadLetter::new(&self.destination, message, self.clock.wall());
         if let Some(error) = undecodable {
@@ -130,8 +138,11 @@ impl Reader {
     /// Releases the remaining messages, and closes the source. Returns whether no message is still leased.
     pub(super) async fn close(&self) -> bool {
         let now = self.clock.mono();
-        let leased = std::mem::take(&mut *lock(&self.leased)).into_values();
-        let receipts = leased.filter(|it| it.lease.until > now).map(|it| it.receipt).collect();
+        let mut leased = Vec::from_iter(std::mem::take(&mut *lock(&self.leased)).into_values());
+        // Some brokers deliver messages in the order of their release.
+        leased.sort_by_key(|it| (it.lease.received, it.position));
+        let receipts =
+            leased.into_iter().filter(|it| it.lease.until > now).map(|it| it.receipt).collect();
         let release = self.settle(receipts, Action::Release(Duration::ZERO));
         let errors = tokio::time::timeout(LEASE, release).await;
         self.source.close().await;

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::scrape::{Scrape, encode_all_metrics};
 
 /// Keywords and functions of the query language that the rules use.
-const KEYWORDS: &str = "absent and by for group_left histogram_quantile ignoring increase max min on or rate sum unless";
+const KEYWORDS: &str = "absent and by delta for group_left histogram_quantile ignoring increase max min on or rate sum unless";
 
 struct Alert {
     name: String,
@@ -20,10 +20,12 @@ impl Alert {
         found.unwrap_or_else(|| panic!("{} has no {key}", self.name))
     }
 
-    /// The identifiers in the query, without numbers and durations.
+    /// The identifiers in the query, without strings, numbers and durations.
     fn identifiers(&self) -> Vec<&str> {
         self.value("expr")
-            .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+            .split('"')
+            .step_by(2)
+            .flat_map(|unquoted| unquoted.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'))
             .filter(|word| word.starts_with(|c: char| c.is_ascii_lowercase()))
             .filter(|word| !KEYWORDS.split(' ').any(|keyword| keyword == *word))
             .collect()
@@ -118,6 +120,9 @@ fn s_7_rejections_and_failures_have_alerts() {
         "pumphouse_dead_letter_publish_failures_total",
         "pumphouse_discarded_messages_total",
         "pumphouse_subscription_ready",
+        "pumphouse_redrive_messages_total",
+        "pumphouse_subscription_paused",
+        "pumphouse_circuit_breaker_open",
         "pumphouse_lease_lost_total",
         "pumphouse_faults_total",
         "pumphouse_config_rejected",

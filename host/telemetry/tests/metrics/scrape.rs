@@ -94,8 +94,8 @@ pub(crate) fn handler(problem: Option<&str>) -> HandlerStatus {
 }
 
 /// A tenant whose handler has used a bit of everything.
-fn tenant() -> TenantStatus {
-    let mut usage = Usage { calls: 1, acks: 1, ..Usage::default() };
+pub(crate) fn tenant() -> TenantStatus {
+    let mut usage = Usage { calls: 1, acks: 1, log_dropped: 1, ..Usage::default() };
     let fault = Fault::new(FaultKind::Memory, "");
     usage.add(&CallReport::fault(fault));
     TenantStatus {

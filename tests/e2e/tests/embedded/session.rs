@@ -52,7 +52,7 @@ fn the_session_about_dead_letters_works() {
             ["pumphouse", ref arguments @ ..] => {
                 let output = run(&mut env.pumphouse(arguments), "");
                 let [expected, actual] =
-                    [expected, &output.stdout].map(|it| Vec::from_iter(it.lines()));
+                    [expected, &output.stdout].map(|it| Vec::from_iter(it.trim_end().lines()));
                 assert!(
                     matches(&expected, &actual, &mut ids),
                     "{step}\n{}{}",

@@ -1,0 +1,126 @@
+//! Runs the queries of the alerts and the dashboard with Prometheus's `promtool`, on the metrics of a host.
+
+use std::io::{Write, stderr};
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use pumphouse_contract::dead_letters::EntryResult;
+use pumphouse_contract::ports::{Condition, Depth, Event, SettleFailure, UnreadQueue};
+use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
+use pumphouse_telemetry::{HostStatus, Metrics};
+use serde_json::{Value, json};
+
+use crate::scrape::{ORDERS, handler, status, tenant};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/alerts");
+const FIRING: &str = r#"group by (alertname) (ALERTS{alertstate="firing"})"#;
+const TOOK: Duration = Duration::from_millis(3);
+
+fn call(fault: Option<FaultKind>) -> Event<'static> {
+    let usage = CallUsage::default();
+    Event::CallEnded { decision: &Decision::Ack, fault, count: Count(0), took: TOOK, usage }
+}
+
+fn healthy_host() -> String {
+    let metrics = Metrics::new();
+    let recorder = metrics.subscription(ORDERS);
+    recorder.record(Event::Received { messages: 1, took: TOOK });
+    recorder.record(call(None));
+    recorder.record(Event::Redriven { result: EntryResult::Handled });
+    let empty = Depth { messages: Some(0), oldest_age: None };
+    metrics.set_depth(ORDERS.name, Destination::DeadLetter, empty);
+    let subscriptions = vec![status(ORDERS.name, Condition::Running)];
+    metrics.encode(&HostStatus {
+        subscriptions,
+        handlers: vec![handler(None)],
+        ..HostStatus::default()
+    })
+}
+
+fn host_with_every_problem() -> String {
+    let metrics = Metrics::new();
+    let recorder = metrics.subscription(ORDERS);
+    let (took, reason) = (TOOK, Reason::Unacceptable);
+    for event in [
+        Event::Received { messages: 1, took },
+        Event::ReceiveFailed { kind: "unavailable", took },
+        Event::ReceiveTimedOut,
+        call(Some(FaultKind::Trap)),
+        Event::CopyPublished { to: Destination::DeadLetter, reason, took },
+        Event::CopyPublished { to: Destination::InvalidMessage, reason, took },
+        Event::CopyFailed { to: Destination::DeadLetter, reason },
+        Event::Discarded { reason },
+        Event::Redriven { result: EntryResult::Failed },
+        Event::Settled { action: "ack", failure: Some(SettleFailure::Gone), took },
+    ] {
+        recorder.record(event);
+    }
+    let two_days = Some(Duration::from_hours(48));
+    let depth = Depth { messages: Some(1), oldest_age: two_days };
+    metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
+    let mut stuck = status(ORDERS.name, Condition::Waiting);
+    stuck.oldest_in_progress = two_days;
+    metrics.encode(&HostStatus {
+        subscriptions: vec![stuck, status("a", Condition::Paused), status("b", Condition::Probing)],
+        handlers: vec![handler(Some("not a component"))],
+        tenants: vec![tenant()],
+        unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
+        is_config_rejected: true,
+    })
+}
+
+/// Repeats a scrape for 90 minutes, with growing counters and depths. Each query must then return the value 1 for
+/// exactly these sets of labels.
+fn assert_queries(name: &str, scrape: &str, queries: Vec<(String, Vec<String>)>) {
+    let series = scrape.lines().filter(|line| !line.starts_with('#')).map(|line| {
+        let (series, value) = line.rsplit_once(' ').unwrap();
+        let grows = ["_total{", "_count{", "_bucket{", "_depth{"].iter().any(|it| series.contains(it));
+        json!({ "series": series, "values": format!("{value}+{}x180", if grows { value } else { "0" }) })
+    });
+    let checks = queries.into_iter().map(|(expr, labels)| {
+        let samples = labels.into_iter().map(|labels| json!({ "labels": labels, "value": 1 }));
+        json!({ "expr": expr, "eval_time": "90m", "exp_samples": Vec::from_iter(samples) })
+    });
+    let test = json!({
+        "interval": "30s", "input_series": Vec::from_iter(series), "promql_expr_test": Vec::from_iter(checks),
+    });
+    let tests = json!({ "rule_files": [format!("{FOLDER}/pumphouse.rules.yml")], "tests": [test] });
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("promtool-{name}.json"));
+    std::fs::write(&file, format!("{tests:#}")).unwrap();
+    // CI sets the variable, so that these tests are never skipped there.
+    let required = std::env::var("PUMPHOUSE_PROMTOOL");
+    let mut promtool = Command::new(required.as_deref().unwrap_or("promtool"));
+    match promtool.args(["test", "rules"]).arg(file).output() {
+        Ok(output) => assert!(output.status.success(), "{output:#?}"),
+        Err(_) if required.is_err() => _ = writeln!(stderr(), "skipped: promtool is not installed"),
+        Err(error) => panic!("can't run promtool: {error}"),
+    }
+}
+
+#[test]
+fn no_alert_fires_for_a_healthy_host() {
+    assert_queries("healthy", &healthy_host(), vec![(FIRING.into(), vec![])]);
+}
+
+#[test]
+fn s_7_each_alert_fires_for_its_problem() {
+    let rules = std::fs::read_to_string(format!("{FOLDER}/pumphouse.rules.yml")).unwrap();
+    let names = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: "));
+    let labels = names.map(|name| format!("{{alertname={name:?}}}"));
+    let (gone, others) = labels.partition(|labels| labels.contains("PumphouseGone"));
+    assert_queries("problems", &host_with_every_problem(), vec![(FIRING.into(), others)]);
+    assert_queries("gone", "", vec![(FIRING.into(), gone)]);
+}
+
+#[test]
+fn each_panel_of_the_dashboard_has_data() {
+    let dashboard = std::fs::read(format!("{FOLDER}/dashboard.json")).unwrap();
+    let dashboard: Value = serde_json::from_slice(&dashboard).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let queries = panels.flat_map(|panel| panel["targets"].as_array().unwrap()).map(|target| {
+        let query = target["expr"].as_str().unwrap().replace("$subscription", ".*");
+        (format!("group(({}) > 0)", query.replace("$__rate_interval", "5m")), vec!["{}".to_owned()])
+    });
+    assert_queries("dashboard", &host_with_every_problem(), queries.collect());
+}
