@@ -17,7 +17,7 @@ use utoipa::{IntoParams, IntoResponses, ToSchema};
 use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 
-/// Half of a connection's maximum duration.
+/// The server closes a connection after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize, IntoParams)]

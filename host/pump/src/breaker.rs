@@ -24,8 +24,10 @@ pub(crate) struct Breaker {
     settings: Option<CircuitBreaker>,
     /// The ids of the messages that failed, oldest first.
     failed: Mutex<VecDeque<String>>,
-    /// Saves the lock while nothing fails.
+    /// If false, a success has nothing to change and needs no lock.
     has_failures: AtomicBool,
+    /// Whether an operator has switched the breaker off until the next success.
+    is_overridden: AtomicBool,
     open_since: watch::Sender<Option<Instant>>,
     /// Held by the receive that waits for the next probe.
     probe_lock: tokio::sync::Mutex<()>,
@@ -36,8 +38,8 @@ pub(crate) type Probe<'a> = tokio::sync::MutexGuard<'a, ()>;
 
 impl Breaker {
     pub(crate) fn new(subscription: Arc<str>, settings: Option<CircuitBreaker>) -> Self {
-        let (failed, has_failures, open_since, probe_lock) = Default::default();
-        Self { subscription, settings, failed, has_failures, open_since, probe_lock }
+        let (failed, has_failures, is_overridden, open_since, probe_lock) = Default::default();
+        Self { subscription, settings, failed, has_failures, is_overridden, open_since, probe_lock }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -53,12 +55,24 @@ impl Breaker {
         is_due.then_some(probe)
     }
 
+    /// Forgets all failures. With `may_override`, an open breaker also ignores further ones until the next success.
+    pub(crate) fn reset(&self, may_override: bool) {
+        let must_override = may_override && self.is_open();
+        self.forget_failures(usize::MAX);
+        if must_override {
+            let _failed = self.failed();
+            self.is_overridden.store(true, Ordering::Relaxed);
+            self.has_failures.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Closes the breaker, and forgets this many of the oldest failures.
-    pub(crate) fn close(&self, failures: usize) {
+    fn forget_failures(&self, failures: usize) {
         if !self.has_failures.load(Ordering::Relaxed) {
             return;
         }
         let mut failed = self.failed();
+        self.is_overridden.store(false, Ordering::Relaxed);
         let forgotten = failures.min(failed.len());
         failed.drain(..forgotten);
         self.has_failures.store(!failed.is_empty(), Ordering::Relaxed);
@@ -73,7 +87,10 @@ impl Breaker {
     fn record_failure(&self, message_id: String) {
         let Some(CircuitBreaker { failures, probe_interval }) = self.settings else { return };
         let mut failed = self.failed();
-        if failed.len() >= failures || failed.contains(&message_id) {
+        if self.is_overridden.load(Ordering::Relaxed)
+            || failed.len() >= failures
+            || failed.contains(&message_id)
+        {
             return;
         }
         failed.push_back(message_id);
@@ -108,7 +125,7 @@ impl Inner {
         let has_failed = call.fault.as_ref().is_some_and(|(kind, _)| !kind.is_host_fault());
         match decision {
             Decision::Ack | Decision::Reject(_, RejectionCause::Handler(_)) => {
-                self.breaker.close(FAILURES_PER_SUCCESS);
+                self.breaker.forget_failures(FAILURES_PER_SUCCESS);
             }
             Decision::Reject(..) => self.breaker.record_failure(short_id(job.delivery)),
             Decision::Release { delay, .. } if has_failed => {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::{
     BrokerCount, Count, Decision, Delivery, Lease, Message, Outcome, Receipt, RejectionCause,
 };
@@ -18,7 +17,7 @@ use crate::waiting::MustRelease;
 /// The time limit of one message, unless the handler's lease is longer (D-6).
 pub(crate) const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
 /// How often to check whether an ordering key is free.
-const LANE_INTERVAL: Duration = Duration::from_millis(10);
+pub(crate) const LANE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Why a redriven message wasn't handled.
 #[derive(Debug)]
@@ -40,22 +39,28 @@ impl Inner {
     pub(crate) async fn inject(self: &Arc<Self>, message: Message) -> Result<(), InjectError> {
         let _delays_shutdown = self.tasks.token();
         let time_limit = self.subscription.settings.lease.length().max(MIN_TIME_LIMIT);
-        let is_ordered = self.subscription.source.capabilities().ordering == Ordering::Key;
-        let key = message.ordering_key.clone().filter(|_| is_ordered);
+        let key = self.lane_of(&message);
         let slot = timeout(time_limit, self.wait_for_turn(key.as_deref()));
-        let slot = self.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
+        let (slot, was_lane_idle) =
+            self.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
         let result = timeout(time_limit, self.handle_injected(message, slot)).await;
-        // Process the messages with the same key that have arrived meanwhile.
-        if let Some(key) = key
-            && let Some(next) = self.lanes.next(&key)
-        {
-            self.tasks.spawn(self.clone().process_lane(key, next, self.progress.add_undecided()));
+        match key {
+            Some(key) if was_lane_idle => self.lanes.set_idle(&key),
+            // Process the messages with the same key that have arrived meanwhile.
+            Some(key) => {
+                if let Some(next) = self.lanes.next(&key) {
+                    let undecided = self.progress.add_undecided();
+                    self.tasks.spawn(self.clone().process_lane(key, next, undecided));
+                }
+            }
+            None => {}
         }
         result.unwrap_or(Err(BUSY))
     }
 
-    /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
-    async fn wait_for_turn(&self, key: Option<&str>) -> Slot {
+    /// Waits for a slot, and until no message with this ordering key is in progress. Also returns whether it took an idle
+    /// lane instead of creating one. Cancel-safe.
+    async fn wait_for_turn(&self, key: Option<&str>) -> (Slot, bool) {
         if let Some(rate_limiter) = &self.subscription.rate_limiter {
             rate_limiter.wait().await;
             rate_limiter.charge(1);
@@ -63,8 +68,9 @@ impl Inner {
         loop {
             let mut slot = Slot::default();
             self.capacity.prepare_call(&mut slot).await;
-            if key.is_none_or(|key| self.lanes.try_create(key)) {
-                return slot;
+            let was_lane_idle = key.is_some_and(|key| self.lanes.take_idle(key));
+            if was_lane_idle || key.is_none_or(|key| self.lanes.try_create(key)) {
+                return (slot, was_lane_idle);
             }
             drop(slot); // the message in progress may need it
             sleep(LANE_INTERVAL).await;

@@ -1,6 +1,6 @@
 //! Messages that wait for an earlier one with the same ordering key.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use pumphouse_contract::Delivery;
@@ -14,12 +14,14 @@ pub(crate) type Received = (Delivery, Slot);
 #[derive(Debug)]
 pub(crate) struct Lanes {
     lanes: Mutex<HashMap<String, VecDeque<Received>>>,
+    /// The keys whose first messages wait for the end of a pause. A redriven message may go ahead of them.
+    idle: Mutex<HashSet<String>>,
     extends_lease: bool,
 }
 
 impl Lanes {
     pub(crate) fn new(extends_lease: bool) -> Self {
-        Self { lanes: Mutex::default(), extends_lease }
+        Self { lanes: Mutex::default(), idle: Mutex::default(), extends_lease }
     }
 
     fn lanes(&self) -> MutexGuard<'_, HashMap<String, VecDeque<Received>>> {
@@ -47,6 +49,16 @@ impl Lanes {
     pub(crate) fn try_create(&self, key: &str) -> bool {
         let mut lanes = self.lanes();
         !lanes.contains_key(key) && lanes.insert(key.to_owned(), VecDeque::new()).is_none()
+    }
+
+    /// Lets others use a lane, until somebody calls [`Lanes::take_idle`].
+    pub(crate) fn set_idle(&self, key: &str) {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).insert(key.to_owned());
+    }
+
+    /// Returns whether the lane was idle. If so, the caller may call the handler for its key.
+    pub(crate) fn take_idle(&self, key: &str) -> bool {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).remove(key)
     }
 
     /// Returns the next delivery of a key. Removes the key's lane if there is none.

@@ -58,8 +58,7 @@ impl Inner {
         // A receive that began before a pause can still return messages. Releasing them would cost a delivery.
         if self.is_paused() {
             slot.lend();
-            let resumed = Box::pin(self.wait_before_call(delivery, self.wait_until_resumed()));
-            must_release |= resumed.await.is_err();
+            must_release |= Box::pin(self.hold_until_resumed(delivery)).await.is_err();
         }
         if must_release {
             drop(undecided);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use pumphouse_contract::ports::{
     Condition, Event, Ordering, ReceiveError, ReceiveRequest, SubscriptionStatus,
 };
-use pumphouse_contract::{Delivery, Mono};
+use pumphouse_contract::{Delivery, Message, Mono};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -104,9 +104,9 @@ impl Pump {
         self.inner.is_paused.store(true, AtomicOrdering::SeqCst);
     }
 
-    /// Ends a pause, and closes the circuit breaker.
+    /// Ends a pause, and closes the circuit breaker. If the pump was probing, the breaker stays closed until a success.
     pub fn resume(&self) {
-        self.inner.breaker.close(usize::MAX);
+        self.inner.breaker.reset(!self.inner.is_paused());
         self.inner.is_paused.store(false, AtomicOrdering::SeqCst);
         self.inner.resumed.notify_waiters();
     }
@@ -285,12 +285,10 @@ impl Inner {
     }
 
     fn dispatch(self: &Arc<Self>, deliveries: Vec<Delivery>, batch: Batch) {
-        let ordered = self.subscription.source.capabilities().ordering == Ordering::Key;
         // Register the whole batch first: settlements wait for messages that are still undecided.
         let undecided: Vec<_> = deliveries.iter().map(|_| self.progress.add_undecided()).collect();
         for (mut received, undecided) in deliveries.into_iter().zip(batch.slots).zip(undecided) {
-            let key = received.0.message.ordering_key.clone().filter(|_| ordered);
-            match key {
+            match self.lane_of(&received.0.message) {
                 Some(key) => {
                     if let Some(first) = self.lanes.enter(&key, received) {
                         self.tasks.spawn(self.clone().process_lane(key, first, undecided));
@@ -329,6 +327,12 @@ impl Inner {
                 disposition
             };
         }
+    }
+
+    /// The message's ordering key, if the source keeps its order.
+    pub(crate) fn lane_of(&self, message: &Message) -> Option<String> {
+        let key = message.ordering_key.as_ref();
+        key.filter(|_| self.subscription.source.capabilities().ordering == Ordering::Key).cloned()
     }
 
     pub(crate) fn is_paused(&self) -> bool {

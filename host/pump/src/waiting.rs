@@ -9,6 +9,7 @@ use pumphouse_contract::{Delivery, Fault, Mono};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use crate::inject::LANE_INTERVAL;
 use crate::process::Job;
 use crate::pump::Inner;
 
@@ -41,6 +42,26 @@ impl Inner {
                 resumed.await;
             }
         }
+    }
+
+    /// Keeps a message during a pause. Dead letters with its ordering key can be redriven meanwhile.
+    pub(crate) async fn hold_until_resumed(
+        &self,
+        delivery: &mut Delivery,
+    ) -> Result<(), MustRelease> {
+        let key = self.lane_of(&delivery.message);
+        key.iter().for_each(|key| self.lanes.set_idle(key));
+        let resumed = self.wait_before_call(delivery, self.wait_until_resumed()).await;
+        let mut lane = pin!(async {
+            while key.as_ref().is_some_and(|key| !self.lanes.take_idle(key)) {
+                sleep(LANE_INTERVAL).await;
+            }
+        });
+        if resumed.is_err() || self.wait_before_call(delivery, &mut lane).await.is_err() {
+            lane.await;
+            return Err(MustRelease);
+        }
+        Ok(())
     }
 
     /// Waits for other messages. Lends the slot, because they may need it.

@@ -93,11 +93,11 @@ async fn probes_get_past_bad_messages_at_the_head_of_the_queue() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn resuming_closes_the_breaker() {
-    let setup = failing(1, 100, |number| number < 55);
+async fn resuming_switches_the_breaker_off_until_the_next_success() {
+    let setup = failing(1, 300, |number| !(155..200).contains(&number));
     let pump = setup.start();
     eventually("open", || pump.status().condition == Condition::Probing).await;
     pump.resume();
     sleep(Duration::from_secs(5)).await;
-    assert_eq!(pump.status().activity.handled, 45);
+    assert_eq!((pump.status().activity.handled, pump.status().condition), (45, Condition::Probing));
 }

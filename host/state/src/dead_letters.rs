@@ -28,6 +28,8 @@ const SETTINGS: &str = "
     PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
     PRAGMA foreign_keys = ON;";
 
+// The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
+
 /// No cloud broker keeps a message for more than 31 days. Resolved entries stay, so that they aren't redriven again.
 const PURGE: &str =
     "DELETE FROM entries WHERE state != 1 AND seen_at < unixepoch('now', '-31 days')";
@@ -188,6 +190,18 @@ impl Database {
     /// Runs `work` in a transaction. Closes the file after an error, because an operator may delete or repair it.
     fn transaction<T>(&mut self, work: impl FnOnce(&Connection) -> Result<T>) -> Result<T> {
         let mut connection = self.connection.take().map_or_else(|| self.connect(), Ok)?;
+        let result = self.commit(&mut connection, work);
+        // Closing a temporary database would delete it.
+        self.connection =
+            (result.is_ok() || self.path.as_os_str().is_empty()).then_some(connection);
+        result
+    }
+
+    fn commit<T>(
+        &mut self,
+        connection: &mut Connection,
+        work: impl FnOnce(&Connection) -> Result<T>,
+    ) -> Result<T> {
         let transaction = connection.transaction()?;
         if self.purged_at.is_none_or(|at| at.elapsed() > PURGE_INTERVAL) {
             self.purged_at = Some(Instant::now());
@@ -195,7 +209,6 @@ impl Database {
         }
         let value = work(&transaction)?;
         transaction.commit()?;
-        self.connection = Some(connection);
         Ok(value)
     }
 

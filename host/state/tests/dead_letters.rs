@@ -14,7 +14,7 @@ fn letter(id: &str, at: u64) -> DeadLetter {
         published_at: Some(Timestamp(at)),
         body: vec![0, 0xfe].into(),
     };
-    DeadLetter::new("sqs dead", message, Timestamp(0))
+    DeadLetter::new("sqs dead", message, Timestamp(at))
 }
 
 #[tokio::test]

@@ -146,15 +146,13 @@ impl Catalog for TrialCatalog {
         vec![DestinationInfo {
             name: self.queues.queue(Role::DeadLetter),
             subscriptions: vec![self.host.name.clone()],
-            allows_forgery: false,
+            has_several_tenants: false,
+            is_native: false,
             is_embedded: self.queues.fixture.configuration().is_embedded(),
         }]
     }
 
-    fn open_destination<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
+    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
         use std::sync::atomic::Ordering::SeqCst;
         Box::pin(async move {
             let source = self.queues.fixture.backend().job_source(name).await;
@@ -178,7 +176,7 @@ impl Catalog for TrialCatalog {
         })
     }
 
-    fn open_source<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
+    fn open_publisher<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
         Box::pin(async { Ok(self.source.clone() as Arc<dyn Sink>) })
     }
 }

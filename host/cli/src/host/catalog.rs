@@ -20,17 +20,15 @@ impl Catalog for Registry {
             DestinationInfo {
                 name: name.clone(),
                 subscriptions: destination.subscriptions.keys().cloned().collect(),
-                allows_forgery: destination.is_native && tenants.len() > 1,
+                has_several_tenants: tenants.len() > 1,
+                is_native: destination.is_native,
                 is_embedded: matches!(destination.reader, SourceConfig::Embedded(_)),
             }
         };
         self.active().destinations.iter().map(describe).collect()
     }
 
-    fn open_destination<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
+    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>> {
         Box::pin(async move {
             let active = self.active();
             let reader = &active.destinations.get(name).ok_or(REMOVED)?.reader;
@@ -58,7 +56,7 @@ impl Catalog for Registry {
         })
     }
 
-    fn open_source<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
+    fn open_publisher<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>> {
         Box::pin(async move {
             let active = self.active();
             let source = &active.subscription(name).ok_or(REMOVED)?.source;

@@ -45,7 +45,7 @@ impl Config {
                 let destination = all.entry(addresses.resolve(endpoint).to_string()).or_insert(new);
                 destination.subscriptions.insert(name.clone(), tenant.clone());
                 destination.is_native |= is_native;
-                if is_specific(&reader) {
+                if has_custom_settings(&reader) {
                     destination.reader = reader;
                 }
             }
@@ -54,8 +54,8 @@ impl Config {
     }
 }
 
-/// Whether a reader has a setting that other mentions of its destination may lack.
-fn is_specific(reader: &SourceConfig) -> bool {
+/// If the file names a destination twice, the reader with an SNS envelope or a named subscription wins.
+fn has_custom_settings(reader: &SourceConfig) -> bool {
     match reader {
         SourceConfig::Sqs(spec) => spec.envelope == sqs::Envelope::Enveloped,
         SourceConfig::Pubsub(spec) => {
@@ -65,11 +65,13 @@ fn is_specific(reader: &SourceConfig) -> bool {
     }
 }
 
+/// Always validates on SQS and Pub/Sub, because the destination may have a dead-letter policy itself (D-5), and a
+/// subscription with the topic's id may belong to another topic.
 fn reader(sink: &SinkConfig) -> SourceConfig {
     match sink {
         SinkConfig::Embedded(queue) => SourceConfig::Embedded(queue.clone()),
         SinkConfig::Sqs(spec) => {
-            SourceConfig::Sqs(sqs::SourceSpec::new(&spec.queue, never_create(spec.provision)))
+            SourceConfig::Sqs(sqs::SourceSpec::new(&spec.queue, Provision::Validate))
         }
         SinkConfig::Pubsub(spec) => {
             let subscription = spec.subscription.as_deref().unwrap_or(topic_id(&spec.topic));
@@ -77,7 +79,6 @@ fn reader(sink: &SinkConfig) -> SourceConfig {
                 topic: Some(spec.topic.clone()),
                 mode: pubsub::Mode::Pull,
                 lease: PUBSUB_LEASE,
-                // Always checked: a subscription with this name may belong to another topic.
                 ..pubsub::SourceSpec::new(subscription, Provision::Validate)
             })
         }
@@ -94,14 +95,10 @@ fn native_reader(source: &SourceConfig) -> Option<SourceConfig> {
         // SQS moves a message with its SNS envelope.
         SourceConfig::Sqs(spec) => SourceConfig::Sqs(sqs::SourceSpec {
             envelope: spec.envelope,
-            ..sqs::SourceSpec::new(endpoint.name, never_create(endpoint.provision))
+            ..sqs::SourceSpec::new(endpoint.name, Provision::Validate)
         }),
         _ => reader(&SinkConfig::Pubsub(pubsub::SinkSpec::new(endpoint.name, endpoint.provision))),
     })
-}
-
-fn never_create(provision: Provision) -> Provision {
-    if provision == Provision::Create { Provision::Validate } else { provision }
 }
 
 fn topic_id(topic: &str) -> &str {

@@ -109,7 +109,8 @@ impl DeadLetter {
             reason: reason.map(|reason| reason.label().to_owned()),
             error: metadata(names::REJECTION_MESSAGE).unwrap_or_else(|| NO_METADATA.to_owned()),
             attempts: metadata(names::DELIVERY_COUNT).and_then(|count| count.parse().ok()),
-            rejected_at: rejected_at.or(message.published_at).unwrap_or(now),
+            // Jobs skip entries that are newer than they are, so a time in the future would hide this one.
+            rejected_at: rejected_at.or(message.published_at).unwrap_or(now).min(now),
             ordering_key: message.ordering_key.clone(),
             redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
             first_error: header(names::FIRST_REJECTION),

@@ -12,10 +12,7 @@ pub trait Catalog: Send + Sync {
     fn destinations(&self) -> Vec<DestinationInfo>;
 
     /// Opens a destination for reading. Fails if reading could lose messages (D-5).
-    fn open_destination<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<Arc<dyn Source>, String>>;
+    fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>>;
 
     /// The number of messages in a destination, if its broker reports it.
     fn depth<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, Option<u64>>;
@@ -24,7 +21,7 @@ pub trait Catalog: Send + Sync {
     fn target(&self, subscription: &str) -> Option<Target>;
 
     /// Opens a subscription's source for publishing.
-    fn open_source<'a>(
+    fn open_publisher<'a>(
         &'a self,
         subscription: &'a str,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, String>>;
@@ -37,9 +34,10 @@ pub struct DestinationInfo {
     pub name: String,
     /// The subscriptions whose messages go there. Only they can get its dead letters (D-3).
     pub subscriptions: Vec<String>,
-    /// Whether one tenant's senders could forge the rejection metadata of another's. They can if tenants share the
-    /// destination and a broker moves messages there unchanged.
-    pub allows_forgery: bool,
+    /// Whether these subscriptions belong to different tenants.
+    pub has_several_tenants: bool,
+    /// Whether a broker moves messages there unchanged, so that their senders can forge rejection metadata.
+    pub is_native: bool,
     /// Whether it's in the embedded broker. There, an empty receive proves that no message is available.
     pub is_embedded: bool,
 }

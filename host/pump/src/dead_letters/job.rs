@@ -35,7 +35,7 @@ pub(super) struct Job {
     status: Mutex<JobStatus>,
     results: Mutex<Vec<EntryReport>>,
     /// The ids in the filter that have no result yet.
-    open_ids: Mutex<Option<BTreeSet<String>>>,
+    ids_without_result: Mutex<Option<BTreeSet<String>>>,
 }
 
 /// Counts a request as waiting until it's dropped.
@@ -51,7 +51,7 @@ impl Job {
     pub(super) fn new(request: JobRequest, shared: Arc<Shared>) -> Self {
         let mut job = Self {
             id: format!("{:016x}", rand::random::<u64>()),
-            open_ids: Mutex::new(request.filter.ids.clone()),
+            ids_without_result: Mutex::new(request.filter.ids.clone()),
             request,
             started_at: shared.clock.wall(),
             shared,
@@ -83,16 +83,16 @@ impl Job {
     pub(super) fn selects(&self, entry: &Entry) -> bool {
         let filter = &self.request.filter;
         let is_named = filter.ids.is_some();
-        !self.is_scan() && (is_named || !self.is_later(entry)) && filter.matches(entry)
+        !self.is_scan() && (is_named || !self.started_before(entry)) && filter.matches(entry)
     }
 
-    pub(super) fn is_later(&self, entry: &Entry) -> bool {
+    pub(super) fn started_before(&self, entry: &Entry) -> bool {
         entry.rejected_at > self.started_at
     }
 
     /// Whether the filter lists ids, and each of them has a result.
     pub(super) fn has_found_all_ids(&self) -> bool {
-        lock(&self.open_ids).as_ref().is_some_and(BTreeSet::is_empty)
+        lock(&self.ids_without_result).as_ref().is_some_and(BTreeSet::is_empty)
     }
 
     /// Waits until entries may begin, and returns how many, at most `max`. Returns `None` if the job must stop.
@@ -126,7 +126,9 @@ impl Job {
 
     pub(super) fn stop(&self, why: &str) {
         if !self.stopping.is_cancelled() && !self.has_ended() {
-            self.status().errors.push(format!("stopped early, because {why}"));
+            self.status()
+                .errors
+                .push(format!("stopped early, because {why}; repeat it for the rest"));
             self.stopping.cancel();
         }
     }
@@ -175,7 +177,7 @@ impl Job {
 
     pub(super) fn report(&self, entry: &Entry, result: EntryResult, detail: String) {
         self.audit(entry, result.label());
-        if let Some(ids) = &mut *lock(&self.open_ids) {
+        if let Some(ids) = &mut *lock(&self.ids_without_result) {
             ids.remove(&entry.id);
             ids.remove(&entry.message_id);
         }
@@ -190,9 +192,10 @@ impl Job {
     /// Reports the ids that matched nothing, and wakes the waiting requests.
     pub(super) fn end(&self) {
         let has_read_all = self.status().errors.is_empty();
-        let unknown = lock(&self.open_ids).take().filter(|_| has_read_all && !self.is_scan());
+        let unknown =
+            lock(&self.ids_without_result).take().filter(|_| has_read_all && !self.is_scan());
         for id in unknown.into_iter().flatten() {
-            let detail = "no dead letter has this id and matches the filter".to_owned();
+            let detail = "no dead letter with this id was found".to_owned();
             self.add_result(EntryReport { id, result: EntryResult::NotFound, detail });
         }
         self.ended.cancel();

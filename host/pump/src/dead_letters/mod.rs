@@ -7,6 +7,7 @@ mod job;
 mod pass;
 mod reader;
 mod redrive;
+mod run;
 mod sink;
 
 use std::collections::{HashMap, VecDeque};
@@ -171,7 +172,7 @@ impl DeadLetters for DeadLetterService {
         }
         let job = Arc::new(Job::new(request, self.shared.clone()));
         jobs.push_back(job.clone());
-        self.tasks.spawn(pass::run_all(job.clone()));
+        self.tasks.spawn(run::run_all(job.clone()));
         Some(job.id.clone())
     }
 

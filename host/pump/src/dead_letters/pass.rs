@@ -4,13 +4,11 @@
 //! A selected entry is redriven, marked as resolved in the index, and removed, in this order (D-1). After a crash, the
 //! entry is still in the destination. The next pass removes it if it has the mark, and otherwise redrives it again.
 
-use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::error::Error;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use futures_util::{StreamExt, stream};
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::dead_letters::{Entry, EntryResult, EntryState};
 use pumphouse_contract::ports::Event;
@@ -18,14 +16,16 @@ use tokio::time::{Instant, timeout};
 
 use super::catalog::DestinationInfo;
 use super::job::Job;
+use super::lock;
 use super::reader::Reader;
 use super::redrive::{Attempt, Redriver};
-use super::{MAX_CONCURRENT_DESTINATIONS, lock};
 
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 /// A pass ends after this time without a new message.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same on Pub/Sub, where a pull may return nothing although messages wait.
+const PUBSUB_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same while known entries are missing. RocketMQ needs some seconds to deliver a released message again.
 const MISSING_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_CONCURRENT_ENTRIES: usize = 32;
@@ -34,74 +34,46 @@ const NOT_FOUND: &str =
     "not in its destination: it has expired, or another host or program has removed or leased it";
 
 /// Why a pass ended early.
-type PassResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
+pub(super) type PassResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
-/// Runs a job: one pass over each destination that may have selected entries.
-pub(super) async fn run_all(job: Arc<Job>) {
-    job.log_start();
-    match find_destinations(&job).await {
-        Ok(destinations) => {
-            let passes: Vec<_> = destinations.iter().map(|it| Pass::new(&job, it).run()).collect();
-            stream::iter(passes).buffer_unordered(MAX_CONCURRENT_DESTINATIONS).count().await;
-        }
-        Err(error) => job.status().errors.push(error.to_string()),
-    }
-    job.end();
-}
-
-async fn find_destinations(job: &Job) -> PassResult<Vec<DestinationInfo>> {
-    let (filter, catalog) = (&job.request.filter, &job.shared.catalog);
-    let mut with_matches = HashSet::new();
-    let mut unknown_ids = filter.ids.clone();
-    if *filter != Default::default() {
-        let visit = |entry: Entry| {
-            if filter.matches(&entry) {
-                unknown_ids.iter_mut().for_each(|ids| _ = ids.remove(&entry.id));
-                with_matches.insert(entry.destination);
-            }
-            true
-        };
-        job.shared.visit_entries(None, visit).await?;
-    }
-    // Each id and each group belongs to one destination.
-    let is_located = unknown_ids.as_ref().is_some_and(BTreeSet::is_empty)
-        || (filter.group.is_some() && !with_matches.is_empty());
-    let may_match = |name: &String| {
-        let handler = || catalog.target(name).map(|target| target.handler);
-        filter.subscription.as_ref().is_none_or(|wanted| wanted == name)
-            && (filter.handler.is_none() || filter.handler == handler())
-    };
-    let mut destinations = catalog.destinations();
-    destinations.retain(|it| {
-        with_matches.contains(&it.name) || (!is_located && it.subscriptions.iter().any(may_match))
-    });
-    Ok(destinations)
-}
-
-struct Pass<'a> {
+pub(super) struct Pass<'a> {
     job: &'a Job,
     destination: &'a DestinationInfo,
     /// `None` unless the job redrives.
     redriver: Option<Redriver<'a>>,
     /// The entries that the pass isn't done with, by id. Their numbers order entries with the same time.
     pending: HashMap<String, (usize, Entry)>,
+    /// The ids that the index had for the destination at the start, without those that turned out to be missing.
+    indexed: HashSet<String>,
+    /// The broker's count at the start.
+    depth: Option<u64>,
     /// The number for the next pending entry.
     next_number: usize,
     /// The entries that it has received, by id, with their ordering keys and times.
     received: HashMap<String, (Option<String>, Timestamp)>,
-    /// The entries that failed, by subscription and ordering key. Later ones must not overtake them.
-    failed: HashMap<(Option<String>, String), String>,
+    /// The first entry that failed or is missing, by subscription and ordering key. Later ones must not overtake them.
+    failed: HashMap<(Option<String>, String), Entry>,
 }
 
 impl<'a> Pass<'a> {
-    fn new(job: &'a Job, destination: &'a DestinationInfo) -> Self {
+    pub(super) fn new(job: &'a Job, destination: &'a DestinationInfo) -> Self {
         let (sources, pending, received, failed) = Default::default();
         let redriver = job.redrive().map(|options| Redriver { job, options, destination, sources });
-        Self { job, destination, redriver, pending, next_number: 0, received, failed }
+        Self {
+            job,
+            destination,
+            redriver,
+            pending,
+            indexed: HashSet::new(),
+            depth: None,
+            next_number: 0,
+            received,
+            failed,
+        }
     }
 
     /// If the broker or the index fails, so does each entry that has no result yet.
-    async fn run(mut self) {
+    pub(super) async fn run(mut self) {
         let (job, name) = (self.job, &self.destination.name);
         let mutex = lock(&job.shared.locks).entry(name.clone()).or_default().clone();
         job.status().waiting_for = Some(format!("another job that reads {name}"));
@@ -117,16 +89,21 @@ impl<'a> Pass<'a> {
 
     async fn try_run(&mut self) -> PassResult {
         let (shared, name) = (&self.job.shared, &self.destination.name);
-        let expect = |entry: Entry| {
+        let remember = |entry: Entry| {
+            if entry.destination != *name {
+                return true;
+            }
+            self.indexed.insert(entry.id.clone());
             let is_wanted = self.job.is_scan() || self.job.selects(&entry);
             // Each pass also removes what earlier ones have left.
-            if entry.destination == *name && (is_wanted || entry.state == EntryState::Resolved) {
+            if is_wanted || entry.state == EntryState::Resolved {
                 self.add_pending(entry);
             }
             true
         };
-        shared.visit_entries(None, expect).await?;
-        let source = timeout(OPEN_TIMEOUT, shared.catalog.open_destination(name)).await;
+        shared.visit_entries(None, remember).await?;
+        self.depth = timeout(OPEN_TIMEOUT, shared.catalog.depth(name)).await.unwrap_or(None);
+        let source = timeout(OPEN_TIMEOUT, shared.catalog.open_reader(name)).await;
         let source = source.map_err(|_| "its broker did not answer in time")??;
         let reader = Reader::new(name.clone(), source, shared.clock.clone());
         // If an earlier pass didn't release its messages, they return only when their leases end.
@@ -136,8 +113,8 @@ impl<'a> Pass<'a> {
             result = self.process_all(&reader, Instant::now() + old_lease) => result,
             never = reader.keep_leases() => match never {},
         };
-        let has_waited = !was_leased || !self.job.stopping.is_cancelled();
-        if reader.close().await && result.is_ok() && has_waited {
+        let are_old_leases_over = !was_leased || !self.job.stopping.is_cancelled();
+        if reader.close().await && result.is_ok() && are_old_leases_over {
             shared.index.set_leased(name.clone(), false).await?;
         }
         result
@@ -154,7 +131,7 @@ impl<'a> Pass<'a> {
             let mut entries = self.job.shared.index.add(letters).await?;
             entries.retain(|entry| self.mark_received(entry));
             // Later rejections don't prolong the pass, because they may never stop.
-            let has_new = entries.iter().any(|entry| !self.job.is_later(entry));
+            let has_new = entries.iter().any(|entry| !self.job.started_before(entry));
             self.process_batch(reader, entries).await?;
             if has_new {
                 last_new_at = Instant::now();
@@ -179,7 +156,9 @@ impl<'a> Pass<'a> {
         if self.destination.is_embedded {
             return true;
         }
-        if last_new_at.elapsed() < IDLE_TIMEOUT {
+        if last_new_at.elapsed()
+            < if reader.is_pubsub() { PUBSUB_IDLE_TIMEOUT } else { IDLE_TIMEOUT }
+        {
             return false;
         }
         let missing = self.missing(reader).len();
@@ -212,8 +191,8 @@ impl<'a> Pass<'a> {
                 resolved.push((entry, EntryResult::Removed, detail));
             } else if self.job.selects(&entry) {
                 self.add_pending(entry.clone());
-                // If the destination has lost the order, `process_rest` restores it.
-                if reader.is_ordered() || self.order_of(&entry).is_none() {
+                // An unordered destination delivers in any order, so `process_rest` must sort these entries first.
+                if reader.is_ordered() || self.ordering_group(&entry).is_none() {
                     ready.push_back(entry);
                 }
             } else {
@@ -228,6 +207,7 @@ impl<'a> Pass<'a> {
     async fn process_rest(&mut self, reader: &Reader) -> PassResult {
         let (mut not_found, mut removed) = (Vec::new(), Vec::new());
         for entry in self.missing(reader) {
+            self.indexed.remove(&entry.id);
             if entry.state == EntryState::Waiting {
                 self.report(&entry, EntryResult::NotFound, NOT_FOUND.to_owned());
                 not_found.push(entry.id);
@@ -236,10 +216,28 @@ impl<'a> Pass<'a> {
                 removed.push(entry.id);
             }
         }
+        self.check_completeness(reader, !not_found.is_empty());
         self.job.shared.index.set_state(not_found, EntryState::Missing).await?;
         self.job.shared.index.set_state(removed, EntryState::Removed).await?;
         self.pending.retain(|_, (_, entry)| self.job.selects(entry));
         self.process(reader, self.sorted_pending().into()).await
+    }
+
+    /// Reports an error if the destination has messages that the pass couldn't see. Otherwise an export would look
+    /// complete. The broker's count alone isn't enough for that, because it lags behind on SQS.
+    fn check_completeness(&self, reader: &Reader, has_missing: bool) {
+        let is_blocked = self.received.keys().any(|id| reader.blocks_its_key(id));
+        let new = self.received.keys().filter(|id| !self.indexed.contains(*id)).count();
+        let known = (self.indexed.len() + new) as u64;
+        let may_have_more = self.depth.map_or(self.job.is_scan(), |depth| depth > known);
+        if may_have_more && (is_blocked || has_missing) && self.job.request.filter.ids.is_none() {
+            let why = match is_blocked {
+                true => "it delivers only the first of each ordering key until that is removed",
+                false => "another host or program has leased or removed some",
+            };
+            let name = &self.destination.name;
+            self.job.status().errors.push(format!("{name} may have more dead letters: {why}"));
+        }
     }
 
     /// Redrives or discards entries, several at a time.
@@ -248,7 +246,7 @@ impl<'a> Pass<'a> {
             && let Some(count) = self.job.wait_to_begin(self.count_concurrent(&entries)).await
         {
             let begun: Vec<_> = entries.drain(..count).collect();
-            let attempts = join_all(begun.iter().map(|entry| self.attempt(entry))).await;
+            let attempts = join_all(begun.iter().map(|entry| self.attempt(reader, entry))).await;
             let mut resolved = Vec::new();
             for (entry, attempt) in begun.into_iter().zip(attempts) {
                 match attempt {
@@ -256,12 +254,7 @@ impl<'a> Pass<'a> {
                         self.report(&entry, result, detail)
                     }
                     Ok((result, detail)) => resolved.push((entry, result, detail)),
-                    Err(error) => {
-                        if let Some(order) = self.order_of(&entry) {
-                            self.failed.entry(order).or_insert_with(|| entry.id.clone());
-                        }
-                        self.report(&entry, EntryResult::Failed, error);
-                    }
+                    Err(error) => self.report(&entry, EntryResult::Failed, error),
                 }
             }
             self.remove(reader, resolved).await?;
@@ -275,33 +268,40 @@ impl<'a> Pass<'a> {
         let fits = |(before, entry): &(usize, &Entry)| {
             let pump = self.redriver.as_ref().and_then(|redriver| redriver.target(entry)?.pump);
             pump.is_none_or(|pump| *before < pump.inner.capacity.max_calls())
-                && self.order_of(entry).is_none_or(|order| orders.insert(order))
+                && self.ordering_group(entry).is_none_or(|order| orders.insert(order))
         };
         entries.iter().take(MAX_CONCURRENT_ENTRIES).enumerate().take_while(fits).count().max(1)
     }
 
     /// The entry's subscription and key, if it must be redriven in order.
-    fn order_of(&self, entry: &Entry) -> Option<(Option<String>, String)> {
+    fn ordering_group(&self, entry: &Entry) -> Option<(Option<String>, String)> {
         let key = entry.ordering_key.clone()?;
         let target = self.redriver.as_ref()?.target(entry)?;
         target.is_ordered.then(|| (entry.subscription.clone(), key))
     }
 
     /// Does everything that comes before an entry's removal.
-    async fn attempt(&self, entry: &Entry) -> Attempt {
+    async fn attempt(&self, reader: &Reader, entry: &Entry) -> Attempt {
         let (destination, dry_run) = (&self.destination.name, self.job.request.dry_run);
-        if let Some(earlier) = self.order_of(entry).and_then(|order| self.failed.get(&order)) {
-            return Err(format!("{earlier} has the same ordering key, comes first, and failed"));
+        if let Some(first) = self.ordering_group(entry).and_then(|order| self.failed.get(&order))
+            // A missing entry may be a later one.
+            && (first.rejected_at <= entry.rejected_at || reader.holds(&first.id))
+        {
+            return Err(format!("{} has the same ordering key and must succeed first", first.id));
+        }
+        // Another host may have received it meanwhile.
+        if reader.has_lost(&entry.id) {
+            return Err("its lease ended before its turn; repeat the command".to_owned());
         }
         self.job.audit(entry, "started");
         let (result, detail) = match (&self.redriver, entry.state) {
             (Some(redriver), EntryState::Waiting) => redriver.redrive(entry).await?,
             _ if dry_run => (EntryResult::Planned, format!("to remove it from {destination}")),
             (None, EntryState::Waiting) => (EntryResult::Discarded, format!("from {destination}")),
-            _ => (EntryResult::Removed, "from the list by an earlier job".to_owned()),
+            _ => (EntryResult::Removed, "from this host's list earlier".to_owned()),
         };
         if !dry_run {
-            // Remove the entry even if this fails. `remove` then reports the index's error.
+            // The message is handled, so a failure here must not prevent its removal. `remove` writes the state again.
             let ids = vec![entry.id.clone()];
             let _ = self.job.shared.index.set_state(ids, EntryState::Resolved).await;
         }
@@ -319,7 +319,7 @@ impl<'a> Pass<'a> {
         for (entry, result, detail) in resolved {
             let why = match errors.get(&entry.id) {
                 Some(error) if reader.holds(&entry.id) => error,
-                Some(_) => "an earlier dead letter with its ordering key must be removed first",
+                Some(_) => "an earlier dead letter has the same ordering key and must go first",
                 None => {
                     self.report(&entry, result, detail);
                     continue;
@@ -362,6 +362,12 @@ impl<'a> Pass<'a> {
             return;
         }
         self.job.report(entry, result, detail);
+        if matches!(result, EntryResult::Failed | EntryResult::NotFound)
+            && let Some(order) = self.ordering_group(entry)
+            && self.failed.get(&order).is_none_or(|first| entry.rejected_at < first.rejected_at)
+        {
+            self.failed.insert(order, entry.clone());
+        }
         if self.redriver.is_some() && !self.job.request.dry_run {
             self.count_redrive(entry, result);
         }

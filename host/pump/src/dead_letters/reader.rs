@@ -60,6 +60,15 @@ impl Reader {
         lock(&self.leased).contains_key(id)
     }
 
+    /// Whether the entry was received, but its lease has ended.
+    pub(super) fn has_lost(&self, id: &str) -> bool {
+        lock(&self.leased).get(id).is_some_and(|it| it.lease.until <= self.clock.mono())
+    }
+
+    pub(super) fn is_pubsub(&self) -> bool {
+        self.source.capabilities().system == "gcp_pubsub"
+    }
+
     /// Whether the broker keeps back the later messages with this entry's key.
     pub(super) fn blocks_its_key(&self, id: &str) -> bool {
         self.is_ordered() && lock(&self.leased).get(id).is_some_and(|it| it.has_ordering_key)

@@ -64,8 +64,13 @@ impl Redriver<'_> {
     /// metadata, so it must agree with the configuration (D-3).
     fn check_target(&self, letter: &DeadLetter) -> Result<(String, Target), String> {
         let (entry, to) = (&letter.entry, self.options.to.as_ref());
-        let DestinationInfo { name: destination, subscriptions, allows_forgery, .. } =
-            self.destination;
+        let DestinationInfo {
+            name: destination,
+            subscriptions,
+            has_several_tenants,
+            is_native,
+            ..
+        } = self.destination;
         let Some(name) = entry.subscription.as_ref().or(to) else {
             let choices = shorten(&subscriptions.join(" or "), MAX_TEXT_BYTES);
             return Err(format!("it names no subscription; add --to {choices}"));
@@ -75,9 +80,10 @@ impl Redriver<'_> {
         if !subscriptions.contains(name) {
             return Err(format!("{destination} is not a destination of subscription {name}"));
         }
-        if *allows_forgery && to != Some(name) {
+        let is_owner_unknown = *has_several_tenants && (*is_native || entry.subscription.is_none());
+        if is_owner_unknown && (to != Some(name) || self.job.request.filter.ids.is_none()) {
             return Err(format!(
-                "another tenant could have written its metadata; if it belongs to {name}, add --to {name}"
+                "it may belong to another tenant; if not, redrive it by its id with --to {name}"
             ));
         }
         if entry.subscription.is_some() {
@@ -145,7 +151,7 @@ impl Redriver<'_> {
         if let Some(source) = sources.get(subscription) {
             return Ok(source.clone());
         }
-        let source = self.job.shared.catalog.open_source(subscription).await?;
+        let source = self.job.shared.catalog.open_publisher(subscription).await?;
         sources.insert(subscription.to_owned(), source.clone());
         Ok(source)
     }

@@ -7,7 +7,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use pumphouse_e2e::script::{done, reject, reject_until_redriven};
-use pumphouse_e2e::{Host, Signal, SmallDisk, TIMEOUT, TestEnv, get, post, root, run, run_within};
+use pumphouse_e2e::{
+    Host, Signal, SmallDisk, TIMEOUT, TestEnv, get, post, publish_to, root, run, run_within,
+};
 use rustix::process::{Pid, kill_process};
 use serde_json::{Value, json};
 
@@ -20,6 +22,9 @@ pumphouse_e2e::tests! {
     a_full_disk_fails_each_entry_and_loses_none,
     a_pause_lasts_across_reloads_and_restarts,
     a_configured_token_is_required_except_for_health_and_metrics,
+    an_export_fails_if_dead_letters_are_hidden_behind_others,
+    a_redrive_goes_ahead_of_a_paused_message_with_the_same_key,
+    a_message_of_an_unknown_tenant_is_redriven_only_by_its_id,
     // Runs alone.
     [fifty_kills_lose_none_of_ten_thousand_dead_letters],
 }
@@ -120,6 +125,39 @@ fn a_full_disk_fails_each_entry_and_loses_none() {
     assert_eq!((output.code, output.stdout.matches("disk is full").count()), (1, 3), "{output:?}");
     disk.free();
     assert!(env.dead_letters(&["redrive", "--all"]).ok().stdout.ends_with("3 handled\n"));
+}
+
+fn an_export_fails_if_dead_letters_are_hidden_behind_others() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let _host = env.start();
+    for exit_code in [0, 1] {
+        let _ = post(&(env.admin() + "/v1/queues/dead/messages"), &json!({ "ordering_key": "k" }));
+        let output = env.dead_letters(&["export", "--all"]);
+        assert_eq!((output.code, output.stdout.lines().count()), (exit_code, 1), "{output:?}");
+    }
+}
+
+fn a_redrive_goes_ahead_of_a_paused_message_with_the_same_key() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    env.publish_with("work", &["--key", "k"], &reject_until_redriven(&done()));
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
+    let _ = run(&mut env.pumphouse(&["pause", "work"]), "").ok();
+    let later = env.publish_with("work", &["--key", "k"], &done());
+    let _ = env.dead_letters(&["redrive", "--all", "--via", "handler"]).ok();
+    assert_eq!(env.done_ids().len(), 1);
+    let _ = run(&mut env.pumphouse(&["resume", "work"]), "").ok();
+    host.wait_until_done(TIMEOUT, &[later]);
+}
+
+fn a_message_of_an_unknown_tenant_is_redriven_only_by_its_id() {
+    let other = work(DEAD_LETTER).replace("acme", "globex").replace("work", "other");
+    let env = TestEnv::new(&(work(DEAD_LETTER) + &other));
+    let _host = env.start();
+    let id = publish_to(&env.admin(), "dead", &done());
+    let refused = env.dead_letters(&["redrive", "--all", "--to", "work"]);
+    assert!(refused.stdout.contains("may belong to another tenant"), "{refused:?}");
+    let _ = env.dead_letters(&["redrive", &id, "--to", "work"]).ok();
 }
 
 fn a_pause_lasts_across_reloads_and_restarts() {

@@ -21,7 +21,7 @@ const WAIT: &str = "wait_ms=250";
 const INTERRUPTED: i32 = 130;
 
 /// Whether Ctrl-C should cancel a job instead of ending the program. Ctrl-C clears it.
-static IS_RUNNING: AtomicBool = AtomicBool::new(false);
+static CAN_CANCEL: AtomicBool = AtomicBool::new(false);
 
 /// Prints the result of each entry, and the totals.
 pub(super) fn run_and_print(
@@ -37,7 +37,7 @@ pub(super) fn run_and_print(
     })?;
     let totals = totals.iter().map(|(result, count)| format!("{count} {}", result.label()));
     match &*totals.collect::<Vec<_>>().join(", ") {
-        "" if exit == Exit::Done => note(show::NONE),
+        "" if exit == Exit::Done => note(show::NO_MATCH),
         "" => {}
         totals if as_json => note(totals),
         totals => print(totals),
@@ -58,7 +58,7 @@ pub(super) fn run(
     mut on_result: impl FnMut(EntryReport),
 ) -> Result<Exit> {
     catch_interrupts();
-    IS_RUNNING.store(true, Ordering::SeqCst);
+    CAN_CANCEL.store(true, Ordering::SeqCst);
     let progress = ProgressBar::new_spinner();
     let path = format!("/v1/dead-letters/{operation}?{WAIT}");
     let mut job: JobStatus = serde_json::from_value(client.post(&path, request)?)?;
@@ -68,7 +68,7 @@ pub(super) fn run(
             break;
         }
         let path = format!("/v1/jobs/{}", job.id);
-        if IS_RUNNING.load(Ordering::SeqCst) {
+        if CAN_CANCEL.load(Ordering::SeqCst) {
             progress.set_message(describe_progress(&job));
         } else {
             progress.set_message("finishing the messages in progress");
@@ -80,7 +80,7 @@ pub(super) fn run(
             .with_context(|| format!("the {operation} was interrupted; it is safe to repeat"))?;
     }
     progress.finish_and_clear();
-    IS_RUNNING.store(false, Ordering::SeqCst);
+    CAN_CANCEL.store(false, Ordering::SeqCst);
     job.errors.iter().for_each(|error| note(format!("error: {}", Escaped(error))));
     Ok(if job.is_success() { Exit::Done } else { Exit::Failed })
 }
@@ -88,7 +88,7 @@ pub(super) fn run(
 fn describe_progress(JobStatus { read, selected, next, waiting_for, .. }: &JobStatus) -> String {
     let done = if *selected > 0 { format!(", {next} of {selected} done") } else { String::new() };
     let waiting = waiting_for.as_ref().map(|what| format!("; waiting for {what}"));
-    format!("{read} read{done}{}", waiting.unwrap_or_default())
+    format!("{read} received from the broker{done}{}", waiting.unwrap_or_default())
 }
 
 /// If this fails, Ctrl-C ends the program, and the host stops the job later.
@@ -99,7 +99,7 @@ fn catch_interrupts() {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
             loop {
                 runtime.block_on(tokio::signal::ctrl_c())?;
-                if !IS_RUNNING.swap(false, Ordering::SeqCst) {
+                if !CAN_CANCEL.swap(false, Ordering::SeqCst) {
                     std::process::exit(INTERRUPTED);
                 }
             }

@@ -41,11 +41,14 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     let client = Client::find(&(&arguments.host).into())?;
     let selected = Selected { client, filter, as_json: arguments.json };
     let exit = if must_scan { selected.scan()? } else { Exit::Done };
+    let was_scanned = must_scan && exit == Exit::Done;
     match &arguments.command {
         Some(Redrive(options)) => return selected.redrive(options),
         Some(Discard { dry_run, yes, .. }) => return selected.discard(*dry_run, *yes),
-        None => selected.summarize(must_scan)?,
-        Some(List { max, .. }) => selected.list(if all { usize::MAX } else { *max })?,
+        None => selected.summarize(was_scanned)?,
+        Some(List { max, .. }) => {
+            selected.list(if all { usize::MAX } else { *max }, was_scanned)?
+        }
         Some(Export(_)) => {
             selected.print_each(|letter| Ok(serde_json::to_string(&letter.message)?))?
         }
@@ -76,16 +79,24 @@ impl Selected {
             print(serde_json::to_string(&summary)?);
             return Ok(());
         }
-        print(show::summary(&summary));
         let hints = summary.destinations.iter().filter_map(|it| show::hint(it, was_scanned));
-        hints.for_each(note);
+        let hints: Vec<_> = hints.collect();
+        match summary.total {
+            0 if self.filter != Filter::default() => print(show::NO_MATCH),
+            0 => print(if hints.is_empty() { show::NONE } else { show::NONE_KNOWN }),
+            _ => print(show::summary(&summary)),
+        }
+        hints.iter().for_each(note);
         Ok(())
     }
 
-    fn list(&self, max: usize) -> Result<()> {
+    fn list(&self, max: usize, was_scanned: bool) -> Result<()> {
         let Page { entries, next } = self.entries(max)?;
         if self.as_json {
             entries.iter().for_each(|entry| print(json!(entry)));
+        } else if entries.is_empty() {
+            // The summary says whether the index may be incomplete.
+            self.summarize(was_scanned)?;
         } else {
             print(show::list(&entries));
         }
@@ -108,9 +119,12 @@ impl Selected {
             }
         }
         let unknown = Vec::from_iter(unknown).join(", ");
-        ensure!(unknown.is_empty(), "this host knows no dead letter {unknown}; --scan may find it");
+        ensure!(
+            unknown.is_empty(),
+            "this host knows no dead letter {unknown}; use --group for a group, or --scan to search"
+        );
         if entries.is_empty() {
-            note(show::NONE);
+            note(show::NO_MATCH);
         }
         Ok(())
     }
@@ -140,6 +154,7 @@ impl Selected {
             _ => note(job::line(&report)),
         })?;
         if !ids.is_empty() {
+            self.summarize(true)?;
             note(format!("Discard {} permanently? [y/N]", show::count(ids.len() as u64)));
             let mut answer = String::new();
             stdin().read_line(&mut answer)?;

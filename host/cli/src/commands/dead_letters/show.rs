@@ -12,12 +12,12 @@ use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::table;
 
 pub(super) const NONE: &str = "no dead letters found";
+pub(super) const NONE_KNOWN: &str = "this host knows no dead letters, but there may be some";
+pub(super) const NO_MATCH: &str =
+    "no dead letter matches; `pumphouse dead-letters` shows all groups";
 const MAX_CAUSE_BYTES: usize = 160;
 
 pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
-    if groups.is_empty() {
-        return NONE.to_owned();
-    }
     let columns = [
         Left("GROUP"),
         Right("COUNT"),
@@ -51,16 +51,13 @@ pub(super) fn hint(destination: &DestinationCount, was_scanned: bool) -> Option<
             count(*depth)
         )),
         None if !was_scanned => {
-            Some(format!("note: {name} may have dead letters that this host hasn't seen; {advice}"))
+            Some(format!("note: {name} didn't report its number of dead letters; {advice}"))
         }
         Some(_) | None => None,
     }
 }
 
 pub(super) fn list(entries: &[Entry]) -> String {
-    if entries.is_empty() {
-        return NONE.to_owned();
-    }
     let columns = [Left("ID"), Left("REJECTED"), Left("HANDLER"), Right("REDRIVES"), Left("CAUSE")];
     let rows = entries.iter().map(|entry| {
         let handler = handler(entry.handler.as_deref(), &entry.destination);
