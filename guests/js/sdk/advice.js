@@ -1,6 +1,6 @@
 /** Errors of typical mistakes, and what to do about them. */
 const ADVICE = [
-  [/\bprocess is not defined/, "handlers have no process.env, so use secret() or setting()"],
+  [/\bprocess is not defined/, "handlers have no process.env, so use secret() or setting() inside handle()"],
   [/\bBuffer is not defined/, "use message.text(), Uint8Array, TextEncoder, atob() or btoa()"],
   [/\b(ack|defer|reject|secret|setting|Unacceptable|DeliveryError) is not defined/, 'import it from "./pumphouse.js"'],
   [/\b(Abort\w+|Blob|FormData|Intl|Request|WebSocket) is not defined/, 'see "Differences from Node" in README.md'],

@@ -51,10 +51,28 @@ fn component(module: &[u8]) -> Result<Vec<u8>> {
         (Some(MAGIC), Some(_)) => bail!("it is already a component"),
         _ => bail!("it isn't a WebAssembly module"),
     }
+    if is_go_program(module) {
+        bail!("it was built as a Go program; build it again with -buildmode=c-shared");
+    }
     let mut module = without_debug_info(module)?;
     let (resolve, world) = world()?;
     embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)?;
     ComponentEncoder::default().validate(true).module(&module)?.adapter(PREVIEW1, ADAPTER)?.encode()
+}
+
+/// Whether Go built the module as a program. Its runtime would never be initialized, and every call would trap.
+fn is_go_program(module: &[u8]) -> bool {
+    let (mut is_go, mut has_start) = (false, false);
+    for payload in Parser::new(0).parse_all(module).map_while(Result::ok) {
+        match payload {
+            Payload::CustomSection(section) => is_go |= section.name() == "go:buildid",
+            Payload::ExportSection(exports) => {
+                has_start = exports.into_iter().map_while(Result::ok).any(|it| it.name == "_start");
+            }
+            _ => {}
+        }
+    }
+    is_go && has_start
 }
 
 /// Removes DWARF, which the host doesn't read. Zig can only remove it together with the functions' names.
@@ -131,6 +149,8 @@ mod tests {
         assert_eq!(error(b""), "it isn't a WebAssembly module");
         assert_eq!(error(b"#!/bin/sh"), "it isn't a WebAssembly module");
         assert_eq!(error(b"\0asm\x0d\0\x01\0"), "it is already a component");
+        let go_program = b"\0asm\x01\0\0\0\0\x0b\x0ago:buildid\x07\x0a\x01\x06_start\0\0";
+        assert!(error(go_program).contains("-buildmode=c-shared"));
     }
 
     #[test]

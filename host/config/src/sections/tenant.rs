@@ -114,7 +114,7 @@ impl HandlerConfig {
     pub(crate) fn warn_about_private_hosts(&self, report: &Report<'_>) {
         for rule in self.grants.http.iter().filter(|rule| rule.host.is_private() && !rule.private) {
             let message = format!(
-                "every request to {} will be denied, because its address is private; add `private = true`",
+                "every request to {} will be denied, because its address is private; add `private = true`, and for plain HTTP write the host as `http://NAME:PORT`",
                 rule.host
             );
             report.warn(&self.key_path("grants.http"), Problem::new(Code::Grant, message));

@@ -131,8 +131,11 @@ fn handler(name: Option<&str>, destination: &str) -> String {
     name.map_or_else(|| format!("unknown, in {destination}"), |name| Escaped(name).to_string())
 }
 
+/// Shortens the middle, because advice and the location come last.
 fn cause(text: &str) -> String {
-    Escaped(&shorten(text, MAX_CAUSE_BYTES)).to_string()
+    let half = MAX_CAUSE_BYTES / 2;
+    let (start, end) = text.split_at(text.ceil_char_boundary(text.len().saturating_sub(half)));
+    format!("{}{}", Escaped(&shorten(start, half)), Escaped(end))
 }
 
 /// RFC 3339 without milliseconds.
