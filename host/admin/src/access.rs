@@ -100,8 +100,8 @@ mod tests {
 
     #[test]
     fn only_ip_addresses_and_localhost_are_accepted() {
-        for good in ["127.0.0.1", "127.0.0.1:9180", "[::1]:9180", "localhost:1", "LOCALHOST"] {
-            assert!(is_ip_or_localhost(good), "{good}");
+        for valid in ["127.0.0.1", "127.0.0.1:9180", "[::1]:9180", "localhost:1", "LOCALHOST"] {
+            assert!(is_ip_or_localhost(valid), "{valid}");
         }
         for bad in ["", "evil.example", "evil.example:9180", "127.0.0.1.evil.example"] {
             assert!(!is_ip_or_localhost(bad), "{bad}");

@@ -16,7 +16,8 @@ const MAX_TEXT: usize = 2_048;
 const MAX_HEADER: usize = 512;
 /// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of them is a counter.
 const PUBSUB_PREFIX: &str = "CloudPubSubDeadLetterSource";
-const NO_METADATA: &str = "no rejection metadata; the broker or another program put it there";
+const NO_METADATA: &str =
+    "the broker or another program put it there; redrive it with --to SUBSCRIPTION";
 
 /// Describes a dead letter. Fields are null if the message has no rejection metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -128,6 +128,9 @@ impl<'a> Pass<'a> {
                 return Ok(());
             }
             let letters = reader.receive(wait).await?;
+            if letters.is_empty() && self.destination.is_embedded {
+                break;
+            }
             let mut entries = self.job.shared.index.add(letters).await?;
             entries.retain(|entry| self.mark_received(entry));
             // Later rejections don't prolong the pass, because they may never stop.
@@ -153,12 +156,8 @@ impl<'a> Pass<'a> {
 
     /// Cloud brokers don't say that a queue is empty, so this depends on how long nothing new has arrived.
     fn has_read_all(&self, reader: &Reader, last_new_at: Instant, old_leases_end: Instant) -> bool {
-        if self.destination.is_embedded {
-            return true;
-        }
-        if last_new_at.elapsed()
-            < if reader.is_pubsub() { PUBSUB_IDLE_TIMEOUT } else { IDLE_TIMEOUT }
-        {
+        let idle_timeout = if reader.is_pubsub() { PUBSUB_IDLE_TIMEOUT } else { IDLE_TIMEOUT };
+        if last_new_at.elapsed() < idle_timeout {
             return false;
         }
         let missing = self.missing(reader).len();
