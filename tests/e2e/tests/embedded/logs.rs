@@ -68,7 +68,7 @@ fn a_guest_cannot_forge_a_log_line() {
 fn a_log_flood_hides_no_rejection() {
     let text =
         work(DESTINATIONS).replace("deadline = \"2s\"", "deadline = \"2s\", log_rate = \"1KiB\"");
-    let env = TestEnv::new(&text);
+    let env = TestEnv::new(&(text + "circuit_breaker.failures = 0"));
     let host = env.start();
     let long = "x".repeat(3_000);
     let reject = json!({ "do": "reject", "text": long });
