@@ -45,7 +45,7 @@ fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
             && waiting("orders-invalid") == 1
             && waiting("orders-dead-letter") == 1
     });
-    assert_eq!(run("pumphouse peek").len(), 2);
+    assert_eq!(run("pumphouse dead-letters").len(), 2);
     let id = env.peek("orders-invalid")[0]["headers"]["originalMessageId"].clone();
     let find = |queue| env.command("peek", &[queue, "--id", id.as_str().unwrap()]).code;
     assert_eq!((find("orders-invalid"), find("orders-dead-letter")), (0, 1));
