@@ -5,5 +5,7 @@
 mod logs;
 mod metrics;
 
-pub use logs::{Escaped, LogError, LogFormat, LogSettings, init_command_logs, init_logs};
+pub use logs::{
+    Escaped, LogError, LogFormat, LogSettings, MAX_LINE_BYTES, init_command_logs, init_logs,
+};
 pub use metrics::{HostStatus, Metrics, Subscription};

@@ -1,6 +1,7 @@
 //! Sets up logging.
 
 mod json;
+mod limit;
 mod text;
 
 use std::io::IsTerminal;
@@ -13,6 +14,8 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
 
+use limit::LimitedWriter;
+pub use limit::MAX_LINE_BYTES;
 pub use text::Escaped;
 
 /// What to log, and in which format.
@@ -57,6 +60,7 @@ pub enum LogError {
 ///
 /// The thread that logs an event also writes its line, in one call. The line therefore survives a crash, but a slow
 /// reader of standard error slows the host down. In both formats, a value can't end a line or forge another one.
+/// No line is longer than [`MAX_LINE_BYTES`].
 ///
 /// # Errors
 /// Fails if the directives are invalid or logging is already set up.
@@ -75,7 +79,7 @@ pub fn init_logs(settings: &LogSettings) -> Result<(), LogError> {
 /// # Errors
 /// Fails like [`init_logs`].
 pub fn init_command_logs() -> Result<(), LogError> {
-    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
+    let layer = tracing_subscriber::fmt::layer().with_writer(LimitedWriter(std::io::stderr));
     install(
         &LogSettings::default(),
         layer.fmt_fields(text::EscapedFields).event_format(text::Brief).boxed(),
@@ -116,6 +120,7 @@ fn layer<W>(
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
+    let writer = LimitedWriter(writer);
     match (format, is_terminal) {
         (LogFormat::Text, _) | (LogFormat::Auto, true) => {
             let layer = tracing_subscriber::fmt::layer();

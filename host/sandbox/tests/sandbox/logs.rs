@@ -20,11 +20,12 @@ async fn a_line_names_its_handler_and_message() {
         r#""target":"pumphouse::guest""#,
         r#""handler":"test/greeter""#,
         r#""text":"Hi, Ada!""#,
-        r#""level":"info""#,
+        r#""level":"INFO""#,
         handler.version().digest(),
     ] {
         assert!(line.contains(part), "{part} in {line}");
     }
+    assert_eq!(line.matches(r#""level"#).count(), 1, "{line}");
 }
 
 #[tokio::test]

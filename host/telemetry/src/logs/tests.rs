@@ -72,6 +72,21 @@ fn no_value_can_forge_a_line_of_json() {
 }
 
 #[test]
+fn no_line_is_longer_than_the_limit() {
+    // JSON needs six bytes for a control character.
+    for text in ["x", "é", "\u{1}", FORGERY].map(|part| part.repeat(20_000)) {
+        let line = one_line(LogFormat::Text, || log_in_every_field(&text));
+        assert!(line.len() < MAX_LINE_BYTES, "{}", line.len());
+
+        let line = one_line(LogFormat::Json, || log_in_every_field(&text));
+        assert!(line.len() < MAX_LINE_BYTES, "{}", line.len());
+        let line: Value = serde_json::from_str(&line).unwrap();
+        assert_eq!((&line["level"], &line["subscription"]), (&"WARN".into(), &"orders".into()));
+        assert!(line["error"].as_str().unwrap().len() > 100, "{line}");
+    }
+}
+
+#[test]
 fn a_line_of_text_is_readable() {
     let line = one_line(LogFormat::Text, || {
         let _span = tracing::info_span!("process", subscription = "orders", attempt = 2).entered();
