@@ -208,12 +208,23 @@ pub fn for_handler(message: &Arc<Message>, reads_dead_letters: bool) -> Arc<Mess
                 && names::HISTORY.contains(&name)
                 && message.headers.get(names::REDRIVEN_FROM).is_some())
     };
-    if !message.headers.iter().any(|(name, _)| is_hidden(name)) {
+    let content_type = content_type_in_headers(message);
+    if content_type.is_none() && !message.headers.iter().any(|(name, _)| is_hidden(name)) {
         return message.clone();
     }
     let mut message = Message::clone(message);
     message.headers.retain(|name| !is_hidden(name));
+    message.content_type = message.content_type.or(content_type);
     Arc::new(message)
+}
+
+/// The media type, if only a header has it. The header stays, so that copies keep its spelling.
+fn content_type_in_headers(message: &Message) -> Option<String> {
+    if message.content_type.is_some() {
+        return None;
+    }
+    let mut headers = message.headers.iter().filter(|(name, _)| crate::is_content_type(name));
+    headers.find_map(|(_, value)| value.as_str()).map(str::to_owned)
 }
 
 /// The headers whose names are reserved. `publish` refuses them.
@@ -310,6 +321,24 @@ mod tests {
             &RejectionCause::Handler("no".into()),
             origin,
         )
+    }
+
+    #[test]
+    fn a_handler_gets_the_media_type_from_a_header_in_any_spelling() {
+        let seen = |name: &str, content_type: Option<&str>| {
+            let message = Message {
+                headers: [(name, "text/csv")].into_iter().collect(),
+                content_type: content_type.map(Into::into),
+                ..Message::default()
+            };
+            for_handler(&Arc::new(message), false).content_type.clone()
+        };
+
+        for name in ["content-type", "Content-Type", "contentType", "CONTENT_TYPE"] {
+            assert_eq!(seen(name, None).as_deref(), Some("text/csv"), "{name}");
+            assert_eq!(seen(name, Some("text/xml")).as_deref(), Some("text/xml"), "{name}");
+        }
+        assert_eq!(seen("x-content-type", None), None);
     }
 
     #[test]

@@ -32,7 +32,7 @@ pub use decide::{
 };
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};
-pub use message::{Delivery, HeaderValue, Headers, Message, Receipt};
+pub use message::{Delivery, HeaderValue, Headers, Message, Receipt, is_content_type};
 pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Rejection};
 pub use policy::{Backoff, Budget, Destination, Destinations, Jitter, OnFault, Policy};
 pub use time::{Clock, Mono, Timestamp};

@@ -83,6 +83,14 @@ impl Headers {
         self.get(name).and_then(HeaderValue::as_str)
     }
 
+    /// Like [`text`](Self::text), for a standard header that senders write in any case. Prefers
+    /// the exact name.
+    #[must_use]
+    pub fn text_in_any_case(&self, name: &str) -> Option<&str> {
+        let in_other_case = || self.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
+        self.text(name).or_else(|| in_other_case()?.1.as_str())
+    }
+
     /// Adds a header and removes others with the same name.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<HeaderValue>) {
         let name = name.into();
@@ -123,6 +131,13 @@ impl<N: Into<String>, V: Into<HeaderValue>> FromIterator<(N, V)> for Headers {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         Self(pairs.into_iter().map(|(n, v)| (n.into(), v.into())).collect())
     }
+}
+
+/// Whether a header names the media type: `Content-Type`, `contentType`, `content_type` and so on.
+#[must_use]
+pub fn is_content_type(name: &str) -> bool {
+    let letters = name.bytes().filter(|byte| !matches!(byte, b'-' | b'_'));
+    letters.map(|byte| byte.to_ascii_lowercase()).eq(*b"contenttype")
 }
 
 /// A message. It is the same in each of its deliveries.

@@ -45,7 +45,7 @@ impl TraceContext {
     /// The context in a message's headers.
     #[must_use]
     pub fn of(headers: &Headers) -> Option<Self> {
-        headers.text(TRACEPARENT).and_then(Self::parse)
+        headers.text_in_any_case(TRACEPARENT).and_then(Self::parse)
     }
 
     /// Returns `None` if an id is 0, which the specification forbids.

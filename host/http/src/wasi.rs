@@ -143,7 +143,7 @@ impl WasiHttpHooks for Hooks {
 /// Returns the message's trace context as headers.
 fn trace_headers(message: &Message) -> Vec<(HeaderName, HeaderValue)> {
     let Some(context) = TraceContext::of(&message.headers) else { return Vec::new() };
-    let state = message.headers.text(TRACESTATE);
+    let state = message.headers.text_in_any_case(TRACESTATE);
     let state = state.filter(|state| !state.is_empty() && state.len() <= MAX_TRACESTATE_LEN);
     let headers =
         [(TRACEPARENT, Some(context.to_string())), (TRACESTATE, state.map(str::to_owned))];
@@ -201,6 +201,7 @@ mod tests {
             forwarded(&[("tracestate", "a=1"), ("traceparent", PARENT)]),
             [parent.clone(), state]
         );
+        assert_eq!(forwarded(&[("Traceparent", PARENT), ("TraceState", "a=1")]).len(), 2);
         let long = "x".repeat(513);
         let broken = [("traceparent", PARENT), ("tracestate", "a\r\nx: 1")];
         assert_eq!(forwarded(&broken), std::slice::from_ref(&parent));

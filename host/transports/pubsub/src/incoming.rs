@@ -41,7 +41,7 @@ fn decode(message: PubsubMessage) -> Message {
 
 /// Gives the trace context of Google's client libraries its W3C names, unless the message has a `traceparent`.
 fn rename_trace_context(attributes: &mut BTreeMap<String, String>) {
-    if !attributes.contains_key(TRACEPARENT)
+    if !attributes.keys().any(|name| name.eq_ignore_ascii_case(TRACEPARENT))
         && let Some(parent) = attributes.remove("googclient_traceparent")
     {
         attributes.insert(TRACEPARENT.to_owned(), parent);

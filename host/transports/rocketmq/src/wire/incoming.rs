@@ -113,7 +113,9 @@ fn offset_id(host: SocketAddr, offset: i64) -> String {
 /// Renames the trace context of RocketMQ's own clients to `traceparent`, if the message has none.
 fn rename_trace_context(properties: &mut HashMap<CheetahString, CheetahString>) {
     let context = properties.get(TRACE_CONTEXT).and_then(|text| TraceContext::parse(text));
-    if context.is_none() || properties.contains_key(TRACEPARENT) {
+    if context.is_none()
+        || properties.keys().any(|name| name.as_str().eq_ignore_ascii_case(TRACEPARENT))
+    {
         return;
     }
     if let Some(text) = properties.remove(TRACE_CONTEXT) {

@@ -53,7 +53,10 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     // A dead letter that was moved back to this queue has no SNS envelope: we removed it before making the copy.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
     let undecodable = decode_body(&mut message, &mut attributes, envelope).err();
-    if !attributes.iter().chain(&packed.headers).any(|attribute| attribute.name == TRACEPARENT)
+    if !attributes
+        .iter()
+        .chain(&packed.headers)
+        .any(|attribute| attribute.name.eq_ignore_ascii_case(TRACEPARENT))
         && let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader)
         && let Some(traceparent) = xray_to_traceparent(header)
     {
