@@ -1,10 +1,8 @@
-//! Decides who may use the API.
-//!
-//! Web pages on the operator's machine can reach loopback, too. They can't change anything, because each such request
-//! has a method or a content type that needs a CORS preflight, and we allow none.
+//! Decides who may use the API: everything except health and metrics needs the token.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::{Request, State};
@@ -12,54 +10,57 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::Next;
 use pumphouse_contract::copy::shorten;
 use subtle::ConstantTimeEq;
+use tokio::sync::watch;
 
 use crate::api::{ApiError, ApiResult};
 
 const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
 const MAX_NAME_BYTES: usize = 128;
+/// Minimum time between two log lines about refused requests.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The sender of a request, for the audit log: the name in its `From` header, which nobody checks, and its address.
+/// The sender of a request, for the audit log: the name in its `From` header, which nobody checks,
+/// and its address.
 #[derive(Clone)]
 pub(crate) struct Operator(pub(crate) String);
 
+#[derive(Clone)]
+pub(crate) struct Access {
+    token: watch::Receiver<String>,
+    refusals: Arc<RefusalLog>,
+}
+
+impl Access {
+    pub(crate) fn new(token: watch::Receiver<String>) -> Self {
+        Self { token, refusals: Arc::default() }
+    }
+}
+
 /// Refuses a request without permission, and adds the [`Operator`] to the others.
 pub(crate) async fn check(
-    State(token): State<Option<Arc<str>>>,
+    State(access): State<Access>,
     Extension(peer): Extension<SocketAddr>,
     mut request: Request,
     next: Next,
 ) -> ApiResult {
     let address = peer.ip().to_canonical();
-    if !PUBLIC_PATHS.contains(&request.uri().path()) {
-        authorize(token.as_deref(), address, request.headers())?;
+    let is_public = PUBLIC_PATHS.contains(&request.uri().path());
+    if !is_public && !has_token(request.headers(), &access.token.borrow()) {
+        access.refusals.record(address);
+        let error = "the token is missing or wrong; send `Authorization: Bearer TOKEN`";
+        return Err(ApiError(StatusCode::UNAUTHORIZED, error.into()));
     }
+
     let name = shorten(text(request.headers(), header::FROM).unwrap_or("unknown"), MAX_NAME_BYTES);
     request.extensions_mut().insert(Operator(format!("{name} from {address}")));
     Ok(next.run(request).await)
 }
 
-/// A configured token is also required on loopback, because a proxy may forward requests from elsewhere.
-fn authorize(token: Option<&str>, peer: IpAddr, headers: &HeaderMap) -> ApiResult<()> {
-    let (status, error) = match token {
-        Some(token) if has_token(headers, token) => return Ok(()),
-        Some(_) => (
-            StatusCode::UNAUTHORIZED,
-            "the token is missing or wrong; set PUMPHOUSE_ADMIN_TOKEN, or send `Authorization: Bearer TOKEN`",
-        ),
-        None if !peer.is_loopback() => (
-            StatusCode::FORBIDDEN,
-            "requests from other machines need a token; set host.admin.token",
-        ),
-        None if text(headers, header::HOST).is_some_and(is_ip_or_localhost) => return Ok(()),
-        None => (StatusCode::FORBIDDEN, "the Host header must be an IP address or localhost"),
-    };
-    Err(ApiError(status, error.into()))
-}
-
 fn has_token(headers: &HeaderMap, token: &str) -> bool {
     let credentials = text(headers, header::AUTHORIZATION).and_then(|text| text.split_once(' '));
     credentials.is_some_and(|(scheme, sent)| {
-        scheme.eq_ignore_ascii_case("bearer") && sent.as_bytes().ct_eq(token.as_bytes()).into()
+        scheme.eq_ignore_ascii_case("bearer")
+            && sent.trim().as_bytes().ct_eq(token.as_bytes()).into()
     })
 }
 
@@ -67,15 +68,52 @@ fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     std::str::from_utf8(headers.get(name)?.as_bytes()).ok()
 }
 
-/// Whether a `Host` header contains an IP address or `localhost`. Any other name could belong to an attacker who
-/// points it here (DNS rebinding).
-fn is_ip_or_localhost(host: &str) -> bool {
-    let name = match host.rsplit_once(':') {
-        Some((name, port)) if port.chars().all(|c| c.is_ascii_digit()) => name,
-        Some(_) | None => host,
-    };
-    let bare = name.trim_start_matches('[').trim_end_matches(']');
-    name.eq_ignore_ascii_case("localhost") || bare.parse::<std::net::IpAddr>().is_ok()
+/// Logs the first refused request immediately, and later ones as a sum for each interval.
+/// Holds `None` while no interval is running.
+#[derive(Default)]
+struct RefusalLog(Mutex<Option<Refusals>>);
+
+/// The refused requests that haven't been logged yet.
+struct Refusals {
+    requests: u64,
+    last_address: IpAddr,
+}
+
+impl RefusalLog {
+    fn record(self: &Arc<Self>, address: IpAddr) {
+        let mut pending = self.lock();
+        if let Some(refusals) = &mut *pending {
+            refusals.requests += 1;
+            refusals.last_address = address;
+            return;
+        }
+
+        *pending = Some(Refusals { requests: 1, last_address: address });
+        let log = self.clone();
+        tokio::spawn(async move {
+            while let Some(Refusals { requests, last_address }) = log.take() {
+                tracing::warn!(
+                    target: "pumphouse::audit",
+                    requests,
+                    %last_address,
+                    "admin token missing or wrong"
+                );
+                tokio::time::sleep(LOG_INTERVAL).await;
+            }
+        });
+    }
+
+    /// Takes the refusals for the next line. Ends the interval if there are none.
+    fn take(&self) -> Option<Refusals> {
+        let mut pending = self.lock();
+        let refusals = pending.take().filter(|refusals| refusals.requests > 0)?;
+        *pending = Some(Refusals { requests: 0, ..refusals });
+        Some(refusals)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Refusals>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 #[cfg(test)]
@@ -83,28 +121,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_machines_always_need_the_token() {
-        for (token, peer, sent, status) in [
-            (None, "127.0.0.1", "", None),
-            (None, "10.0.0.1", "Bearer ", Some(403)),
-            (Some("secret"), "10.0.0.1", "Bearer secret", None),
-            (Some("secret"), "10.0.0.1", "Bearer secre", Some(401)),
-            (Some("secret"), "127.0.0.1", "", Some(401)),
+    fn only_the_whole_token_is_accepted_with_the_scheme_in_any_case() {
+        for (sent, is_accepted) in [
+            ("Bearer secret", true),
+            ("bearer secret", true),
+            ("BEARER  secret", true),
+            ("Bearer secre", false),
+            ("Bearer Secret", false),
+            ("Bearer ", false),
+            ("Basic secret", false),
+            ("secret", false),
         ] {
-            let headers = [(header::HOST, "localhost"), (header::AUTHORIZATION, sent)];
-            let headers = headers.map(|(name, value)| (name, value.parse().unwrap()));
-            let result = authorize(token, peer.parse().unwrap(), &HeaderMap::from_iter(headers));
-            assert_eq!(result.err().map(|error| error.0.as_u16()), status, "{peer} {sent}");
-        }
-    }
-
-    #[test]
-    fn only_ip_addresses_and_localhost_are_accepted() {
-        for valid in ["127.0.0.1", "127.0.0.1:9180", "[::1]:9180", "localhost:1", "LOCALHOST"] {
-            assert!(is_ip_or_localhost(valid), "{valid}");
-        }
-        for bad in ["", "evil.example", "evil.example:9180", "127.0.0.1.evil.example"] {
-            assert!(!is_ip_or_localhost(bad), "{bad}");
+            let headers = HeaderMap::from_iter([(header::AUTHORIZATION, sent.parse().unwrap())]);
+            assert_eq!(has_token(&headers, "secret"), is_accepted, "{sent}");
         }
     }
 }

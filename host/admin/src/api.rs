@@ -12,6 +12,7 @@ use pumphouse_contract::ports::{
     Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
 use serde::Serialize;
+use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
@@ -21,6 +22,18 @@ const MAX_PAGE_SIZE: usize = 1_000;
 
 /// Returns the host's metrics as OpenMetrics text. Must not block.
 pub type Metrics = Arc<dyn Fn() -> String + Send + Sync>;
+
+/// Whether the host can work. No subscription, handler or reload affects it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Readiness {
+    /// The host has started, and its state store works.
+    Ready,
+    /// The host is shutting down.
+    Stopping,
+    /// The state store can't be read or written.
+    StateStoreFailed,
+}
 
 /// The parts of the host that the admin interface uses.
 #[derive(Clone)]
@@ -41,8 +54,10 @@ pub struct AdminPorts {
     pub metrics: Metrics,
     /// The queues of the embedded broker, if there is one.
     pub queues: Option<Arc<dyn Queues>>,
-    /// The token that requests must have. Without one, only this machine may use more than health and metrics.
-    pub token: Option<Arc<str>>,
+    /// Says whether the host can work. Must not block.
+    pub readiness: Arc<dyn Fn() -> Readiness + Send + Sync>,
+    /// The current token. Every request needs it, except those for health and metrics.
+    pub token: watch::Receiver<String>,
     /// The host's version.
     pub version: &'static str,
 }

@@ -25,6 +25,7 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 #[into_params(parameter_in = Query)]
 pub(crate) struct WaitQuery {
     /// How long to wait for the job's end. The default and the maximum are 5,000.
+    #[param(format = "uint64")]
     wait_ms: Option<u64>,
     /// The previous response's `next`.
     after: Option<usize>,

@@ -9,6 +9,7 @@ mod dead_letters;
 mod deliveries;
 mod jobs;
 mod message;
+mod openapi;
 mod queues;
 mod routes;
 mod server;
@@ -16,7 +17,7 @@ mod stages;
 mod status;
 mod tenants;
 
-pub use api::{AdminPorts, Metrics};
+pub use api::{AdminPorts, Metrics, Readiness};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use message::{JsonMessage, MessageList};

@@ -6,6 +6,7 @@ use std::fmt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
+use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
@@ -87,7 +88,8 @@ impl JsonMessage {
             (Some(_), Some(_)) => return Err("it has both body and body_base64".into()),
         };
         let published_at = self.published_at.map(|at| {
-            let parsed = at.as_u64().map(Timestamp).or_else(|| Timestamp::parse(at.as_str()?));
+            let parsed =
+                at.as_u64().map(Timestamp).or_else(|| Timestamp::parse_clamped(at.as_str()?));
             parsed.ok_or("published_at is not a date such as \"2026-12-24T18:00:00Z\"")
         });
         Ok(Message {
@@ -98,6 +100,29 @@ impl JsonMessage {
             published_at: published_at.transpose()?,
             body: body.into(),
         })
+    }
+}
+
+/// A message that must be a JSON object. Serde would also take the fields from a list.
+pub(crate) struct MessageObject(pub(crate) JsonMessage);
+
+impl<'a> Deserialize<'a> for MessageObject {
+    fn deserialize<D: Deserializer<'a>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_map(ObjectVisitor).map(Self)
+    }
+}
+
+struct ObjectVisitor;
+
+impl<'a> Visitor<'a> for ObjectVisitor {
+    type Value = JsonMessage;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(r#"a message such as {"body": "text"}"#)
+    }
+
+    fn visit_map<A: MapAccess<'a>>(self, map: A) -> Result<Self::Value, A::Error> {
+        JsonMessage::deserialize(MapAccessDeserializer::new(map))
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
-use crate::message::{JsonMessage, MessageList};
+use crate::message::{JsonMessage, MessageList, MessageObject};
 
 /// Maximum size of a request: a message of 4 MiB in base64, and the JSON around it.
 pub(crate) const MAX_REQUEST_BYTES: usize = 6 << 20;
@@ -27,10 +27,11 @@ static PEEK_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_PEEKS);
 pub(crate) async fn publish(
     State(ports): State<AdminPorts>,
     Path(queue): Path<String>,
-    body: Result<Json<JsonMessage>, JsonRejection>,
+    body: Result<Json<MessageObject>, JsonRejection>,
 ) -> ApiResult {
+    let Json(MessageObject(message)) = body?;
     let message =
-        body?.0.into_message().map_err(|error| ApiError(StatusCode::BAD_REQUEST, error))?;
+        message.into_message().map_err(|error| ApiError(StatusCode::BAD_REQUEST, error))?;
     let id = queues(&ports)?.publish(&queue, message.into()).await?;
     Ok(json_response(StatusCode::CREATED, json!({ "id": id })))
 }

@@ -1,31 +1,24 @@
-//! Maps paths to endpoints, and describes them in OpenAPI.
+//! Maps paths to endpoints.
 
+use axum::body::to_bytes;
 use axum::extract::DefaultBodyLimit;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router, middleware};
-use pumphouse_contract::dead_letters::JobStatus;
 use utoipa::OpenApi;
-use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::api::{AdminPorts, ApiError, Problem};
+use crate::access::Access;
+use crate::api::{AdminPorts, ApiError};
+use crate::openapi::{self, Description};
 use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants};
 
-#[derive(OpenApi)]
-#[openapi(
-    info(
-        title = "Pumphouse admin API",
-        description = "Watch a host, pause its subscriptions, and manage its dead letters."
-    ),
-    components(schemas(JobStatus, Problem)),
-    security(("token" = []))
-)]
-struct Description;
+const MAX_ERROR_BYTES: usize = 64 * 1024;
 
 pub(crate) fn router(ports: AdminPorts) -> Router {
-    let (router, mut description) = OpenApiRouter::with_openapi(Description::openapi())
+    let (router, description) = OpenApiRouter::with_openapi(Description::openapi())
         .routes(routes!(status::health))
         .routes(routes!(status::readiness))
         .routes(routes!(status::metrics))
@@ -45,15 +38,27 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(jobs::discard))
         .routes(routes!(jobs::wait_for_job, jobs::cancel_job))
         .split_for_parts();
-    let token = SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer));
-    description.components.get_or_insert_default().add_security_scheme("token", token);
     router
-        .route("/openapi.json", get(Json(description)))
+        .route("/openapi.json", get(Json(openapi::complete(description))))
         .fallback(not_found)
         .method_not_allowed_fallback(method_not_allowed)
+        .layer(middleware::map_response(to_problem))
         .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
-        .layer(middleware::from_fn_with_state(ports.token.clone(), access::check))
+        .layer(middleware::from_fn_with_state(Access::new(ports.token.clone()), access::check))
         .with_state(ports)
+}
+
+/// Axum's extractors answer in plain text. This gives their errors the same format as ours.
+async fn to_problem(response: Response) -> Response {
+    let status = response.status();
+    let content_type = response.headers().get(header::CONTENT_TYPE);
+    let is_text = content_type.is_some_and(|value| value.as_bytes().starts_with(b"text/plain"));
+    if !status.is_client_error() || !is_text {
+        return response;
+    }
+
+    let text = to_bytes(response.into_body(), MAX_ERROR_BYTES).await.unwrap_or_default();
+    ApiError(status, String::from_utf8_lossy(&text).into_owned()).into_response()
 }
 
 async fn not_found() -> ApiError {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::access::Operator;
-use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, Readiness, json_response};
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -24,45 +24,25 @@ pub(crate) async fn health() -> Response {
     json_response(StatusCode::OK, json!({ "status": "alive" }))
 }
 
+/// Anyone may read it, so it has no names and no errors.
 #[derive(Serialize, ToSchema)]
-struct Readiness {
-    ready: bool,
-    not_ready: Vec<NotReady>,
+struct ReadinessStatus {
+    status: Readiness,
 }
 
-#[derive(Serialize, ToSchema)]
-struct NotReady {
-    name: String,
-    condition: &'static str,
-    problem: Option<String>,
-}
-
-/// Says whether every subscription works
+/// Says whether this host can work
+///
+/// A broken subscription or handler doesn't change the answer. `/status` shows those.
 #[utoipa::path(get, path = "/readyz", security(()), responses(
-    (status = OK, description = "Ready", body = Readiness),
-    (status = SERVICE_UNAVAILABLE, description = "Not ready", body = Readiness)))]
+    (status = OK, description = "Ready", body = ReadinessStatus),
+    (status = SERVICE_UNAVAILABLE, description = "Not ready", body = ReadinessStatus)))]
 pub(crate) async fn readiness(State(ports): State<AdminPorts>) -> Response {
-    let statuses = ports.subscriptions.list().into_iter();
-    let mut not_ready: Vec<NotReady> =
-        statuses.filter(|s| !s.condition.is_ready()).map(NotReady::from).collect();
-    let handlers = ports.handlers.list().into_iter().map(|handler| (handler.name, handler.problem));
-    let configuration = ("configuration".to_owned(), ports.subscriptions.rejected_configuration());
-    let rejected = handlers.chain([configuration]).filter(|(_, problem)| problem.is_some());
-    not_ready.extend(rejected.map(|(name, problem)| NotReady {
-        name,
-        condition: "rejected",
-        problem,
-    }));
-    let ready = not_ready.is_empty();
-    let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    json_response(status, Readiness { ready, not_ready })
-}
-
-impl From<SubscriptionStatus> for NotReady {
-    fn from(status: SubscriptionStatus) -> Self {
-        let SubscriptionStatus { name, condition, problem, .. } = status;
-        Self { name, condition: condition.label(), problem }
-    }
+    let status = (ports.readiness)();
+    let code = match status {
+        Readiness::Ready => StatusCode::OK,
+        Readiness::Stopping | Readiness::StateStoreFailed => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    json_response(code, ReadinessStatus { status })
 }
 
 #[derive(Serialize, ToSchema)]

@@ -4,6 +4,9 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use pumphouse_contract::copy::shorten;
+use pumphouse_telemetry::MAX_LINE_BYTES;
+
 /// The exit codes, as documented in `docs/operating.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
@@ -68,6 +71,9 @@ pub(crate) fn report(error: &anyhow::Error) -> Exit {
     } else {
         ("error: ", Exit::Failed)
     };
-    let _ = writeln!(std::io::stderr().lock(), "{prefix}{error:#}");
+    // For `run`, standard error is the log.
+    for line in format!("{prefix}{error:#}").lines() {
+        note(shorten(line, MAX_LINE_BYTES - 1));
+    }
     exit
 }

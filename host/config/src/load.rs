@@ -11,6 +11,7 @@ use crate::analysis::{findings, rules};
 use crate::diagnostics::{Code, Diagnostics, Problem, Report, join, syntax};
 use crate::reader::Table;
 use crate::sections::root::Config;
+use crate::sections::secret::SecretError;
 use crate::sections::tenant::{Grants, HandlerConfig};
 use crate::sections::transport::Build;
 
@@ -46,6 +47,7 @@ pub fn check(
 ) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, build, |config, report| {
         check_certificates(config, report);
+        check_admin_token(config, report);
         for handler in config.handlers.values() {
             let key = handler.key_path("component");
             check_secrets(handler, report);
@@ -71,6 +73,15 @@ fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
             let message = format!("{error}; the host won't start without it");
             report.warn(&handler.key_path(&key), Problem::new(Code::Grant, message));
         }
+    }
+}
+
+/// A token that can't be read may exist on the host's machine.
+fn check_admin_token(config: &Config, report: &Report<'_>) {
+    if let Some(token) = &config.host.admin_token
+        && let Err(error @ SecretError::Token(_)) = token.resolve_token()
+    {
+        report.error("host.admin.token", Problem::wrong_value(error.to_string()));
     }
 }
 

@@ -74,4 +74,9 @@ pub trait State: Send + Sync {
     /// # Errors
     /// The store can't be used.
     fn check(&self) -> BoxFuture<'_, Result<(), StateError>>;
+
+    /// Whether a request has failed since the last successful [`check`](Self::check).
+    fn has_failed(&self) -> bool {
+        false
+    }
 }

@@ -23,7 +23,7 @@ impl TryFrom<String> for Timestamp {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        Self::parse(&text).ok_or("expected a time such as 2026-12-24T18:00:00Z")
+        Self::parse_clamped(&text).ok_or("expected a time such as 2026-12-24T18:00:00Z")
     }
 }
 
@@ -38,6 +38,18 @@ impl Timestamp {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         text.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok().map(Self)
+    }
+
+    /// Like [`parse`](Self::parse), but a valid date outside of our range becomes the nearest one.
+    #[must_use]
+    pub fn parse_clamped(text: &str) -> Option<Self> {
+        let at = text.parse::<jiff::Timestamp>().ok().or_else(|| {
+            // Jiff's timestamps end two days before the year 10000.
+            let pieces = jiff::fmt::temporal::Pieces::parse(text).ok()?;
+            let is_too_late = pieces.offset().is_some() && pieces.date().year() == 9999;
+            is_too_late.then_some(jiff::Timestamp::MAX)
+        })?;
+        Some(Self(at.as_millisecond().try_into().unwrap_or(0)))
     }
 
     /// The date in RFC 3339, in UTC with milliseconds: `2026-11-30T02:50:14.123Z`.
@@ -84,6 +96,13 @@ mod tests {
         assert_eq!(Timestamp(1_796_007_014_123).rfc3339(), "2026-11-30T02:50:14.123Z");
         assert_eq!(Timestamp(0).rfc3339(), "1970-01-01T00:00:00.000Z");
         assert!(!Timestamp(u64::MAX).rfc3339().is_empty());
+    }
+
+    #[test]
+    fn every_valid_date_can_be_clamped() {
+        assert_eq!(Timestamp::parse_clamped("0001-01-01T00:00:00Z"), Some(Timestamp(0)));
+        assert!(Timestamp::parse_clamped("9999-12-31T23:59:59Z") > Some(Timestamp(1 << 47)));
+        assert_eq!(Timestamp::parse_clamped("9999-12-31"), None);
     }
 
     #[test]

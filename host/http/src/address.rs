@@ -1,6 +1,7 @@
 //! Decides which addresses belong to the public internet.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// The first address of a network, and the number of bits in its prefix.
 type Network4 = (Ipv4Addr, u32);
@@ -58,6 +59,23 @@ pub(crate) fn is_public(address: IpAddr) -> bool {
     }
 }
 
+/// Whether a connection to `target` may arrive at a listener on this machine.
+pub(crate) fn reaches(target: SocketAddr, listener: SocketAddr) -> bool {
+    if target.port() != listener.port() {
+        return false;
+    }
+    let (target, listener) = (target.ip().to_canonical(), listener.ip().to_canonical());
+    // The system connects to loopback instead of an unspecified address.
+    target == listener || target.is_unspecified() || (listener.is_unspecified() && is_local(target))
+}
+
+/// Only the addresses of this machine can be bound. If the system can't tell, the address counts as local.
+fn is_local(address: IpAddr) -> bool {
+    UdpSocket::bind((address, 0))
+        .err()
+        .is_none_or(|error| error.kind() != ErrorKind::AddrNotAvailable)
+}
+
 fn is_public_v4(address: Ipv4Addr) -> bool {
     !NON_PUBLIC_V4.iter().any(|network| is_in_v4(address, *network))
 }
@@ -91,6 +109,24 @@ fn is_in_v6(address: Ipv6Addr, (network, bits): Network6) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_listener_is_recognized_under_each_of_its_addresses() {
+        for (target, listener, expected) in [
+            ("127.0.0.1:9180", "127.0.0.1:9180", true),
+            ("0.0.0.0:9180", "127.0.0.1:9180", true),
+            ("[::ffff:127.0.0.1]:9180", "127.0.0.1:9180", true),
+            ("[::]:9180", "[::1]:9180", true),
+            ("127.0.0.1:9180", "0.0.0.0:9180", true),
+            ("127.0.0.1:9180", "[::]:9180", true),
+            ("127.0.0.1:8080", "127.0.0.1:9180", false),
+            ("127.0.0.2:9180", "127.0.0.1:9180", false),
+            ("203.0.113.7:9180", "0.0.0.0:9180", false),
+        ] {
+            let result = reaches(target.parse().unwrap(), listener.parse().unwrap());
+            assert_eq!(result, expected, "{target} and {listener}");
+        }
+    }
 
     #[test]
     fn only_addresses_of_the_public_internet_are_public() {

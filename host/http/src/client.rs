@@ -1,5 +1,6 @@
 //! Creates a client for each handler.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
@@ -14,14 +15,15 @@ use crate::grant::{HttpGrant, HttpScheme};
 pub struct HttpClients {
     resolvers: Resolvers,
     ca_files: Vec<PathBuf>,
+    admin_address: Option<SocketAddr>,
     /// Created for the first handler that needs it, because reading the system's certificates takes milliseconds.
     tls: OnceLock<Arc<ClientConfig>>,
 }
 
 impl HttpClients {
-    /// Trusts the certificates in `ca_files` in addition to the system's.
-    pub fn new(ca_files: Vec<PathBuf>) -> Self {
-        Self { resolvers: Resolvers::default(), ca_files, tls: OnceLock::new() }
+    /// Trusts the certificates in `ca_files` in addition to the system's. No client connects to `admin_address`.
+    pub fn new(ca_files: Vec<PathBuf>, admin_address: Option<SocketAddr>) -> Self {
+        Self { resolvers: Resolvers::default(), ca_files, admin_address, tls: OnceLock::new() }
     }
 
     /// Creates the client for one version of a handler. May read files.
@@ -33,7 +35,13 @@ impl HttpClients {
         let tls = needs_tls.then(|| self.tls()).transpose()?;
         let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
         let resolver = self.resolvers.for_tenant(tenant);
-        Ok(HttpClient { handler: handler.into(), grant: grant.clone(), resolver, tls })
+        Ok(HttpClient {
+            handler: handler.into(),
+            grant: grant.clone(),
+            resolver,
+            tls,
+            admin_address: self.admin_address,
+        })
     }
 
     /// Doesn't store failures, so the next deployment tries again.
@@ -52,5 +60,6 @@ pub struct HttpClient {
     pub(crate) handler: Arc<str>,
     pub(crate) grant: HttpGrant,
     pub(crate) resolver: Resolver,
+    pub(crate) admin_address: Option<SocketAddr>,
     pub(crate) tls: Option<Arc<ClientConfig>>,
 }

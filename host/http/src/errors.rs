@@ -66,7 +66,7 @@ pub(crate) fn explain(error: &Error, method: &str, target: &Target, grant: &Http
             }
         },
         Error::DestinationIpProhibited => {
-            "goes to a private address; if you want that, add `private = true` to its rule in `grants.http`".to_owned()
+            "goes to a private address; if you want that, add `private = true` to its rule in `grants.http` (the host's admin address is never allowed)".to_owned()
         }
         Error::DnsError { rcode: Some(reason), .. } => format!("failed: {reason}"),
         error => format!("failed: {error}"),

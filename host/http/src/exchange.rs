@@ -132,6 +132,12 @@ impl Exchange {
         let resolved = timeout_at(deadline, self.client.resolver.resolve(&target.host)).await;
         let addresses = resolved.map_err(|_| Error::DnsTimeout)??;
         check_addresses(&addresses, rule)?;
+        if let Some(admin) = self.client.admin_address
+            && addresses.iter().any(|ip| address::reaches((*ip, target.port).into(), admin))
+        {
+            return Err(Error::DestinationIpProhibited);
+        }
+
         let stream = connect::tcp(&addresses, target.port, deadline).await?;
         match target.scheme {
             HttpScheme::Http => Ok(Box::new(stream)),

@@ -78,7 +78,7 @@ impl Resources {
             memory_cache: MemoryCache::new(settings.max_loaded),
             drop_queue,
             linkers: Linkers::default(),
-            http_clients: HttpClients::new(settings.http_ca_files.clone()),
+            http_clients: HttpClients::new(settings.http_ca_files.clone(), settings.admin_address),
             build_id: build_id(),
             deploy_limit: Semaphore::new(MAX_CONCURRENT_DEPLOYS),
             guest_runtime: runtime.handle().clone(),

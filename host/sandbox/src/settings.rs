@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +39,8 @@ pub struct SandboxSettings {
     pub scan_interval: Duration,
     /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the system's.
     pub http_ca_files: Vec<PathBuf>,
+    /// The host's admin address. Handlers can't connect to it, whatever their grants.
+    pub admin_address: Option<SocketAddr>,
 }
 
 impl Default for SandboxSettings {
@@ -53,6 +56,7 @@ impl Default for SandboxSettings {
             max_component_bytes: 128 * MIB,
             scan_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
+            admin_address: None,
         }
     }
 }

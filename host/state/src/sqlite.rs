@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
@@ -30,6 +31,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct SqliteState {
     requests: mpsc::Sender<Request>,
     path: Arc<str>,
+    has_failed: AtomicBool,
 }
 
 impl SqliteState {
@@ -47,7 +49,11 @@ impl SqliteState {
             .name("pumphouse-state".to_owned())
             .spawn(move || writer::run(store, receiver))
             .map_err(|source| StateOpenError::Thread { path: file.clone(), source })?;
-        Ok(Self { requests: sender, path: file.display().to_string().into() })
+        Ok(Self {
+            requests: sender,
+            path: file.display().to_string().into(),
+            has_failed: false.into(),
+        })
     }
 
     /// Completes the pending requests, closes the database and ends the thread. Later calls fail. Waits at most 10 s.
@@ -75,6 +81,7 @@ impl SqliteState {
         tokio::time::timeout(REQUEST_TIMEOUT, exchange)
             .await
             .unwrap_or_else(|_| Err(self.error("no answer within 10 s")))
+            .inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
     }
 
     fn error(&self, text: &str) -> StateError {
@@ -108,6 +115,14 @@ impl State for SqliteState {
     }
 
     fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(self.send(Request::Check))
+        Box::pin(async {
+            self.send(Request::Check).await?;
+            self.has_failed.store(false, Ordering::Relaxed);
+            Ok(())
+        })
+    }
+
+    fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Relaxed)
     }
 }

@@ -1,5 +1,8 @@
 //! Accesses the admin API of a running host.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use base64::Engine;
@@ -8,6 +11,23 @@ use serde_json::{Value, json};
 
 /// Timeout for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The files that may contain the token of each host, by its URL.
+static TOKEN_FILES: Mutex<BTreeMap<String, Vec<PathBuf>>> = Mutex::new(BTreeMap::new());
+
+/// Sends the token in the first of these files that exists with all later requests to `base`.
+pub(crate) fn set_token_files(base: String, files: Vec<PathBuf>) {
+    TOKEN_FILES.lock().expect("the files").insert(base + "/", files);
+}
+
+/// The current token of the host with this URL. Empty if it has none yet.
+pub(crate) fn token(url: &str) -> String {
+    let hosts = TOKEN_FILES.lock().expect("the files");
+    let mut files =
+        hosts.iter().filter(|(base, _)| url.starts_with(*base)).flat_map(|(_, files)| files);
+    let token = files.find_map(|file| std::fs::read_to_string(file).ok());
+    token.unwrap_or_default().trim().to_owned()
+}
 
 /// An HTTP response.
 #[derive(Debug, Clone)]
@@ -35,10 +55,17 @@ fn agent() -> ureq::Agent {
     config.into()
 }
 
-/// Sends a GET request. Returns `None` if nothing answers.
+/// Sends a GET request with the host's token. Returns `None` if nothing answers.
 #[must_use]
 pub fn get(url: &str) -> Option<Response> {
-    let mut response = agent().get(url).call().ok()?;
+    get_with_token(url, &token(url))
+}
+
+/// Like [`get`], with another token.
+#[must_use]
+pub fn get_with_token(url: &str, token: &str) -> Option<Response> {
+    let request = agent().get(url).header("authorization", format!("Bearer {token}"));
+    let mut response = request.call().ok()?;
     let text = response.body_mut().read_to_string().ok()?;
     Some(Response { status: response.status().as_u16(), text })
 }
@@ -46,7 +73,8 @@ pub fn get(url: &str) -> Option<Response> {
 /// Sends a POST request with JSON.
 #[must_use]
 pub fn post(url: &str, body: &Value) -> Response {
-    let mut response = agent().post(url).send_json(body).expect("an answer");
+    let request = agent().post(url).header("authorization", format!("Bearer {}", token(url)));
+    let mut response = request.send_json(body).expect("an answer");
     let text = response.body_mut().read_to_string().expect("an answer");
     Response { status: response.status().as_u16(), text }
 }

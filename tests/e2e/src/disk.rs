@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::Write;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -38,6 +39,12 @@ impl SmallDisk {
             disk.path().join("ready").exists()
         });
         fs::remove_file(disk.path().join("ready")).expect("a removed marker");
+
+        // Commands run outside of the namespace, and need these files of a host inside.
+        for name in ["admin.token", "admin.address"] {
+            let _ = fs::remove_file(mount_point.join(name));
+            symlink(disk.path().join(name), mount_point.join(name)).expect("a link");
+        }
         disk
     }
 

@@ -122,7 +122,25 @@ impl Host {
         get(&format!("{}/readyz", self.base)).map_or(0, |response| response.status)
     }
 
-    /// Waits until the host is ready.
+    /// Whether every subscription receives or is paused, and no file was rejected.
+    #[must_use]
+    pub fn is_working(&self) -> bool {
+        let status = self.status();
+        let (Some(subscriptions), Some(handlers)) =
+            (status["subscriptions"].as_array(), status["handlers"].as_array())
+        else {
+            return false;
+        };
+
+        let works = |subscription: &Value| {
+            matches!(subscription["condition"].as_str(), Some("running" | "paused" | "probing"))
+        };
+        subscriptions.iter().all(works)
+            && handlers.iter().all(|handler| handler["problem"].is_null())
+            && status["configuration_problem"].is_null()
+    }
+
+    /// Waits until the host [is working](Self::is_working).
     pub fn wait_ready(&mut self) {
         // The host may have to compile components first. It does so at low priority, which is slow on a busy machine.
         let limit = Duration::from_secs(180);
@@ -130,7 +148,7 @@ impl Host {
             if !self.is_running() {
                 return Some(false);
             }
-            (self.readiness() == 200).then_some(true)
+            self.is_working().then_some(true)
         });
         assert_eq!(ready, Some(true), "the host did not come up; its log ends:\n{}", self.tail());
     }

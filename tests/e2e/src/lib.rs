@@ -24,7 +24,7 @@ mod suite;
 mod test_env;
 mod wait;
 
-pub use admin::{Metrics, Response, get, post, publish_to};
+pub use admin::{Metrics, Response, get, get_with_token, post, publish_to};
 pub use build::{binary, digest, guest, guests, root};
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::admin::{set_token_files, token};
 use crate::build::{binary, guests, shared_folder};
 use crate::cli::{Output, run, run_within};
 use crate::host::Host;
@@ -45,6 +46,9 @@ impl TestEnv {
             environment: Vec::new(),
             logs: Mutex::default(),
         };
+        let link = format!("user-state/pumphouse/hosts/{}/admin.token", env.port());
+        let token_files = ["admin.token", "state/admin.token", &link].map(|name| env.path(name));
+        set_token_files(env.admin(), token_files.into());
         env.share_compile_cache();
         env.configure(text);
         env
@@ -103,6 +107,12 @@ impl TestEnv {
         format!("http://127.0.0.1:{}", self.port.number)
     }
 
+    /// The token that the host generated. A test that configures one writes it to `admin.token` in its folder.
+    #[must_use]
+    pub fn token(&self) -> String {
+        token(&(self.admin() + "/"))
+    }
+
     /// The port of the admin API.
     #[must_use]
     pub fn port(&self) -> u16 {
@@ -120,6 +130,8 @@ impl TestEnv {
 
     fn set_environment(&self, command: &mut Command) {
         command.env("XDG_CACHE_HOME", self.path("user-cache"));
+        command.env("XDG_STATE_HOME", self.path("user-state"));
+        command.env_remove("PUMPHOUSE_ADMIN_TOKEN");
         let prefixes = ["AWS_", "PUBSUB_", "GOOGLE_", "CLOUDSDK_", "ROCKETMQ_"];
         let is_hidden = |name: &str| {
             name == "RUST_LOG" || prefixes.iter().any(|prefix| name.starts_with(prefix))

@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use pumphouse_admin::{AdminPorts, Metrics, serve};
+use pumphouse_admin::{AdminPorts, Metrics, Readiness, serve};
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
@@ -24,8 +24,10 @@ use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
+
+const TOKEN: &str = "the-token-of-the-tests";
 
 /// A host whose state the test sets.
 #[derive(Default)]
@@ -34,6 +36,7 @@ struct FakeHost {
     tenants: usize,
     subscriptions: Mutex<Vec<SubscriptionStatus>>,
     rejected: Mutex<Option<String>>,
+    not_ready: Mutex<Option<Readiness>>,
 }
 
 impl Subscriptions for FakeHost {
@@ -197,7 +200,11 @@ impl Admin {
             limits: host.clone(),
             metrics,
             queues: None,
-            token: None,
+            readiness: Arc::new({
+                let host = host.clone();
+                move || host.not_ready.lock().unwrap().unwrap_or(Readiness::Ready)
+            }),
+            token: watch::channel(TOKEN.to_owned()).1,
             dead_letters: host.clone(),
             version: "1.2.3",
         };
@@ -220,7 +227,7 @@ impl Admin {
     }
 
     async fn request(&self, method: &str, path: &str) -> Response {
-        self.send(format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").as_bytes()).await
+        self.send(format!("{}\r\n", head(method, path)).as_bytes()).await
     }
 
     async fn get(&self, path: &str) -> Response {
@@ -237,6 +244,11 @@ impl Admin {
         stream.write_all(request).await.unwrap();
         Response::read(&mut stream).await
     }
+}
+
+/// The beginning of a request with the token. More headers may follow.
+fn head(method: &str, path: &str) -> String {
+    format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {TOKEN}\r\n")
 }
 
 struct Response {

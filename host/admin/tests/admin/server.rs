@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use pumphouse_admin::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
+use pumphouse_admin::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, Readiness, SHUTDOWN_TIMEOUT};
 use pumphouse_contract::activity::{Activity, RecentError};
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
 use pumphouse_contract::{FaultKind, Timestamp};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::Admin;
+use crate::{Admin, head};
 
 fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> SubscriptionStatus {
     let error =
@@ -43,41 +43,39 @@ async fn a_host_is_alive_even_if_a_subscription_waits() {
 }
 
 #[tokio::test]
-async fn a_host_is_ready_if_all_subscriptions_run() {
-    let admin = Admin::start().await;
-    let response = admin.get("/readyz").await;
-    assert_eq!(
-        (response.status, response.json()),
-        (200, json!({ "ready": true, "not_ready": [] }))
-    );
-    for (condition, status) in [
-        (Condition::Running, 200),
-        (Condition::Starting, 503),
-        (Condition::Waiting, 503),
-        (Condition::Draining, 503),
-        (Condition::Stopped, 503),
+async fn readiness_is_one_word_and_ignores_what_tenants_break() {
+    let admin = Admin::with_tenants(1).await;
+    *admin.host.subscriptions.lock().unwrap() =
+        vec![subscription("orders", Condition::Waiting, Some("queue deleted"))];
+    *admin.host.rejected.lock().unwrap() = Some("line 3: unknown key".into());
+
+    for (not_ready, status, word) in [
+        (None, 200, "ready"),
+        (Some(Readiness::Stopping), 503, "stopping"),
+        (Some(Readiness::StateStoreFailed), 503, "state-store-failed"),
     ] {
-        *admin.host.subscriptions.lock().unwrap() = vec![
-            subscription("orders", Condition::Running, None),
-            subscription("returns", condition, Some("broker unavailable")),
-        ];
-        let response = admin.get("/readyz").await;
-        assert_eq!(response.status, status, "{condition:?}");
-        let expected = if status == 200 {
-            json!([])
-        } else {
-            json!([{ "name": "returns", "condition": condition.label(), "problem": "broker unavailable" }])
-        };
-        assert_eq!(response.json()["not_ready"], expected, "{condition:?}");
+        *admin.host.not_ready.lock().unwrap() = not_ready;
+        assert_eq!(admin.get_json("/readyz").await, (status, json!({ "status": word })));
     }
 }
 
 #[tokio::test]
-async fn a_host_with_a_rejected_component_is_not_ready() {
-    let (status, body) = Admin::with_tenants(1).await.get_json("/readyz").await;
-    let handler =
-        json!({ "name": "t0000/b", "condition": "rejected", "problem": "not a component" });
-    assert_eq!((status, &body["not_ready"]), (503, &json!([handler])));
+async fn every_operation_needs_the_token_except_health_and_metrics() {
+    let admin = Admin::start().await;
+    let (_, api) = admin.get_json("/openapi.json").await;
+
+    let mut public = Vec::new();
+    for (path, operations) in api["paths"].as_object().unwrap() {
+        for method in operations.as_object().unwrap().keys() {
+            let (method, path) = (method.to_uppercase(), path.replace(['{', '}'], ""));
+            let request = format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n\r\n");
+            if admin.send(request.as_bytes()).await.status != 401 {
+                public.push(path);
+            }
+        }
+    }
+    public.sort();
+    assert_eq!(public, ["/healthz", "/metrics", "/readyz"]);
 }
 
 #[tokio::test]
@@ -87,7 +85,6 @@ async fn the_status_says_why_the_configuration_was_rejected() {
     *admin.host.rejected.lock().unwrap() = Some("line 3: unknown key".into());
     let response = admin.get("/status").await;
     assert_eq!(response.json()["configuration_problem"], "line 3: unknown key");
-    assert_eq!(admin.get("/readyz").await.status, 503);
 }
 
 #[tokio::test]
@@ -95,10 +92,7 @@ async fn the_status_lists_subscriptions_and_handlers() {
     let admin = Admin::with_tenants(1).await;
     *admin.host.subscriptions.lock().unwrap() =
         vec![subscription("orders", Condition::Waiting, Some("broker unavailable"))];
-    let from_web_page = admin.send(b"GET /status HTTP/1.1\r\nhost: evil.example\r\n\r\n").await;
-    assert_eq!(from_web_page.status, 403);
-    let response =
-        admin.send(b"GET /status?waiting=true HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
+    let response = admin.get("/status?waiting=true").await;
     assert_eq!(response.status, 200);
     let error =
         json!({ "fault": "trap", "detail": "boom", "times": 3, "at": "1970-01-01T00:00:00.000Z" });
@@ -185,7 +179,7 @@ async fn malformed_and_oversized_requests_are_refused() {
 async fn a_request_is_refused_without_waiting_for_its_body() {
     let admin = Admin::start().await;
     let start = Instant::now();
-    let head = "POST /status HTTP/1.1\r\nhost: localhost\r\ncontent-length: 99999999999\r\n\r\n";
+    let head = head("POST", "/status") + "content-length: 99999999999\r\n\r\n";
     assert_eq!(admin.send(head.as_bytes()).await.status, 405);
     assert!(start.elapsed() < HEADER_TIMEOUT, "{:?}", start.elapsed());
 }
@@ -197,7 +191,7 @@ async fn slow_clients_do_not_delay_health_checks() {
     for request in [
         "",
         "GET /healthz HTTP/1.1\r\nx",
-        "POST /v1/queues/orders/messages HTTP/1.1\r\nhost: localhost\r\ncontent-length: 99\r\n\r\n{",
+        &(head("POST", "/v1/queues/orders/messages") + "content-length: 99\r\n\r\n{"),
         "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n",
     ] {
         let mut slow = Vec::new();

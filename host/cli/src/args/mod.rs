@@ -2,7 +2,7 @@
 
 pub(crate) mod dead_letters;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -55,8 +55,8 @@ pub(crate) enum Command {
 
 #[derive(Debug, Args)]
 pub(crate) struct Run {
-    /// The configuration file
-    pub(crate) config: PathBuf,
+    #[command(flatten)]
+    pub(crate) config: ConfigFile,
     /// Start all subscriptions paused, for example to work only on dead letters
     #[arg(long)]
     pub(crate) paused: bool,
@@ -64,8 +64,8 @@ pub(crate) struct Run {
 
 #[derive(Debug, Args)]
 pub(crate) struct Check {
-    /// The configuration file
-    pub(crate) config: PathBuf,
+    #[command(flatten)]
+    pub(crate) config: ConfigFile,
     /// Print every setting of tenants, handlers and subscriptions, defaults included
     #[arg(long, short)]
     pub(crate) verbose: bool,
@@ -91,11 +91,15 @@ pub(crate) struct Invoke {
     /// Pass a dead letter with its rejection headers, instead of restoring the original message
     #[arg(long)]
     pub(crate) keep_rejection: bool,
-    /// Use the grants and limits that this configuration file has for the component
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["settings", "secrets", "http", "wasi_async", "deadline", "memory"])]
+    /// Use the handler's grants and limits from this configuration file
+    #[arg(long, short = 'c', visible_alias = "config", value_name = "FILE", value_parser = grants_file,
+        conflicts_with_all = ["settings", "secrets", "http", "wasi_async", "deadline", "memory"])]
     pub(crate) grants: Option<PathBuf>,
+    /// The handler in that file [default: the one with this component, or the one that rejected the message]
+    #[arg(long, value_name = "TENANT/NAME", requires = "grants")]
+    pub(crate) handler: Option<String>,
     /// Give the handler a setting; can be repeated
-    #[arg(long = "config", value_name = "NAME=VALUE")]
+    #[arg(long = "setting", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
     /// Give the handler a secret from a variable or a file; can be repeated
     #[arg(long = "secret", value_name = "NAME=env:VARIABLE|file:PATH")]
@@ -130,9 +134,10 @@ pub(crate) struct Invoke {
 }
 
 #[derive(Debug, Args)]
+#[command(allow_missing_positional = true)]
 pub(crate) struct Publish {
-    /// The configuration file
-    pub(crate) config: PathBuf,
+    #[command(flatten)]
+    pub(crate) host: HostOptions,
     /// The subscription whose source gets the message
     pub(crate) subscription: String,
     /// The body
@@ -141,7 +146,7 @@ pub(crate) struct Publish {
     /// A file with the body; `-` reads standard input
     #[arg(long, group = "input")]
     pub(crate) file: Option<PathBuf>,
-    /// Publish each line of standard input as a separate message
+    /// Publish each line of standard input as a separate message, except blank lines
     #[arg(long, group = "input")]
     pub(crate) lines: bool,
     /// A file with whole messages, in a format that `invoke` accepts; `-` reads standard input
@@ -165,9 +170,10 @@ pub(crate) struct Publish {
 }
 
 #[derive(Debug, Args)]
+#[command(allow_missing_positional = true)]
 pub(crate) struct Peek {
-    /// The configuration file
-    pub(crate) config: PathBuf,
+    #[command(flatten)]
+    pub(crate) host: HostOptions,
     /// The queue
     pub(crate) queue: String,
     /// Show only the message with this id, or the dead letter that had it; searches the first 100
@@ -182,45 +188,48 @@ pub(crate) struct Peek {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct RunningHost {
-    /// The host's configuration file
-    #[arg(default_value = "pumphouse.toml")]
-    pub(crate) config: PathBuf,
-    /// The host's admin address, instead of the configuration file
-    #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
-    pub(crate) admin: Option<std::net::SocketAddr>,
+pub(crate) struct ConfigFile {
+    /// The configuration file [default: pumphouse.toml]
+    #[arg(value_name = "CONFIG", conflicts_with = "config")]
+    config_argument: Option<PathBuf>,
+    /// The same as CONFIG
+    #[arg(long, short, global = true, value_name = "FILE")]
+    config: Option<PathBuf>,
 }
 
-// Like `RunningHost`, for commands that have other positional arguments.
-#[derive(Debug, Args)]
-pub(crate) struct HostOptions {
-    /// The host's configuration file
-    #[arg(long, short, global = true, value_name = "FILE", default_value = "pumphouse.toml")]
-    config: PathBuf,
-    /// The host's admin address, instead of the configuration file
-    #[arg(long, global = true, value_name = "ADDRESS", conflicts_with = "config")]
-    admin: Option<std::net::SocketAddr>,
-}
-
-impl From<&HostOptions> for RunningHost {
-    fn from(options: &HostOptions) -> Self {
-        Self { config: options.config.clone(), admin: options.admin }
+impl ConfigFile {
+    pub(crate) fn path(&self) -> &Path {
+        self.config
+            .as_deref()
+            .or(self.config_argument.as_deref())
+            .unwrap_or(Path::new("pumphouse.toml"))
     }
 }
 
+// How every command finds a running host.
 #[derive(Debug, Args)]
+pub(crate) struct HostOptions {
+    #[command(flatten)]
+    pub(crate) config: ConfigFile,
+    /// The host's admin address, instead of the one in the configuration file
+    #[arg(long, global = true, value_name = "HOST:PORT", value_parser = admin_address)]
+    pub(crate) admin: Option<String>,
+}
+
+#[derive(Debug, Args)]
+#[command(allow_missing_positional = true)]
 pub(crate) struct Pause {
-    /// The subscription
-    pub(crate) subscription: String,
     #[command(flatten)]
     pub(crate) host: HostOptions,
+    /// The subscription
+    pub(crate) subscription: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Status {
     #[command(flatten)]
-    pub(crate) host: RunningHost,
-    /// Only check whether the host is ready; if not, say why and exit with 1
+    pub(crate) host: HostOptions,
+    /// Only check whether the host, its configuration and all subscriptions work; if not, say why and exit with 1
     #[arg(long)]
     pub(crate) ready: bool,
     /// Print JSON
@@ -231,7 +240,7 @@ pub(crate) struct Status {
 #[derive(Debug, Args)]
 pub(crate) struct Tail {
     #[command(flatten)]
-    pub(crate) host: RunningHost,
+    pub(crate) host: HostOptions,
     /// Show only this subscription
     #[arg(long, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
@@ -243,7 +252,7 @@ pub(crate) struct Tail {
 #[derive(Debug, Args)]
 pub(crate) struct Tenants {
     #[command(flatten)]
-    pub(crate) host: RunningHost,
+    pub(crate) host: HostOptions,
     /// Show the handlers of this tenant
     #[arg(long, value_name = "TENANT")]
     pub(crate) handlers: Option<String>,
@@ -304,6 +313,24 @@ pub(crate) struct Completions {
     pub(crate) shell: clap_complete::Shell,
 }
 
+/// Also accepts a URL, as `curl` takes it.
+fn admin_address(text: &str) -> Result<String, &'static str> {
+    let address = text.strip_prefix("http://").unwrap_or(text).trim_end_matches('/');
+    match address.rsplit_once(':') {
+        Some((host, port)) if !host.contains('/') && port.parse::<u16>().is_ok() => {
+            Ok(address.to_owned())
+        }
+        _ => Err("expected a host and a port, for example localhost:9180"),
+    }
+}
+
+fn grants_file(text: &str) -> Result<PathBuf, &'static str> {
+    if text.contains('=') && !Path::new(text).exists() {
+        return Err("expected a file; for a setting, use --setting NAME=VALUE");
+    }
+    Ok(text.into())
+}
+
 fn duration(text: &str) -> Result<Duration, &'static str> {
     let duration =
         parse_duration(text).filter(|time| !time.is_zero() && *time <= Duration::from_hours(12));
@@ -313,4 +340,66 @@ fn duration(text: &str) -> Result<Duration, &'static str> {
 fn memory(text: &str) -> Result<u64, &'static str> {
     let bytes = parse_size(text).filter(|bytes| (64 << 10..=4 << 30).contains(bytes));
     bytes.ok_or("expected a size from 64KiB to 4GiB with a unit, for example 64MiB")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Command {
+        let words = ["pumphouse"].into_iter().chain(line.split_whitespace());
+        Arguments::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}")).command
+    }
+
+    /// The configuration file and the admin address.
+    fn host_of(line: &str) -> (PathBuf, Option<String>) {
+        let host = match parse(line) {
+            Command::Run(Run { config, .. }) | Command::Check(Check { config, .. }) => {
+                HostOptions { config, admin: None }
+            }
+            Command::Publish(Publish { host, .. })
+            | Command::Peek(Peek { host, .. })
+            | Command::Status(Status { host, .. })
+            | Command::Tail(Tail { host, .. })
+            | Command::Tenants(Tenants { host, .. })
+            | Command::Pause(Pause { host, .. })
+            | Command::Resume(Pause { host, .. }) => host,
+            Command::DeadLetters(command) => command.host,
+            other => panic!("{other:?}"),
+        };
+        (host.config.path().to_owned(), host.admin)
+    }
+
+    #[test]
+    fn every_command_finds_its_file_and_host_in_the_same_way() {
+        for (name, rest) in [
+            ("run", ""),
+            ("check", ""),
+            ("publish", "orders --body x"),
+            ("peek", "orders"),
+            ("status", ""),
+            ("tail", ""),
+            ("tenants", ""),
+            ("pause", "orders"),
+            ("resume", "orders"),
+            ("dead-letters", ""),
+            ("dead-letters", "list"),
+        ] {
+            assert_eq!(host_of(&format!("{name} {rest}")), ("pumphouse.toml".into(), None));
+            for line in [
+                format!("{name} a.toml {rest}"),
+                format!("{name} --config a.toml {rest}"),
+                format!("{name} {rest} -c a.toml"),
+            ] {
+                assert_eq!(host_of(&line), ("a.toml".into(), None), "{line}");
+            }
+
+            if !["run", "check"].contains(&name) {
+                for address in ["localhost:9180", "http://localhost:9180/"] {
+                    let (_, admin) = host_of(&format!("{name} {rest} --admin {address}"));
+                    assert_eq!(admin.as_deref(), Some("localhost:9180"), "{name}");
+                }
+            }
+        }
+    }
 }

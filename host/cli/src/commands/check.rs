@@ -12,7 +12,7 @@ use crate::host;
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let build = host::build();
-    let result = pumphouse_config::check(&arguments.config, &build, |handler| {
+    let result = pumphouse_config::check(arguments.config.path(), &build, |handler| {
         pumphouse_sandbox::check_component(&handler.component, handler.grants.wasi_async)
             .map_err(|error| error.to_string())
     });

@@ -1,18 +1,16 @@
 //! Calls the admin interface of a running host.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use pumphouse_config::Config;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use ureq::http::{Method, Request, Response};
+use ureq::http::{Method, Request, Response, StatusCode};
 use ureq::{Agent, AsSendBody, Body};
 
-use crate::args::RunningHost;
-use crate::host;
+use crate::args::HostOptions;
+use crate::commands::target::{TOKEN_VARIABLE, Target};
 
 /// Maximum duration of a request. Publishing waits for the disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,33 +26,18 @@ pub(crate) struct Client {
 
 impl Client {
     /// A client for the host that the command line names.
-    pub(crate) fn find(arguments: &RunningHost) -> Result<Self> {
-        match arguments.admin {
-            Some(address) => Ok(Self::new(address, None)),
-            None => Self::from_config(&host::load(&arguments.config)?.config),
-        }
-    }
-
-    pub(crate) fn from_config(config: &Config) -> Result<Self> {
-        let Some(listen) = config.host.admin_listen else {
-            bail!("can't reach the host, because the configuration has admin.listen = \"off\"");
-        };
-        // Health checks work without the token. For other requests, the host says that it's missing.
-        let token = config.host.admin_token.as_ref().and_then(|token| token.resolve().ok());
-        Ok(Self::new(listen, token))
-    }
-
-    fn new(listen: SocketAddr, token: Option<String>) -> Self {
+    pub(crate) fn find(options: &HostOptions) -> Result<Self> {
+        let Target { address, token } = Target::find(options)?;
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
             // `HTTP_PROXY` leads to the internet, not to the host.
             .proxy(None)
+            .max_redirects(0)
             .build()
             .into();
-        let token = std::env::var("PUMPHOUSE_ADMIN_TOKEN").ok().or(token);
-        Self { agent, base: format!("http://{listen}"), token }
+        Ok(Self { agent, base: format!("http://{address}"), token })
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -103,6 +86,12 @@ fn read(mut response: Response<Body>) -> Result<String> {
     let status = response.status();
     let body = response.body_mut().with_config().limit(MAX_RESPONSE_BYTES);
     let text = body.read_to_string().context(UNREADABLE)?;
+    if status == StatusCode::UNAUTHORIZED {
+        bail!(
+            "the host answers {status}: the token is missing or wrong; run the command as the \
+             host's user and with its configuration, or put its token in {TOKEN_VARIABLE}"
+        );
+    }
     if !status.is_success() {
         let problem: Value = serde_json::from_str(&text).unwrap_or_default();
         let detail = problem.get("detail").and_then(Value::as_str).unwrap_or(&text);

@@ -1,13 +1,13 @@
 //! `pumphouse invoke`: calls a handler without a broker.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use pumphouse_admin::outcome_json;
-use pumphouse_config::{Config, Secret};
+use pumphouse_config::{Config, HandlerConfig, Host, Secret};
 use pumphouse_contract::CallReport;
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_rejected_copy};
 use pumphouse_contract::ports::{Handler, Invocation, Version};
@@ -22,17 +22,19 @@ use crate::args::Invoke;
 use crate::commands::messages::{self, SavedMessage};
 use crate::commands::render::{indented, result};
 use crate::commands::split_pair;
-use crate::exit::{Exit, print};
+use crate::exit::{Exit, note, print};
 use crate::host;
 
 const HANDLER: &str = "invoke/handler";
+const GRANTS_HINT: &str =
+    "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
 
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let messages = input(arguments)?;
     pumphouse_telemetry::init_command_logs()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let (_sandbox, version) = load(arguments).await?;
+        let (_sandbox, version) = load(arguments, &messages).await?;
         let (mut exit, has_several) = (Exit::Done, messages.len() > 1);
         for saved in messages {
             let invocation = invocation(saved, arguments.keep_rejection);
@@ -47,9 +49,9 @@ pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
                 print(result(&answer) + &indented(&answer, "backtrace"));
             }
             if let Err(fault) = &report.result {
-if arguments.grants.is_none() && fault.detail.contains("grants.") {
-tracing::warn!("invoke uses the grants of a configuration only with `--grants pumphouse.toml`");
-}
+                if arguments.grants.is_none() && fault.detail.contains("grants.") {
+                    tracing::warn!("{GRANTS_HINT}");
+                }
                 exit = Exit::Failed;
             }
         }
@@ -84,15 +86,18 @@ fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
     }
 }
 
-async fn load(arguments: &Invoke) -> Result<(Sandbox, Arc<dyn Version>)> {
-    let (spec, http_ca_file) = match &arguments.grants {
-        Some(path) => {
-            let config = host::load(path)?.config;
-            (spec_from_config(&config, &arguments.component)?, config.host.http_ca_file)
-        }
-        None => (spec_from_options(arguments)?, None),
+async fn load(
+    arguments: &Invoke,
+    messages: &[SavedMessage],
+) -> Result<(Sandbox, Arc<dyn Version>)> {
+    let config = arguments.grants.as_deref().map(host::load).transpose()?;
+    let config = config.map(|loaded| loaded.config);
+    let spec = match &config {
+        Some(config) => host::to_spec(find_handler(config, arguments, messages)?)?,
+        None => spec_from_options(arguments)?,
     };
-    let sandbox = create_sandbox(spec.limits.memory, http_ca_file)?;
+
+    let sandbox = create_sandbox(spec.limits.memory, config.as_ref().map(|config| &config.host))?;
     let spec = HandlerSpec {
         name: HANDLER.to_owned(),
         component: arguments.component.clone(),
@@ -103,23 +108,42 @@ async fn load(arguments: &Invoke) -> Result<(Sandbox, Arc<dyn Version>)> {
     Ok((sandbox, version))
 }
 
-/// Uses the configuration's only handler, or the one with this component.
-fn spec_from_config(config: &Config, component: &Path) -> Result<HandlerSpec> {
+/// The handler that `--handler` names. Without it: the only one in the file, the only one with this
+/// component, or the one that rejected all messages.
+fn find_handler<'a>(
+    config: &'a Config,
+    arguments: &Invoke,
+    messages: &[SavedMessage],
+) -> Result<&'a HandlerConfig> {
+    let names = config.handlers.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
+    if let Some(name) = &arguments.handler {
+        let found = config.handlers.get(name);
+        return found.with_context(|| format!("no handler {name:?}; the file has: {names}"));
+    }
+
+    let component = &arguments.component;
     let component =
         component.canonicalize().with_context(|| format!("can't read {}", component.display()))?;
-    let mut handlers: Vec<_> = config.handlers.values().collect();
-    if handlers.len() > 1 {
-        handlers
-            .retain(|handler| handler.component.canonicalize().is_ok_and(|path| path == component));
+    let has_component = |handler: &&HandlerConfig| {
+        handler.component.canonicalize().is_ok_and(|path| path == component)
+    };
+    let all = || config.handlers.values();
+    if let Some(handler) = only(all()).or_else(|| only(all().filter(has_component))) {
+        return Ok(handler);
     }
-    match handlers.as_slice() {
-        [handler] => host::to_spec(handler),
-        all => bail!(
-            "--grants needs exactly one handler with the component {}, but the file has {}",
-            component.display(),
-            all.len()
-        ),
-    }
+
+    let rejecters: BTreeSet<_> = messages.iter().map(SavedMessage::rejecting_handler).collect();
+    let rejecter = only(rejecters.into_iter()).flatten().and_then(|name| config.handlers.get(name));
+    let handler = rejecter.with_context(|| {
+        format!("can't tell whose grants to use; add --handler with one of: {names}")
+    })?;
+    note(format!("using the grants of {}, which rejected the message", handler.name));
+    Ok(handler)
+}
+
+fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    let first = items.next()?;
+    items.next().is_none().then_some(first)
 }
 
 fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
@@ -139,7 +163,7 @@ fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
     })
 }
 
-fn create_sandbox(max_memory: u64, http_ca_file: Option<PathBuf>) -> Result<Sandbox, SandboxError> {
+fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, SandboxError> {
     // The compiler's limits protect other tenants. Here there are none, and the user can press Ctrl-C.
     let day = Duration::from_secs(86_400);
     let worker = CompileWorker {
@@ -149,7 +173,8 @@ fn create_sandbox(max_memory: u64, http_ca_file: Option<PathBuf>) -> Result<Sand
         ..host::compile_worker()
     };
     let settings = SandboxSettings {
-        http_ca_files: http_ca_file.into_iter().collect(),
+        http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
+        admin_address: host.and_then(|host| host.admin_listen),
         max_instances: 2,
         max_heavy_instances: 2,
         max_memory,

@@ -35,6 +35,13 @@ impl SavedMessage {
         anyhow::bail!("it comes from SQS, and this program was built without the feature `sqs`")
     }
 
+    /// The handler in a dead letter's `rejectedBy`: `tenant/name`.
+    pub(super) fn rejecting_handler(&self) -> Option<&str> {
+        let (_subscription, rest) =
+            self.message.headers.text(names::REJECTED_BY)?.split_once('/')?;
+        rest.split('@').next()
+    }
+
     /// Turns a rejected copy into its original, as the handler saw it in the last delivery.
     pub(super) fn into_original(mut self) -> Self {
         let Message { id, headers, .. } = &mut self.message;

@@ -14,6 +14,7 @@ mod run;
 mod status;
 mod table;
 mod tail;
+mod target;
 mod tenants;
 mod wrap;
 

@@ -21,6 +21,6 @@ pub(crate) fn resume(arguments: &Pause) -> Result<Exit> {
 
 fn request(Pause { subscription, host }: &Pause, method: Method) -> Result<&str> {
     check_name("subscription", subscription)?;
-    Client::find(&host.into())?.send(method, &format!("/v1/subscriptions/{subscription}/pause"))?;
+    Client::find(host)?.send(method, &format!("/v1/subscriptions/{subscription}/pause"))?;
     Ok(subscription)
 }

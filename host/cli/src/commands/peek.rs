@@ -10,14 +10,12 @@ use crate::commands::check_name;
 use crate::commands::client::Client;
 use crate::commands::render::count;
 use crate::exit::{Exit, print};
-use crate::host;
 
 pub(crate) fn peek(arguments: &Peek) -> Result<Exit> {
-    let config = host::load(&arguments.config)?.config;
     check_name("queue", &arguments.queue)?;
     let max = if arguments.id.is_some() { usize::MAX } else { arguments.max };
     let path = format!("/v1/queues/{}/messages?max={max}", arguments.queue);
-    let mut response: MessageList = Client::from_config(&config)?.get(&path)?;
+    let mut response: MessageList = Client::find(&arguments.host)?.get(&path)?;
     if let Some(id) = &arguments.id {
         let searched = response.messages.len();
         response.messages.retain(|message| {

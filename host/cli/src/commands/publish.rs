@@ -1,6 +1,6 @@
 //! `pumphouse publish`: publishes messages to a subscription's source.
 
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use anyhow::{Context, Result, bail};
 use base64::Engine;
@@ -9,21 +9,21 @@ use bytes::Bytes;
 use pumphouse_admin::JsonMessage;
 use pumphouse_broker::{Limits, message_size};
 use pumphouse_config::{Config, SourceConfig, format_size};
-use pumphouse_contract::Message;
 use pumphouse_contract::copy::reserved_names;
+use pumphouse_contract::{Message, is_content_type};
 use serde_json::Value;
 
-use crate::args::Publish;
+use crate::args::{HostOptions, Publish};
 use crate::commands::client::Client;
 use crate::commands::{messages, read, split_pair};
 use crate::exit::{Exit, print};
 use crate::host;
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
-    let config = host::load(&arguments.config)?.config;
+    let config = host::load(arguments.host.config.path())?.config;
     let source = find_source(&config, &arguments.subscription)?;
     let messages = input(arguments)?;
-    let mut publisher = Publisher::new(&config, source)?;
+    let mut publisher = Publisher::new(&config, source, &arguments.host)?;
     let mut published = 0u64;
     for message in messages {
         let mut message = with_options(message?, arguments)?;
@@ -64,6 +64,9 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
     let added: Vec<_> =
         arguments.headers.iter().map(|text| split_pair(text)).collect::<Result<_>>()?;
     message.headers.retain(|name| added.iter().all(|(added, _)| added != name));
+    if added.iter().any(|(name, _)| is_content_type(name)) {
+        message.content_type = None;
+    }
     let own = message.headers.iter().map(|(name, value)| (name.to_owned(), value.clone()));
     let headers = own.chain(added.into_iter().map(|(name, value)| (name, value.into()))).collect();
     let reserved = reserved_names(&headers);
@@ -83,7 +86,7 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
 fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>>> {
     let with_body = |body: Vec<u8>| Message { body: Bytes::from(body), ..Message::default() };
     if arguments.lines {
-        let lines = std::io::stdin().lock().split(b'\n');
+        let lines = lines(std::io::stdin().lock());
         return Ok(Box::new(
             lines.map(move |line| line.map(with_body).context("can't read standard input")),
         ));
@@ -100,6 +103,18 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
     Ok(Box::new(std::iter::once(Ok(with_body(body)))))
 }
 
+/// The lines that aren't blank, without `\n` or `\r\n`. They needn't be UTF-8.
+fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+    input.split(b'\n').filter_map(|line| match line {
+        Ok(line) if line.trim_ascii().is_empty() => None,
+        Ok(mut line) => {
+            line.pop_if(|last| *last == b'\r');
+            Some(Ok(line))
+        }
+        Err(error) => Some(Err(error)),
+    })
+}
+
 enum Publisher {
     /// Through the running host, because only it can open its store.
     Host { client: Client, queue: String },
@@ -112,10 +127,13 @@ enum Publisher {
 }
 
 impl Publisher {
-    fn new(config: &Config, source: &SourceConfig) -> Result<Self> {
+    fn new(config: &Config, source: &SourceConfig, options: &HostOptions) -> Result<Self> {
         match source {
             SourceConfig::Embedded(queue) => {
-                Ok(Self::Host { client: Client::from_config(config)?, queue: queue.clone() })
+                Ok(Self::Host { client: Client::find(options)?, queue: queue.clone() })
+            }
+            _ if options.admin.is_some() => {
+                bail!("--admin works only for embedded queues, not for {}", source.endpoint())
             }
             _ => {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -160,4 +178,16 @@ fn to_request(message: &Message) -> Result<JsonMessage> {
     // As text, a body can be six times as large in JSON.
     let body_base64 = Some(STANDARD.encode(&message.body));
     Ok(JsonMessage { body: None, body_base64, ..JsonMessage::new(message, "") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_lose_their_line_breaks_and_blank_ones_are_skipped() {
+        let input = &b"a\r\n\r\nb\r\n\n \t\n c\r\xff "[..];
+        let bodies: Vec<_> = lines(input).map(Result::unwrap).collect();
+        assert_eq!(bodies, [&b"a"[..], b"b", b" c\r\xff "]);
+    }
 }

@@ -8,9 +8,10 @@ use crate::host;
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
     // Create the watch before reading the file, so that it notices changes during the start.
-    let watch = host::Watch::new(arguments.config.clone());
-    let loaded = host::load(&arguments.config)?;
+    let watch = host::Watch::new(arguments.config.path().to_owned());
+    let loaded = host::load(arguments.config.path())?;
     host::log(&loaded.config)?;
+    host::make_private(&loaded.config.host.state);
     // Handlers run on a separate runtime, so they can't delay the tasks on this one.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_name("pumphouse-io")

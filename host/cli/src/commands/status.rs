@@ -2,7 +2,7 @@
 
 use anyhow::{Result, anyhow};
 use pumphouse_telemetry::Escaped;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::args::Status;
 use crate::commands::client::Client;
@@ -52,7 +52,10 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        return Ok(show_readiness(&client.readiness()?, arguments.json));
+        return Ok(show_readiness(
+            &not_ready(&client.readiness()?, &client.get("/status")?),
+            arguments.json,
+        ));
     }
     let response: Value = client?.get("/status?waiting=true")?;
     if arguments.json {
@@ -77,13 +80,41 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-fn show_readiness(response: &Value, as_json: bool) -> Exit {
-    let is_ready = response.get("ready") == Some(&Value::Bool(true));
+/// Everything that a deployment should wait for. That is more than the host's own readiness.
+fn not_ready(readiness: &Value, status: &Value) -> Vec<Value> {
+    let entry = |name: &str, condition: &str, problem: Option<&Value>| json!({ "name": name, "condition": condition, "problem": problem });
+    let mut entries = Vec::new();
+
+    let host = text(readiness, "status");
+    if host != "ready" {
+        entries.push(entry("host", "not ready", Some(&host.into())));
+    }
+    if let Some(problem) = status.get("configuration_problem").filter(|it| it.is_string()) {
+        entries.push(entry("configuration", "rejected", Some(problem)));
+    }
+
+    for subscription in list(status, "subscriptions") {
+        let condition = text(subscription, "condition");
+        let problem = subscription.get("problem").filter(|it| it.is_string());
+        if problem.is_some() || !["running", "paused"].contains(&&*condition) {
+            entries.push(entry(&text(subscription, "name"), &condition, problem));
+        }
+    }
+    for handler in list(status, "handlers") {
+        if let Some(problem) = handler.get("problem").filter(|it| it.is_string()) {
+            entries.push(entry(&text(handler, "name"), "rejected", Some(problem)));
+        }
+    }
+    entries
+}
+
+fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
+    let is_ready = not_ready.is_empty();
     if as_json {
-        print(response);
+        print(json!({ "ready": is_ready, "not_ready": not_ready }));
     } else {
         print(if is_ready { "ready" } else { "not ready" });
-        for entry in list(response, "not_ready") {
+        for entry in not_ready {
             print(format!("  {} is {}", text(entry, "name"), text(entry, "condition")));
             let problem = entry.get("problem").and_then(Value::as_str).unwrap_or_default();
             problem.lines().for_each(|line| print(format!("    {}", Escaped(line))));
@@ -116,9 +147,25 @@ fn cell(entry: &Value, path: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    #[test]
+    fn a_deployment_waits_for_everything_that_does_not_work() {
+        let status = json!({
+            "configuration_problem": "unknown key",
+            "subscriptions": [
+                { "name": "good", "condition": "running", "problem": null },
+                { "name": "paused", "condition": "paused", "problem": null },
+                { "name": "new", "condition": "starting", "problem": null },
+                { "name": "stuck", "condition": "running", "problem": "can't delete" },
+            ],
+            "handlers": [{ "name": "a/good", "problem": null }, { "name": "a/bad", "problem": "no file" }],
+        });
+
+        let entries = not_ready(&json!({ "status": "stopping" }), &status);
+        let names: Vec<_> = entries.iter().map(|entry| text(entry, "name")).collect();
+        assert_eq!(names, ["host", "configuration", "new", "stuck", "a/bad"]);
+    }
 
     #[test]
     fn a_note_says_where_to_find_an_unknown_backlog() {

@@ -31,6 +31,7 @@ pub(crate) fn sandbox_settings(config: &Config) -> SandboxSettings {
         cache: Some(config.host.state.join("cache")),
         compile_mode: CompileMode::Worker(compile_worker()),
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
+        admin_address: config.host.admin_listen,
         max_instances: config.host.max_instances,
         max_heavy_instances: (config.host.max_instances / 8).max(1),
         max_memory: config.max_memory(),

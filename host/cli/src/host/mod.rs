@@ -9,11 +9,14 @@ mod handlers;
 mod lock;
 mod open;
 mod pauses;
+mod private;
+mod readiness;
 mod registry;
 mod reload;
 mod run;
 mod starter;
 mod subscription;
+pub(crate) mod token;
 mod transports;
 mod usage;
 
@@ -28,6 +31,7 @@ use crate::exit::InvalidConfig;
 
 pub(crate) use crypto::choose as choose_crypto;
 pub(crate) use handlers::{compile_worker, to_spec};
+pub(crate) use private::make_private;
 pub(crate) use reload::Watch;
 pub(crate) use run::run;
 pub(crate) use transports::{Transports, build, open_publisher};
@@ -47,8 +51,11 @@ pub(crate) fn is_terminal() -> bool {
 
 /// Loads the configuration and its warnings.
 pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
-    pumphouse_config::load(path, &build())
-        .map_err(|findings| InvalidConfig(findings.render(std::io::stderr().is_terminal())))
+    pumphouse_config::load(path, &build()).map_err(|findings| {
+        // Lines of the file may contain secrets, so they must not reach a log.
+        let is_terminal = std::io::stderr().is_terminal();
+        InvalidConfig(if is_terminal { findings.render(true) } else { findings.to_string() })
+    })
 }
 
 /// Sets up logging as configured.

@@ -76,7 +76,7 @@ async fn try_reload(path: &Path, services: &Services, registry: &Registry) -> Re
         tokio::task::spawn_blocking(move || pumphouse_config::load(&file, &build())).await?;
     let loaded = match loaded {
         Ok(loaded) => loaded,
-        Err(findings) => bail!("{}", findings.render(false).trim()),
+        Err(findings) => bail!("{findings}"),
     };
     // The file may be empty by mistake or still being written. That must not stop all subscriptions.
     if loaded.config.subscriptions.is_empty() && !old.config.subscriptions.is_empty() {

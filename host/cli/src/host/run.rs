@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use pumphouse_admin::AdminPorts;
-use pumphouse_config::{Code, Config, Loaded, Secret, Store};
+use pumphouse_config::{Code, Config, Loaded, Store};
 use pumphouse_contract::ports::{Handlers, State, Subscriptions, Tenants};
 use pumphouse_contract::{Clock, Rule};
 use pumphouse_pump::SystemClock;
@@ -25,8 +25,10 @@ use crate::host::handlers;
 use crate::host::lock::StateLock;
 use crate::host::open::{log_broker_findings, open_all};
 use crate::host::pauses::Pauses;
+use crate::host::readiness;
 use crate::host::registry::Registry;
 use crate::host::reload::{SCAN_INTERVAL, Watch, reload};
+use crate::host::token::AdminToken;
 use crate::host::transports::Transports;
 use crate::host::usage;
 
@@ -47,9 +49,7 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result
         lock = StateLock::acquire(&config.host.state) => lock?,
         () = signals.stop() => return Ok(Exit::Done),
     };
-    let token = config.host.admin_token.as_ref().map(Secret::resolve).transpose();
-    let token = token.context("host.admin.token")?;
-    let listener = bind_admin(&config).await?;
+    let (listener, token) = bind_admin(&config).await?.unzip();
     let stop = CancellationToken::new();
     let (services, registry) = tokio::select! {
         started = start(config, is_paused) => started?,
@@ -57,8 +57,10 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result
     };
     let (index, clock) = (services.index.clone(), services.clock.clone());
     let dead_letters = Arc::new(DeadLetterService::new(index, registry.clone(), clock));
-    let ports = admin_ports(&services, &registry, dead_letters.clone(), token);
-    let admin = listener.map(|listener| tokio::spawn(serve_admin(listener, ports, stop.clone())));
+    let admin = listener.zip(token.as_ref()).map(|(listener, token)| {
+        let ports = admin_ports(&services, &registry, dead_letters.clone(), token);
+        tokio::spawn(serve_admin(listener, ports, stop.clone()))
+    });
     let usage = tokio::spawn(usage::log(services.sandbox.clone(), stop.clone()));
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
@@ -133,12 +135,12 @@ fn open_state(config: &Config) -> Result<(Arc<dyn State>, SqliteIndex)> {
 }
 
 /// Binds the port before any message is received, so that a port in use costs no deliveries.
-async fn bind_admin(config: &Config) -> Result<Option<TcpListener>> {
+async fn bind_admin(config: &Config) -> Result<Option<(TcpListener, AdminToken)>> {
     let Some(listen) = config.host.admin_listen else { return Ok(None) };
     let listener = TcpListener::bind(listen).await.with_context(|| {
         format!("can't listen on {listen}; stop what uses the port, or change host.admin.listen")
     })?;
-    Ok(Some(listener))
+    Ok(Some((listener, AdminToken::open(&config.host, listen)?)))
 }
 
 async fn serve_admin(listener: TcpListener, ports: AdminPorts, stop: CancellationToken) {
@@ -151,11 +153,12 @@ fn admin_ports(
     services: &Services,
     registry: &Arc<Registry>,
     dead_letters: Arc<DeadLetterService>,
-    token: Option<String>,
+    token: &AdminToken,
 ) -> AdminPorts {
     AdminPorts {
         dead_letters,
-        token: token.map(Into::into),
+        readiness: readiness::watch(services.state.clone(), registry.closing.clone()),
+        token: token.subscribe(),
         subscriptions: registry.clone(),
         deliveries: services.tail.clone(),
         handlers: Arc::new(services.sandbox.clone()),
@@ -236,6 +239,7 @@ async fn watch_until_stopped(
 
 /// Stops every subscription within the timeout. A second signal aborts the running calls immediately.
 async fn drain(registry: &Registry, shutdown_timeout: Duration, signals: &mut Signals) -> bool {
+    registry.closing.cancel();
     let subscriptions = registry.all();
     subscriptions.iter().for_each(|subscription| subscription.drain());
     tracing::info!(

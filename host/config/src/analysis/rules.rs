@@ -38,7 +38,7 @@ fn check_admin_listener(config: &Config, report: &Report<'_>) {
         && config.host.admin_token.is_none()
     {
         let message = format!(
-            "{address} isn't on loopback, and `admin.token` isn't set: other machines get only health and metrics"
+            "{address} isn't on loopback, and `admin.token` isn't set: other machines can read metrics, but don't know the generated token"
         );
         report.warn("host.admin.listen", Problem::new(Code::Exposed, message));
     }

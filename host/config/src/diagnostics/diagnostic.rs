@@ -149,10 +149,10 @@ impl Diagnostic {
 }
 
 impl fmt::Display for Diagnostic {
-    /// One line: `pumphouse.toml:12:3: error: subscriptions.orders.dispach: unknown key; did you mean …`.
+    /// One line: `pumphouse.toml:12:3: error[unknown-key]: subscriptions.orders.dispach: unknown key; did you mean …`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { file, line, column, severity, .. } = self;
-        write!(f, "{}:{line}:{column}: {severity}: {}", file.display(), self.headline())?;
+        let Self { file, line, column, severity, code, .. } = self;
+        write!(f, "{}:{line}:{column}: {severity}[{code}]: {}", file.display(), self.headline())?;
         match self.help() {
             Some(help) => write!(f, "; {}", help.replace('\n', " ")),
             None => Ok(()),

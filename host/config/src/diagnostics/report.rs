@@ -12,6 +12,9 @@ use super::diagnostic::{Code, Diagnostic, Diagnostics};
 /// A longer list of sections that have a key wouldn't help.
 const MAX_SUGGESTED_SECTIONS: usize = 3;
 
+/// Limits the search for the end of a password in a URL.
+const MAX_CREDENTIALS_BYTES: usize = 1024;
+
 /// The positions of a key and its value, in bytes.
 pub(crate) struct KeySpan {
     pub(crate) key: Range<usize>,
@@ -124,7 +127,7 @@ impl<'a> Report<'a> {
             line,
             column,
             key: key.to_owned(),
-            message: problem.message,
+            message: redact(&problem.message, &find_url_credentials(&problem.message)),
             allowed: problem.allowed,
             nearest: problem.nearest,
             span,
@@ -146,7 +149,8 @@ impl<'a> Report<'a> {
     }
 
     pub(crate) fn finish(self) -> Diagnostics {
-        let text = redact(self.text, &self.secrets.borrow());
+        let secrets = [self.secrets.take(), find_url_credentials(self.text)].concat();
+        let text = redact(self.text, &secrets);
         let mut diagnostics = self.diagnostics.take();
         for (index, key) in self.unknown_keys.take() {
             if let Some((diagnostic, sections)) =
@@ -196,6 +200,18 @@ fn redact(text: &str, secrets: &[Range<usize>]) -> String {
         secret.iter_mut().filter(|byte| !b"\r\n".contains(byte)).for_each(|byte| *byte = b'*');
     }
     String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The positions of `user:password` in all URLs.
+fn find_url_credentials(text: &str) -> Vec<Range<usize>> {
+    let find = |(at, separator): (usize, &str)| {
+        let start = at + separator.len();
+        let rest = text.get(start..)?;
+        let rest = rest.get(..rest.floor_char_boundary(MAX_CREDENTIALS_BYTES))?;
+        let url = rest.split(|c: char| c.is_whitespace() || c == '"').next()?;
+        Some(start..start + url.rfind('@')?)
+    };
+    text.match_indices("://").filter_map(find).collect()
 }
 
 /// The line and column of a byte, both starting at 1.

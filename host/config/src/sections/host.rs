@@ -95,7 +95,11 @@ impl Log {
 }
 
 fn listen_address() -> Parser<Option<SocketAddr>> {
-    string("IP address and port, or `\"off\"`", |text| match text.parse() {
+    string("IP address and port, or `\"off\"`", |text| match text.parse::<SocketAddr>() {
+        Ok(address) if address.port() == 0 => {
+            Err("the commands can't find a host with port 0; choose a port, or `\"off\"`"
+                .to_owned())
+        }
         Ok(address) => Ok(Some(address)),
         Err(_) if text == "off" => Ok(None),
         Err(_) => Err(format!(

@@ -10,6 +10,10 @@ use crate::reader::Parser;
 use crate::reader::parser::wrong_type;
 
 const MAX_SECRET_BYTES: u64 = 64 * 1024;
+/// A shorter token could be guessed.
+const MIN_TOKEN_LEN: usize = 16;
+/// A longer token might not fit into the headers of a request.
+const MAX_TOKEN_LEN: usize = 4096;
 const SYNTAX: &str = r#"`{ env = "NAME" }` or `{ file = "PATH" }`"#;
 
 /// Where a secret is stored.
@@ -38,6 +42,12 @@ pub enum SecretError {
     /// The file is empty, too long or not UTF-8.
     #[error("secret file {0} must contain a text of 1 byte to 64 KiB")]
     Content(PathBuf),
+    /// The secret is used as a token, and isn't a valid one.
+    #[error(
+        "the token in {0} must have {MIN_TOKEN_LEN} to {MAX_TOKEN_LEN} ASCII characters without \
+         spaces; create one with `openssl rand -hex 32`"
+    )]
+    Token(String),
 }
 
 impl Secret {
@@ -59,6 +69,22 @@ impl Secret {
                 .ok_or_else(|| SecretError::Env(name.clone())),
             Self::File(path) => read_secret(path),
         }
+    }
+
+    /// Reads the secret as a bearer token, without the white space around it.
+    ///
+    /// # Errors
+    /// Those of [`resolve`](Self::resolve). Also, the token is too short or can't be sent in a header.
+    pub fn resolve_token(&self) -> Result<String, SecretError> {
+        let token = self.resolve()?.trim().to_owned();
+        let has_valid_length = (MIN_TOKEN_LEN..=MAX_TOKEN_LEN).contains(&token.len());
+        if has_valid_length && token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Ok(token);
+        }
+        Err(SecretError::Token(match self {
+            Self::Env(name) => name.clone(),
+            Self::File(path) => path.display().to_string(),
+        }))
     }
 }
 

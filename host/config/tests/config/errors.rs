@@ -107,7 +107,7 @@ fn an_error_displays_as_one_line() {
     let report = parse_invalid("[embedded]\nstor = 1\n");
     assert_eq!(
         report.to_string(),
-        "conf/pumphouse.toml:2:1: error: embedded.stor: unknown key `stor` in `embedded`; did you mean `store`? allowed: `store`"
+        "conf/pumphouse.toml:2:1: error[unknown-key]: embedded.stor: unknown key `stor` in `embedded`; did you mean `store`? allowed: `store`"
     );
 }
 
@@ -337,6 +337,21 @@ fn a_literal_secret_is_refused_and_not_repeated() {
     }
     let report = parse_invalid("[sqs]\nendpoint = \"https://me:hunter2@example.org\"\n");
     assert!(!format!("{}{report:?}", report.render(false)).contains("hunter2"));
+}
+
+#[test]
+fn the_password_in_a_url_is_never_repeated() {
+    let url = "postgres://me:hunter2@db/shop";
+    for text in [
+        format!("[tenants.a.handlers.b]\ngrants.config.db = \"{url}\"\ncomponnt = 1\n"),
+        format!("[tenants.a.handlers.b]\ngrants.config.db = \"{url}\n"),
+        format!("[tenants.a.handlers.b]\ngrants.http = [{{ host = \"{url}\" }}]\n"),
+        format!("[sqs]\nendpoint = \"{url}\"\n"),
+    ] {
+        let report = parse_invalid(&text);
+        let output = format!("{}{report}{report:?}", report.render(false));
+        assert!(!output.contains("hunter2"), "{output}");
+    }
 }
 
 #[test]

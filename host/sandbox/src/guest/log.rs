@@ -179,24 +179,26 @@ impl GuestLog {
     fn emit(&self, call: &LogContext, level: Level, context: &str, text: &str) {
         let (handler, version) = (&*self.services.spec.name, &*self.services.digest);
         let message_id = escape(&call.message.id, MAX_TAIL_LINE_BYTES);
+        // The log has no level above `ERROR`.
+        let critical = matches!(level, Level::Critical).then_some(true);
         let _span = call.span().entered();
         macro_rules! line {
-            ($severity:ident, $level:literal) => {
+            ($severity:ident) => {
                 tracing::event!(
                     target: TARGET,
                     tracing::Level::$severity,
-                    handler, version, message_id, level = $level, context, text,
+                    handler, version, message_id, critical, context, text,
                     "guest log"
                 )
             };
         }
         match level {
-            Level::Trace => line!(TRACE, "trace"),
-            Level::Debug => line!(DEBUG, "debug"),
-            Level::Info => line!(INFO, "info"),
-            Level::Warn => line!(WARN, "warn"),
-            Level::Error => line!(ERROR, "error"),
-            Level::Critical => line!(ERROR, "critical"),
+            Level::Trace => line!(TRACE),
+            Level::Debug => line!(DEBUG),
+            Level::Info => line!(INFO),
+            Level::Warn => line!(WARN),
+            Level::Error => line!(ERROR),
+            Level::Critical => line!(ERROR),
         }
     }
 }
@@ -267,7 +269,8 @@ mod tests {
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
         let owner = TenantRegistry::new(1).owner(&spec.name);
-        let services = Services::new(spec, "abc".into(), owner, &HttpClients::new(Vec::new()));
+        let services =
+            Services::new(spec, "abc".into(), owner, &HttpClients::new(Vec::new(), None));
         GuestLog::new(Arc::new(services.unwrap()), &invocation)
     }
 

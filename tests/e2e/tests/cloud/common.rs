@@ -85,7 +85,7 @@ pub(crate) trait Broker {
         });
     }
 
-    /// Waits until every subscription reports a problem, and checks that the host isn't ready.
+    /// Waits until every subscription reports a problem, and checks that the host stays ready.
     fn wait_for_outage(&self, host: &Host) {
         for source in Self::SOURCES {
             host.wait_until(TIMEOUT, &format!("a problem of {source}"), || {
@@ -93,7 +93,7 @@ pub(crate) trait Broker {
                 status["condition"] == "waiting" && status["problem"].is_string()
             });
         }
-        assert_eq!(host.readiness(), 503);
+        assert_eq!(host.readiness(), 200);
     }
 }
 

@@ -88,7 +88,7 @@ pub(crate) fn an_idle_host_stays_connected<B: Broker>() {
     broker.wait_for_receives(&host);
     let before = errors();
     std::thread::sleep(Duration::from_secs(35));
-    assert_eq!(host.readiness(), 200);
+    assert!(host.is_working(), "{}", host.status());
     broker.assert_receiving(&host);
     assert_eq!(errors(), before, "{}", host.log.text());
     broker.stop_and_assert_empty(host);

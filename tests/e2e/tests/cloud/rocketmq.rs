@@ -156,7 +156,7 @@ fn a_running_host_needs_no_name_server() {
     // Longer than the host uses a route before it refreshes it.
     sleep(Duration::from_secs(36));
     rocketmq.assert_receiving(&host);
-    assert_eq!(host.readiness(), 200);
+    assert!(host.is_working(), "{}", host.status());
     assert_eq!(host.log.with_message(RECEIVE_FAILED).len(), failures, "{}", host.log.text());
     rocketmq.stop_and_assert_empty(host);
 }

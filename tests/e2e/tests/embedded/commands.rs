@@ -24,9 +24,10 @@ fn an_invalid_command_line_exits_with_64() {
     let env = setup();
     for arguments in [
         &["rum"][..],
-        &["run"],
+        &["run", "a.toml", "--config", "b.toml"],
         &["run", "a.toml", "b.toml"],
-        &["publish", "a.toml"],
+        &["publish"],
+        &["status", "--admin", "localhost"],
         &["check", "a.toml", "--jsno"],
         &["invoke", "a.wasm", "m.json", "--deadline", "300"],
         &["invoke", "a.wasm", "m.json", "--memory", "64"],
@@ -210,6 +211,18 @@ fn a_dead_letter_can_be_invoked_and_published_again() {
     );
     let seen = invoke(&["-", "--keep-rejection"], &dead).stderr;
     assert!(seen.contains("count=2") && seen.contains("rejectionReason"), "{seen}");
+    // A fixed component is in no configuration, so the dead letter decides whose grants it gets.
+    std::fs::copy(&component, env.path("fixed.wasm")).unwrap();
+    let other = "[tenants.other.handlers.other]\ncomponent = \"other.wasm\"\n";
+    let config = std::fs::read_to_string(env.config()).unwrap();
+    std::fs::write(env.path("two.toml"), config + other).unwrap();
+    let fixed = |extra: &[&str]| {
+        run(env.pumphouse(&["invoke", "fixed.wasm", "--grants", "two.toml"]).args(extra), &dead)
+    };
+    assert!(fixed(&["-"]).ok().stderr.contains("using the grants of acme/work"));
+    assert!(fixed(&["--body", "x"]).stderr.contains("--handler with one of: acme/work, other"));
+    let _ = fixed(&["--body", "x", "--handler", "acme/work"]).ok();
+
     let output = invoke(&["--body", "-5"], "");
     assert!(output.stdout == "ack\n" && output.stderr.contains("bytes=2"), "{output:#?}");
 

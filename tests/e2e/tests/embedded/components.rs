@@ -3,7 +3,7 @@
 use std::fs;
 
 use pumphouse_e2e::script::done;
-use pumphouse_e2e::{Host, TIMEOUT, TestEnv, get, guest, publish_to};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv, guest, publish_to};
 
 pumphouse_e2e::tests! {
     a_bad_component_at_the_start_delays_only_its_own_messages,
@@ -76,7 +76,7 @@ fn warnings(host: &Host, name: &str) -> usize {
         .count()
 }
 
-/// Checks that the subscription waits and that readiness, status, metrics and log say why.
+/// Checks that the subscription waits and that status, metrics and log say why. The host stays ready.
 fn assert_reported(env: &TestEnv, host: &Host, name: &str) {
     wait_for_condition(host, name, "waiting");
     let file = format!("{name}.wasm");
@@ -84,11 +84,8 @@ fn assert_reported(env: &TestEnv, host: &Host, name: &str) {
     host.wait_until(TIMEOUT, "the problem", || {
         host.status_of("subscriptions", name)["problem"].to_string().contains(&file)
     });
-    let readiness = get(&format!("{}/readyz", env.admin())).unwrap();
-    assert_eq!(readiness.status, 503);
-    let not_ready = readiness.json()["not_ready"].as_array().unwrap().clone();
-    let problem =
-        not_ready.iter().find(|entry| entry["name"] == name).unwrap()["problem"].to_string();
+    assert_eq!(host.readiness(), 200);
+    let problem = host.status_of("subscriptions", name)["problem"].to_string();
     assert!(problem.contains(&file) && problem.contains(&format!("{name}/{name}")), "{problem}");
     let status = env.command("status", &[]).ok().stdout;
     let line = status.lines().find(|line| line.starts_with(&format!("{name}/{name}")));

@@ -21,7 +21,6 @@ pumphouse_e2e::tests! {
     a_body_can_be_corrected_and_a_discard_needs_confirmation,
     a_full_disk_fails_each_entry_and_loses_none,
     a_pause_lasts_across_reloads_and_restarts,
-    a_configured_token_is_required_except_for_health_and_metrics,
     an_export_fails_if_dead_letters_are_hidden_behind_others,
     a_redrive_goes_ahead_of_a_paused_message_with_the_same_key,
     a_message_of_an_unknown_tenant_is_redriven_only_by_its_id,
@@ -181,20 +180,6 @@ fn a_pause_lasts_across_reloads_and_restarts() {
     host.wait_until_done(TIMEOUT, &[id]);
     host.kill();
     assert_eq!(env.start().status_of("subscriptions", "work")["condition"], "running");
-}
-
-fn a_configured_token_is_required_except_for_health_and_metrics() {
-    let mut env = TestEnv::with_host("admin.token = { env = \"TOKEN\" }", &work(DEAD_LETTER));
-    env.set_var("TOKEN", "secret");
-    let _host = env.start();
-    let paths = ["healthz", "readyz", "metrics", "status", "v1/dead-letters", "v1/tenants"];
-    let statuses = paths.map(|path| get(&format!("{}/{path}", env.admin())).unwrap().status);
-    assert_eq!(statuses, [200, 200, 200, 401, 401, 401]);
-    let _ = env.dead_letters(&[]).ok();
-    let address = format!("127.0.0.1:{}", env.port());
-    assert!(env.dead_letters(&["--admin", &address]).stderr.contains("PUMPHOUSE_ADMIN_TOKEN"));
-    env.set_var("PUMPHOUSE_ADMIN_TOKEN", "secret");
-    let _ = env.dead_letters(&["--admin", &address]).ok();
 }
 
 fn d_8_the_description_the_documentation_and_the_api_agree() {

@@ -8,6 +8,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod access;
 mod commands;
 mod common;
 mod components;
@@ -18,6 +19,7 @@ mod disk;
 mod kill;
 mod logs;
 mod new_project;
+mod openapi;
 mod reload;
 mod sandbox;
 mod session;
@@ -30,6 +32,7 @@ fn main() -> std::process::ExitCode {
     pumphouse_e2e::run_all(
         5,
         &[
+            access::TESTS,
             commands::TESTS,
             components::TESTS,
             configuration::TESTS,
@@ -39,6 +42,7 @@ fn main() -> std::process::ExitCode {
             kill::TESTS,
             logs::TESTS,
             new_project::TESTS,
+            openapi::TESTS,
             reload::TESTS,
             sandbox::TESTS,
             session::TESTS,

@@ -134,7 +134,7 @@ fn a_handler_waits_until_its_component_fits_its_limits() {
     let env = TestEnv::new(&refused);
     let mut host = env.spawn();
     let is_refused = || {
-        let status = get(&format!("{}/readyz", env.admin())).map(|response| response.text);
+        let status = get(&format!("{}/status", env.admin())).map(|response| response.text);
         let problem = status.unwrap_or_default();
         ["globex/greeter", "limits.memory"].iter().all(|part| problem.contains(part))
     };
@@ -237,23 +237,30 @@ dead_letter = {{ embedded.queue = "dead" }}
         )
     };
     let env = TestEnv::new(&text(""));
-    let admin_api = format!("{{ host = \"http://127.0.0.1:{}\", private = true }}", env.port());
-    env.configure(&text(&format!("{admin_api}, {{ host = \"example.com\" }}")));
+    // The admin API of another host serves as a web server.
+    let other = TestEnv::new("");
+    let _server = other.start();
+    let rule = |port| format!("{{ host = \"http://127.0.0.1:{port}\", private = true }}");
+    let (server, own) = (rule(other.port()), rule(env.port()));
+    env.configure(&text(&format!("{server}, {own}, {{ host = \"example.com\" }}")));
     let host = env.start();
-    let request = json!({ "requests": [{ "authority": format!("127.0.0.1:{}", env.port()), "path": "/healthz" }] });
-    let send_request = |times: usize| {
-        env.publish("work", &request);
+    let send_request = |port: u16, times: usize| {
+        let request = json!({ "authority": format!("127.0.0.1:{port}"), "path": "/healthz" });
+        env.publish("work", &json!({ "requests": [request] }));
         host.wait_until(TIMEOUT, "an answer", || env.peek("dead").len() == times);
         let copies = env.peek("dead");
         header(&copies[times - 1], "rejectionMessage").to_owned()
     };
-    let response = send_request(1);
+    // No grant opens the host's own admin address.
+    let response = send_request(env.port(), 1);
+    assert!(response.contains("Prohibited") && !response.contains("alive"), "{response}");
+    let response = send_request(other.port(), 2);
     assert!(response.contains("200") && response.contains("alive"), "{response}");
     env.configure(&text("{ host = \"example.com\" }"));
     host.wait_until(TIMEOUT, "the reload", || {
         !host.log.with_message("configuration reloaded").is_empty()
     });
-    let response = send_request(2);
+    let response = send_request(other.port(), 3);
     assert!(response.contains("error") && !response.contains("alive"), "{response}");
     assert_eq!(
         api(&env, "/v1/handlers/acme/work")["grants"],
@@ -347,7 +354,7 @@ fn invoke_takes_grants_from_the_command_line() {
     assert!(output.stderr.contains("grants.http"), "{output:#?}");
     assert!(!output.stderr.contains("handler loaded"), "{output:#?}");
     // The guest doesn't know this body, because it is quoted. The answer repeats the body but not the secret.
-    let granted = ["--config", "url=x", "--secret", "token=env:ACME_TOKEN"];
+    let granted = ["--setting", "url=x", "--secret", "token=env:ACME_TOKEN"];
     let output = invoke("secrets", &json!("length"), &granted).ok();
     assert!(output.stdout.contains("unknown") && !output.stdout.contains(SECRET), "{output:#?}");
     let output = invoke("secrets", &json!("length"), &["--secret", &format!("token={SECRET}")]);

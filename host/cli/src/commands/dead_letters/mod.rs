@@ -38,7 +38,7 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         Some(Export(_)) => arguments.scan || filter.ids.is_none(),
         None | Some(List { .. } | Show { .. }) => arguments.scan,
     };
-    let client = Client::find(&(&arguments.host).into())?;
+    let client = Client::find(&arguments.host)?;
     let selected = Selected { client, filter, as_json: arguments.json };
     let exit = if must_scan { selected.scan()? } else { Exit::Done };
     let was_scanned = must_scan && exit == Exit::Done;

@@ -1,0 +1,58 @@
+//! Keeps other users out of the files in the state directory.
+
+use std::fs::{self, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use rustix::fs::Mode;
+
+use crate::host::token::{ADDRESS_FILE, TOKEN_FILE};
+
+/// All permissions of the group and of other users.
+const OTHERS: u32 = 0o077;
+/// Of those, the permissions to read and to search.
+const OTHERS_READ: u32 = 0o055;
+
+/// What a host keeps in its state directory, except the cache.
+const ENTRIES: [&str; 12] = [
+    TOKEN_FILE,
+    ADDRESS_FILE,
+    "broker",
+    "dead-letters.db",
+    "dead-letters.db-shm",
+    "dead-letters.db-wal",
+    "host.lock",
+    "paused",
+    "state.db",
+    "state.db-shm",
+    "state.db-wal",
+    "state.opening",
+];
+
+/// Makes the host's existing files private, and all files that this process creates from now on.
+///
+/// The directory keeps its mode. It may belong to another user or hold other files.
+pub(crate) fn make_private(state: &Path) {
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+
+    // The sandbox must still see whether others could write to the cache.
+    let entries = ENTRIES.map(|name| (name, OTHERS)).into_iter().chain([("cache", OTHERS_READ)]);
+    for (name, permissions) in entries {
+        let path = state.join(name);
+        match remove_permissions(&path, permissions) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                tracing::warn!(path = %path.display(), %error, "file not made private");
+            }
+            Ok(()) | Err(_) => {}
+        }
+    }
+}
+
+fn remove_permissions(path: &Path, permissions: u32) -> io::Result<()> {
+    let mode = fs::metadata(path)?.permissions().mode();
+    if mode & permissions == 0 {
+        return Ok(());
+    }
+    fs::set_permissions(path, Permissions::from_mode(mode & !permissions))
+}

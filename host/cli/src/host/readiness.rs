@@ -1,0 +1,39 @@
+//! Decides whether this host can work, for `/readyz`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_admin::Readiness;
+use pumphouse_contract::ports::State;
+use tokio_util::sync::CancellationToken;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns a function that reports the readiness without touching the disk, because anyone may ask.
+pub(super) fn watch(
+    state: Arc<dyn State>,
+    closing: CancellationToken,
+) -> Arc<dyn Fn() -> Readiness + Send + Sync> {
+    tokio::spawn(closing.clone().run_until_cancelled_owned(check_store(state.clone())));
+
+    Arc::new(move || {
+        if closing.is_cancelled() {
+            Readiness::Stopping
+        } else if state.has_failed() {
+            Readiness::StateStoreFailed
+        } else {
+            Readiness::Ready
+        }
+    })
+}
+
+/// A check writes to the disk, so it runs only at the start and while the store fails.
+async fn check_store(state: Arc<dyn State>) {
+    let _ = state.check().await;
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if state.has_failed() {
+            let _ = state.check().await;
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The admin token: how a host gets it, and how the commands of the same user find it.
+//!
+//! Without `host.admin.token`, a host generates a token at each start and writes it to its state
+//! directory, next to its address. For commands that know only the address, it also links that
+//! directory in the user's home. See ADR 30.
+
+use std::fs;
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::os::unix::fs::{OpenOptionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use pumphouse_config::{Host, Secret};
+use pumphouse_contract::with_causes;
+use tokio::sync::watch;
+
+pub(super) const TOKEN_FILE: &str = "admin.token";
+pub(super) const ADDRESS_FILE: &str = "admin.address";
+/// How often the host reads its token again.
+const READ_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The token of the running host.
+pub(super) struct AdminToken {
+    current: watch::Receiver<String>,
+    link: Option<PathBuf>,
+}
+
+impl AdminToken {
+    /// Reads or generates the token. The caller must hold the state directory and the address.
+    pub(super) fn open(host: &Host, address: SocketAddr) -> Result<Self> {
+        let secret = match &host.admin_token {
+            Some(secret) => {
+                // The commands must not find the token of an earlier start.
+                let _ = fs::remove_file(host.state.join(TOKEN_FILE));
+                secret.clone()
+            }
+            None => generate(&host.state, address)?,
+        };
+
+        let (sender, current) = watch::channel(secret.resolve_token().context("host.admin.token")?);
+        tokio::spawn(follow(secret, sender));
+        Ok(Self { current, link: create_link(&host.state, address.port()) })
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<String> {
+        self.current.clone()
+    }
+}
+
+impl Drop for AdminToken {
+    fn drop(&mut self) {
+        if let Some(link) = &self.link {
+            let _ = fs::remove_file(link);
+        }
+    }
+}
+
+fn generate(state: &Path, address: SocketAddr) -> Result<Secret> {
+    let file = state.join(TOKEN_FILE);
+    let token = format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>());
+    let written = replace(&file, &token)
+        .and_then(|()| replace(&state.join(ADDRESS_FILE), &address.to_string()));
+
+    match written {
+        Ok(()) => {}
+        // A host must start on a full disk, because handling messages frees space.
+        Err(error) if file.exists() => {
+            tracing::warn!(path = %file.display(), %error, "admin token not renewed");
+        }
+        Err(error) => return Err(error).with_context(|| format!("can't write {}", file.display())),
+    }
+    Ok(Secret::File(file))
+}
+
+/// Replaces a file with a private one. Readers see the old or the new line.
+fn replace(path: &Path, line: &str) -> io::Result<()> {
+    let temporary = path.with_extension("new");
+    let _ = fs::remove_file(&temporary);
+
+    let mut file = fs::File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
+    writeln!(file, "{line}")?;
+    fs::rename(temporary, path)
+}
+
+/// Publishes each new value of the secret. Keeps the token while its file is missing or invalid.
+async fn follow(secret: Secret, token: watch::Sender<String>) {
+    let mut has_warned = false;
+    while !token.is_closed() {
+        tokio::time::sleep(READ_INTERVAL).await;
+        let secret = secret.clone();
+        let Ok(result) = tokio::task::spawn_blocking(move || secret.resolve_token()).await else {
+            return;
+        };
+
+        match &result {
+            Ok(new) if *new != *token.borrow() => {
+                token.send_replace(new.clone());
+                tracing::info!(target: "pumphouse::audit", "admin token replaced");
+            }
+            Err(error) if !has_warned => {
+                let error = with_causes(error);
+                tracing::warn!(error, "admin token not replaced; the earlier one stays valid");
+            }
+            Ok(_) | Err(_) => {}
+        }
+        has_warned = result.is_err();
+    }
+}
+
+/// `None` without a writable home. The commands then need the configuration file.
+fn create_link(state: &Path, port: u16) -> Option<PathBuf> {
+    let link = link_path(port)?;
+    fs::create_dir_all(link.parent()?).ok()?;
+    let _ = fs::remove_file(&link);
+    symlink(state.canonicalize().ok()?, &link).ok()?;
+    Some(link)
+}
+
+/// The link to the state directory of the user's host with this port.
+pub(crate) fn link_path(port: u16) -> Option<PathBuf> {
+    let configured = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from);
+    let directory = configured
+        .filter(|path| path.is_absolute())
+        .or_else(|| Some(std::env::home_dir()?.join(".local/state")))?;
+    Some(directory.join(format!("pumphouse/hosts/{port}")))
+}
+
+/// A token, and the only address to which it may be sent.
+#[derive(Debug, PartialEq)]
+pub(crate) struct FoundToken {
+    pub(crate) listen: SocketAddr,
+    pub(crate) token: String,
+}
+
+impl FoundToken {
+    /// The token that the last host with this state directory generated.
+    pub(crate) fn in_state(state: &Path) -> Option<Self> {
+        let listen = fs::read_to_string(state.join(ADDRESS_FILE)).ok()?.trim().parse().ok()?;
+        let token = Secret::File(state.join(TOKEN_FILE)).resolve_token().ok()?;
+        Some(Self { listen, token })
+    }
+
+    /// The token of the host with this configuration.
+    pub(crate) fn of_host(host: &Host) -> Option<Self> {
+        let Some(secret) = &host.admin_token else { return Self::in_state(&host.state) };
+        Some(Self { listen: host.admin_listen?, token: secret.resolve_token().ok()? })
+    }
+}

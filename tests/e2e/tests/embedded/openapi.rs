@@ -1,0 +1,71 @@
+//! Checks the admin API and its description with other people's tools.
+
+use std::fs;
+use std::io::{Write, stderr};
+use std::process::Command;
+use std::time::Duration;
+
+use pumphouse_e2e::{TIMEOUT, TestEnv, root, run_within};
+use serde_json::json;
+
+use crate::common::work;
+
+pumphouse_e2e::tests! {
+    d_8_the_description_is_valid_openapi,
+    d_8_schemathesis_finds_nothing,
+}
+
+/// The tools need seconds, but much longer on a busy machine.
+const TOOL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Names that exist, so that requests get further than "not found".
+const SCHEMATHESIS_TOML: &str = r#"
+[parameters]
+"path.queue" = "dead"
+"path.tenant" = "acme"
+"path.handler" = "work"
+"#;
+
+/// `None` if the tool isn't installed. CI sets the variable, so that no test is skipped there.
+fn tool(name: &str, variable: &str) -> Option<Command> {
+    if let Some(path) = std::env::var_os(variable) {
+        return Some(Command::new(path));
+    }
+
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    if std::env::split_paths(&path).any(|folder| folder.join(name).is_file()) {
+        return Some(Command::new(name));
+    }
+    let _ = writeln!(stderr(), "skipped: {name} is not installed; see tests/e2e/requirements.txt");
+    None
+}
+
+fn assert_succeeds(command: &mut Command) {
+    let output = run_within(TOOL_TIMEOUT, command, "");
+    assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
+}
+
+fn d_8_the_description_is_valid_openapi() {
+    if let Some(mut validator) = tool("openapi-spec-validator", "PUMPHOUSE_OPENAPI_VALIDATOR") {
+        assert_succeeds(validator.arg(root().join("docs/openapi.json")));
+    }
+}
+
+/// Sends valid and invalid requests to every operation, with all default checks.
+fn d_8_schemathesis_finds_nothing() {
+    let Some(mut schemathesis) = tool("schemathesis", "PUMPHOUSE_SCHEMATHESIS") else { return };
+    let env = TestEnv::new(&work("dead_letter.embedded.queue = \"dead\""));
+    let host = env.start();
+    env.publish("work", &json!({ "do": "reject" }));
+    host.wait_until(TIMEOUT, "a dead letter", || env.peek("dead").len() == 1);
+
+    fs::write(env.path("schemathesis.toml"), SCHEMATHESIS_TOML).unwrap();
+    schemathesis
+        .current_dir(env.path(""))
+        .env("no_proxy", "127.0.0.1")
+        .args(["run", &format!("{}/openapi.json", env.admin())])
+        .args(["--header", &format!("Authorization: Bearer {}", env.token())])
+        .args(["--max-examples", "10", "--generation-deterministic", "--no-color"]);
+    assert_succeeds(&mut schemathesis);
+    assert_eq!(host.stop(), 0);
+}
