@@ -1,7 +1,7 @@
 // For the sandbox's tests. Runs the case that the message's ID names, or else the example `orders`, so that the tests
 // compile only one component. A case reports its result as a rejection.
 import { handle as orders } from "./orders/handler.ts";
-import { ack, defer, reject, setting } from "./pumphouse.js";
+import { ack, defer, hold, reject, setting } from "./pumphouse.js";
 import { handle as s3 } from "./s3/handler.js";
 import { useGlobals } from "./probe/globals.js";
 import { price } from "./probe/pricing.js";
@@ -37,6 +37,10 @@ const cases = {
   print() {
     for (const line of ["one", "two", "thrée"]) console.log(line);
     throw "printed";
+  },
+  hold() {
+    hold(2000);
+    return ack();
   },
   nothing() {},
   stuck: () => new Promise(() => {}),

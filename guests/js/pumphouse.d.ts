@@ -43,3 +43,11 @@ export interface Message {
 export function secret(name: string): string;
 /** Returns a setting of `grants.config`, or the fallback. Throws if there is neither. */
 export function setting(name: string, fallback?: string): string;
+
+/**
+ * Asks the subscription to start no calls for this long, at most 10 minutes. The hold begins when `handle` returns.
+ *
+ * Then return `defer()`. The handler gets the message again after the hold, and that doesn't count towards
+ * `max_deliveries`.
+ */
+export function hold(milliseconds: number): void;

@@ -1,5 +1,6 @@
 // What a handler imports. pumphouse.d.ts documents it.
 import secrets from "pumphouse:handler/secrets@1.0.0";
+import subscription from "pumphouse:handler/subscription@1.0.0";
 import settings from "wasi:config/store@0.2.0-rc.1";
 
 import { requireMessage } from "./sdk/event-loop.js";
@@ -10,11 +11,19 @@ export class DeliveryError extends Error {}
 export const ack = () => ({ tag: "ack" });
 
 export function defer(milliseconds = null) {
-  if (milliseconds === null) return { tag: "defer", val: null };
+  return { tag: "defer", val: milliseconds === null ? null : toWhole(milliseconds, "defer()") };
+}
+
+export function hold(milliseconds) {
+  requireMessage("hold()");
+  subscription.hold(toWhole(milliseconds, "hold()"));
+}
+
+function toWhole(milliseconds, caller) {
   if (typeof milliseconds !== "number" || !(milliseconds >= 0)) {
-    throw new TypeError("defer() takes a number of milliseconds, 0 or more");
+    throw new TypeError(`${caller} takes a number of milliseconds, 0 or more`);
   }
-  return { tag: "defer", val: Math.min(Math.ceil(milliseconds), Number.MAX_SAFE_INTEGER) };
+  return Math.min(Math.ceil(milliseconds), Number.MAX_SAFE_INTEGER);
 }
 
 export function reject(description = "") {

@@ -14,7 +14,7 @@ import traceback
 import componentize_py_async_support
 import wit_world.exports
 from componentize_py_types import Err
-from wit_world.imports import http, secrets, store, types
+from wit_world.imports import http, secrets, store, subscription, types
 from wit_world.imports import logging as host_log
 
 import pumphouse
@@ -114,6 +114,7 @@ def getenv(key, default=None):
 
 class Host:
     secret = staticmethod(secrets.get)
+    hold = staticmethod(subscription.hold)
 
     def advice(self, name, grant):
         return f"add `{grant}` to the handler's configuration"

@@ -6,6 +6,7 @@ to Pumphouse.
 
 import asyncio
 import json as _json
+import math
 import os
 from dataclasses import dataclass, field
 from itertools import accumulate
@@ -149,6 +150,20 @@ def setting(name: str, default: Any = _REQUIRED) -> str:
     return default if value is None else value
 
 
+def hold(milliseconds: float) -> None:
+    """Asks the subscription to start no calls for this long, at most 10 minutes. The hold begins when `handle` returns.
+
+    Then return Defer(). The handler gets the message again after the hold, and that doesn't count towards
+    `max_deliveries`. In tests, appends the time to `holds_for_test`.
+    """
+    if not isinstance(milliseconds, (int, float)) or not milliseconds >= 0:
+        raise TypeError(f"hold() takes a number of milliseconds, 0 or more, not {milliseconds!r}")
+    _host.hold(math.ceil(min(milliseconds, 2**53)))
+
+
+holds_for_test: list[int] = []
+
+
 class FetchError(OSError):
     """An HTTP request has failed."""
 
@@ -209,6 +224,7 @@ def fetch(
 
 class _TestHost:
     secret = setting = staticmethod(os.getenv)
+    hold = staticmethod(holds_for_test.append)
 
     def advice(self, name, grant):
         return "in tests, set the environment variable %s" % name

@@ -35,6 +35,7 @@ ph_outcome handle(const ph_message *message) {
         abort();
     }
     if (ph_is(id, "echo")) printf("%.*s\n", (int)body.len, body.data);
+    if (ph_is(id, "hold")) ph_hold(2000);
     if (ph_is(id, "random")) return ph_reject(PH_NONE, "%d %d", rand(), rand());
     if (ph_is(id, "price")) {
         uint64_t cents;

@@ -98,6 +98,13 @@ void ph_log(ph_level level, const char *format, ...) PH_PRINTF(2);
 const char *ph_find_setting(const char *name);
 const char *ph_find_secret(const char *name);
 
+/* Asks the subscription to start no calls for this many milliseconds, at most 10 minutes. The hold begins when `handle`
+ * returns. Then return `ph_defer()`. The handler gets the message again after the hold, and that doesn't count towards
+ * `max_deliveries`. */
+void ph_hold(uint64_t ms);
+/* The argument of the last `ph_hold` in tests. */
+extern uint64_t ph_hold_for_test;
+
 #define PH_MAX_HEADERS 16
 
 /* An HTTP request. Only `url` is required. */

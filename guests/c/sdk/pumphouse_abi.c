@@ -178,6 +178,11 @@ const char *ph_find_secret(const char *name) {
     return string(optional(&secret));
 }
 
+IMPORT("pumphouse:handler/subscription@1.0.0", "hold")
+void ph_abi_hold(uint64_t ms);
+
+void ph_hold(uint64_t ms) { ph_abi_hold(ms); }
+
 typedef struct {
     uint16_t status;
     const ph_header *headers;
@@ -273,6 +278,10 @@ void ph_host_log(ph_level level, const char *text) { fprintf(stderr, "%d: %s\n",
 const char *ph_find_setting(const char *name) { return getenv(name); }
 
 const char *ph_find_secret(const char *name) { return getenv(name); }
+
+uint64_t ph_hold_for_test;
+
+void ph_hold(uint64_t ms) { ph_hold_for_test = ms; }
 
 ph_response (*ph_fetch_for_test)(ph_request request);
 

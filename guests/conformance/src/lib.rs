@@ -12,6 +12,7 @@
 //! | `loop` | never ends | |
 //! | `memory` | allocates until it gets no more | |
 //! | `sleep` | waits, then runs `then` | `ms`; `then`: a command, `ack` by default |
+//! | `hold` | holds the subscription, then runs `then` | `ms`; `then` |
 //! | `log` | logs `text`, then runs `then` | `text`; `then` |
 //! | `report` | logs the message without its body as JSON, with the context `report`, then runs `then` | `then` |
 //! | `expect-count` | acknowledges if the delivery count is `n`, otherwise rejects | `n` |
@@ -55,6 +56,10 @@ fn run(command: &Value, message: &Message) -> Outcome {
         "memory" => allocate(),
         "sleep" => {
             std::thread::sleep(Duration::from_millis(number(command, "ms")));
+            then(command, message)
+        }
+        "hold" => {
+            pumphouse_sdk::hold(Duration::from_millis(number(command, "ms")));
             then(command, message)
         }
         "log" => {

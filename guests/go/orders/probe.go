@@ -44,6 +44,8 @@ func probe(message *pumphouse.Message) error {
 	case "file":
 		_, err := os.Open("message.json")
 		return err
+	case "hold":
+		pumphouse.Hold(2 * time.Second)
 	case "json":
 		return message.JSON(new(any))
 	case "memory":

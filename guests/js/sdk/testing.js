@@ -6,7 +6,8 @@ import { text } from "node:stream/consumers";
 /**
  * Runs `pumphouse invoke` with a message such as `{ body: "hello" }`, and with further options of that command.
  *
- * Returns the answer: `outcome`, and `after_ms` or `reason` and `description`. Throws if the handler fails.
+ * Returns the answer: `outcome`, and `after_ms` or `reason` and `description`. It has `hold_ms` if the
+ * handler called `hold`. Throws if the handler fails.
  */
 export async function invoke(component, message, options = []) {
   const child = spawn("pumphouse", ["invoke", component, "-", "--json", ...options], {

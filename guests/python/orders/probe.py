@@ -8,7 +8,7 @@ from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from pricing import price
-from pumphouse import Ack, Message, Reject, fetch, setting
+from pumphouse import Ack, Message, Reject, fetch, hold, setting
 
 
 def probe(message: Message):
@@ -29,6 +29,8 @@ def probe(message: Message):
         case "post":
             response = fetch(setting("pricing_url"), body=message.body)
             return Reject(f"{response.status} {response.header('Content-Length')}")
+        case "hold":
+            hold(2000)
         case "json":
             message.json()
         case "memory":

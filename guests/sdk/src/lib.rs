@@ -41,6 +41,7 @@ pub mod log;
 mod message;
 mod outcome;
 pub mod secrets;
+pub mod subscription;
 #[cfg(target_family = "wasm")]
 #[doc(hidden)]
 pub mod wit;
@@ -50,6 +51,7 @@ pub use http::{Request, Response, fetch};
 pub use message::Message;
 pub use outcome::{Failure, IntoOutcome, Outcome, Reason};
 pub use secrets::secret;
+pub use subscription::hold;
 
 /// Makes a function the component's handler. Call it once in a crate.
 ///

@@ -93,6 +93,10 @@ pub(crate) fn fetch(request: crate::Request) -> Result<crate::Response, String> 
     Ok(crate::Response { status: response.status, headers: response.headers, body: response.body })
 }
 
+pub(crate) fn hold(time: Duration) {
+    bindings::pumphouse::handler::subscription::hold(millis(time));
+}
+
 pub(crate) use bindings::pumphouse::handler::secrets;
 
 pub(crate) mod config {

@@ -9,6 +9,7 @@ use pumphouse_contract::ports::{
     SettleFailure, Settlement, Source,
 };
 use pumphouse_contract::{BrokerCount, Count, Delivery, Receipt};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::backend::Backend;
@@ -41,6 +42,7 @@ pub(crate) struct QueueSource {
     name: String,
     queue: OnceLock<Arc<Queue>>,
     interrupted: CancellationToken,
+    is_paused: watch::Sender<bool>,
 }
 
 impl QueueSource {
@@ -50,6 +52,7 @@ impl QueueSource {
             name: name.to_owned(),
             queue: OnceLock::new(),
             interrupted: CancellationToken::new(),
+            is_paused: watch::Sender::new(false),
         }
     }
 
@@ -77,7 +80,11 @@ impl QueueSource {
         let request = ReceiveRequest { max: request.max.clamp(1, MAX_BATCH), ..request };
         let clock = self.backend.clock.as_ref();
         let deadline = clock.mono().plus(request.wait.min(MAX_WAIT));
+        let mut is_paused = self.is_paused.subscribe();
         loop {
+            if *is_paused.borrow_and_update() {
+                return Ok(Vec::new());
+            }
             // Listen before looking, so that no change goes unnoticed in between.
             let mut changed = pin!(queue.changed());
             changed.as_mut().enable();
@@ -95,6 +102,7 @@ impl QueueSource {
             tokio::select! {
                 () = changed => {}
                 () = self.interrupted.cancelled() => {}
+                _ = is_paused.changed() => {}
                 () = tokio::time::sleep(pause) => {}
             }
         }
@@ -168,6 +176,10 @@ impl Source for QueueSource {
     /// Only wakes the waiting receivers. No message can be half received.
     fn interrupt(&self) {
         self.interrupted.cancel();
+    }
+
+    fn set_paused(&self, is_paused: bool) {
+        self.is_paused.send_replace(is_paused);
     }
 
     /// There is no connection to close. `Broker::close` closes the broker.

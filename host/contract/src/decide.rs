@@ -5,7 +5,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::policy::{Budget, Policy};
+use crate::policy::{Backoff, Budget, Policy};
 use crate::{Count, Fault, FaultKind, Outcome, Reason, Rejection};
 
 /// After this many calls that started and never ended, the handler doesn't get the message again (C-17).
@@ -13,6 +13,9 @@ pub const MAX_UNFINISHED_CALLS: u32 = 3;
 
 /// The maximum delay of a message whose rejected copy couldn't be published (C-13).
 pub const MAX_DELAY_AFTER_FAILED_COPY: Duration = Duration::from_secs(10);
+
+/// The minimum time that [`estimate_age`] assumes for a retry. Without it, a window would never end with a backoff of 0.
+const MIN_RETRY_TIME: Duration = Duration::from_secs(1);
 
 /// A random number between 0 and 1, for jitter.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -39,7 +42,8 @@ pub struct DeliveryInfo<'a> {
     pub undecodable: Option<&'a str>,
     /// The number of calls for this message that never ended, because the host was killed (C-17).
     pub unfinished_calls: u32,
-    /// The time since the first delivery, or since publication if the first delivery is unknown.
+    /// The time since the first delivery. If the broker doesn't report that, see [`estimate_age`]. If the count doesn't
+    /// advance either, the time since publication.
     pub age: Option<Duration>,
     /// The maximum delay that the broker still supports for this delivery.
     pub max_delay: Duration,
@@ -231,6 +235,21 @@ fn defer(
     Decision::Release { delay, is_shortened: delay < wanted }
 }
 
+/// Estimates the time since a message's first delivery, for brokers that don't report it (S-3). Time in a backlog must not
+/// count, so the time since publication is only an upper bound.
+#[must_use]
+pub fn estimate_age(
+    count: Count,
+    backoff: &Backoff,
+    since_receive: Duration,
+    since_publication: Option<Duration>,
+) -> Duration {
+    let retries = backoff.total(count.0).max(MIN_RETRY_TIME.saturating_mul(count.0));
+    let estimate = retries.saturating_add(since_receive);
+
+    since_publication.map_or(estimate, |age| age.min(estimate))
+}
+
 fn backoff(delivery: &DeliveryInfo<'_>, policy: &Policy, jitter: JitterSample) -> Duration {
     if delivery.count_advances {
         policy.backoff.after(delivery.count, jitter)
@@ -252,7 +271,7 @@ pub fn short_backoff(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Backoff, Jitter, OnFault};
+    use crate::{Jitter, OnFault};
 
     fn delivery(count: u32) -> DeliveryInfo<'static> {
         DeliveryInfo {
@@ -410,6 +429,23 @@ mod tests {
         assert_eq!(admit(&at(600)), Admission::Call);
         let unknown = DeliveryInfo { age: None, ..delivery(0) };
         assert_eq!(decide(&DEFER, &unknown, &windowed, JITTER), release(1));
+    }
+
+    #[test]
+    fn s_3_an_estimated_age_leaves_out_the_time_in_a_backlog() {
+        let s = Duration::from_secs;
+        let (usual, none) = (Backoff::default(), Backoff { base: s(0), ..Backoff::default() });
+        for (count, backoff, since_publication, expected) in [
+            (0, usual, Some(s(9_000)), 2),
+            (3, usual, Some(s(9_000)), 1 + 2 + 4 + 2),
+            (8, usual, None, 63 + 60 + 60 + 2),
+            (8, usual, Some(s(20)), 20),
+            (8, none, Some(s(9_000)), 8 + 2),
+            (u32::MAX, usual, Some(s(9_000)), 9_000),
+        ] {
+            let age = estimate_age(Count(count), &backoff, s(2), since_publication);
+            assert_eq!(age, s(expected), "count {count}");
+        }
     }
 
     /// The usual backoff, but ten seconds at most. No delay if no backoff is configured.

@@ -7,7 +7,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::Reason;
-use crate::policy::{Budget, Destinations};
+use crate::policy::{Backoff, Budget, Destinations, Jitter};
 
 /// A source or destination. Two spellings of the same queue have the same address.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -119,6 +119,8 @@ pub struct SubscriptionInfo {
     pub max_backoff: Duration,
     /// `retry.window`.
     pub window: Option<Duration>,
+    /// How long one delivery can take: the handler's deadline and the lease's margin.
+    pub lease: Duration,
     /// `dead_letter`.
     pub dead_letter: Option<Address>,
     /// `invalid_message`.
@@ -239,21 +241,44 @@ fn discards(facts: &SubscriptionInfo) -> Option<String> {
 }
 
 fn no_backoff(facts: &SubscriptionInfo) -> Option<String> {
-    let Budget::Deliveries(budget) = facts.budget else { return None };
-    facts.backoff.is_zero().then(|| {
+    let retries = max_deliveries(facts) != Some(1);
+    (retries && facts.backoff.is_zero()).then(|| {
         format!(
-            "subscription `{}` spends max_deliveries = {budget} without backoff, which hammers whatever is failing: set retry.backoff",
+            "subscription `{}` retries without backoff, which hammers whatever is failing: set retry.backoff",
             facts.name
         )
     })
 }
 
+/// The number of deliveries after which the host or the broker stops, whichever is lower (C-15).
+fn max_deliveries(facts: &SubscriptionInfo) -> Option<u32> {
+    let budget = match facts.budget {
+        Budget::Unlimited => None,
+        Budget::Deliveries(2..) if facts.uncounted_because.is_some() => None,
+        Budget::Deliveries(max) => Some(max),
+        Budget::Suspicious(_) => Some(1),
+    };
+    [budget, facts.native_limit].into_iter().flatten().min()
+}
+
+/// How long after its first delivery a message can come back. `None` if nothing limits the retries, which F-4 reports.
+fn redelivery_time(facts: &SubscriptionInfo) -> Option<Duration> {
+    let backoff = Backoff { base: facts.backoff, max: facts.max_backoff, jitter: Jitter::None };
+    let by_budget = max_deliveries(facts).map(|deliveries| {
+        let delays = backoff.total(deliveries.saturating_sub(1));
+        delays.saturating_add(facts.lease.saturating_mul(deliveries))
+    });
+    let last_retry = facts.max_backoff.saturating_add(facts.lease);
+    let by_window = facts.window.map(|window| window.saturating_add(last_retry));
+
+    [by_budget, by_window].into_iter().flatten().min()
+}
+
 fn marks_expire_early(facts: &SubscriptionInfo) -> Option<String> {
     let ttl = facts.deduplicate_ttl?;
-    let redelivery = facts.window.map(|window| window.saturating_add(facts.max_backoff));
-    let needed = redelivery.max(facts.retention).filter(|needed| ttl < *needed)?;
+    let needed = redelivery_time(facts).max(facts.retention).filter(|needed| ttl < *needed)?;
     Some(format!(
-        "subscription `{}` forgets a message after deduplicate.ttl = {} s, and it can come back for {} s: a late duplicate is handled again",
+        "subscription `{}` forgets a message after deduplicate.ttl = {} s, and it can come back for {} s: a late duplicate is handled again; raise deduplicate.ttl",
         facts.name,
         ttl.as_secs(),
         needed.as_secs()

@@ -16,6 +16,7 @@ fn valid(name: &str) -> SubscriptionInfo {
         backoff: Duration::from_secs(1),
         max_backoff: Duration::from_secs(60),
         window: None,
+        lease: Duration::from_secs(40),
         dead_letter: Some(queue("dead")),
         invalid_message: None,
         deduplicate_ttl: None,
@@ -40,6 +41,8 @@ fn a_valid_subscription_has_no_findings() {
 fn each_rule_reports_its_own_finding() {
     use Rule::{F1, F2, F3, F4, F5, F6, F7};
     let s = Duration::from_secs;
+    let windowed =
+        || SubscriptionInfo { budget: Budget::Unlimited, window: Some(s(600)), ..valid("a") };
     let table: Vec<(SubscriptionInfo, Rule, &str)> = vec![
         (
             SubscriptionInfo { budget: Budget::Suspicious(0), ..valid("a") },
@@ -74,10 +77,16 @@ fn each_rule_reports_its_own_finding() {
             "as delivery-error, none are",
         ),
         (SubscriptionInfo { backoff: Duration::ZERO, ..valid("a") }, F6, "without backoff"),
+        (SubscriptionInfo { backoff: Duration::ZERO, ..windowed() }, F6, "without backoff"),
         (
-            SubscriptionInfo { window: Some(s(600)), deduplicate_ttl: Some(s(659)), ..valid("a") },
+            SubscriptionInfo { deduplicate_ttl: Some(s(699)), ..windowed() },
             F7,
-            "659 s, and it can come back for 660 s",
+            "699 s, and it can come back for 700 s",
+        ),
+        (
+            SubscriptionInfo { deduplicate_ttl: Some(s(1)), ..valid("a") },
+            F7,
+            "1 s, and it can come back for 123 s",
         ),
         (
             SubscriptionInfo {
@@ -93,6 +102,23 @@ fn each_rule_reports_its_own_finding() {
         assert_eq!(found(std::slice::from_ref(&one)), [(rule, Severity::Warning)], "{one:?}");
         assert!(text(one).contains(says), "{says}");
     }
+}
+
+#[test]
+fn f_6_applies_whenever_there_are_retries() {
+    let rules = |budget| {
+        let found = found(&[SubscriptionInfo { budget, backoff: Duration::ZERO, ..valid("a") }]);
+        Vec::from_iter(found.into_iter().map(|(rule, _)| rule))
+    };
+    assert_eq!(rules(Budget::Unlimited), [Rule::F4, Rule::F6]);
+    assert_eq!(rules(Budget::Deliveries(1)), []);
+}
+
+#[test]
+fn f_7_the_limit_that_is_reached_first_applies() {
+    let deduplicate_ttl = Some(Duration::from_secs(123));
+    let window = Some(Duration::from_hours(1));
+    assert_eq!(found(&[SubscriptionInfo { deduplicate_ttl, window, ..valid("a") }]), []);
 }
 
 #[test]

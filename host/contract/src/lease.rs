@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use crate::Mono;
+use crate::ports::Capabilities;
+
+/// The maximum lease if the host can renew it. The messages of a host that dies stay hidden for this long.
+const MAX_RENEWABLE_LENGTH: Duration = Duration::from_mins(1);
 
 /// The lease of one delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +38,7 @@ pub struct LeaseBudget {
     /// The handler's deadline.
     pub deadline: Duration,
     /// The time that the lease lasts longer than the deadline. It is needed to start the call, to publish a rejected copy
-    /// and to settle. If the host dies, the message waits at most this long after the deadline.
+    /// and to settle.
     pub margin: Duration,
     /// The timeout of a settlement request.
     pub settle_timeout: Duration,
@@ -43,10 +47,22 @@ pub struct LeaseBudget {
 }
 
 impl LeaseBudget {
-    /// The lease to request: deadline and margin.
+    /// A lease that covers the longest call: deadline and margin.
     #[must_use]
     pub fn length(&self) -> Duration {
         self.deadline.saturating_add(self.margin)
+    }
+
+    /// The lease to request if the host can renew it during the call.
+    #[must_use]
+    pub fn renewable_length(&self) -> Duration {
+        self.length().min(MAX_RENEWABLE_LENGTH)
+    }
+
+    /// The lease to request from this source.
+    #[must_use]
+    pub fn length_at(&self, source: &Capabilities) -> Duration {
+        if source.extends_lease { self.renewable_length() } else { self.length() }
     }
 
     /// The time that must remain when a call starts, if the lease can't be extended.
@@ -79,6 +95,8 @@ mod tests {
         assert_eq!(budget(S(30)).length(), S(40));
         assert_eq!(budget(S(30)).needed_to_start(), S(35));
         assert_eq!(budget(S(30)).needed_to_settle(), S(5));
+        assert_eq!(budget(S(30)).renewable_length(), S(40));
+        assert_eq!(budget(S(7_200)).renewable_length(), S(60));
         assert_eq!(budget(Duration::MAX).length(), Duration::MAX);
     }
 

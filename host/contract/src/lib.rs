@@ -11,6 +11,7 @@ pub mod dead_letters;
 pub mod decide;
 pub mod effective_limits;
 pub mod findings;
+pub mod hold;
 pub mod http_rule;
 pub mod lease;
 pub mod message;
@@ -28,7 +29,8 @@ pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, rejected_copy};
 pub use count::{BrokerCount, Count};
 pub use decide::{
-    Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide, short_backoff,
+    Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide, estimate_age,
+    short_backoff,
 };
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};

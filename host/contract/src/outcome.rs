@@ -214,18 +214,20 @@ pub struct CallReport {
     pub usage: CallUsage,
     /// The last lines that the handler logged or printed. Empty if its logging is off.
     pub output: Vec<String>,
+    /// How long the handler wants its subscription to start no calls. Within the limits of [`crate::hold`].
+    pub hold: Option<Duration>,
 }
 
 impl CallReport {
     /// An answer without measured usage.
     #[must_use]
     pub fn outcome(outcome: Outcome) -> Self {
-        Self { result: Ok(outcome), usage: CallUsage::default(), output: Vec::new() }
+        Self { result: Ok(outcome), usage: CallUsage::default(), output: Vec::new(), hold: None }
     }
 
     /// A fault without measured usage.
     #[must_use]
     pub fn fault(fault: Fault) -> Self {
-        Self { result: Err(fault), usage: CallUsage::default(), output: Vec::new() }
+        Self { result: Err(fault), usage: CallUsage::default(), output: Vec::new(), hold: None }
     }
 }

@@ -92,6 +92,15 @@ impl Backoff {
         self.randomize(self.base.saturating_mul(factor), jitter)
     }
 
+    /// The sum of the first delays, without jitter.
+    #[must_use]
+    pub fn total(&self, delays: u32) -> Duration {
+        let delay = |count: u32| self.base.saturating_mul(1 << count).min(self.max);
+        let growing = (0..delays.min(31)).map(delay).fold(Duration::ZERO, Duration::saturating_add);
+
+        growing.saturating_add(delay(31).saturating_mul(delays.saturating_sub(31)))
+    }
+
     /// The same delay for a message whose count doesn't advance. After n delays, its age is about base × (2^n − 1), and the
     /// next delay is base × 2^n.
     #[must_use]

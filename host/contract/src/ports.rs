@@ -193,6 +193,10 @@ pub trait Source: Send + Sync {
     /// Ends the waits of receives in progress if no message can be lost by it. Makes a shutdown quicker.
     fn interrupt(&self) {}
 
+    /// Like [`Source::interrupt`], but only until it's called with `false`. A source that buffers messages releases them,
+    /// so that other hosts get them.
+    fn set_paused(&self, _is_paused: bool) {}
+
     /// The number of messages that the broker has pushed and no receive has returned yet. The source extends their leases.
     fn buffered(&self) -> usize {
         0
@@ -355,6 +359,8 @@ pub enum Condition {
     Running,
     /// An operator has paused the subscription.
     Paused,
+    /// The handler has asked for a hold: no call starts until it ends.
+    Held,
     /// The circuit breaker is open: the pump receives only an occasional message.
     Probing,
     /// The last receive failed or timed out.
@@ -369,7 +375,7 @@ impl Condition {
     /// Whether the pump works as intended, even if it receives little or nothing.
     #[must_use]
     pub fn is_ready(self) -> bool {
-        matches!(self, Self::Running | Self::Paused | Self::Probing)
+        matches!(self, Self::Running | Self::Paused | Self::Held | Self::Probing)
     }
 
     /// The name in logs and in the status.
@@ -379,6 +385,7 @@ impl Condition {
             Self::Starting => "starting",
             Self::Running => "running",
             Self::Paused => "paused",
+            Self::Held => "held",
             Self::Probing => "probing",
             Self::Waiting => "waiting",
             Self::Draining => "draining",

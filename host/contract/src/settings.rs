@@ -43,6 +43,24 @@ impl Default for TenantLimits {
     }
 }
 
+/// `messages_rate`: at most this many calls start in any second, or in any minute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rate {
+    /// `10` or `"10/s"`.
+    PerSecond(u32),
+    /// `"10/m"`.
+    PerMinute(u32),
+}
+
+impl fmt::Display for Rate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::PerSecond(messages) => write!(f, "{messages}/s"),
+            Self::PerMinute(messages) => write!(f, "{messages}/m"),
+        }
+    }
+}
+
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LogFormat {

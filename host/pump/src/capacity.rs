@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::health::Health;
 use crate::progress::Progress;
-use crate::rate_limiter::RateLimiter;
+use crate::rate_limiter::{CallPermit, RateLimiter};
 use crate::settings::Subscription;
 use crate::shared_limit::{SharedLimit, acquire};
 
@@ -68,7 +68,7 @@ pub(crate) struct Capacity {
     concurrency: usize,
     /// The limits of the handler and the tenant. All subscriptions acquire them in this order, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
-    rate_limiter: Option<Arc<RateLimiter>>,
+    rate_limiters: Vec<Arc<RateLimiter>>,
     handler: Arc<dyn Handler>,
     progress: Arc<Progress>,
     health: Arc<Health>,
@@ -94,7 +94,7 @@ impl Capacity {
             calls: Arc::new(Semaphore::new(concurrency.max(1))),
             concurrency: concurrency.max(1),
             shared: subscription.limits.clone(),
-            rate_limiter: subscription.rate_limiter.clone(),
+            rate_limiters: subscription.rate_limiters.clone(),
             handler: subscription.handler.clone(),
             progress,
             health,
@@ -126,10 +126,7 @@ impl Capacity {
     pub(crate) async fn acquire_batch(&self) -> Batch {
         let own = acquire(&self.own).await;
         let (room, receive_lock) = self.wait_for_room().await;
-        let allowed = match &self.rate_limiter {
-            Some(rate_limiter) => rate_limiter.wait().await,
-            None => usize::MAX,
-        };
+        let allowed = self.wait_for_rate().await;
         let shared = if self.is_connecting() && self.extends_lease {
             self.try_acquire_shared()
         } else {
@@ -138,6 +135,34 @@ impl Capacity {
         let mut slots = vec![Slot::new(own, shared)];
         self.fill(&mut slots, self.max_batch.min(room).min(allowed)).await;
         Batch { slots, _receive_lock: receive_lock }
+    }
+
+    /// Waits until the rate limits allow more messages, and returns how many. Cancel-safe.
+    pub(crate) async fn wait_for_rate(&self) -> usize {
+        let mut allowed = usize::MAX;
+        for limiter in &self.rate_limiters {
+            allowed = allowed.min(limiter.wait_to_receive().await);
+        }
+        allowed
+    }
+
+    /// How long a received message may have to wait for the rate limits.
+    pub(crate) fn max_rate_wait(&self) -> Duration {
+        self.rate_limiters.iter().map(|limiter| limiter.max_wait()).sum()
+    }
+
+    /// Counts messages that will need a call towards the rate limits.
+    pub(crate) fn add_received(&self, messages: usize) {
+        self.rate_limiters.iter().for_each(|limiter| limiter.add_received(messages));
+    }
+
+    /// Waits until the rate limits allow a call. Cancel-safe.
+    pub(crate) async fn wait_to_call(&self) -> Vec<CallPermit<'_>> {
+        let mut permits = Vec::new();
+        for limiter in &self.rate_limiters {
+            permits.push(Box::pin(limiter.wait_to_call()).await);
+        }
+        permits
     }
 
     /// Whether the next receive is the first one, or the first after a failure. It doesn't wait for the calls of other

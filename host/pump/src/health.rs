@@ -54,7 +54,7 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running | Condition::Paused | Condition::Probing => {
+            Condition::Running | Condition::Paused | Condition::Held | Condition::Probing => {
                 state.state_store_error.is_none()
             }
             Condition::Draining | Condition::Stopped => true,

@@ -17,7 +17,7 @@ use crate::waiting::MustRelease;
 /// The time limit of one message, unless the handler's lease is longer (D-6).
 pub(crate) const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
 /// How often to check whether an ordering key is free.
-pub(crate) const LANE_INTERVAL: Duration = Duration::from_millis(10);
+const LANE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Why a redriven message wasn't handled.
 #[derive(Debug)]
@@ -39,38 +39,27 @@ impl Inner {
     pub(crate) async fn inject(self: &Arc<Self>, message: Message) -> Result<(), InjectError> {
         let _delays_shutdown = self.tasks.token();
         let time_limit = self.subscription.settings.lease.length().max(MIN_TIME_LIMIT);
+        let time_limit = time_limit + self.capacity.max_rate_wait();
         let key = self.lane_of(&message);
         let slot = timeout(time_limit, self.wait_for_turn(key.as_deref()));
-        let (slot, was_lane_idle) =
-            self.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
+        let slot = self.drain.run_until_cancelled(slot).await.ok_or(STOPPING)?.or(Err(BUSY))?;
         let result = timeout(time_limit, self.handle_injected(message, slot)).await;
-        match key {
-            Some(key) if was_lane_idle => self.lanes.set_idle(&key),
-            // Process the messages with the same key that have arrived meanwhile.
-            Some(key) => {
-                if let Some(next) = self.lanes.next(&key) {
-                    let undecided = self.progress.add_undecided();
-                    self.tasks.spawn(self.clone().process_lane(key, next, undecided));
-                }
-            }
-            None => {}
+        if let Some(key) = key {
+            self.lanes.leave(&key, &None);
         }
         result.unwrap_or(Err(BUSY))
     }
 
-    /// Waits for a slot, and until no message with this ordering key is in progress. Also returns whether it took an idle
-    /// lane instead of creating one. Cancel-safe.
-    async fn wait_for_turn(&self, key: Option<&str>) -> (Slot, bool) {
-        if let Some(rate_limiter) = &self.subscription.rate_limiter {
-            rate_limiter.wait().await;
-            rate_limiter.charge(1);
-        }
+    /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
+    async fn wait_for_turn(&self, key: Option<&str>) -> Slot {
+        self.capacity.wait_for_rate().await;
+        self.capacity.add_received(1);
         loop {
+            self.pause.wait_while_held().await;
             let mut slot = Slot::default();
             self.capacity.prepare_call(&mut slot).await;
-            let was_lane_idle = key.is_some_and(|key| self.lanes.take_idle(key));
-            if was_lane_idle || key.is_none_or(|key| self.lanes.try_create(key)) {
-                return (slot, was_lane_idle);
+            if key.is_none_or(|key| self.lanes.try_enter(key)) {
+                return slot;
             }
             drop(slot); // the message in progress may need it
             sleep(LANE_INTERVAL).await;
@@ -89,7 +78,15 @@ impl Inner {
             receipt: Receipt::from(String::new()),
         };
         let version = self.subscription.handler.version();
-        let mut job = Job { delivery, slot, count: Count(0), version, call: None };
+        let mut job = Job {
+            delivery,
+            slot,
+            count: Count(0),
+            version,
+            call: None,
+            is_redriven: true,
+            retries_after_hold: false,
+        };
         let decision = match &self.deduplicator {
             Some(deduplicator) => {
                 self.handle_unless_duplicate(deduplicator, &mut None, &mut job).await

@@ -1,73 +1,50 @@
 //! Messages that wait for an earlier one with the same ordering key.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use pumphouse_contract::Delivery;
+use tokio::sync::oneshot;
 
-use crate::capacity::Slot;
-
-/// A delivery and its slot.
-pub(crate) type Received = (Delivery, Slot);
+/// The id of a message that has returned to its source. Later messages with its key must not overtake it.
+pub(crate) type Requeued = Option<String>;
 
 /// One queue for each ordering key that is being processed.
-#[derive(Debug)]
-pub(crate) struct Lanes {
-    lanes: Mutex<HashMap<String, VecDeque<Received>>>,
-    /// The keys whose first messages wait for the end of a pause. A redriven message may go ahead of them.
-    idle: Mutex<HashSet<String>>,
-    extends_lease: bool,
-}
+#[derive(Debug, Default)]
+pub(crate) struct Lanes(Mutex<HashMap<String, VecDeque<oneshot::Sender<Requeued>>>>);
 
 impl Lanes {
-    pub(crate) fn new(extends_lease: bool) -> Self {
-        Self { lanes: Mutex::default(), idle: Mutex::default(), extends_lease }
+    fn lanes(&self) -> MutexGuard<'_, HashMap<String, VecDeque<oneshot::Sender<Requeued>>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lanes(&self) -> MutexGuard<'_, HashMap<String, VecDeque<Received>>> {
-        self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Queues a delivery if its key is being processed. Otherwise creates the key's lane and returns the delivery. The
-    /// caller must then process it, and all that [`Lanes::next`] returns.
-    pub(crate) fn enter(&self, key: &str, (delivery, mut slot): Received) -> Option<Received> {
+    /// Enters a key's lane. If other messages are ahead, the caller must wait for the returned receiver. It must call
+    /// [`Lanes::leave`] after its turn.
+    pub(crate) fn enter(&self, key: &str) -> Option<oneshot::Receiver<Requeued>> {
         let mut lanes = self.lanes();
-        if let Some(waiting) = lanes.get_mut(key) {
-            // Avoids a deadlock: the message ahead may wait for this slot for as long as it can extend its lease.
-            if self.extends_lease {
-                slot.lend();
-            }
-            waiting.push_back((delivery, slot));
+        let Some(waiting) = lanes.get_mut(key) else {
+            lanes.insert(key.to_owned(), VecDeque::new());
             return None;
-        }
-        lanes.insert(key.to_owned(), VecDeque::new());
-        Some((delivery, slot))
+        };
+
+        let (sender, receiver) = oneshot::channel();
+        waiting.push_back(sender);
+        Some(receiver)
     }
 
-    /// Creates a key's lane if it has none, and returns whether it did. The caller must then process all that
-    /// [`Lanes::next`] returns.
-    pub(crate) fn try_create(&self, key: &str) -> bool {
+    /// Enters a key's lane if it's empty, and returns whether it did. The caller must then call [`Lanes::leave`].
+    pub(crate) fn try_enter(&self, key: &str) -> bool {
         let mut lanes = self.lanes();
         !lanes.contains_key(key) && lanes.insert(key.to_owned(), VecDeque::new()).is_none()
     }
 
-    /// Lets others use a lane, until somebody calls [`Lanes::take_idle`].
-    pub(crate) fn set_idle(&self, key: &str) {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).insert(key.to_owned());
-    }
-
-    /// Returns whether the lane was idle. If so, the caller may call the handler for its key.
-    pub(crate) fn take_idle(&self, key: &str) -> bool {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).remove(key)
-    }
-
-    /// Returns the next delivery of a key. Removes the key's lane if there is none.
-    pub(crate) fn next(&self, key: &str) -> Option<Received> {
+    /// Lets the key's next message start.
+    pub(crate) fn leave(&self, key: &str, requeued: &Requeued) {
         let mut lanes = self.lanes();
-        let next = lanes.get_mut(key).and_then(VecDeque::pop_front);
-        if next.is_none() {
-            lanes.remove(key);
+        while let Some(next) = lanes.get_mut(key).and_then(VecDeque::pop_front) {
+            if next.send(requeued.clone()).is_ok() {
+                return;
+            }
         }
-        next
+        lanes.remove(key);
     }
 }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_rejected_copy, shorten};
+use pumphouse_contract::hold::retries_after_hold;
 use pumphouse_contract::ports::{
     Action, Call, Event, Invocation, SettleError, SettleFailure, Version,
 };
 use pumphouse_contract::{
     Admission, BrokerCount, CallReport, Count, Decision, Delivery, DeliveryInfo, Fault,
-    JitterSample, Outcome, Rejection, admit, decide, short_backoff,
+    JitterSample, Outcome, Rejection, admit, decide, estimate_age, short_backoff,
 };
 use tokio::sync::oneshot::error::RecvError;
 
@@ -38,6 +39,10 @@ pub(crate) struct Job<'a> {
     pub(crate) version: Arc<dyn Version>,
     /// The handler's call, after it has ended.
     pub(crate) call: Option<CallRecord>,
+    /// Whether the message comes from a redrive instead of the source.
+    pub(crate) is_redriven: bool,
+    /// Whether the handler gets this delivery again after its hold.
+    pub(crate) retries_after_hold: bool,
 }
 
 impl Inner {
@@ -54,13 +59,12 @@ impl Inner {
         mut slot: Slot,
         undecided: Undecided,
     ) -> Disposition {
-        let mut must_release = self.drain.is_cancelled();
-        // A receive that began before a pause can still return messages. Releasing them would cost a delivery.
-        if self.is_paused() {
-            slot.lend();
-            must_release |= Box::pin(self.hold_until_resumed(delivery)).await.is_err();
+        // A receive that began before a pause or a shutdown can still return messages.
+        if self.is_releasing() {
+            let _in_progress = self.progress.begin(self.now());
+            Box::pin(self.wait_for_open_receives(delivery, &mut slot)).await;
         }
-        if must_release {
+        if self.is_releasing() {
             drop(undecided);
             return Box::pin(self.release_without_call(delivery, slot, Duration::ZERO)).await;
         }
@@ -72,14 +76,36 @@ impl Inner {
         let _in_progress = self.progress.begin(self.now());
         let count = self.count_for_handler(delivery);
         let version = self.subscription.handler.version();
-        let mut job = Job { delivery, slot, count, version, call: None };
-        let mut key_lock = None; // duplicates wait until this message is settled
-        let decision = match &self.deduplicator {
-            Some(deduplicator) if job.delivery.undecodable.is_none() => {
-                Box::pin(self.handle_unless_duplicate(deduplicator, &mut key_lock, &mut job)).await
-            }
-            Some(_) | None => self.handle(&mut job).await,
+        let mut job = Job {
+            delivery,
+            slot,
+            count,
+            version,
+            call: None,
+            is_redriven: false,
+            retries_after_hold: false,
         };
+        let mut key_lock = None; // duplicates wait until this message is settled
+        let decision = loop {
+            let decision = match &self.deduplicator {
+                Some(deduplicator) if job.delivery.undecodable.is_none() => {
+                    Box::pin(self.handle_unless_duplicate(deduplicator, &mut key_lock, &mut job))
+                        .await
+                }
+                Some(_) | None => self.handle(&mut job).await,
+            };
+            if !job.retries_after_hold {
+                break decision;
+            }
+            key_lock = None;
+            self.prepare_retry(&mut job);
+            if self.is_releasing() {
+                break Err(MustRelease);
+            }
+        };
+        if decision.is_err() && self.is_releasing() {
+            Box::pin(self.wait_for_open_receives(job.delivery, &mut job.slot)).await;
+        }
         let mut decision =
             decision.unwrap_or_else(|MustRelease| self.release_decision(job.delivery));
         self.update_breaker(&job, &mut decision);
@@ -100,6 +126,15 @@ impl Inner {
         let settled = self.settle_queue.enqueue(job.delivery, action).await;
         drop(job.slot); // the next message can start while this one is being settled
         self.disposition(job.delivery, action, settled.await)
+    }
+
+    /// Forgets a call that the handler ended with a hold. The message may reach a newer version afterwards.
+    fn prepare_retry(&self, job: &mut Job<'_>) {
+        self.show_in_tail(job, Outcome::Defer(None));
+        self.capacity.add_received(1);
+        job.call = None;
+        job.retries_after_hold = false;
+        job.version = self.subscription.handler.version();
     }
 
     /// Records what happens to a message, for `status` and `tail`.
@@ -217,10 +252,17 @@ impl Inner {
             },
         };
         let took = self.now().since(started);
-        let CallReport { result, usage, output } = report;
+        let CallReport { result, usage, output, hold } = report;
         // Computed after the call, because the call's duration changes the message's age and its maximum delay.
         let info = self.info(job.delivery, count);
-        let decision = decide(&result, &info, &settings.policy, random_jitter());
+        let mut decision = decide(&result, &info, &settings.policy, random_jitter());
+        if let Some(hold) = hold {
+            self.pause.hold(hold, self.activity.handled.get());
+            if retries_after_hold(&result, hold, &info, &settings.policy) {
+                job.retries_after_hold = true;
+                decision = Decision::Release { delay: hold, is_shortened: false };
+            }
+        }
         match &result {
             Ok(Outcome::Ack | Outcome::Reject(_)) => {}
             Ok(Outcome::Defer(_)) => self.activity.deferred.increment(),
@@ -269,16 +311,32 @@ impl Inner {
 
     fn info<'a>(&self, delivery: &'a Delivery, count: Count) -> DeliveryInfo<'a> {
         let is_rejected_copy = self.reads_as_dead_letter(delivery);
-        let count_advances = self.subscription.source.capabilities().count_advances;
-        let first_seen = delivery.first_received_at.or(delivery.message.published_at);
+        let count_advances =
+            self.subscription.source.capabilities().count_advances && !is_rejected_copy;
         DeliveryInfo {
             count,
-            count_advances: count_advances && !is_rejected_copy,
+            count_advances,
             is_rejected_copy,
             undecodable: delivery.undecodable.as_deref(),
             unfinished_calls: 0,
-            age: first_seen.map(|time| self.subscription.clock.wall().since(time)),
+            age: Some(self.age(delivery, count, count_advances)),
             max_delay: self.max_delay(delivery),
+        }
+    }
+
+    /// The time since the message's first delivery, as far as the broker reveals it (S-3).
+    fn age(&self, delivery: &Delivery, count: Count, count_advances: bool) -> Duration {
+        let Subscription { clock, settings, .. } = &self.subscription;
+        if let Some(first_received_at) = delivery.first_received_at {
+            return clock.wall().since(first_received_at);
+        }
+
+        let since_receive = self.now().since(delivery.lease.received);
+        let since_publication = delivery.message.published_at.map(|time| clock.wall().since(time));
+        if count_advances {
+            estimate_age(count, &settings.policy.backoff, since_receive, since_publication)
+        } else {
+            since_publication.unwrap_or(since_receive)
         }
     }
 
@@ -294,7 +352,7 @@ impl Inner {
     /// The decision for a message that must be released without an answer from the handler.
     fn release_decision(&self, delivery: &Delivery) -> Decision {
         self.subscription.observer.record(Event::ReleasedWithoutCall);
-        if self.drain.is_cancelled() {
+        if self.is_releasing() {
             return Decision::RELEASE_NOW;
         }
         let delay = self.short_backoff(delivery, delivery.broker_count.count());

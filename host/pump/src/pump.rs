@@ -10,25 +10,27 @@ use pumphouse_contract::ports::{
     Condition, Event, Ordering, ReceiveError, ReceiveRequest, SubscriptionStatus,
 };
 use pumphouse_contract::{Delivery, Message, Mono};
-use tokio::sync::Notify;
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::activity::ActivityRecorder;
 use crate::breaker::{Breaker, Probe};
-use crate::capacity::{Batch, Capacity};
+use crate::capacity::{Batch, Capacity, Slot};
 use crate::deduplicate::Deduplicator;
 use crate::health::{Health, receive_backoff};
-use crate::lanes::{Lanes, Received};
+use crate::lanes::{Lanes, Requeued};
+use crate::pause::Pause;
 use crate::progress::{Progress, Undecided};
+use crate::receives::Receives;
 use crate::settings::Subscription;
 use crate::settle::{SettleQueue, Settler};
 
 /// Maximum number of concurrent receives: enough to keep the handlers busy while other receives wait for messages.
 const MAX_POLLS: usize = 8;
-/// A tenant's rate limit allows one concurrent receive for each 10 messages per second.
-const RATE_PER_POLL: usize = 10;
+/// A rate limit allows one concurrent receive for each call that may start within this time.
+const TIME_PER_POLL: Duration = Duration::from_millis(100);
 /// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 
@@ -49,8 +51,8 @@ pub(crate) struct Inner {
     pub(crate) health: Arc<Health>,
     pub(crate) activity: ActivityRecorder,
     pub(crate) breaker: Breaker,
-    is_paused: AtomicBool,
-    pub(crate) resumed: Notify,
+    pub(crate) pause: Pause,
+    pub(crate) receives: Receives,
     pub(crate) tasks: TaskTracker,
     /// Cancelled to stop receiving. Calls in progress continue.
     pub(crate) drain: CancellationToken,
@@ -99,16 +101,18 @@ impl Pump {
         Self { inner, settler: tokio::spawn(settler.run()) }
     }
 
-    /// Stops receiving until [`Pump::resume`]. Calls in progress continue, and dead letters can still be redriven.
+    /// Stops receiving until [`Pump::resume`]. Calls in progress continue, other messages are released, and dead
+    /// letters can still be redriven.
     pub fn pause(&self) {
-        self.inner.is_paused.store(true, AtomicOrdering::SeqCst);
+        self.inner.pause.pause();
+        self.inner.subscription.source.set_paused(true);
     }
 
-    /// Ends a pause, and closes the circuit breaker. If the pump was probing, the breaker stays closed until a success.
+    /// Ends a pause or a hold, and closes the circuit breaker. If the pump was probing, the breaker stays closed until a success.
     pub fn resume(&self) {
         self.inner.breaker.reset(!self.inner.is_paused());
-        self.inner.is_paused.store(false, AtomicOrdering::SeqCst);
-        self.inner.resumed.notify_waiters();
+        self.inner.subscription.source.set_paused(false);
+        self.inner.pause.resume();
     }
 
     /// The current status.
@@ -171,15 +175,15 @@ impl Inner {
         let health = Arc::new(Health::default());
         Self {
             capacity: Capacity::new(&subscription, progress.clone(), health.clone()),
-            lanes: Lanes::new(subscription.source.capabilities().extends_lease),
+            lanes: Lanes::default(),
             deduplicator: Deduplicator::new(&subscription),
             settle_queue,
             progress,
             health,
             activity: ActivityRecorder::default(),
             breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
-            is_paused: AtomicBool::new(true),
-            resumed: Notify::new(),
+            pause: Pause::new(),
+            receives: Receives::default(),
             tasks: TaskTracker::new(),
             drain: CancellationToken::new(),
             abort: CancellationToken::new(),
@@ -193,24 +197,27 @@ impl Inner {
     /// Number of concurrent receives. A low rate limit needs fewer, because concurrent receives can all spend the
     /// same allowance.
     fn polls(&self) -> usize {
-        let rate = self.subscription.rate_limiter.as_ref().map(|rate| rate.per_second() as usize);
-        let max = rate.map_or(MAX_POLLS, |rate| rate.div_ceil(RATE_PER_POLL).min(MAX_POLLS));
+        let limiters = self.subscription.rate_limiters.iter();
+        let max = limiters.map(|rate| rate.calls_within(TIME_PER_POLL)).fold(MAX_POLLS, usize::min);
         self.capacity.max_calls().div_ceil(self.capacity.max_batch()).clamp(1, max)
     }
 
     /// Receives until shutdown. Requests only as many messages as the handler can start now (C-18).
     async fn run(self: Arc<Self>) {
         let mut failures = 0;
-        while let Some((mut batch, _probe)) = self.acquire_batch().await {
+        while let Some((mut batch, probe)) = self.acquire_batch().await {
             match self.receive(&mut batch).await {
                 Ok(deliveries) if deliveries.is_empty() => {
                     failures = 0;
                     drop(batch);
+                    drop(probe);
                     self.capacity.yield_to_others().await;
+                    self.drain.run_until_cancelled(self.receives.wait_until_needed()).await;
                 }
                 Ok(deliveries) => {
                     failures = 0;
                     self.dispatch(deliveries, batch);
+                    self.receives.notify_found_messages();
                 }
                 Err(error) => {
                     drop(batch); // other subscriptions of the tenant can use the slots meanwhile
@@ -226,15 +233,17 @@ impl Inner {
     async fn acquire_batch(&self) -> Option<(Batch, Option<Probe<'_>>)> {
         let acquire = async {
             loop {
-                self.wait_until_resumed().await;
+                self.pause.wait_until_resumed().await;
+                self.pause.wait_while_held().await;
                 self.wait_for_state_store().await;
                 let probe = self.breaker.wait_for_probe().await;
                 let mut batch = self.capacity.acquire_batch().await;
                 if probe.is_some() {
                     batch.slots.truncate(1);
                 }
-                // A pause may have begun meanwhile, or the breaker may have opened.
-                if !self.is_paused() && (probe.is_some() || !self.breaker.is_open()) {
+                // A pause or a hold may have begun meanwhile, or the breaker may have opened.
+                let may_receive = !self.is_paused() && !self.pause.is_held();
+                if may_receive && (probe.is_some() || !self.breaker.is_open()) {
                     return (batch, probe);
                 }
             }
@@ -250,8 +259,8 @@ impl Inner {
     async fn receive(&self, batch: &mut Batch) -> Result<Vec<Delivery>, ReceiveError> {
         let Subscription { source, settings, observer, clock, .. } = &self.subscription;
         let wait = self.receive_wait();
-        let lease = settings.lease.length();
-        let request = ReceiveRequest { max: batch.slots.len(), wait, lease };
+        let request = ReceiveRequest { max: batch.slots.len(), wait, lease: self.lease_length() };
+        let _open = self.receives.open();
         let started = clock.mono();
         let receive = timeout(wait + settings.receive_margin, source.receive(request));
         let result = self.capacity.lend_during(&mut batch.slots, receive).await;
@@ -263,15 +272,23 @@ impl Inner {
         let took = clock.mono().since(started);
         match &result {
             Ok(deliveries) => {
-                if let Some(rate_limiter) = &self.subscription.rate_limiter {
-                    rate_limiter.charge(deliveries.len());
-                }
+                self.capacity.add_received(deliveries.len());
                 observer.record(Event::Received { messages: deliveries.len(), took });
                 self.health.receive_succeeded(self.name());
             }
             Err(error) => observer.record(Event::ReceiveFailed { kind: error.label(), took }),
         }
         result
+    }
+
+    /// The lease to request. One that can't be extended must also cover the wait for the rate limits.
+    fn lease_length(&self) -> Duration {
+        let Subscription { source, settings, .. } = &self.subscription;
+        let length = settings.lease.length_at(source.capabilities());
+        if source.capabilities().extends_lease {
+            return length;
+        }
+        length + self.capacity.max_rate_wait()
     }
 
     /// How long a receive waits for messages. The first one doesn't wait, so that the host is ready soon.
@@ -287,46 +304,50 @@ impl Inner {
     fn dispatch(self: &Arc<Self>, deliveries: Vec<Delivery>, batch: Batch) {
         // Register the whole batch first: settlements wait for messages that are still undecided.
         let undecided: Vec<_> = deliveries.iter().map(|_| self.progress.add_undecided()).collect();
-        for (mut received, undecided) in deliveries.into_iter().zip(batch.slots).zip(undecided) {
-            match self.lane_of(&received.0.message) {
+        for ((mut delivery, slot), undecided) in
+            deliveries.into_iter().zip(batch.slots).zip(undecided)
+        {
+            let this = self.clone();
+            match self.lane_of(&delivery.message) {
                 Some(key) => {
-                    if let Some(first) = self.lanes.enter(&key, received) {
-                        self.tasks.spawn(self.clone().process_lane(key, first, undecided));
-                    }
+                    let turn = self.lanes.enter(&key);
+                    self.tasks.spawn(async move {
+                        let requeued =
+                            this.process_in_order(turn, &mut delivery, slot, undecided).await;
+                        this.lanes.leave(&key, &requeued);
+                    });
                 }
                 None => {
-                    let this = self.clone();
                     // `process` borrows the delivery to keep its future small.
-                    self.tasks.spawn(async move {
-                        this.process(&mut received.0, received.1, undecided).await
-                    });
+                    self.tasks
+                        .spawn(async move { this.process(&mut delivery, slot, undecided).await });
                 }
             }
         }
     }
 
-    /// Processes the messages of one ordering key, one after another. If a message returns to its source, the messages
-    /// behind it must return, too. Otherwise, they would overtake it.
-    pub(crate) async fn process_lane(
-        self: Arc<Self>,
-        key: String,
-        first: Received,
-        undecided: Undecided,
-    ) {
-        let (mut previous, slot) = first;
-        let mut disposition = self.process(&mut previous, slot, undecided).await;
-        while let Some((mut next, slot)) = self.lanes.next(&key) {
-            // `next` may be `previous` itself, already redelivered. Processing it again keeps the order.
-            let is_behind = next.message.id != previous.message.id;
-            disposition = if disposition == Disposition::Requeued && is_behind {
-                self.release_without_call(&next, slot, Duration::ZERO).await
-            } else {
-                let disposition =
-                    self.process(&mut next, slot, self.progress.add_undecided()).await;
-                previous = next;
-                disposition
-            };
+    /// Processes a message after the earlier ones with its ordering key. If one of them returns to its source, this one
+    /// must return, too. Otherwise, it would overtake it.
+    async fn process_in_order(
+        &self,
+        turn: Option<oneshot::Receiver<Requeued>>,
+        delivery: &mut Delivery,
+        mut slot: Slot,
+        mut undecided: Undecided,
+    ) -> Requeued {
+        if let Some(turn) = turn {
+            drop(undecided);
+            let requeued = Box::pin(self.wait_in_lane(turn, delivery, &mut slot)).await;
+            // This may be the same message, already redelivered. Processing it again keeps the order.
+            if requeued.as_ref().is_some_and(|id| *id != delivery.message.id) {
+                Box::pin(self.release_without_call(delivery, slot, Duration::ZERO)).await;
+                return requeued;
+            }
+            undecided = self.progress.add_undecided();
         }
+
+        let disposition = self.process(delivery, slot, undecided).await;
+        (disposition == Disposition::Requeued).then(|| delivery.message.id.clone())
     }
 
     /// The message's ordering key, if the source keeps its order.
@@ -336,7 +357,7 @@ impl Inner {
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        self.is_paused.load(AtomicOrdering::SeqCst)
+        self.pause.is_paused()
     }
 
     pub(crate) fn now(&self) -> Mono {
@@ -353,6 +374,10 @@ impl Inner {
             _ if self.is_paused() => (Condition::Paused, None),
             (Condition::Running, _) if self.breaker.is_open() => {
                 (Condition::Probing, Some("the handler fails for nearly every message".to_owned()))
+            }
+            (Condition::Running, _) => {
+                let problem = self.pause.problem(self.activity.handled.get());
+                (if self.pause.is_held() { Condition::Held } else { Condition::Running }, problem)
             }
             other => other,
         };

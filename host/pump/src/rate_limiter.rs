@@ -1,73 +1,109 @@
-//! Limits how many messages a tenant's subscriptions receive per second.
+//! `messages_rate`: limits how many calls start in a second or a minute.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use pumphouse_contract::settings::Rate;
 use tokio::time::{Instant, sleep_until};
 
-/// An idle tenant saves up its allowance for at most this long.
-const MAX_CREDIT: Duration = Duration::from_secs(1);
+/// Timers are coarse, so calls that start up to this much too late catch up. The interval is a little longer in return.
+const CATCH_UP: Duration = Duration::from_millis(20);
+/// Messages are received this long before their calls may start, so that the broker's latency doesn't lower the rate.
+const LOOKAHEAD: Duration = Duration::from_millis(250);
+/// [`RateLimiter::max_wait`] allows for this many receives that return at the same time.
+const MAX_COMPETING_RECEIVES: u32 = 16;
 
-/// Limits the messages per second of all subscriptions of a tenant together.
+/// Spaces calls evenly, for one subscription or for all of a tenant. Idle time earns no credit.
 ///
-/// Counts messages that were received, not messages that were requested, so that a receive without messages costs
-/// nothing. One receive may therefore exceed the rate. The next one then waits longer.
+/// The limit applies when a call starts. Receives are paced too, so that other messages wait at the broker. That alone
+/// can't be exact, because an open receive may return messages at any time.
 #[derive(Debug)]
 pub struct RateLimiter {
-    per_second: u32,
-    /// Credit is the time since this instant, up to `MAX_CREDIT`. An instant in the future means debt.
-    no_credit_at: Mutex<Instant>,
+    rate: Rate,
+    /// The time between two calls.
+    interval: Duration,
+    /// When the calls of all received messages will have started.
+    busy_until: Mutex<Instant>,
+    /// When the next call may start. Calls queue for this lock.
+    next_call: tokio::sync::Mutex<Instant>,
+}
+
+/// The right to start the next call. Dropping it costs nothing.
+pub(crate) struct CallPermit<'a> {
+    interval: Duration,
+    next_call: tokio::sync::MutexGuard<'a, Instant>,
 }
 
 impl RateLimiter {
-    /// Allows this many messages per second, and at least one.
+    /// A rate of 0 counts as 1.
     #[must_use]
-    pub fn new(per_second: u32) -> Self {
-        Self { per_second: per_second.max(1), no_credit_at: Mutex::new(Instant::now()) }
+    pub fn new(rate: Rate) -> Self {
+        let (messages, period) = match rate {
+            Rate::PerSecond(messages) => (messages, Duration::from_secs(1)),
+            Rate::PerMinute(messages) => (messages, Duration::from_mins(1)),
+        };
+        // Rounded up, so that the rate is never too high.
+        let interval = (period + CATCH_UP) / messages.max(1) + Duration::from_nanos(1);
+
+        let now = Instant::now();
+        Self { rate, interval, busy_until: now.into(), next_call: now.into() }
     }
 
-    /// The rate in messages per second.
+    /// The configured rate.
     #[must_use]
-    pub fn per_second(&self) -> u32 {
-        self.per_second
+    pub fn rate(&self) -> Rate {
+        self.rate
     }
 
-    /// Waits until at least one message may be received, and returns how many. Reserves nothing. Cancel-safe.
-    pub(crate) async fn wait(&self) -> usize {
+    /// The number of calls that may start within this time.
+    pub(crate) fn calls_within(&self, time: Duration) -> usize {
+        usize::try_from(time.as_nanos() / self.interval.as_nanos() + 1).unwrap_or(usize::MAX)
+    }
+
+    /// How long a received message may have to wait for its call.
+    pub(crate) fn max_wait(&self) -> Duration {
+        (LOOKAHEAD + self.interval) * MAX_COMPETING_RECEIVES
+    }
+
+    /// Waits until at least one message may be received, and returns how many. Reserves nothing, so that a receive
+    /// without messages costs nothing. Cancel-safe.
+    pub(crate) async fn wait_to_receive(&self) -> usize {
         loop {
-            match self.credit(Instant::now()) {
-                Ok(messages) => return messages,
-                Err(until) => sleep_until(until).await,
+            let now = Instant::now();
+            let backlog = self.busy_until().saturating_duration_since(now);
+            match LOOKAHEAD.checked_sub(backlog) {
+                Some(free) => return self.calls_within(free),
+                None => sleep_until(now + backlog - LOOKAHEAD).await,
             }
         }
     }
 
-    /// Counts received messages.
-    pub(crate) fn charge(&self, messages: usize) {
-        let cost = self.interval().saturating_mul(u32::try_from(messages).unwrap_or(u32::MAX));
-        let mut no_credit_at = self.no_credit_at();
-        let earliest = Instant::now().checked_sub(MAX_CREDIT).unwrap_or(*no_credit_at);
-        *no_credit_at = (*no_credit_at).max(earliest) + cost;
+    /// Counts messages that will need a call.
+    pub(crate) fn add_received(&self, messages: usize) {
+        let time = self.interval.saturating_mul(u32::try_from(messages).unwrap_or(u32::MAX));
+        let mut busy_until = self.busy_until();
+        *busy_until = (*busy_until).max(Instant::now()) + time;
     }
 
-    /// The number of messages that may be received now, or the time when the next one may.
-    fn credit(&self, now: Instant) -> Result<usize, Instant> {
-        let no_credit_at = *self.no_credit_at();
-        let credit = now.saturating_duration_since(no_credit_at).min(MAX_CREDIT);
-        let messages = credit.as_nanos() / self.interval().as_nanos().max(1);
-        match usize::try_from(messages) {
-            Ok(0) => Err(no_credit_at + self.interval()),
-            Ok(messages) => Ok(messages),
-            Err(_) => Ok(usize::MAX),
+    /// Waits until the next call may start. Callers get permits in the order in which they came. Cancel-safe.
+    pub(crate) async fn wait_to_call(&self) -> CallPermit<'_> {
+        let next_call = self.next_call.lock().await;
+        if *next_call > Instant::now() {
+            sleep_until(*next_call).await;
         }
+        CallPermit { interval: self.interval, next_call }
     }
 
-    fn interval(&self) -> Duration {
-        Duration::from_secs(1) / self.per_second
+    fn busy_until(&self) -> MutexGuard<'_, Instant> {
+        self.busy_until.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
 
-    fn no_credit_at(&self) -> MutexGuard<'_, Instant> {
-        self.no_credit_at.lock().unwrap_or_else(PoisonError::into_inner)
+impl CallPermit<'_> {
+    /// Records that the call starts now.
+    pub(crate) fn start_call(mut self) {
+        let too_late = self.next_call.elapsed().saturating_sub(CATCH_UP);
+        *self.next_call += too_late + self.interval;
     }
 }
 
@@ -75,47 +111,22 @@ impl RateLimiter {
 mod tests {
     use super::*;
 
-    async fn wait(rate_limiter: &RateLimiter) -> (usize, Duration) {
-        let started = Instant::now();
-        let messages = rate_limiter.wait().await;
-        (messages, started.elapsed())
-    }
-
-    /// Timers are rounded to milliseconds.
-    fn is_about(took: Duration, millis: u64) -> bool {
-        let expected = Duration::from_millis(millis);
-        took >= expected && took <= expected + Duration::from_millis(3)
-    }
-
     #[tokio::test(start_paused = true)]
-    async fn a_message_may_be_received_after_its_interval() {
-        let (messages, took) = wait(&RateLimiter::new(10)).await;
-        assert!(messages == 1 && is_about(took, 100), "{messages} after {took:?}");
-    }
+    async fn no_second_has_more_calls_than_the_rate_and_few_have_less() {
+        for rate in [1, 10, 333, 5_000] {
+            let limiter = RateLimiter::new(Rate::PerSecond(rate));
+            tokio::time::sleep(Duration::from_hours(1)).await;
 
-    #[tokio::test(start_paused = true)]
-    async fn an_idle_tenant_saves_up_one_second() {
-        let rate_limiter = RateLimiter::new(10);
-        tokio::time::sleep(Duration::from_secs(3600)).await;
-        assert_eq!(rate_limiter.wait().await, 10);
-        rate_limiter.charge(10);
-        let (messages, took) = wait(&rate_limiter).await;
-        assert!(messages == 1 && is_about(took, 100), "{messages} after {took:?}");
-    }
+            let mut starts = Vec::new();
+            for _ in 0..=3 * rate {
+                limiter.wait_to_call().await.start_call();
+                starts.push(Instant::now());
+            }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_receive_above_the_rate_delays_the_next_one() {
-        let rate_limiter = RateLimiter::new(10);
-        rate_limiter.charge(29);
-        let (_, took) = wait(&rate_limiter).await;
-        assert!(is_about(took, 3_000), "{took:?}");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn an_empty_receive_costs_nothing() {
-        let rate_limiter = RateLimiter::new(1);
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        rate_limiter.charge(0);
-        assert_eq!(rate_limiter.wait().await, 1);
+            for calls in starts.windows(rate as usize + 1) {
+                let took = calls[rate as usize] - calls[0];
+                assert!((1_000..=1_025).contains(&took.as_millis()), "{rate}/s: {took:?}");
+            }
+        }
     }
 }

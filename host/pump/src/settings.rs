@@ -89,8 +89,8 @@ pub struct Subscription {
     pub crash_guard: Option<CrashGuard>,
     /// Limits on concurrent calls that other subscriptions share: first the handler's, then the tenant's.
     pub limits: Vec<Arc<SharedLimit>>,
-    /// The tenant's limit on messages per second, if it has one.
-    pub rate_limiter: Option<Arc<RateLimiter>>,
+    /// Limits on the rate of calls: first the subscription's, then the tenant's.
+    pub rate_limiters: Vec<Arc<RateLimiter>>,
     /// Records events.
     pub observer: Arc<dyn Observer>,
     /// Records deliveries while someone watches.

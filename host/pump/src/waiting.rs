@@ -1,22 +1,28 @@
-//! Extends the lease of a message while it waits (C-18).
+//! Extends the lease of a message while it waits (C-18), and during its call.
 
 use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use pumphouse_contract::ports::{Call, SettleFailure};
-use pumphouse_contract::{Delivery, Fault, Mono};
+use pumphouse_contract::{Delivery, Fault};
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::inject::LANE_INTERVAL;
+use crate::capacity::Slot;
+use crate::lanes::Requeued;
+use crate::log::short_id;
 use crate::process::Job;
 use crate::pump::Inner;
+use crate::rate_limiter::CallPermit;
 
 /// Delay between failed attempts to extend a lease.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// How long a received message may still wait for its call after a pause began. Releasing it costs a delivery.
+const PAUSE_GRACE: Duration = Duration::from_secs(2);
 
-/// The message must return to its source, because the pump stops or its lease can't be kept.
+/// The message must return to its source, because the pump stops or is paused, or its lease can't be kept.
 #[derive(Debug)]
 pub(crate) struct MustRelease;
 
@@ -26,42 +32,88 @@ impl Inner {
         &self,
         job: &mut Job<'_>,
     ) -> Result<Result<Box<dyn Call>, Fault>, MustRelease> {
-        let Job { delivery, slot, version, .. } = job;
-        let ready = async {
-            self.capacity.prepare_call(slot).await;
-            version.ready().await
-        };
-        self.wait_before_call(delivery, ready).await
-    }
-
-    /// Waits while the pump is paused. Cancel-safe.
-    pub(crate) async fn wait_until_resumed(&self) {
-        while self.is_paused() {
-            let resumed = self.resumed.notified();
-            if self.is_paused() {
-                resumed.await;
-            }
-        }
-    }
-
-    /// Keeps a message during a pause. Dead letters with its ordering key can be redriven meanwhile.
-    pub(crate) async fn hold_until_resumed(
-        &self,
-        delivery: &mut Delivery,
-    ) -> Result<(), MustRelease> {
-        let key = self.lane_of(&delivery.message);
-        key.iter().for_each(|key| self.lanes.set_idle(key));
-        let resumed = self.wait_before_call(delivery, self.wait_until_resumed()).await;
-        let mut lane = pin!(async {
-            while key.as_ref().is_some_and(|key| !self.lanes.take_idle(key)) {
-                sleep(LANE_INTERVAL).await;
-            }
+        let Job { delivery, slot, version, is_redriven, .. } = job;
+        let mut ready = pin!(async {
+            let permits = self.wait_for_limits(slot, *is_redriven).await;
+            let call = version.ready().await;
+            permits.into_iter().for_each(CallPermit::start_call);
+            call
         });
-        if resumed.is_err() || self.wait_before_call(delivery, &mut lane).await.is_err() {
-            lane.await;
-            return Err(MustRelease);
+        let ready_unless_paused = async {
+            if let Some(call) = (&mut ready).now_or_never() {
+                return Ok(call);
+            }
+            tokio::select! {
+                biased;
+                call = &mut ready => Ok(call),
+                () = Box::pin(self.wait_for_lasting_pause()), if !*is_redriven => Err(MustRelease),
+            }
+        };
+        self.wait_before_call(delivery, ready_unless_paused).await?
+    }
+
+    /// Waits until holds, concurrency limits and rate limits allow a call. Cancel-safe.
+    async fn wait_for_limits(&self, slot: &mut Slot, is_redriven: bool) -> Vec<CallPermit<'_>> {
+        // A redrive has just waited for the hold. Waiting again would use up the time limit of its call.
+        let is_held = || !is_redriven && self.pause.is_held();
+        loop {
+            if is_held() {
+                slot.lend();
+                Box::pin(self.pause.wait_while_held()).await;
+            }
+            self.capacity.prepare_call(slot).await;
+            let permits = self.capacity.wait_to_call().await;
+            if !is_held() {
+                return permits;
+            }
         }
-        Ok(())
+    }
+
+    async fn wait_for_lasting_pause(&self) {
+        loop {
+            self.pause.wait_until_paused().await;
+            if timeout(PAUSE_GRACE, self.pause.wait_until_resumed()).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Whether the pump is paused or stops, so that messages without a call must return to their source.
+    pub(crate) fn is_releasing(&self) -> bool {
+        self.is_paused() || self.drain.is_cancelled()
+    }
+
+    /// Keeps a message that is about to be released until this pump has no open receive. Otherwise, each of them would
+    /// take the message again, and the broker would count each time. Also returns if the pump is resumed.
+    pub(crate) async fn wait_for_open_receives(&self, delivery: &mut Delivery, slot: &mut Slot) {
+        slot.lend();
+        let ended = async {
+            tokio::select! {
+                () = self.receives.wait_until_all_end() => {}
+                () = self.pause.wait_until_resumed(), if !self.drain.is_cancelled() => {}
+            }
+        };
+        // The caller releases the message anyway.
+        let _ = self.wait_during_call(delivery, ended).await;
+    }
+
+    /// Waits for the earlier messages with the same ordering key.
+    pub(crate) async fn wait_in_lane(
+        &self,
+        mut turn: oneshot::Receiver<Requeued>,
+        delivery: &mut Delivery,
+        slot: &mut Slot,
+    ) -> Requeued {
+        // Avoids a deadlock: the message ahead may wait for this slot for as long as it can extend its lease.
+        if self.subscription.source.capabilities().extends_lease {
+            slot.lend();
+        }
+        let requeued = match self.wait_before_call(delivery, &mut turn).await {
+            Ok(requeued) => requeued,
+            // Messages of a key are also released in their order.
+            Err(MustRelease) => turn.await,
+        };
+        requeued.unwrap_or_default()
     }
 
     /// Waits for other messages. Lends the slot, because they may need it.
@@ -94,8 +146,6 @@ impl Inner {
     }
 
     /// Waits for a future during the handler's call or after it. Fails when a shutdown aborts calls.
-    ///
-    /// A call may wait for a processor before its deadline starts, so it can outlast the original lease.
     pub(crate) async fn wait_during_call<T>(
         &self,
         delivery: &mut Delivery,
@@ -105,7 +155,8 @@ impl Inner {
         self.keep_lease(delivery, needed, &self.abort, future).await
     }
 
-    /// Waits for a future, and extends the lease whenever less than `needed` remains.
+    /// Waits for a future, and renews the lease whenever half of it is over. That leaves time for further attempts if the
+    /// broker is briefly unavailable. Fails if less than `needed` remains and the lease can't be extended.
     async fn keep_lease<T>(
         &self,
         delivery: &mut Delivery,
@@ -113,52 +164,76 @@ impl Inner {
         stop: &CancellationToken,
         future: impl Future<Output = T>,
     ) -> Result<T, MustRelease> {
+        let half = self.subscription.settings.lease.renewable_length() / 2;
+        let mut may_renew = self.subscription.source.capabilities().extends_lease;
         let mut future = pin!(future);
         loop {
-            let spare = delivery.lease.left(self.now()).saturating_sub(needed);
+            let left = delivery.lease.left(self.now());
+            let spare = left.saturating_sub(needed);
             if spare.is_zero() {
                 Box::pin(self.extend_lease(delivery)).await?;
                 continue;
             }
+
             // Most futures are ready immediately and need no timer.
             if let Some(output) = (&mut future).now_or_never() {
                 return Ok(output);
             }
+            let renew_in =
+                if may_renew { left.saturating_sub(half).max(RETRY_PAUSE) } else { spare };
             tokio::select! {
                 biased;
                 output = &mut future => return Ok(output),
                 () = stop.cancelled() => return Err(MustRelease),
-                () = sleep(spare) => {}
+                () = sleep(renew_in.min(spare)) => {}
+            }
+
+            if renew_in < spare {
+                let result = Box::pin(self.try_extend_lease(delivery)).await;
+                may_renew = matches!(result, Ok(()) | Err(SettleFailure::Retry));
             }
         }
     }
 
     /// Extends a message's lease. Retries until the lease ends.
     async fn extend_lease(&self, delivery: &mut Delivery) -> Result<(), MustRelease> {
-        let source = &self.subscription.source;
-        let lease = &self.subscription.settings.lease;
-        let capabilities = source.capabilities();
-        // On SQS, the maximum counts from the receive; on Pub/Sub, from each extension.
-        let latest_end = if capabilities.delay_counts_from_receive {
-            delivery.lease.received.plus(capabilities.max_lease)
-        } else {
-            Mono(Duration::MAX)
-        };
-        while capabilities.extends_lease && !delivery.lease.left(self.now()).is_zero() {
-            let until = self.now().plus(lease.length());
-            if until > latest_end {
-                break;
-            }
-            let request = source.extend(delivery.receipt.clone(), lease.length());
-            match timeout(lease.settle_timeout, request).await {
-                Ok(Ok(())) => {
-                    delivery.lease.until = until;
-                    return Ok(());
-                }
-                Ok(Err(error)) if error.failure != SettleFailure::Retry => break,
-                Ok(Err(_)) | Err(_) => sleep(RETRY_PAUSE).await,
+        if !self.subscription.source.capabilities().extends_lease {
+            return Err(MustRelease);
+        }
+        while !delivery.lease.left(self.now()).is_zero() {
+            match self.try_extend_lease(delivery).await {
+                Ok(()) => return Ok(()),
+                Err(SettleFailure::Retry) => sleep(RETRY_PAUSE).await,
+                Err(SettleFailure::Gone | SettleFailure::Refused) => break,
             }
         }
+
+        tracing::warn!(
+            subscription = self.name(),
+            message_id = short_id(delivery),
+            "lease not renewed; the message's processing is aborted, and it will be delivered again"
+        );
         Err(MustRelease)
+    }
+
+    async fn try_extend_lease(&self, delivery: &mut Delivery) -> Result<(), SettleFailure> {
+        let source = &self.subscription.source;
+        let lease = &self.subscription.settings.lease;
+        let now = self.now();
+
+        let mut length = lease.renewable_length();
+        // On SQS, the maximum counts from the receive; elsewhere, from each extension.
+        if source.capabilities().delay_counts_from_receive {
+            length = length.min(self.max_delay(delivery));
+        }
+        if length <= delivery.lease.left(now).max(lease.needed_to_settle()) {
+            return Err(SettleFailure::Refused);
+        }
+
+        let request = source.extend(delivery.receipt.clone(), length);
+        let result = timeout(lease.settle_timeout, request).await.or(Err(SettleFailure::Retry))?;
+        result.map_err(|error| error.failure)?;
+        delivery.lease.until = now.plus(length);
+        Ok(())
     }
 }

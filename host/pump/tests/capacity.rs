@@ -5,8 +5,8 @@
 mod common;
 
 use std::num::NonZeroUsize;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use common::{
@@ -14,6 +14,7 @@ use common::{
     setup, stop,
 };
 use pumphouse_contract::ports::{BoxFuture, Capabilities, Handler, Version};
+use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Outcome};
 use pumphouse_pump::{RateLimiter, SharedLimit};
 use tokio::sync::watch;
@@ -215,10 +216,10 @@ async fn c_17_a_call_that_cannot_be_recorded_does_not_block_its_tenant() {
 #[tokio::test(start_paused = true)]
 async fn c_18_a_tenants_subscriptions_share_its_rate() {
     for concurrency in BOTH {
-        let rate_limiter = Arc::new(RateLimiter::new(10));
+        let rate_limiter = Arc::new(RateLimiter::new(Rate::PerSecond(10)));
         let both = [(), ()].map(|()| {
             let mut setup = setup(CAPABILITIES, concurrency, always(Outcome::Ack));
-            setup.subscription.rate_limiter = Some(rate_limiter.clone());
+            setup.subscription.rate_limiters = vec![rate_limiter.clone()];
             (0..50).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
             setup
         });
@@ -226,8 +227,8 @@ async fn c_18_a_tenants_subscriptions_share_its_rate() {
         let pumps = both.each_ref().map(Setup::start);
         eventually("all handled", || both.iter().all(|setup| setup.source.left() == 0)).await;
         let took = started.elapsed();
-        // A hundred messages, ten per second. Receives may exceed the rate by a second's worth.
-        assert!((8..=12).contains(&took.as_secs()), "concurrency {concurrency} took {took:?}");
+        // A hundred messages, ten per second.
+        assert!((10..=11).contains(&took.as_secs()), "concurrency {concurrency} took {took:?}");
         let shares = both.each_ref().map(|setup| setup.handler.calls().len());
         assert_eq!(shares, [50, 50]);
         assert!(both.iter().all(|setup| setup.events.count("ReleasedWithoutCall") == 0));
@@ -239,10 +240,10 @@ async fn c_18_a_tenants_subscriptions_share_its_rate() {
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_subscription_uses_nothing_of_its_tenants_rate() {
-    let rate_limiter = Arc::new(RateLimiter::new(10));
+    let rate_limiter = Arc::new(RateLimiter::new(Rate::PerSecond(10)));
     let both = [(), ()].map(|()| {
         let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
-        setup.subscription.rate_limiter = Some(rate_limiter.clone());
+        setup.subscription.rate_limiters = vec![rate_limiter.clone()];
         setup
     });
     let pumps = both.each_ref().map(Setup::start);
@@ -250,8 +251,7 @@ async fn an_idle_subscription_uses_nothing_of_its_tenants_rate() {
     let started = Instant::now();
     (0..30).for_each(|n| both[0].source.publish(&format!("m{n:02}"), None));
     eventually("all handled", || both[0].source.left() == 0).await;
-    // A second's worth immediately, the rest at ten per second.
-    assert!((1..=4).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
+    assert!((2..=3).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
     for pump in &pumps {
         stop(pump).await;
     }
@@ -260,7 +260,7 @@ async fn an_idle_subscription_uses_nothing_of_its_tenants_rate() {
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_does_not_wait_for_the_rate() {
     let mut setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
-    setup.subscription.rate_limiter = Some(Arc::new(RateLimiter::new(1)));
+    setup.subscription.rate_limiters = vec![Arc::new(RateLimiter::new(Rate::PerSecond(1)))];
     (0..50).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
     let pump = setup.start();
     eventually("the first", || !setup.handler.calls().is_empty()).await;
@@ -269,4 +269,57 @@ async fn a_shutdown_does_not_wait_for_the_rate() {
     assert!(started.elapsed() < Duration::from_millis(500), "{:?}", started.elapsed());
     assert!(setup.source.left() > 40);
     assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
+}
+
+/// Four subscriptions share 100 calls per minute, and the first has only 10. All their receives are open when messages come.
+#[tokio::test(start_paused = true)]
+async fn no_minute_has_more_calls_than_the_rate_even_after_idling() {
+    for capabilities in SOURCES {
+        let tenant = Arc::new(RateLimiter::new(Rate::PerMinute(100)));
+        let starts: Arc<Mutex<Vec<(usize, Instant)>>> = Arc::default();
+        let all = [0, 1, 2, 3].map(|number| {
+            let starts = starts.clone();
+            let handler = FakeHandler::new(move |_, _| {
+                starts.lock().unwrap().push((number, Instant::now()));
+                async { Ok(Outcome::Ack) }
+            });
+            let mut setup = setup(capabilities, CONCURRENT, handler);
+            let own = (number == 0).then(|| Arc::new(RateLimiter::new(Rate::PerMinute(10))));
+            setup.subscription.rate_limiters = own.into_iter().chain([tenant.clone()]).collect();
+            setup
+        });
+        let _pumps = all.each_ref().map(Setup::start);
+        sleep(Duration::from_mins(10)).await;
+
+        for setup in &all {
+            (0..60).for_each(|n| setup.source.publish(&format!("m{n:02}"), None));
+        }
+        sleep(Duration::from_mins(8)).await;
+
+        let starts = starts.lock().unwrap().clone();
+        assert_eq!(starts.len(), 240);
+        let first = Vec::from_iter(starts.iter().copied().filter(|(number, _)| *number == 0));
+        for (starts, rate) in [(starts, 100), (first, 10)] {
+            let shortest = starts.windows(rate + 1).map(|calls| calls[rate].1 - calls[0].1).min();
+            assert!((60..=62).contains(&shortest.unwrap().as_secs()), "{rate}: {shortest:?}");
+        }
+        assert!(all.iter().all(|setup| setup.events.count("ReleasedWithoutCall") == 0));
+    }
+}
+
+/// The second message waits six seconds for the rate, longer than the usual lease allows.
+#[tokio::test(start_paused = true)]
+async fn c_18_a_low_rate_costs_no_delivery_if_leases_cannot_be_extended() {
+    let limiter = Arc::new(RateLimiter::new(Rate::PerMinute(10)));
+    let both = [(), ()].map(|()| {
+        let mut setup = setup(SOURCES[1], CONCURRENT, always(Outcome::Ack));
+        setup.subscription.rate_limiters = vec![limiter.clone()];
+        setup
+    });
+    let _pumps = both.each_ref().map(Setup::start);
+    sleep(Duration::from_secs(1)).await;
+
+    both.iter().for_each(|setup| setup.source.publish("m", None));
+    eventually("both handled", || both.iter().all(|setup| setup.source.left() == 0)).await;
+    assert!(both.iter().all(|setup| setup.handler.calls() == [("m".to_owned(), 0)]));
 }

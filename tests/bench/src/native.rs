@@ -36,6 +36,7 @@ impl Version for Native {
                 result: Ok(handle(&invocation)),
                 usage: CallUsage::default(),
                 output: Vec::new(),
+                hold: None,
             }
         };
         Box::pin(ready(Ok(Box::new(call) as Box<dyn Call>)))

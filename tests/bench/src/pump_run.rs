@@ -66,7 +66,7 @@ impl PumpRun {
             deduplicate: None,
             crash_guard: None,
             limits: Vec::new(),
-            rate_limiter: None,
+            rate_limiters: Vec::new(),
             tail: Arc::default(),
             observer,
             clock: self.clock,

@@ -206,7 +206,7 @@ impl Host {
                 suspect_lock: Arc::default(),
             }),
             limits: options.limits,
-            rate_limiter: None,
+            rate_limiters: Vec::new(),
             tail: Arc::default(),
             observer: events.clone(),
             clock: shared.clock.clone(),

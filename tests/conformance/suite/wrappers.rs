@@ -195,6 +195,10 @@ impl Source for RecordingSource {
         self.inner.interrupt();
     }
 
+    fn set_paused(&self, is_paused: bool) {
+        self.inner.set_paused(is_paused);
+    }
+
     fn close(&self) -> BoxFuture<'_, ()> {
         self.inner.close()
     }

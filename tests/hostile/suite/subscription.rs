@@ -56,7 +56,7 @@ impl TestSubscription {
             deduplicate: None,
             crash_guard: None,
             limits: Vec::new(),
-            rate_limiter: None,
+            rate_limiters: Vec::new(),
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             clock,

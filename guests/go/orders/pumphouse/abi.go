@@ -265,6 +265,11 @@ func LookupSecret(name string) (string, bool) {
 	return secret.string(), secret.there != 0
 }
 
+//go:wasmimport pumphouse:handler/subscription@1.0.0 hold
+func abiHold(milliseconds uint64)
+
+func hold(duration time.Duration) { abiHold(uint64(duration.Milliseconds())) }
+
 type abiFetched struct {
 	failed uint8
 	// If the request failed, the abiText of the error is here instead.

@@ -5,6 +5,7 @@ package pumphouse
 import (
 	"fmt"
 	"os"
+	"time"
 )
 
 const (
@@ -20,6 +21,11 @@ func LookupSetting(name string) (string, bool) { return os.LookupEnv(name) }
 
 // LookupSecret returns an environment variable during tests.
 func LookupSecret(name string) (string, bool) { return os.LookupEnv(name) }
+
+// HoldsForTest records the calls of Hold during tests.
+var HoldsForTest []time.Duration
+
+func hold(duration time.Duration) { HoldsForTest = append(HoldsForTest, duration) }
 
 // FetchForTest answers the requests of Fetch during tests.
 var FetchForTest func(Request) (*Response, error)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // Secret returns a secret from `grants.secrets`. It panics if there is none; LookupSecret doesn't.
@@ -23,6 +24,13 @@ func Setting(name string) string {
 	}
 	return value
 }
+
+// Hold asks the subscription to start no calls for this long, at most 10 minutes. The hold begins when the handler
+// returns.
+//
+// Then return Defer(). The handler gets the message again after the hold, and that doesn't count towards
+// `max_deliveries`.
+func Hold(duration time.Duration) { hold(max(duration, 0)) }
 
 // Request is an HTTP request.
 type Request struct {

@@ -237,6 +237,9 @@ fn describe(report: &CallReport, digest: &str) -> Value {
         }),
     };
     if let Some(object) = answer.as_object_mut() {
+        if let Some(hold) = report.hold {
+            object.insert("hold_ms".to_owned(), (hold.as_millis() as u64).into());
+        }
         object.insert("version".to_owned(), digest.into());
         object.insert("cpu_us".to_owned(), (report.usage.cpu.as_micros() as u64).into());
         object.insert("memory_peak".to_owned(), report.usage.memory_peak.into());

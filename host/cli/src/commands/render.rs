@@ -38,9 +38,11 @@ pub(super) fn indented(entry: &Value, field: &str) -> String {
 /// The result of a call or a delivery, in one line.
 pub(super) fn result(entry: &Value) -> String {
     let field = |name| text(entry, name);
-    let after = entry.get("after_ms").and_then(Value::as_u64).map(Duration::from_millis);
-    let retry =
-        after.map(|after| format!(", retry in {}", format_duration(after))).unwrap_or_default();
+    let time = |label, name| match entry.get(name).and_then(Value::as_u64) {
+        Some(millis) => format!(", {label} {}", format_duration(Duration::from_millis(millis))),
+        None => String::new(),
+    };
+    let retry = time("retry in", "after_ms") + &time("hold for", "hold_ms");
     match (&*field("fault"), &*field("outcome")) {
         ("", "reject") => format!("reject ({}): {}", field("reason"), field("description")),
         ("", outcome) => format!("{outcome}{retry}"),
@@ -64,6 +66,7 @@ mod tests {
     fn a_result_is_one_line_that_cannot_control_the_terminal() {
         for (entry, line) in [
             (json!({ "outcome": "defer", "after_ms": null }), "defer"),
+            (json!({ "outcome": "defer", "hold_ms": 2_000 }), "defer, hold for 2s"),
             (json!({ "outcome": "defer", "after_ms": 90_000 }), "defer, retry in 1m30s"),
             (
                 json!({ "outcome": "reject", "reason": "none", "description": "a\n\u{1b}[2J" }),

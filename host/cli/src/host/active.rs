@@ -31,6 +31,13 @@ pub(crate) struct Services {
     pub(crate) warned_uncounted: Arc<Mutex<BTreeSet<String>>>,
 }
 
+/// The tenant or subscription that has a `messages_rate`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RateOwner {
+    Subscription(String),
+    Tenant(String),
+}
+
 /// The active configuration with everything that was opened for it. A reload replaces it.
 pub(crate) struct ActiveConfig {
     pub(crate) config: Config,
@@ -38,8 +45,7 @@ pub(crate) struct ActiveConfig {
     pub(crate) handlers: LoadedHandlers,
     /// The limits on concurrent calls, by the name of the tenant or handler.
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
-    /// The limits on messages per second, by tenant.
-    pub(crate) rate_limiters: BTreeMap<String, Arc<RateLimiter>>,
+    pub(crate) rate_limiters: BTreeMap<RateOwner, Arc<RateLimiter>>,
     pub(crate) facts: Vec<SubscriptionInfo>,
     pub(crate) destinations: BTreeMap<String, RejectionDestination>,
 }
@@ -63,13 +69,7 @@ impl ActiveConfig {
             limit.set_max(max);
             Some((name.clone(), limit))
         });
-        let rate_limiters = config.tenants.keys().filter_map(|tenant| {
-            let rate = config.tenants.get(tenant)?.messages_per_second?;
-            let reused = old.and_then(|old| old.rate_limiters.get(tenant));
-            let reused = reused.filter(|limiter| limiter.per_second() == rate).cloned();
-            Some((tenant.clone(), reused.unwrap_or_else(|| Arc::new(RateLimiter::new(rate)))))
-        });
-        let (limits, rate_limiters) = (limits.collect(), rate_limiters.collect());
+        let (limits, rate_limiters) = (limits.collect(), rate_limiters(&config, old));
         let (facts, destinations) = (config.facts(), config.rejection_destinations());
         Arc::new(Self { config, transports, handlers, limits, rate_limiters, facts, destinations })
     }
@@ -81,4 +81,26 @@ impl ActiveConfig {
     pub(crate) fn facts_of(&self, subscription: &str) -> Option<&SubscriptionInfo> {
         self.facts.iter().find(|facts| facts.name == subscription)
     }
+}
+
+fn rate_limiters(
+    config: &Config,
+    old: Option<&ActiveConfig>,
+) -> BTreeMap<RateOwner, Arc<RateLimiter>> {
+    let tenants = config.tenants.iter();
+    let tenants = tenants.map(|(name, it)| (RateOwner::Tenant(name.clone()), it.messages_rate));
+    let subscriptions = config.subscriptions.iter();
+    let subscriptions =
+        subscriptions.map(|it| (RateOwner::Subscription(it.name.clone()), it.messages_rate));
+
+    let mut limiters = BTreeMap::new();
+    for (owner, rate) in tenants.chain(subscriptions) {
+        let Some(rate) = rate else { continue };
+        let limiter = match old.and_then(|old| old.rate_limiters.get(&owner)) {
+            Some(limiter) if limiter.rate() == rate => limiter.clone(),
+            Some(_) | None => Arc::new(RateLimiter::new(rate)),
+        };
+        limiters.insert(owner, limiter);
+    }
+    limiters
 }

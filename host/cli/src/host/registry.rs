@@ -56,9 +56,9 @@ impl Registry {
         if self.closing.is_cancelled() {
             return;
         }
-        let pauses = lock(&self.pauses);
+        let mut pauses = lock(&self.pauses);
         for attempt in attempts {
-            let is_paused = pauses.contains(&attempt.0.name);
+            let is_paused = pauses.starts_paused(&attempt.0.name, attempt.0.paused);
             let subscription = starter::start(attempt, services, &self.active(), is_paused);
             lock(&self.subscriptions).insert(subscription.name().to_owned(), subscription);
         }

@@ -10,7 +10,7 @@ use pumphouse_pump::dead_letters::IndexingSink;
 use pumphouse_pump::{CrashGuard, Deduplicate, Settings, Sinks, Subscription};
 use pumphouse_transport::Provision;
 
-use crate::host::active::{ActiveConfig, Services};
+use crate::host::active::{ActiveConfig, RateOwner, Services};
 use crate::host::depths;
 use crate::host::open::{Attempt, try_open, with_broker_facts};
 use crate::host::subscription::SubscriptionState;
@@ -145,6 +145,9 @@ impl Starter {
         // Separates the subscription's entries in the state store from those of others.
         let scope: Arc<str> = format!("{tenant}/{name}/{handler}").into();
         let limits = [handler, tenant].into_iter().filter_map(|name| active.limits.get(name));
+        let rate_owners =
+            [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
+        let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
         Some(Subscription {
             name: name.as_str().into(),
             source_name: source.into(),
@@ -159,7 +162,7 @@ impl Starter {
                 suspect_lock: services.suspect_lock.clone(),
             }),
             limits: limits.cloned().collect(),
-            rate_limiter: active.rate_limiters.get(tenant).cloned(),
+            rate_limiters: rate_limiters.cloned().collect(),
             observer: services.metrics.subscription(labels),
             tail: services.tail.clone(),
             clock: services.clock.clone(),

@@ -86,7 +86,7 @@ fn diff<T: PartialEq>(old: &BTreeMap<&String, T>, new: &BTreeMap<&String, T>) ->
 }
 
 fn index_tenants(config: &Config) -> BTreeMap<&String, impl PartialEq> {
-    config.tenants.iter().map(|(name, it)| (name, (it.limits, it.messages_per_second))).collect()
+    config.tenants.iter().map(|(name, it)| (name, (it.limits, it.messages_rate))).collect()
 }
 
 fn index_handlers(config: &Config) -> BTreeMap<&String, impl PartialEq> {
@@ -109,7 +109,7 @@ fn subscription_inputs(subscription: &Subscription, config: &Config) -> impl Par
     (
         subscription,
         handler_inputs(&subscription.handler, config),
-        config.tenants.get(&subscription.tenant).map(|tenant| tenant.messages_per_second),
+        config.tenants.get(&subscription.tenant).map(|tenant| tenant.messages_rate),
         subscription.uses(Transport::Sqs).then_some(&config.sqs),
         subscription.uses(Transport::Pubsub).then_some(&config.pubsub),
         subscription.uses(Transport::Rocketmq).then_some(&config.rocketmq),

@@ -55,7 +55,7 @@ impl EffectiveSubscription<'_> {
     /// All settings by name, as `pumphouse check --verbose` shows them.
     #[must_use]
     pub fn rows(&self) -> Vec<(&'static str, String)> {
-        let Subscription { source, policy, dead_letter, invalid_message, .. } = self.subscription;
+        let Subscription { source, dead_letter, invalid_message, .. } = self.subscription;
         let none = || "none".to_owned();
         let describe = |sink: Option<&SinkConfig>| match sink {
             Some(sink) => sink.endpoint().to_string(),
@@ -66,13 +66,17 @@ impl EffectiveSubscription<'_> {
             ("source", source.endpoint().to_string()),
             ("handler", self.handler.name.clone()),
             ("concurrency", self.subscription.concurrency.to_string()),
-            ("lease", format_duration(self.handler.lease().length())),
+            (
+                "messages_rate",
+                self.subscription.messages_rate.map_or_else(none, |it| it.to_string()),
+            ),
+            ("lease", format_duration(self.handler.lease().length_at(self.capabilities))),
             ("guarantee", self.describe_guarantee()),
             ("ordering", ordering.to_owned()),
             ("delivery_count", self.describe_delivery_count().to_owned()),
             ("max_deliveries", self.delivery_limit().map_or_else(none, |max| max.to_string())),
             ("backoff", self.describe_backoff()),
-            ("window", policy.window.map_or_else(none, format_duration)),
+            ("window", self.describe_window().unwrap_or_else(none)),
             ("dead_letter", describe(dead_letter.as_ref())),
             ("invalid_message", describe(invalid_message.as_ref().or(dead_letter.as_ref()))),
             ("provision", source.endpoint().provision.to_string()),
@@ -111,24 +115,23 @@ impl EffectiveSubscription<'_> {
         format!("{} to {}, {jitter}", format_duration(backoff.base), format_duration(backoff.max))
     }
 
-    /// The sum of the delays before the last delivery, without jitter.
-    fn retry_time(&self, deliveries: u32) -> Duration {
-        let backoff = self.subscription.policy.backoff;
-        let delay = |retry: u32| backoff.base.saturating_mul(1 << retry.min(31)).min(backoff.max);
-        // After 32 retries the delay doesn't grow any more.
-        let growing: Duration = (0..(deliveries.saturating_sub(1)).min(32)).map(delay).sum();
-        growing + backoff.max.saturating_mul(deliveries.saturating_sub(33))
+    fn describe_window(&self) -> Option<String> {
+        let window = format_duration(self.subscription.policy.window?);
+        if self.subscription.window_starts_at_publication() {
+            return Some(format!("{window} after publication (time in a backlog counts)"));
+        }
+        Some(window)
     }
 
     fn describe_deliveries(&self) -> String {
-        let window = self.subscription.policy.window.map(format_duration);
+        let window = self.describe_window();
         match (self.delivery_limit(), window) {
             (Some(1), _) => "1 delivery".to_owned(),
             (Some(max), Some(window)) => format!("up to {max} deliveries within {window}"),
             (Some(max), None) => {
                 format!(
                     "up to {max} deliveries within about {}",
-                    format_rounded(self.retry_time(max))
+                    format_rounded(self.subscription.policy.backoff.total(max.saturating_sub(1)))
                 )
             }
             (None, Some(window)) => format!("retried for up to {window}"),
@@ -149,7 +152,13 @@ impl fmt::Display for EffectiveSubscription<'_> {
     /// `orders: SQS orders → acme/orders, up to 3 deliveries within about 3s, then SQS orders-dead-letter`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Subscription { name, source, handler, dead_letter, .. } = self.subscription;
-        write!(f, "{name}: {} → {handler}, {}", source.endpoint(), self.describe_deliveries())?;
+        let paused = if self.subscription.paused { " (paused)" } else { "" };
+        write!(
+            f,
+            "{name}{paused}: {} → {handler}, {}",
+            source.endpoint(),
+            self.describe_deliveries()
+        )?;
         let then =
             if self.delivery_limit().is_some() { ", then" } else { "; rejected messages go to" };
         match dead_letter {

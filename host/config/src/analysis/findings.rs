@@ -14,7 +14,7 @@ impl Config {
     #[must_use]
     pub fn facts(&self) -> Vec<SubscriptionInfo> {
         let addresses = Addresses::new(self);
-        self.subscriptions.iter().map(|subscription| to_facts(subscription, &addresses)).collect()
+        self.subscriptions.iter().map(|it| to_facts(it, self, &addresses)).collect()
     }
 
     /// Fills in the settings of each source that depend on other parts of the configuration.
@@ -26,14 +26,20 @@ impl Config {
             subscription.reads_dead_letters |= destinations.contains(&&facts.source);
             if let SourceConfig::Pubsub(spec) = &mut subscription.source {
                 let handler = self.handlers.get(&subscription.handler);
-                spec.lease = handler.map_or(spec.lease, |handler| handler.lease().length());
+                spec.lease =
+                    handler.map_or(spec.lease, |handler| handler.lease().renewable_length());
                 spec.concurrency = subscription.concurrency;
             }
         }
     }
 }
 
-fn to_facts<'a>(subscription: &'a Subscription, addresses: &Addresses<'a>) -> SubscriptionInfo {
+fn to_facts<'a>(
+    subscription: &'a Subscription,
+    config: &Config,
+    addresses: &Addresses<'a>,
+) -> SubscriptionInfo {
+    let handler = config.handlers.get(&subscription.handler);
     let resolve = |sink: &'a SinkConfig| addresses.resolve(sink.endpoint());
     SubscriptionInfo {
         name: subscription.name.clone(),
@@ -46,6 +52,7 @@ fn to_facts<'a>(subscription: &'a Subscription, addresses: &Addresses<'a>) -> Su
         backoff: subscription.policy.backoff.base,
         max_backoff: subscription.policy.backoff.max,
         window: subscription.policy.window,
+        lease: handler.map(|handler| handler.lease().length()).unwrap_or_default(),
         dead_letter: subscription.dead_letter.as_ref().map(resolve),
         invalid_message: subscription.invalid_message.as_ref().map(resolve),
         deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),

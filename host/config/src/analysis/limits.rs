@@ -10,10 +10,9 @@ impl Config {
     /// The effective limits of a tenant. None if it isn't in the configuration.
     #[must_use]
     pub fn effective_tenant(&self, name: &str) -> Option<EffectiveTenant> {
-        let Tenant { limits, messages_per_second, .. } = self.tenants.get(name)?;
+        let Tenant { limits, messages_rate, .. } = self.tenants.get(name)?;
         let prefix = format!("{name}/");
         let handlers = self.handlers.range(prefix.clone()..);
-        let rate = |limit: Option<u32>| limit.map_or_else(none, |limit| format!("{limit}/s"));
         let quarter = (self.host.max_instances / 4).max(1);
         Some(EffectiveTenant {
             name: name.to_owned(),
@@ -22,7 +21,7 @@ impl Config {
                 ("concurrency", limits.instances.unwrap_or(quarter).to_string()),
                 ("weight", limits.weight.to_string()),
                 ("max_running", limits.max_running.to_string()),
-                ("messages_rate", rate(*messages_per_second)),
+                ("messages_rate", messages_rate.map_or_else(none, |rate| rate.to_string())),
                 ("log_rate", format!("{}/s", format_size(limits.log_bytes_per_second))),
             ],
         })

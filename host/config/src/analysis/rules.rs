@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pumphouse_contract::Rule;
 use pumphouse_contract::ports::Ordering;
+use pumphouse_transport::pubsub::Mode;
 
 use super::address::Addresses;
 use super::effective::EffectiveSubscription;
@@ -14,7 +15,11 @@ use crate::sections::endpoint::{SinkConfig, SourceConfig};
 use crate::sections::root::Config;
 use crate::sections::sqs;
 use crate::sections::subscription::{Semantics, Subscription};
+use crate::sections::tenant::HandlerConfig;
 use crate::sections::transport::{Build, Transport};
+
+/// Calls up to this long are cheap to repeat, so a short shutdown timeout gets no warning.
+const MAX_SHORT_CALL: Duration = Duration::from_mins(1);
 
 pub(crate) fn check(config: &Config, build: &Build, report: &Report<'_>) {
     check_admin_listener(config, report);
@@ -30,6 +35,10 @@ pub(crate) fn check(config: &Config, build: &Build, report: &Report<'_>) {
     for effective in config.effective_subscriptions(build) {
         check_max_delay(effective, report);
         check_max_lease(effective, report);
+        check_ordered_stream(effective, report);
+    }
+    for handler in config.handlers.values() {
+        check_shutdown_timeout(handler, config.host.shutdown_timeout, report);
     }
 }
 
@@ -164,7 +173,9 @@ fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
 fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     let EffectiveSubscription { subscription, handler, capabilities } = effective;
     let lease = handler.lease();
-    if lease.length() <= capabilities.max_lease {
+    let is_renewed_without_limit =
+        capabilities.extends_lease && !capabilities.delay_counts_from_receive;
+    if is_renewed_without_limit || lease.length() <= capabilities.max_lease {
         return;
     }
     let margin = lease.length().saturating_sub(lease.deadline);
@@ -177,9 +188,43 @@ fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
         format_duration(capabilities.max_lease),
         format_duration(capabilities.max_lease.saturating_sub(margin))
     );
-    let mut key = handler.key_path("limits.deadline");
-    if !report.is_set(&key) {
-        key = format!("{}.limits.deadline", join("tenants", &handler.tenant));
+    report.error(&deadline_key(handler, report), Problem::new(Code::Lease, message));
+}
+
+/// The key that sets a handler's deadline: its own or its tenant's.
+fn deadline_key(handler: &HandlerConfig, report: &Report<'_>) -> String {
+    let key = handler.key_path("limits.deadline");
+    if report.is_set(&key) {
+        return key;
     }
-    report.error(&key, Problem::new(Code::Lease, message));
+    format!("{}.limits.deadline", join("tenants", &handler.tenant))
+}
+
+fn check_shutdown_timeout(handler: &HandlerConfig, timeout: Duration, report: &Report<'_>) {
+    let deadline = handler.limits.deadline;
+    if deadline <= (2 * timeout).max(MAX_SHORT_CALL) {
+        return;
+    }
+
+    let message = format!(
+        "calls of {} may take {}, but a shutdown aborts them within {}, which costs each message a delivery; raise `host.shutdown_timeout`, or lower the deadline",
+        handler.name,
+        format_duration(deadline),
+        format_duration(timeout)
+    );
+    report.warn(&deadline_key(handler, report), Problem::new(Code::Shutdown, message));
+}
+
+fn check_ordered_stream(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
+    let subscription = effective.subscription;
+    let SourceConfig::Pubsub(source) = &subscription.source else { return };
+    let Some(limit @ 2..) = effective.delivery_limit() else { return };
+
+    if source.ordered && source.mode == Mode::Stream {
+        let message = format!(
+            "on an ordered stream, each deferral also costs the later messages of its key one of their {limit} deliveries; use `mode = \"pull\"`"
+        );
+        let key = subscription.key_path("source.pubsub.mode");
+        report.warn(&key, Problem::new(Code::OrderedStream, message));
+    }
 }

@@ -47,6 +47,10 @@ pub enum Code {
     S2,
     /// The handler's deadline needs a longer lease than the broker allows.
     Lease,
+    /// A shutdown may abort the handler's calls long before their deadline.
+    Shutdown,
+    /// Messages on an ordered stream lose deliveries without a call.
+    OrderedStream,
     /// One of the rules F-1 to F-7.
     Rule(Rule),
 }
@@ -71,6 +75,8 @@ impl fmt::Display for Code {
             Self::S1 => "S-1",
             Self::S2 => "S-2",
             Self::Lease => "lease",
+            Self::Shutdown => "shutdown",
+            Self::OrderedStream => "ordered-stream",
             Self::Rule(rule) => return rule.fmt(f),
         })
     }

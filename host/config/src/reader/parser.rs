@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use pumphouse_contract::settings::Rate;
 use toml_span::Value;
 
 use super::units::{format_duration, format_size, parse_duration, parse_size};
@@ -79,6 +80,26 @@ pub(crate) fn size(range: RangeInclusive<u64>) -> Parser<u64> {
             ))),
         }
     })
+}
+
+/// A number of messages per second, or a text such as `"100/m"`.
+pub(crate) fn rate() -> Parser<Rate> {
+    let messages = integer(1..=1_000_000);
+    Parser::new(
+        "1 to 1000000 per second, such as `10`, or per minute, such as `\"100/m\"`",
+        move |value| {
+            let Some(text) = value.as_str() else {
+                return (messages.parse)(value).map(Rate::PerSecond);
+            };
+            let (number, unit) = text.split_once('/').unwrap_or_default();
+            match (number.parse(), unit) {
+                (Ok(number @ 1..=1_000_000), "s") => Ok(Rate::PerSecond(number)),
+                (Ok(number @ 1..=1_000_000), "m") => Ok(Rate::PerMinute(number)),
+                (Ok(_), "s" | "m") => Err(out_of_range(text)),
+                _ => Err(Problem::wrong_value(format!("invalid rate {text:?}"))),
+            }
+        },
+    )
 }
 
 /// One of these words, each with the value that it stands for.

@@ -22,10 +22,13 @@ pub(super) fn read_source(table: &Table<'_>, provision: Provision) -> Option<Sou
     let subscription = table.required("subscription", resource("subscription"));
     let modes = one_of([("stream", Mode::Stream), ("pull", Mode::Pull)]);
     let defaults = SourceSpec::new("", provision);
+    let ordered = table.optional("ordered", boolean()).unwrap_or(defaults.ordered);
+    // An ordered stream costs the messages behind a deferred one their deliveries.
+    let default_mode = if ordered { Mode::Pull } else { defaults.mode };
     let spec = SourceSpec {
         topic: table.optional("topic", resource("topic")),
-        mode: table.optional("mode", modes).unwrap_or(defaults.mode),
-        ordered: table.optional("ordered", boolean()).unwrap_or(defaults.ordered),
+        mode: table.optional("mode", modes).unwrap_or(default_mode),
+        ordered,
         max_buffered: table
             .optional("max_buffered", integer(1..=100_000))
             .unwrap_or(defaults.max_buffered),

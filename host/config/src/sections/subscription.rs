@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use pumphouse_contract::ports::Ordering;
-use pumphouse_contract::settings::{CircuitBreaker, DeduplicationKey};
+use pumphouse_contract::settings::{CircuitBreaker, DeduplicationKey, Rate};
 use pumphouse_contract::{Backoff, Budget, FaultKind, Jitter, OnFault, Policy};
 
 use super::endpoint::{Context, SinkConfig, SourceConfig};
 use super::native;
 use super::transport::Transport;
 use crate::diagnostics::join;
-use crate::reader::parser::{as_integer, boolean, duration, integer, one_of, string};
+use crate::reader::parser::{as_integer, boolean, duration, integer, one_of, rate, string};
 use crate::reader::units::{DAY, MILLISECOND};
 use crate::reader::{Parser, Table};
 
@@ -30,6 +30,10 @@ pub struct Subscription {
     pub handler: String,
     /// Maximum number of messages that are handled concurrently.
     pub concurrency: usize,
+    /// The limit for this subscription alone. Its tenant's limit applies too.
+    pub messages_rate: Option<Rate>,
+    /// Whether it starts paused.
+    pub paused: bool,
     /// `max_deliveries`, `retry` and `on_fault`.
     pub policy: Policy,
     /// `None` if it's off.
@@ -64,6 +68,8 @@ impl Subscription {
             tenant: handler.split('/').next().unwrap_or_default().to_owned(),
             handler,
             concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
+            messages_rate: table.optional("messages_rate", rate()),
+            paused: table.optional("paused", boolean()).unwrap_or(false),
             policy: read_policy(table),
             circuit_breaker: read_circuit_breaker(&table.table("circuit_breaker")),
             dead_letter: SinkConfig::read(table, "dead_letter", source.as_ref(), context),
@@ -95,6 +101,13 @@ impl Subscription {
     /// Whether the source reports a delivery count, as far as the configuration shows (C-8).
     pub(crate) fn counts_deliveries(&self) -> bool {
         !matches!(self.source, SourceConfig::Pubsub(_)) || self.native_limit.is_some()
+    }
+
+    /// Whether the source reveals neither the time of the first delivery nor a count to estimate it (S-3).
+    pub(crate) fn window_starts_at_publication(&self) -> bool {
+        let reports_first_delivery =
+            matches!(self.source.endpoint().transport, Transport::Embedded | Transport::Sqs);
+        !reports_first_delivery && (self.reads_dead_letters || !self.counts_deliveries())
     }
 
     /// The full path of one of its keys.

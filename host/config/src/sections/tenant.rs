@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use pumphouse_contract::LeaseBudget;
 use pumphouse_contract::http_rule::HttpRule;
-use pumphouse_contract::settings::{Limits, TenantLimits};
+use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
 
 use super::secret::{Secret, Setting};
 use crate::diagnostics::{Code, Problem, Report, join, nearest};
-use crate::reader::parser::{as_strings, boolean, duration, integer, path, size, string};
+use crate::reader::parser::{as_strings, boolean, duration, integer, path, rate, size, string};
 use crate::reader::units::{GIB, HOUR, KIB, MILLISECOND, SECOND, format_duration};
 use crate::reader::{Parser, Table};
 
@@ -24,7 +24,7 @@ pub struct Tenant {
     /// The limits for all handlers of the tenant together.
     pub limits: TenantLimits,
     /// `messages_rate`: the limit for all subscriptions of the tenant together.
-    pub messages_per_second: Option<u32>,
+    pub messages_rate: Option<Rate>,
 }
 
 impl Tenant {
@@ -43,7 +43,7 @@ impl Tenant {
                     .optional("log_rate", size(KIB..=GIB))
                     .unwrap_or(defaults.log_bytes_per_second),
             },
-            messages_per_second: table.optional("messages_rate", integer(1..=1_000_000)),
+            messages_rate: table.optional("messages_rate", rate()),
         }
     }
 }

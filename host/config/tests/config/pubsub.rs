@@ -90,6 +90,16 @@ fn the_defaults_of_a_source() {
 }
 
 #[test]
+fn an_ordered_source_pulls_by_default_and_its_stream_gets_a_warning() {
+    let ordered = valid_source(", ordered = true");
+    assert_eq!((source(&parse_valid(&ordered)).mode, warnings(&ordered)), (Mode::Pull, vec![]));
+
+    let stream = valid_source(", ordered = true, mode = \"stream\"");
+    assert_eq!(warnings(&stream), at_key("source.pubsub.mode", Code::OrderedStream));
+    assert_eq!(warnings(&stream.replace("max_deliveries = 3", "max_deliveries = 1")), []);
+}
+
+#[test]
 fn names_follow_googles_rules() {
     let long = "a".repeat(255);
     for good in ["abc", "a-1._~+%", "Orders", &long, "projects/p-1/subscriptions/abc", "a.goog"] {
@@ -191,9 +201,9 @@ fn c_15_a_key_of_another_transports_policy_names_the_right_one() {
     );
 }
 
-/// S-2: on Pub/Sub, delays and leases last at most ten minutes.
+/// S-2: on Pub/Sub, delays last at most ten minutes.
 #[test]
-fn s_2_delays_and_leases_above_ten_minutes_are_refused() {
+fn s_2_delays_above_ten_minutes_are_refused() {
     let with = |rest: &str| valid_source("") + rest;
     assert_eq!(errors(&with("retry.max_backoff = \"10m\"\n")), []);
     let long = "retry = { backoff = \"1s\", max_backoff = \"11m\" }\n";
@@ -201,14 +211,7 @@ fn s_2_delays_and_leases_above_ten_minutes_are_refused() {
     let longer = "retry = { backoff = \"601s\", max_backoff = \"11m\" }\n";
     assert_eq!(errors(&with(longer)), at_key("retry.backoff", Code::S2));
     let deadline = |time: &str| with(&format!("[tenants.acme.limits]\ndeadline = \"{time}\"\n"));
-    assert_eq!(errors(&deadline("9m50s")), []);
-    let key = "tenants.acme.limits.deadline".to_owned();
-    assert_eq!(errors(&deadline("9m51s")), [(key, Code::Lease)]);
-    let text = parse_invalid(&deadline("10m")).to_string();
-    assert!(
-        text.contains("pubsub allows at most 10m: the deadline can be at most 9m50s"),
-        "{text}"
-    );
+    assert_eq!(errors(&deadline("2h")), [], "its lease is renewed");
 }
 
 /// C-8, F-3: Pub/Sub counts deliveries only if there is a dead-letter policy. F-2 uses the policy's limit.

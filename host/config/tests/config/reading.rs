@@ -98,6 +98,7 @@ fn every_key_of_a_subscription_is_read() {
         r#"queue = "orders", topic = "arn:aws:sns:eu-west-1:1:events", envelope = "enveloped""#,
         r#"
         concurrency = 1
+        paused = true
         retry = { backoff = "2s", max_backoff = "10s", jitter = "none", window = "30m" }
         on_fault = "reject"
         dead_letter = { sqs.queue = "dead" }
@@ -119,7 +120,7 @@ fn every_key_of_a_subscription_is_read() {
         (subscription.tenant.as_str(), subscription.handler.as_str()),
         ("acme", "acme/orders")
     );
-    assert_eq!(subscription.concurrency, 1);
+    assert_eq!((subscription.concurrency, subscription.paused), (1, true));
     assert_eq!(
         (subscription.policy.budget, subscription.policy.on_fault.clone()),
         (Budget::Deliveries(5), OnFault::Reject)
@@ -166,7 +167,7 @@ fn c_7_a_reader_of_a_rejection_destination_reads_copies() {
 
 #[test]
 fn the_examples_are_valid() {
-    for (name, subscriptions) in [("quickstart", 1), ("tenants", 2), ("sqs", 1), ("pubsub", 4)] {
+    for (name, subscriptions) in [("quickstart", 1), ("tenants", 2), ("sqs", 1), ("pubsub", 3)] {
         let path =
             Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../examples/{name}.toml"));
         let text = std::fs::read_to_string(&path).expect("an example");

@@ -46,18 +46,29 @@ fn s_2_a_delay_above_the_brokers_maximum_is_refused() {
 /// The error is shown at the deadline.
 #[test]
 fn a_lease_longer_than_the_brokers_is_refused() {
-    let with = |deadline: &str| {
-        with_subscription(&format!(
-            "[tenants.acme.handlers.orders.limits]\ndeadline = \"{deadline}\"\n"
-        ))
+    let with = |limits: &str, deadline: &str| {
+        let retry = "retry = { backoff = \"0s\", max_backoff = \"0s\" }";
+        with_sqs("queue = \"q\"", &format!("{retry}\n[{limits}]\ndeadline = \"{deadline}\"\n"))
     };
-    let key = "tenants.acme.handlers.orders.limits.deadline".to_owned();
-    assert_eq!(errors(&with("12h")), [(key, Code::Lease)]);
-    assert_eq!(errors(&with("11h59m50s")), []);
-    let tenants = with_subscription("[tenants.acme.limits]\ndeadline = \"12h\"\n");
+    let limits = "tenants.acme.handlers.orders.limits";
+    assert_eq!(errors(&with(limits, "12h")), [(format!("{limits}.deadline"), Code::Lease)]);
+    assert_eq!(errors(&with(limits, "11h59m50s")), []);
+    let tenants = with("tenants.acme.limits", "12h");
     assert_eq!(errors(&tenants), [("tenants.acme.limits.deadline".to_owned(), Code::Lease)]);
     let text = parse_invalid(&tenants).to_string();
     assert!(text.contains("at most 12h: the deadline can be at most 11h59m50s"), "{text}");
+}
+
+#[test]
+fn a_deadline_far_beyond_the_shutdown_timeout_gets_a_warning() {
+    let with = |deadline: &str, timeout: &str| {
+        warnings(&with_subscription(&format!(
+            "[tenants.acme.limits]\ndeadline = \"{deadline}\"\n[host]\nshutdown_timeout = \"{timeout}\"\n"
+        )))
+    };
+    assert_eq!(with("10m", "30s"), [("tenants.acme.limits.deadline".to_owned(), Code::Shutdown)]);
+    assert_eq!(with("10m", "5m"), []);
+    assert_eq!(with("30s", "10s"), []);
 }
 
 #[test]
@@ -167,7 +178,7 @@ fn a_finding_is_shown_at_its_key() {
         ),
         (with_subscription("retry.backoff = \"0s\"\n"), at_key("retry.backoff", rule(Rule::F6))),
         (
-            with_subscription("retry.window = \"1h\"\ndeduplicate.ttl = \"30m\"\n"),
+            with_subscription("retry.window = \"1h\"\ndeduplicate.ttl = \"1m\"\n"),
             at_key("deduplicate.ttl", rule(Rule::F7)),
         ),
     ];

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_config::{Code, Config, Secret, Setting};
-use pumphouse_contract::settings::TenantLimits;
+use pumphouse_contract::settings::{Rate, TenantLimits};
 
 use crate::common::{diagnostics, errors, parse_valid, single_error, try_parse, with_handler};
 
@@ -18,7 +18,7 @@ fn a_tenant_without_limits_has_the_defaults() {
         log_bytes_per_second: 256 << 10,
         instances: None,
     };
-    assert_eq!(config.tenants["acme"].messages_per_second, None);
+    assert_eq!(config.tenants["acme"].messages_rate, None);
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
@@ -54,7 +54,7 @@ fn every_key_of_tenants_is_read() {
     let config = parse_valid(EVERYTHING);
     let limits =
         TenantLimits { weight: 300, max_running: 2, log_bytes_per_second: 65_536, instances: None };
-    assert_eq!(config.tenants["acme"].messages_per_second, Some(50));
+    assert_eq!(config.tenants["acme"].messages_rate, Some(Rate::PerSecond(50)));
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (Some(SECONDS(1)), Some(true)));
@@ -128,7 +128,7 @@ http = [
     for (key, code) in [
         ("limits.weight", Code::WrongValue),
         ("limits.max_running", Code::WrongValue),
-        ("limits.messages_rate", Code::WrongType),
+        ("limits.messages_rate", Code::WrongValue),
         ("limits.log_rate", Code::WrongValue),
         ("handlers.a.limits.cpu", Code::Contradiction),
         ("handlers.b.grants.publish", Code::Unsupported),
@@ -217,4 +217,19 @@ fn check_finds_grants_that_are_missing_or_cannot_work() {
         assert!(warnings.concat().contains(part), "{part}: {warnings:#?}");
     }
     assert!(pumphouse_config::check(&path, &build, |_| Err("unusable".into())).is_err());
+}
+
+#[test]
+fn a_rate_is_per_second_or_per_minute() {
+    let with = |rate: &str| crate::common::with_subscription(&format!("messages_rate = {rate}\n"));
+    for (text, rate) in [
+        ("10", Rate::PerSecond(10)),
+        ("\"10/s\"", Rate::PerSecond(10)),
+        ("\"100/m\"", Rate::PerMinute(100)),
+    ] {
+        assert_eq!(parse_valid(&with(text)).subscriptions[0].messages_rate, Some(rate));
+    }
+    for text in ["0", "\"0/m\"", "\"10/d\"", "\"1.5/s\"", "\"/m\""] {
+        assert_eq!(crate::common::single_error(&with(text)).code, Code::WrongValue, "{text}");
+    }
 }

@@ -8,6 +8,7 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::dead_letters::{
     Entry, EntryReport, EntryResult, JobRequest, JobStatus, Operation, Redrive,
 };
+use pumphouse_contract::settings::Rate;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -63,7 +64,7 @@ impl Job {
             results: Mutex::default(),
         };
         let rate = job.redrive().and_then(|redrive| redrive.rate).filter(|_| !job.request.dry_run);
-        job.rate_limiter = rate.map(|rate| RateLimiter::new(rate.get()));
+        job.rate_limiter = rate.map(|rate| RateLimiter::new(Rate::PerSecond(rate.get())));
         job
     }
 
@@ -100,8 +101,8 @@ impl Job {
         let wait = async {
             let mut allowed = max;
             if let Some(rate_limiter) = &self.rate_limiter {
-                allowed = rate_limiter.wait().await.min(max);
-                rate_limiter.charge(allowed);
+                allowed = rate_limiter.wait_to_receive().await.min(max);
+                rate_limiter.add_received(allowed);
             }
             let mut waiters = self.waiters.subscribe();
             if timeout(ABANDON_AFTER, waiters.wait_for(|waiters| *waiters > 0)).await.is_err() {

@@ -23,7 +23,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::{
     Backoff, BrokerCount, Budget, CallReport, Clock, Count, Delivery, Fault, Lease, LeaseBudget,
-    Message, Outcome, Outgoing, Policy, Receipt,
+    Message, Mono, Outcome, Outgoing, Policy, Receipt, Timestamp,
 };
 use pumphouse_pump::{
     CrashGuard, Deduplicate, DeduplicationKey, Pump, Settings, Sinks, Subscription, SystemClock,
@@ -78,6 +78,10 @@ pub struct FakeSource {
     pub receives: Mutex<Vec<(Instant, ReceiveRequest)>>,
     /// The message id of each extension.
     pub extended: Mutex<Vec<String>>,
+    /// Extensions fail until this time.
+    pub unavailable_until: Mutex<Option<Instant>>,
+    /// How long before its delivery a message was published.
+    pub backlog_time: Mutex<Duration>,
     clock: Arc<dyn Clock>,
 }
 
@@ -94,6 +98,8 @@ impl FakeSource {
             receive_errors: Mutex::default(),
             receives: Mutex::default(),
             extended: Mutex::default(),
+            unavailable_until: Mutex::default(),
+            backlog_time: Mutex::default(),
             clock,
         })
     }
@@ -164,13 +170,14 @@ impl FakeSource {
         let deliveries = queue.deliveries.entry(id.clone()).or_default();
         let count = Count(*deliveries);
         *deliveries += 1;
+        let backlog_millis = self.backlog_time.lock().unwrap().as_millis() as u64;
         let is_unreadable = count == Count(0) && id.starts_with("unreadable");
         Delivery {
             message: Arc::new(Message {
                 id,
                 ordering_key: key,
                 headers: [("empty".to_owned(), String::new())].into_iter().collect(),
-                published_at: Some(self.clock.wall()),
+                published_at: Some(Timestamp(self.clock.wall().0 - backlog_millis)),
                 body: Bytes::from_static(b"body"),
                 ..Message::default()
             }),
@@ -264,6 +271,11 @@ impl Source for FakeSource {
         let held = self.queue.lock().unwrap().leased.contains_key(&*receipt.as_text());
         self.extended.lock().unwrap().push(id);
         let settlement = Settlement { receipt, action: Action::Release(lease) };
+        if self.unavailable_until.lock().unwrap().is_some_and(|until| Instant::now() < until) {
+            let error =
+                SettleError { settlement, failure: SettleFailure::Retry, text: "down".into() };
+            return Box::pin(std::future::ready(Err(error)));
+        }
         let gone = SettleError { settlement, failure: SettleFailure::Gone, text: "unknown".into() };
         Box::pin(std::future::ready(if held { Ok(()) } else { Err(gone) }))
     }
@@ -289,6 +301,8 @@ pub type Behaviour =
 pub struct FakeHandler {
     pub behaviour: Arc<Behaviour>,
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
+    /// The hold that comes with each deferral.
+    pub hold: Option<Duration>,
 }
 
 impl FakeHandler {
@@ -300,6 +314,7 @@ impl FakeHandler {
         Self {
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
             calls: Arc::default(),
+            hold: None,
         }
     }
 
@@ -333,7 +348,8 @@ impl Version for FakeHandler {
             let id = invocation.message.id.clone();
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
             let ended = (handler.behaviour)(id, invocation.count.0).await;
-            ended.map_or_else(CallReport::fault, CallReport::outcome)
+            let hold = if matches!(ended, Ok(Outcome::Defer(_))) { handler.hold } else { None };
+            CallReport { hold, ..ended.map_or_else(CallReport::fault, CallReport::outcome) }
         };
         Box::pin(std::future::ready(Ok(Box::new(call) as Box<dyn Call>)))
     }
@@ -423,8 +439,22 @@ pub fn settings(concurrency: usize) -> Settings {
     }
 }
 
+/// A clock whose wall time follows the test's paused time.
+#[derive(Default)]
+struct PausedClock(SystemClock);
+
+impl Clock for PausedClock {
+    fn wall(&self) -> Timestamp {
+        Timestamp(1_800_000_000_000 + self.mono().0.as_millis() as u64)
+    }
+
+    fn mono(&self) -> Mono {
+        self.0.mono()
+    }
+}
+
 pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandler) -> Setup {
-    let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+    let clock: Arc<dyn Clock> = Arc::new(PausedClock::default());
     let source = FakeSource::new(capabilities, clock.clone());
     let (dead_letter, events) = (Arc::new(FakeSink::default()), Arc::new(Events::default()));
     let subscription = Subscription {
@@ -436,7 +466,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         deduplicate: None,
         crash_guard: None,
         limits: Vec::new(),
-        rate_limiter: None,
+        rate_limiters: Vec::new(),
         tail: Arc::default(),
         observer: events.clone(),
         clock,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
 use pumphouse_http::{FetchRequest, FetchResponse, HttpState};
 use tokio::io::AsyncWrite;
 use wasmtime::component::{HasSelf, Linker};
@@ -15,7 +16,7 @@ use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
-use super::bindings::pumphouse::handler::{http, secrets};
+use super::bindings::pumphouse::handler::{http, secrets, subscription};
 use super::bindings::wasi::config::store;
 use super::bindings::wasi::logging::logging::{self, Level};
 use super::log::{GuestLog, Stream};
@@ -34,6 +35,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> 
     store::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
     secrets::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
     http::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
+    subscription::add_to_linker::<Guest, HasSelf<Guest>>(linker, Guest::count_host_call)?;
     pumphouse_http::add_to_linker(linker)
 }
 
@@ -169,6 +171,14 @@ impl secrets::Host for Guest {
         let secret = secret.map(|secret| secret.expose().to_owned());
         self.bytes_read += secret.as_ref().map_or(0, String::len);
         Ok(secret)
+    }
+}
+
+impl subscription::Host for Guest {
+    fn hold(&mut self, milliseconds: u64) -> wasmtime::Result<()> {
+        let hold = Duration::from_millis(milliseconds).clamp(MIN_HOLD, MAX_HOLD);
+        self.hold = self.hold.max(Some(hold));
+        Ok(())
     }
 }
 

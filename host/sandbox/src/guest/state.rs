@@ -1,7 +1,7 @@
 //! The host's data in an instance's store.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use pumphouse_contract::CallUsage;
 use pumphouse_contract::ports::Invocation;
@@ -43,6 +43,8 @@ pub(crate) struct Guest {
     host_calls: u64,
     /// The size of the settings and secrets that the guest read in this call.
     pub(super) bytes_read: usize,
+    /// The longest hold that the guest asked for in this call.
+    pub(crate) hold: Option<Duration>,
 }
 
 impl Guest {
@@ -65,6 +67,7 @@ impl Guest {
             log: Arc::new(GuestLog::new(services, invocation)),
             host_calls: 0,
             bytes_read: 0,
+            hold: None,
         }
     }
 
@@ -73,6 +76,7 @@ impl Guest {
         self.deadline = deadline;
         self.host_calls = 0;
         self.bytes_read = 0;
+        self.hold = None;
         self.http = None;
         self.limiter.reset();
         self.log.reset(invocation);

@@ -106,6 +106,7 @@ impl Call {
         let (mut usage, log_usage) = (guest.usage(), guest.log.finish());
         let output =
             if log_usage.written_bytes == 0 { Vec::new() } else { guest.log.take_output() };
+        let hold = guest.hold;
         usage.cpu = slicer.meter.cpu;
         usage.instantiation = instantiation_time.unwrap_or_default();
         usage.bytes_in += invocation_size(invocation);
@@ -115,7 +116,7 @@ impl Call {
             Ok(_) | Err(Fault { kind: FaultKind::Error, .. }) => instances.release(instance),
             Err(_) => drop(instance),
         }
-        let (report, now) = (CallReport { result, usage, output }, Instant::now());
+        let (report, now) = (CallReport { result, usage, output, hold }, Instant::now());
         owner.record(|usage| usage.record_call(&report, slicer.meter.waited, log_usage, now));
         self.is_finished = true;
         self.is_timely = !slicer.is_late && !report.result.as_ref().is_err_and(ran_out_of_time);

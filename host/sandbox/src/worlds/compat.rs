@@ -21,6 +21,8 @@ const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0
 const SECRETS: Interface<'_> =
     Interface { name: "pumphouse:handler/secrets", version: WIT_VERSION };
 const FETCH: Interface<'_> = Interface { name: "pumphouse:handler/http", version: WIT_VERSION };
+const SUBSCRIPTION: Interface<'_> =
+    Interface { name: "pumphouse:handler/subscription", version: WIT_VERSION };
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
 
@@ -235,7 +237,7 @@ fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility>
     if import.supported_draft().is_some() {
         return Ok(());
     }
-    for supported in [SECRETS, FETCH] {
+    for supported in [SECRETS, FETCH, SUBSCRIPTION] {
         if import.name == supported.name {
             return import.check_version(supported.version);
         }

@@ -123,6 +123,15 @@ async fn an_error_has_its_text_file_and_line() {
 }
 
 #[tokio::test]
+async fn a_hold_belongs_to_the_call_that_asked_for_it() {
+    for probe in probes().await {
+        let report = probe.call("hold", "").await;
+        assert_eq!(report.hold, Some(Duration::from_secs(2)), "{}: {report:?}", probe.language);
+        assert_eq!(probe.call("random", "").await.hold, None, "{}", probe.language);
+    }
+}
+
+#[tokio::test]
 async fn a_long_error_keeps_its_place() {
     for probe in probes().await {
         for text in ["boom\nagain".to_owned(), format!("boom{}", "漢".repeat(400_000))] {

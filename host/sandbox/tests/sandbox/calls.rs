@@ -197,3 +197,13 @@ async fn handles_are_closed_with_their_instance() {
         assert_eq!(call(&handler, "leaked-timers").await.result, Ok(Outcome::Ack));
     }
 }
+
+#[tokio::test]
+async fn a_hold_is_between_100_ms_and_10_minutes() {
+    let handler = common::load("hold", &guest("conformance"), deadline_ms(30_000)).await.unwrap();
+    for (asked, given) in [(0, 100), (2_000, 2_000), (u64::MAX, 600_000)] {
+        let report = call(&handler, &format!(r#"{{"do":"hold","ms":{asked}}}"#)).await;
+        assert_eq!(report.hold, Some(Duration::from_millis(given)));
+    }
+    assert_eq!(call(&handler, "no command").await.hold, None);
+}

@@ -243,7 +243,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         deduplicate: None,
         crash_guard: None,
         limits: Vec::new(),
-        rate_limiter: None,
+        rate_limiters: Vec::new(),
         tail: Arc::default(),
         observer: counters.clone(),
         clock: clock(),

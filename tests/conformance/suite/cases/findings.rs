@@ -26,7 +26,7 @@ pub(super) const CASES: &[Case] = &[
     case!("F-3", "", unenforceable, "a delivery limit that can't be enforced causes a warning"),
     case!("F-4", "", unbounded, "retries without any limit or window cause a warning"),
     case!("F-5", "", loops, "a loop is an error, a missing destination a warning"),
-    case!("F-6", "", no_backoff, "a delivery limit without backoff causes a warning"),
+    case!("F-6", "", no_backoff, "retries without backoff cause a warning"),
     case!(
         "F-7",
         "",
@@ -50,6 +50,7 @@ pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionInfo> {
         backoff: Duration::from_secs(1),
         max_backoff: Duration::from_secs(60),
         window: None,
+        lease: Duration::from_secs(40),
         dead_letter: Some(address(Role::DeadLetter)),
         invalid_message: Some(address(Role::Invalid)),
         deduplicate_ttl: None,
@@ -203,7 +204,11 @@ async fn loops(fixture: Fixture) -> Result<Verdict> {
 async fn no_backoff(fixture: Fixture) -> Result<Verdict> {
     let immediate =
         SubscriptionInfo { backoff: Duration::ZERO, ..valid_subscription(&fixture).await? };
-    ensure_warning(&[immediate], Rule::F6, &["`orders`", "without backoff"])?;
+    let window = Some(Duration::from_mins(30));
+    let windowed = SubscriptionInfo { budget: Budget::Unlimited, window, ..immediate.clone() };
+    for subscription in [immediate, windowed] {
+        ensure_warning(&[subscription], Rule::F6, &["`orders`", "without backoff"])?;
+    }
     Ok(Holds)
 }
 
@@ -212,6 +217,8 @@ async fn short_ttl(fixture: Fixture) -> Result<Verdict> {
     let with = |ttl, window| SubscriptionInfo {
         deduplicate_ttl: Some(Duration::from_secs(ttl)),
         window: Some(Duration::from_secs(window)),
+        budget: Budget::Unlimited,
+        native_limit: None,
         ..valid.clone()
     };
     let weeks = 30 * 24 * 3_600;
@@ -221,7 +228,7 @@ async fn short_ttl(fixture: Fixture) -> Result<Verdict> {
             let short = with(retention.as_secs() - 1, 600);
             ensure_warning(&[short], Rule::F7, &[&format!("for {} s", retention.as_secs())])?;
         }
-        None => ensure_warning(&[with(659, 600)], Rule::F7, &["659 s", "for 660 s"])?,
+        None => ensure_warning(&[with(699, 600)], Rule::F7, &["699 s", "for 700 s"])?,
     }
     Ok(Holds)
 }

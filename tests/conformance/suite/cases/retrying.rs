@@ -41,7 +41,7 @@ pub(super) const CASES: &[Case] = &[
         "S-3",
         "old message",
         old_message,
-        "a message that is older than the window still reaches its handler"
+        "time in a backlog doesn't count: a message that is older than the window is retried"
     ),
     case!(
         "S-4",
@@ -161,7 +161,7 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     ensure!(description.contains("retry.window is over"), "the text is {description:?}");
     let calls = host.calls.for_tag("m");
     let (first, last) = calls.first().zip(calls.last()).context("not handled")?;
-    // If the broker doesn't report the first delivery, the window begins with the publish.
+    // If the broker doesn't report the first delivery, the estimate may reach back to the publish.
     let has_first_receive =
         host.source.deliveries().iter().all(|delivery| delivery.first_received_at.is_some());
     let from = if has_first_receive { first.started } else { sent };
@@ -189,10 +189,11 @@ async fn first_wins(fixture: Fixture) -> Result<Verdict> {
 
 async fn old_message(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
-    queues.send("m", ack()).await?;
-    sleep(Duration::from_millis(1_500)).await;
-    let window = Some(Duration::from_secs(1));
-    let host = queues.start_host(HostOptions { window, ..HostOptions::default() }).await?;
+    let window = Duration::from_secs(3);
+    queues.send("m", steps([defer(), ack()])).await?;
+    sleep(window + Duration::from_millis(100)).await;
+    let options = HostOptions { window: Some(window), ..HostOptions::default() };
+    let host = queues.start_host(options).await?;
     host.wait_for_ack("m").await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;

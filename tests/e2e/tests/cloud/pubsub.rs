@@ -237,12 +237,13 @@ fn the_example_works() {
     env.set_var("PUBSUB_PROJECT_ID", &pubsub.project);
     let host = start_example(&env, &read_example("pubsub.toml"));
     let ids = example_orders().map(|(key, body)| pubsub.send("orders", key, &body));
-    Pubsub::SOURCES.iter().for_each(|source| wait_for_example_orders(&host, source));
+    let sources = ["stream", "pull", "pull-ordered"];
+    sources.iter().for_each(|source| wait_for_example_orders(&host, source));
     assert_eq!(host.stop(), 0);
 
     let (dead_letters, invalid) =
         (pubsub.pull("orders-dead-letter"), pubsub.pull("orders-invalid"));
-    for source in Pubsub::SOURCES {
+    for source in sources {
         let source = format!("orders-{source}");
         let metadata = |copies: &[Value]| {
             let mut all = copies.iter().map(|copy| &copy["attributes"]);

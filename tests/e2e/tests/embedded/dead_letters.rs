@@ -21,6 +21,7 @@ pumphouse_e2e::tests! {
     a_body_can_be_corrected_and_a_discard_needs_confirmation,
     a_full_disk_fails_each_entry_and_loses_none,
     a_pause_lasts_across_reloads_and_restarts,
+    the_configuration_pauses_a_subscription_without_costing_a_delivery,
     an_export_fails_if_dead_letters_are_hidden_behind_others,
     a_redrive_goes_ahead_of_a_paused_message_with_the_same_key,
     a_message_of_an_unknown_tenant_is_redriven_only_by_its_id,
@@ -157,6 +158,23 @@ fn a_message_of_an_unknown_tenant_is_redriven_only_by_its_id() {
     let refused = env.dead_letters(&["redrive", "--all", "--to", "work"]);
     assert!(refused.stdout.contains("may belong to another tenant"), "{refused:?}");
     let _ = env.dead_letters(&["redrive", &id, "--to", "work"]).ok();
+}
+
+fn the_configuration_pauses_a_subscription_without_costing_a_delivery() {
+    let env = TestEnv::new(&work("paused = true"));
+    let host = env.start();
+    host.wait_for_metric("pumphouse_subscription_paused", &[], 1);
+    let first = env.publish("work", &done());
+    assert_eq!(env.calls(), []);
+    env.configure(&work("paused = false"));
+    host.wait_until_done(TIMEOUT, &[first]);
+
+    // Now a receive is open.
+    let _ = run(&mut env.pumphouse(&["pause", "work"]), "").ok();
+    let second = env.publish("work", &done());
+    let _ = run(&mut env.pumphouse(&["resume", "work"]), "").ok();
+    host.wait_until_done(TIMEOUT, &[second]);
+    assert!(env.calls().iter().all(|call| call.count == 0));
 }
 
 fn a_pause_lasts_across_reloads_and_restarts() {

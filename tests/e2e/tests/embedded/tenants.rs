@@ -295,9 +295,8 @@ fn c_18_a_tenant_receives_no_faster_than_its_rate() {
     slow.extend(env.publish_all("two", &[], &vec![done(); 60]));
     host.wait_until_done(TIMEOUT, &slow);
     let elapsed = start.elapsed();
-    // 120 messages at 20 per second, minus one second's saved messages and those that concurrent receives return
-    // together.
-    assert!(elapsed > Duration::from_millis(3_500), "{elapsed:?}");
+    // 120 messages at 20 per second.
+    assert!(elapsed > Duration::from_secs(5), "{elapsed:?}");
     let metrics = host.metrics();
     assert_eq!(metrics.sum("pumphouse_released_total", &[]), 0.0);
     assert!(env.calls().iter().all(|call| call.count == 0));

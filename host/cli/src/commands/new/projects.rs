@@ -44,6 +44,7 @@ const RUST_SDK: Files = &[
     ("sdk/src/log.rs", guests!("sdk/src/log.rs")),
     ("sdk/src/config.rs", guests!("sdk/src/config.rs")),
     ("sdk/src/secrets.rs", guests!("sdk/src/secrets.rs")),
+    ("sdk/src/subscription.rs", guests!("sdk/src/subscription.rs")),
     ("sdk/src/wit.rs", guests!("sdk/src/wit.rs")),
     ("sdk/wit/handler.wit", guests!("sdk/wit/handler.wit")),
     ("sdk/wit/deps/config/config.wit", guests!("sdk/wit/deps/config/config.wit")),

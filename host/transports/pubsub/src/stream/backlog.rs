@@ -426,6 +426,11 @@ impl Backlog {
         releases
     }
 
+    /// Accepts messages again after [`Backlog::close`].
+    pub(crate) fn reopen(&mut self) {
+        self.is_closed = false;
+    }
+
     fn split_off(
         &mut self,
         lane: &mut Lane,

@@ -54,6 +54,8 @@ enum Connection {
     Connected,
     /// The last attempt failed.
     Failed(ReceiveError),
+    /// The subscription is paused, so there is no stream.
+    Paused,
     /// The source was closed.
     Closed,
 }
@@ -61,6 +63,8 @@ enum Connection {
 struct State {
     backlog: Backlog,
     connection: Connection,
+    /// Cancelled to end the current stream, for a pause or permanently.
+    stop: CancellationToken,
 }
 
 /// Shared by a source and its background task.
@@ -79,7 +83,6 @@ struct Stream {
     changed: Notify,
     /// Allows one request at a time to release messages, to keep their order.
     release_lock: tokio::sync::Mutex<()>,
-    stop: CancellationToken,
     stopped: CancellationToken,
     duplicates: AtomicU64,
 }
@@ -119,10 +122,10 @@ impl Stream {
             state: Mutex::new(State {
                 backlog: Backlog::new(spec.max_buffered, spec.ordered),
                 connection: Connection::Opening,
+                stop: CancellationToken::new(),
             }),
             changed: Notify::new(),
             release_lock: tokio::sync::Mutex::new(()),
-            stop: CancellationToken::new(),
             stopped: CancellationToken::new(),
             duplicates: 0.into(),
             settler,
@@ -143,18 +146,39 @@ impl Stream {
 
     fn set_connection(&self, connection: Connection) {
         let mut state = self.state();
-        if state.connection != Connection::Closed && state.connection != connection {
+        let is_stopped = matches!(state.connection, Connection::Paused | Connection::Closed);
+        if !is_stopped && state.connection != connection {
             state.connection = connection;
             drop(state);
             self.changed.notify_waiters();
         }
     }
 
+    /// Ends the current stream. The background task then releases all buffered messages.
+    fn stop(&self, connection: Connection) {
+        let mut state = self.state();
+        if state.connection != Connection::Closed {
+            state.connection = connection;
+        }
+        state.stop.cancel();
+        drop(state);
+        self.changed.notify_waiters();
+    }
+
+    fn resume(&self) {
+        let mut state = self.state();
+        if state.connection == Connection::Paused {
+            state.connection = Connection::Opening;
+        }
+        drop(state);
+        self.changed.notify_waiters();
+    }
+
     fn poll_backlog(&self, max: usize) -> PollResult {
         let mut state = self.state();
         match &state.connection {
             Connection::Failed(error) => return PollResult::Failed(error.clone()),
-            Connection::Closed => return PollResult::Ready(Vec::new()),
+            Connection::Paused | Connection::Closed => return PollResult::Ready(Vec::new()),
             Connection::Opening | Connection::Connected => {}
         }
         let messages = state.backlog.take(max, self.now());
@@ -331,8 +355,11 @@ impl Source for StreamSource {
 
     /// Stops delivering, and releases buffered messages immediately.
     fn interrupt(&self) {
-        self.stream.set_connection(Connection::Closed);
-        self.stream.stop.cancel();
+        self.stream.stop(Connection::Closed);
+    }
+
+    fn set_paused(&self, is_paused: bool) {
+        if is_paused { self.stream.stop(Connection::Paused) } else { self.stream.resume() }
     }
 
     fn buffered(&self) -> usize {

@@ -9,6 +9,7 @@ use pumphouse_contract::{Backoff, Jitter};
 use pumphouse_transport::saturating_i32;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, interval_at, sleep};
+use tokio_util::sync::CancellationToken;
 
 use super::{Connection, Stream};
 use crate::calls::{CallError, from_status};
@@ -34,30 +35,51 @@ const BACKOFF: Backoff = Backoff {
 };
 
 impl Stream {
-    /// Keeps the stream open until it is stopped, and then releases all buffered messages.
+    /// Keeps the stream open until the source is closed, except during pauses. Releases all buffered messages each time.
     pub(super) async fn run(self: Arc<Self>) {
-        let close_timeout = async {
-            self.stop.cancelled().await;
-            sleep(CLOSE_TIMEOUT).await;
-        };
-        tokio::select! {
-            () = self.reconnect_loop() => {}
-            () = self.maintain_leases() => {}
-            () = close_timeout => {}
+        while let Some(stop) = self.wait_until_wanted().await {
+            let close_timeout = async {
+                stop.cancelled().await;
+                sleep(CLOSE_TIMEOUT).await;
+            };
+            tokio::select! {
+                () = self.reconnect_loop(&stop) => {}
+                () = self.maintain_leases() => {}
+                () = close_timeout => {}
+            }
+            self.release_all().await;
         }
-        self.release_all().await;
         self.stopped.cancel();
+    }
+
+    /// Waits while the source is paused. Returns the token that ends the next stream, or `None` if the source is closed.
+    async fn wait_until_wanted(&self) -> Option<CancellationToken> {
+        loop {
+            let changed = self.changed.notified();
+            {
+                let mut state = self.state();
+                if state.connection == Connection::Closed {
+                    return None;
+                }
+                if state.connection != Connection::Paused {
+                    state.backlog.reopen();
+                    state.stop = CancellationToken::new();
+                    return Some(state.stop.clone());
+                }
+            }
+            changed.await;
+        }
     }
 
     /// Reopens the stream after every error, because someone may fix the cause. The service regularly ends streams,
     /// so that isn't reported as an error unless the next one can't be opened or ends soon.
-    async fn reconnect_loop(&self) {
+    async fn reconnect_loop(&self, stop: &CancellationToken) {
         let mut failures = 0;
         loop {
             let start = Instant::now();
-            let Err(error) = self.read_stream().await;
+            let Err(error) = self.read_stream(stop).await;
             tracing::debug!(subscription = self.name(), problem = error.text, "stream ended");
-            if self.stop.is_cancelled() {
+            if stop.is_cancelled() {
                 return;
             }
             if start.elapsed() >= STABLE_AFTER {
@@ -72,14 +94,14 @@ impl Stream {
             );
             tokio::select! {
                 () = sleep(backoff(failures)) => {}
-                () = self.stop.cancelled() => return,
+                () = stop.cancelled() => return,
             }
             failures = failures.saturating_add(1);
         }
     }
 
     /// Opens a stream and reads it. The error says why it ended.
-    async fn read_stream(&self) -> Result<Infallible, CallError> {
+    async fn read_stream(&self, stop: &CancellationToken) -> Result<Infallible, CallError> {
         let (sender, receiver) = mpsc::channel(1);
         let requests = futures_util::stream::unfold(receiver, |mut receiver| async {
             receiver.recv().await.map(|request| (request, receiver))
@@ -98,7 +120,7 @@ impl Stream {
         let mut stream = loop {
             tokio::select! {
                 biased;
-                () = self.stop.cancelled(), if sender.is_some() => sender = None,
+                () = stop.cancelled(), if sender.is_some() => sender = None,
                 response = &mut call => break response.map_err(from_status)?.into_inner(),
                 response = &mut probe, if !is_probed => {
                     response?;
@@ -113,7 +135,7 @@ impl Stream {
             // Dropping these futures is safe: the next call continues to read a message that was incomplete.
             tokio::select! {
                 biased;
-                () = self.stop.cancelled(), if sender.is_some() => sender = None,
+                () = stop.cancelled(), if sender.is_some() => sender = None,
                 message = stream.message() => match message.map_err(from_status)? {
                     Some(pushed) => self.on_push(pushed.received_messages).await,
                     None => return Err(CallError::unavailable("the service ended the stream")),

@@ -342,3 +342,19 @@ async fn a_source_that_is_dropped_closes_its_stream() {
     drop(reader);
     server.wait_until("released", |server| server.modified() == vec![(vec!["b".into()], 0)]).await;
 }
+
+#[tokio::test]
+async fn a_paused_source_releases_its_buffer_and_opens_a_new_stream_when_it_is_resumed() {
+    let (server, reader) = start(|_| {}).await;
+    server.publish("", &["a", "b"]);
+    let first = reader.receive_one().await;
+    server.wait_until("buffered", |_| reader.source.buffered() == 1).await;
+
+    reader.source.set_paused(true);
+    server.wait_until("released", |server| server.modified() == vec![(vec!["b".into()], 0)]).await;
+    assert_eq!((reader.receive(10).await.unwrap().len(), reader.source.buffered()), (0, 0));
+    reader.ack(vec![first]).await;
+
+    reader.source.set_paused(false);
+    expect_and_ack(&reader, &["b"]).await;
+}

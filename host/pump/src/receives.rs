@@ -1,0 +1,43 @@
+//! Counts a pump's open receives.
+
+use tokio::sync::{Notify, watch};
+
+#[derive(Default)]
+pub(crate) struct Receives {
+    open: watch::Sender<usize>,
+    found_messages: Notify,
+}
+
+/// Counts a receive as open until it's dropped.
+pub(crate) struct OpenReceive<'a>(&'a Receives);
+
+impl Receives {
+    pub(crate) fn open(&self) -> OpenReceive<'_> {
+        self.open.send_modify(|open| *open += 1);
+        OpenReceive(self)
+    }
+
+    /// Cancel-safe.
+    pub(crate) async fn wait_until_all_end(&self) {
+        let _ = self.open.subscribe().wait_for(|open| *open == 0).await;
+    }
+
+    /// Waits until another receive finds messages. Returns immediately if no other one is open. An idle source then has
+    /// only one open receive, which saves requests and makes a pause quick. Cancel-safe.
+    pub(crate) async fn wait_until_needed(&self) {
+        let found_messages = self.found_messages.notified();
+        if *self.open.borrow() > 0 {
+            found_messages.await;
+        }
+    }
+
+    pub(crate) fn notify_found_messages(&self) {
+        self.found_messages.notify_waiters();
+    }
+}
+
+impl Drop for OpenReceive<'_> {
+    fn drop(&mut self) {
+        self.0.open.send_modify(|open| *open -= 1);
+    }
+}
