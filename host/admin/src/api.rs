@@ -83,7 +83,9 @@ impl IntoResponse for ApiError {
         let problem = json_response(status, Problem { status: status.as_u16(), title, detail });
         let challenge =
             (status == StatusCode::UNAUTHORIZED).then_some([(header::WWW_AUTHENTICATE, "Bearer")]);
-        (challenge, [(header::CONTENT_TYPE, PROBLEM_JSON)], problem).into_response()
+        let retry_after =
+            (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "1")]);
+        (challenge, retry_after, [(header::CONTENT_TYPE, PROBLEM_JSON)], problem).into_response()
     }
 }
 

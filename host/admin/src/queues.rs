@@ -76,8 +76,25 @@ impl From<PublishError> for ApiError {
             PublishError::Refused(..) | PublishError::CopyRefused(..) => {
                 StatusCode::UNPROCESSABLE_ENTITY
             }
+            PublishError::Full(..) => StatusCode::TOO_MANY_REQUESTS,
             PublishError::Unavailable(..) => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self(status, error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::header::RETRY_AFTER;
+    use axum::response::IntoResponse;
+
+    use super::*;
+
+    #[test]
+    fn a_full_queue_invites_a_retry() {
+        let full = PublishError::Full("orders".into(), "no room".into());
+        let response = ApiError::from(full).into_response();
+        assert_eq!(response.status(), StatusCode::TOO_MANY_REQUESTS);
+        assert_eq!(response.headers()[RETRY_AFTER], "1");
     }
 }

@@ -9,10 +9,10 @@ use pumphouse_contract::{Clock, Lease, Timestamp};
 
 use crate::disk::Disk;
 use crate::error::StoreError;
-use crate::limits::Quota;
 use crate::queue::index::{Entry, Index, PeekedMessage, TakenMessage};
 use crate::queue::settle::{self, SettleResult};
 use crate::queue::{NewMessage, Queue, QueueMap};
+use crate::quota::Quota;
 
 pub(crate) struct Backend {
     pub(crate) clock: Arc<dyn Clock>,
@@ -72,7 +72,7 @@ impl Backend {
         if let Some(disk) = &self.disk {
             return disk.create_queue(self.queues.clone(), name).await;
         }
-        self.queues.add(name, 0, Index::default());
+        self.queues.add(name, 0);
         Ok(())
     }
 
@@ -82,8 +82,10 @@ impl Backend {
         queue: Arc<Queue>,
         new: NewMessage,
     ) -> Result<String, StoreError> {
+        let quota = self.quota.count(&new.usage, new.size, &new.message.headers);
         if let Some(disk) = &self.disk {
-            return disk.publish(queue, new, self.quota.acquire()?).await;
+            quota.check_messages(new.admission)?;
+            return disk.publish(queue, new, quota).await;
         }
         let now = self.clock.mono();
         queue.update(|index| {
@@ -92,8 +94,8 @@ impl Backend {
             {
                 return Ok(first);
             }
-            let mut quota = self.quota.acquire()?;
-            quota.add_bytes(new.size)?;
+            quota.check_messages(new.admission)?;
+            quota.check_memory(new.admission)?;
             let message_id = new.message.id.clone();
             if let Some(id) = &new.deduplication_id {
                 index.dedup.insert(id, &message_id, now);

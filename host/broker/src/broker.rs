@@ -12,9 +12,10 @@ use pumphouse_contract::{Clock, Outgoing};
 use crate::backend::Backend;
 use crate::disk::Disk;
 use crate::error::{BrokerError, NO_SUCH_QUEUE, StoreError};
-use crate::limits::{Limits, MAX_PEEK_BYTES, MAX_PEEK_MESSAGES, Quota};
+use crate::limits::{Limits, MAX_PEEK_BYTES, MAX_PEEK_MESSAGES};
 use crate::queue::QueueMap;
 use crate::queue::index::PeekedMessage;
+use crate::quota::Quota;
 use crate::sink::QueueSink;
 use crate::source::QueueSource;
 

@@ -64,12 +64,15 @@ pub enum StoreError {
     /// The disk is full. Callers can try again when there is space.
     #[error("the disk of broker store {0} is full: free some space; no confirmed message is lost")]
     DiskFull(Arc<str>),
-    /// The broker has its maximum number of messages.
-    #[error("the broker is full: its limit is {0} messages")]
-    TooManyMessages(usize),
-    /// The broker in memory has its maximum number of bytes.
-    #[error("the broker is full: its limit is {0} bytes in memory")]
-    MemoryFull(usize),
+    /// A queue has used its share of the disk.
+    #[error("the queue and its dead letters have used their share of the broker's disk")]
+    DiskShareUsed,
+    /// A queue has used its share of the maximum number of messages.
+    #[error("the queue and its dead letters have used their share of the broker's {0} messages")]
+    MessageShareUsed(usize),
+    /// A queue has used its share of the bytes in memory.
+    #[error("the queue and its dead letters have used their share of the broker's {0} bytes")]
+    MemoryShareUsed(usize),
     /// A write failed, so the state of the disk is unknown. The store must be opened again to read it.
     #[error("broker store {0} failed and is unavailable until the host is restarted: {1}")]
     Failed(Arc<str>, Arc<str>),
@@ -81,6 +84,6 @@ pub enum StoreError {
 impl StoreError {
     /// Whether the operation can succeed once there is more space.
     pub(crate) fn is_full(&self) -> bool {
-        matches!(self, Self::DiskFull(_) | Self::TooManyMessages(_) | Self::MemoryFull(_))
+        !matches!(self, Self::Failed(..) | Self::Closed)
     }
 }

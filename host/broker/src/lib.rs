@@ -3,7 +3,7 @@
 //! It counts every delivery exactly, including those whose lease expired. Messages with the same ordering key stay in
 //! order, even when they are redelivered. The durable broker confirms a change only after it is on the disk.
 //!
-//! The crate has four layers. Each uses only those listed before it, `error` and `limits`.
+//! The crate has four layers. Each uses only those listed before it, `error`, `limits` and `quota`.
 //!
 //! 1. `queue` decides which message is delivered next. It works in memory, for both kinds of broker.
 //! 2. `disk` commits changes to SQLite, and then applies them to the queues.
@@ -16,6 +16,7 @@ mod disk;
 mod error;
 mod limits;
 mod queue;
+mod quota;
 mod sink;
 mod source;
 

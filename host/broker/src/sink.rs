@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, shorten};
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Message, Outgoing};
 
 use crate::backend::Backend;
 use crate::error::{NO_SUCH_QUEUE, StoreError};
 use crate::queue::{NewMessage, Queue};
+use crate::quota::Admission;
 
 /// Publishes to one queue.
 ///
@@ -29,14 +30,25 @@ impl QueueSink {
         self.backend.queues.get(&self.name).ok_or_else(missing)
     }
 
-    fn publish_error(&self, error: StoreError) -> PublishError {
-        let kind = if error.is_full() { PublishError::Refused } else { PublishError::Unavailable };
-        kind(self.name.clone(), error.to_string())
+    fn unavailable(&self, error: &StoreError) -> PublishError {
+        PublishError::Unavailable(self.name.clone(), error.to_string())
+    }
+
+    fn full(&self, queue: &Queue, admission: Admission, error: &StoreError) -> PublishError {
+        if admission == Admission::LongCopy {
+            // The caller tries again with a short description.
+            return PublishError::CopyRefused(self.name.clone(), error.to_string());
+        }
+        if queue.should_warn_full(self.backend.clock.mono()) {
+            tracing::warn!(queue = self.name, %error, "embedded queue is full");
+        }
+        PublishError::Full(self.name.clone(), error.to_string())
     }
 
     /// Gives the message an id, checks its size, and adds the metadata of a rejection.
-    fn prepare(&self, outgoing: Outgoing) -> Result<NewMessage, PublishError> {
+    fn prepare(&self, queue: &Queue, outgoing: Outgoing) -> Result<NewMessage, PublishError> {
         let published_at = self.backend.clock.wall();
+        let (admission, is_copy) = (admission_of(&outgoing), outgoing.rejection.is_some());
         let mut message = Message {
             id: self.backend.new_message_id(published_at),
             headers: outgoing.headers,
@@ -59,9 +71,33 @@ impl QueueSink {
                 message.headers.set(name, value);
             }
         }
-        let size = message_size(&message);
-        let deduplication_id = outgoing.deduplication_id;
-        Ok(NewMessage { message: Arc::new(message), published_at, deduplication_id, size })
+
+        let (usage, admission) = match self.backend.queues.origin_of(&message.headers) {
+            Some(origin) => (Arc::clone(&origin.usage), admission),
+            // The dead letter of another broker replaces nothing in this one.
+            None if is_copy => (Arc::clone(&queue.usage), Admission::New),
+            None => (Arc::clone(&queue.usage), admission),
+        };
+        Ok(NewMessage {
+            size: message_size(&message),
+            message: Arc::new(message),
+            published_at,
+            deduplication_id: outgoing.deduplication_id,
+            admission,
+            usage,
+        })
+    }
+}
+
+fn admission_of(outgoing: &Outgoing) -> Admission {
+    // A sender can set the header too, but not the deduplication id.
+    let is_redriven =
+        outgoing.deduplication_id.is_some() && outgoing.headers.get(names::REDRIVEN_FROM).is_some();
+    match &outgoing.rejection {
+        Some(rejection) if rejection.message.len() > SHORT_DESCRIPTION => Admission::LongCopy,
+        Some(_) => Admission::Replacement,
+        None if is_redriven => Admission::Replacement,
+        None => Admission::New,
     }
 }
 
@@ -80,9 +116,15 @@ impl Sink for QueueSink {
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         Box::pin(async {
-            self.backend.ensure_open().map_err(|error| self.publish_error(error))?;
-            let published = self.backend.publish(self.queue()?, self.prepare(message)?).await;
-            published.map_err(|error| self.publish_error(error))
+            self.backend.ensure_open().map_err(|error| self.unavailable(&error))?;
+            let queue = self.queue()?;
+            let new = self.prepare(&queue, message)?;
+            let admission = new.admission;
+            match self.backend.publish(Arc::clone(&queue), new).await {
+                Ok(id) => Ok(id),
+                Err(error) if error.is_full() => Err(self.full(&queue, admission, &error)),
+                Err(error) => Err(self.unavailable(&error)),
+            }
         })
     }
 

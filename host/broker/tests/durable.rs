@@ -14,9 +14,7 @@ use std::time::Duration;
 
 use pumphouse_broker::{Broker, BrokerError, Limits};
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{
-    Action, PublishError, Queues, ReceiveRequest, SettleFailure, Settlement,
-};
+use pumphouse_contract::ports::{Action, Queues, ReceiveRequest, SettleFailure, Settlement};
 use support::*;
 
 const FILE: &str = "broker.sqlite";
@@ -111,7 +109,9 @@ async fn concurrent_duplicates_are_stored_once() {
 
 #[tokio::test]
 async fn messages_beyond_the_memory_limit_are_read_from_the_disk() {
-    let queue = TestQueue::durable_with_limits(Limits { memory_bytes: 3, ..Limits::DURABLE }).await;
+    // Only the shortest message fits, with the room for its metadata.
+    let queue =
+        TestQueue::durable_with_limits(Limits { memory_bytes: 526, ..Limits::DURABLE }).await;
     for body in ["in memory? no", "yes", "no again"] {
         let sent =
             Outgoing { content_type: Some("text/plain".into()), ..outgoing(Some("k"), body) };
@@ -128,17 +128,6 @@ async fn messages_beyond_the_memory_limit_are_read_from_the_disk() {
         assert!(delivery.message.published_at.is_some());
         queue.ack(&delivery).await;
     }
-}
-
-#[tokio::test]
-async fn too_many_messages_are_refused() {
-    let queue = TestQueue::durable_with_limits(Limits { messages: 2, ..Limits::DURABLE }).await;
-    queue.publish(None, "a").await;
-    queue.publish(None, "b").await;
-    let refused = queue.sink.publish(outgoing(None, "c")).await;
-    assert!(matches!(refused, Err(PublishError::Refused(_, text)) if text.contains("2 messages")));
-    let queue = queue.reopen().await;
-    assert_eq!(queue.depth(), 2);
 }
 
 async fn poll_once<F: Future>(future: F) {

@@ -1,4 +1,4 @@
-//! The broker in memory over long times, with Tokio's paused clock, and at its limits.
+//! The broker in memory over long times, with Tokio's paused clock.
 
 #![allow(
     clippy::unwrap_used,
@@ -11,9 +11,8 @@ mod support;
 
 use std::time::Duration;
 
-use pumphouse_broker::{Broker, Limits};
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{PublishError, ReceiveRequest};
+use pumphouse_contract::ports::ReceiveRequest;
 use support::*;
 use tokio::time::Instant;
 
@@ -80,35 +79,6 @@ async fn a_deduplication_id_is_forgotten_after_five_minutes() {
     tokio::time::advance(MILLISECOND).await;
     assert_ne!(queue.sink.publish(copy()).await.unwrap(), first);
     assert_eq!(queue.depth(), 2);
-}
-
-async fn with_limits(messages: usize, memory_bytes: usize) -> TestQueue {
-    let clock = TestClock::start();
-    let limits = Limits { message_bytes: 1_000, messages, memory_bytes };
-    TestQueue::new(Broker::memory_with_limits(clock.clone(), limits), clock, None).await
-}
-
-async fn expect_refusal(queue: &TestQueue) -> String {
-    match queue.sink.publish(outgoing(None, "0123456789")).await {
-        Err(PublishError::Refused(name, text)) if name == QUEUE => text,
-        other => panic!("{other:?}"),
-    }
-}
-
-#[tokio::test]
-async fn a_full_broker_refuses_messages_until_one_is_acknowledged() {
-    for (messages, bytes, expected) in [(2, 1_000, "2 messages"), (10, 20, "20 bytes")] {
-        let queue = with_limits(messages, bytes).await;
-        queue.publish(None, "0123456789").await;
-        queue.publish(None, "0123456789").await;
-        let text = expect_refusal(&queue).await;
-        assert!(text.contains(expected), "{text}");
-        let deliveries = queue.receive(1, NOW, LONG).await;
-        expect_refusal(&queue).await;
-        queue.ack(&deliveries[0]).await;
-        queue.publish(None, "0123456789").await;
-        assert_eq!(queue.depth(), 2);
-    }
 }
 
 #[tokio::test]

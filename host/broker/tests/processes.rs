@@ -15,7 +15,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use pumphouse_broker::Broker;
@@ -36,6 +36,8 @@ fn main() -> ExitCode {
         match role.as_str() {
             "to-be-killed" => work_until_killed(&directory).await,
             "on-a-full-disk" => on_a_full_disk(&directory).await,
+            "filling-the-disk" => filling_the_disk(&directory).await,
+            "next-to-a-large-file" => next_to_a_large_file(&directory).await,
             "on-a-read-only-disk" => on_a_read_only_disk(&directory).await,
             "on-a-failing-disk" => on_a_failing_disk(&directory).await,
             other => panic!("no role {other}"),
@@ -50,6 +52,12 @@ fn trials() -> Vec<Trial> {
         Trial::test("a_second_host_is_refused_while_the_first_lives", second_host),
         Trial::test("a_full_disk_refuses_publishes_and_loses_nothing", || {
             run_in_namespace("on-a-full-disk")
+        }),
+        Trial::test("a_queue_gets_a_share_of_the_disk_and_returns_it", || {
+            run_in_namespace("filling-the-disk")
+        }),
+        Trial::test("a_full_disk_drains_and_accepts_messages_again_without_a_restart", || {
+            run_in_namespace("next-to-a-large-file")
         }),
         Trial::test("a_read_only_disk_is_reported_with_its_path", || {
             run_in_namespace("on-a-read-only-disk")
@@ -280,20 +288,67 @@ async fn publish_until_refused(queue: &TestQueue, body: &str) -> (Vec<String>, P
     }
 }
 
-/// Fills the disk with messages, and then completely with another file.
+/// A queue fills its share of the disk, with messages that get rejected.
+async fn filling_the_disk(directory: &Path) {
+    mount(&["-t", "tmpfs", "-o", "size=96m", "none"], directory);
+    let queue = open(directory).await;
+    for size in [100_000, 4_000_000] {
+        let body = "x".repeat(size);
+        let messages = queue.fill(QUEUE, &body).await;
+        assert!(messages * size as u64 > 20 << 20, "{messages}");
+        assert!(queue.fill("other", &body).await > 0, "another queue has room");
+
+        queue.reject_all("no").await;
+        assert_eq!(queue.broker.depth(DEAD).unwrap().messages, Some(messages));
+
+        queue.ack_all(DEAD).await;
+        queue.ack_all("other").await;
+        let start = Instant::now();
+        while std::fs::metadata(directory.join("broker.sqlite")).unwrap().len() > 8 << 20 {
+            assert!(start.elapsed() < 4 * TIMEOUT, "the database keeps its space");
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+}
+
+/// Another file takes all the space that the messages leave, and stays.
+async fn next_to_a_large_file(directory: &Path) {
+    mount(&["-t", "tmpfs", "-o", "size=96m", "none"], directory);
+    let queue = open(directory).await;
+    queue.broker.create(DEAD).await.unwrap();
+    let body = "x".repeat(100_000);
+    let messages = queue.fill(QUEUE, &body).await;
+    fill(&directory.join("ballast"));
+
+    queue.reject_all("no").await;
+    assert_eq!(queue.broker.depth(DEAD).unwrap().messages, Some(messages));
+
+    queue.ack_all(DEAD).await;
+    publish_with_retries(&queue).await;
+    assert!(directory.join("broker.reserve").exists());
+}
+
+/// Fills a queue's share of the disk with messages, and the rest with another file.
 async fn on_a_full_disk(directory: &Path) {
     mount(&["-t", "tmpfs", "-o", "size=24m", "none"], directory);
     let first = open(directory).await;
     let (mut confirmed, refusal) = publish_until_refused(&first, &"x".repeat(20_000)).await;
     assert!(confirmed.len() > 50, "{}", confirmed.len());
-    assert!(matches!(&refusal, PublishError::Refused(..)), "{refusal}");
-    assert!(refusal.to_string().contains("full"), "{refusal}");
+    assert!(matches!(&refusal, PublishError::Full(..)), "{refusal}");
+    let ballast = directory.join("ballast");
+    fill(&ballast);
     assert!(first.sink.publish(outgoing(None, "x")).await.is_err(), "small messages fail too");
     assert_eq!(first.broker.problem(), None, "a full disk is not a failure");
 
+    // A rejected copy uses the reserve.
+    let delivery = first.receive(1, NOW, LONG).await.pop().unwrap();
+    confirmed.push(first.sink.publish(rejected(&delivery.message, QUEUE, "no")).await.unwrap());
+    first.ack(&delivery).await;
+    confirmed.retain(|id| *id != delivery.message.id);
+    assert!(!directory.join("broker.reserve").exists());
+
     // The queue still delivers messages, so it can free space. This works even if another file takes all the space it
     // can get.
-    let ballast = directory.join("ballast");
     for n in 0..30 {
         let delivery = first.receive(1, NOW, LONG).await.pop().unwrap();
         assert_eq!(count(&delivery), 0);
@@ -347,7 +402,7 @@ async fn publish_with_retries(queue: &TestQueue) -> String {
     for _ in 0..100 {
         match queue.sink.publish(outgoing(None, "there is room again")).await {
             Ok(id) => return id,
-            Err(error) => assert!(matches!(error, PublishError::Refused(..)), "{error}"),
+            Err(error) => assert!(matches!(error, PublishError::Full(..)), "{error}"),
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

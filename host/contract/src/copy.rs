@@ -63,7 +63,7 @@ const ELLIPSIS: &str = "…";
 const MAX_TEXT: usize = 1_024;
 
 /// The maximum length of the description in a copy that was too large, in bytes.
-const SHORT_DESCRIPTION: usize = 256;
+pub const SHORT_DESCRIPTION: usize = 256;
 
 /// A message to publish.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

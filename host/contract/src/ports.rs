@@ -237,6 +237,9 @@ pub enum PublishError {
     /// The broker refused the message.
     #[error("destination {0} refused the message: {1}")]
     Refused(String, String),
+    /// The destination has no room for the message now. It wasn't published.
+    #[error("destination {0} is full: {1}; try again later")]
+    Full(String, String),
     /// The broker refused a rejected copy. It may accept the copy with less metadata.
     #[error("destination {0} refused the copy: {1}")]
     CopyRefused(String, String),
@@ -472,7 +475,7 @@ pub trait Queues: Send + Sync {
     /// Publishes a message, waits until it is stored and returns its id.
     ///
     /// # Errors
-    /// The queue doesn't exist, or refuses the message. Nothing was stored.
+    /// The queue doesn't exist, is full, or refuses the message. Nothing was stored.
     fn publish<'a>(
         &'a self,
         queue: &'a str,

@@ -20,12 +20,13 @@ use pumphouse_contract::{Clock, Lease};
 use rusqlite::OptionalExtension;
 
 use crate::error::{BrokerError, StoreError};
-use crate::limits::{MAX_PEEK_BYTES, Quota, QuotaGuard};
-use crate::queue::index::{Entry, Index, PeekedMessage, TakenMessage};
+use crate::limits::MAX_PEEK_BYTES;
+use crate::queue::index::{Entry, PeekedMessage, TakenMessage};
 use crate::queue::settle::{self, SettleResult};
 use crate::queue::{NewMessage, Queue, QueueMap};
+use crate::quota::{Admission, Quota, QuotaGuard};
 use store::{Insertion, Store};
-use writer::Writer;
+use writer::{Insert, Writer};
 
 pub(crate) struct Disk {
     pub(crate) writer: Writer,
@@ -55,10 +56,11 @@ impl Disk {
         queues: QueueMap,
         name: &str,
     ) -> Result<(), StoreError> {
-        let committed = self.writer.reserve_insert(0).await?.commit(
+        let insert = Insert { bytes: 0, queue_bytes: 0, admission: Admission::New };
+        let committed = self.writer.reserve_insert(insert).await?.commit(
             name.to_owned(),
             |name, transaction| transaction.create_queue(name),
-            move |name, id| id.map(|id| queues.add(&name, id, Index::default())),
+            move |name, id| id.map(|id| drop(queues.add(&name, id))),
         );
         committed.await
     }
@@ -70,14 +72,16 @@ impl Disk {
         mut quota: QuotaGuard,
     ) -> Result<String, StoreError> {
         let queue_id = queue.id;
-        let committed = self.writer.reserve_insert(new.size).await?.commit(
+        let insert =
+            Insert { bytes: new.size, queue_bytes: quota.queue_bytes(), admission: new.admission };
+        let committed = self.writer.reserve_insert(insert).await?.commit(
             new,
             move |new, transaction| transaction.publish(queue_id, new),
             move |new, insertion| match insertion? {
                 Insertion::DuplicateOf(id) => Ok(id),
                 Insertion::New(sequence) => {
                     let id = new.message.id.clone();
-                    let fits_in_memory = quota.add_bytes(new.size).is_ok();
+                    let fits_in_memory = quota.try_cache();
                     let mut entry = Entry::new(new.message, new.published_at, quota);
                     if !fits_in_memory {
                         entry.message = None;
@@ -206,25 +210,27 @@ fn create_directory(directory: &Path) -> std::io::Result<()> {
 }
 
 fn load_queues(store: &Store, clock: &dyn Clock, quota: &Arc<Quota>) -> rusqlite::Result<QueueMap> {
-    let mut indexes: HashMap<i64, Index> = HashMap::new();
+    let queues = QueueMap::default();
+    let by_id: HashMap<i64, Arc<Queue>> =
+        store.queues()?.into_iter().map(|(id, name)| (id, queues.add(&name, id))).collect();
+
     // Messages with the same ordering key share one copy of it.
     let mut keys: HashMap<Arc<str>, Arc<str>> = HashMap::new();
     let now = clock.mono();
     store.for_each_message(clock.wall(), |row| {
+        let Some(queue) = by_id.get(&row.queue) else { return };
+        let origin = queues.origin_of(&row.headers);
+        let usage = &origin.as_ref().unwrap_or(queue).usage;
         let entry = Entry {
             key: row.key.map(|key| Arc::clone(keys.entry(key).or_insert_with_key(Arc::clone))),
             published_at: row.published_at,
             count: row.count,
             first_received_at: row.first_received_at,
             message: None,
-            _quota: quota.force_acquire(),
+            _quota: quota.count(usage, row.size, &row.headers),
         };
         let delayed_until = row.remaining_delay.map(|delay| now.plus(delay));
-        indexes.entry(row.queue).or_default().push(row.sequence, entry, delayed_until);
+        queue.update(|index| index.push(row.sequence, entry, delayed_until));
     })?;
-    let queues = QueueMap::default();
-    for (id, name) in store.queues()? {
-        queues.add(&name, id, indexes.remove(&id).unwrap_or_default());
-    }
     Ok(queues)
 }

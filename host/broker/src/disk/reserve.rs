@@ -2,7 +2,7 @@
 //!
 //! Receiving and settling also write to the disk. Without any space, no message could be handled, and so none could
 //! be removed to free space. A file therefore occupies some space, and is deleted when the disk is full. The queues
-//! then deliver their messages, but accept no new ones until the file can be created again.
+//! then deliver and reject their messages, but accept no new ones until the file can be created again.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 const FILE: &str = "broker.reserve";
 
 /// Twice the size that the write-ahead log reaches before a checkpoint.
-const BYTES: usize = 8 << 20;
+pub(super) const BYTES: usize = 8 << 20;
 
 /// The file that occupies the space.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::{Message, Timestamp};
+use pumphouse_contract::{Headers, Message, Timestamp};
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, OptionalExtension, TransactionBehavior, params};
 
@@ -25,6 +25,12 @@ const SCHEMA_VERSION: i64 = 1;
 /// Number of pages in the write-ahead log, of 4 KiB each, that triggers a checkpoint.
 const MAX_WAL_PAGES: i64 = 1_000;
 
+/// The size to which the log's file returns after a large transaction.
+const MAX_WAL_BYTES: i64 = 8 << 20;
+
+/// Number of unused pages that one transaction returns to the file system.
+const SHRINK_PAGES: usize = 256;
+
 /// How long to wait if another program uses the database.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -37,17 +43,35 @@ pub(super) enum Insertion {
     DuplicateOf(String),
 }
 
-/// What the store knows about a message, without the message itself.
+/// What the store knows about a message, without its body.
 #[derive(Debug)]
 pub(super) struct MessageRow {
     pub(super) sequence: Sequence,
     pub(super) queue: i64,
     pub(super) key: Option<Arc<str>>,
+    pub(super) headers: Headers,
+    /// The bytes of its body and headers.
+    pub(super) size: usize,
     pub(super) published_at: Timestamp,
     pub(super) count: u32,
     pub(super) first_received_at: Option<Timestamp>,
     /// `None` if it was never delivered.
     pub(super) remaining_delay: Option<Duration>,
+}
+
+/// The space of the database and its disk, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Space {
+    /// Pages with data.
+    pub(super) used: usize,
+    /// Pages of removed messages. New messages use them again.
+    pub(super) unused: usize,
+    /// The file of the write-ahead log.
+    pub(super) wal: usize,
+    /// How much the database grows at the next checkpoint.
+    pub(super) growth: usize,
+    /// What the disk has left after the next checkpoint.
+    pub(super) free: usize,
 }
 
 #[derive(Debug)]
@@ -115,7 +139,8 @@ impl Store {
     ) -> rusqlite::Result<()> {
         let mut statement = self.connection.prepare(
             "SELECT m.seq, m.queue, m.ordering_key, m.published_at,
-                    d.count, d.first_received_at, d.until, d.length
+                    d.count, d.first_received_at, d.until, d.length,
+                    m.headers, length(m.headers) + length(m.body)
              FROM message AS m LEFT JOIN delivery AS d ON d.seq = m.seq ORDER BY m.seq",
         )?;
         let mut rows = statement.query([])?;
@@ -147,6 +172,11 @@ impl Store {
             return Ok(());
         }
         self.transaction(|transaction| transaction.purge_deduplication_ids(now))?;
+        self.flush_wal()
+    }
+
+    /// Writes the log into the database. The log keeps its disk space and uses it again.
+    pub(super) fn flush_wal(&mut self) -> rusqlite::Result<()> {
         self.checkpoint("PRAGMA wal_checkpoint(PASSIVE)")
     }
 
@@ -158,6 +188,35 @@ impl Store {
     /// Empties the log to free its disk space.
     pub(super) fn truncate_wal(&mut self) -> rusqlite::Result<()> {
         self.checkpoint("PRAGMA wal_checkpoint(TRUNCATE)")
+    }
+
+    pub(super) fn space(&self) -> rusqlite::Result<Space> {
+        let page_size = self.number("PRAGMA page_size")?;
+        let size = self.number("PRAGMA page_count")? * page_size;
+        let unused = self.number("PRAGMA freelist_count")? * page_size;
+        let growth = size.saturating_sub(file_size(&self.path));
+        Ok(Space {
+            used: size.saturating_sub(unused),
+            unused,
+            wal: file_size(&wal_path(&self.path)),
+            growth,
+            free: available_bytes(&self.path).saturating_sub(growth),
+        })
+    }
+
+    /// Returns some unused pages to the file system. Returns false if there were none.
+    pub(super) fn shrink(&mut self) -> rusqlite::Result<bool> {
+        let before = self.number("PRAGMA page_count")?;
+        self.connection.pragma(None, "incremental_vacuum", SHRINK_PAGES as i64, |_| Ok(()))?;
+        // The file shrinks only at a checkpoint.
+        self.flush_wal()?;
+        Ok(self.number("PRAGMA page_count")? < before)
+    }
+
+    fn number(&self, pragma: &str) -> rusqlite::Result<usize> {
+        let number: u32 =
+            self.connection.prepare_cached(pragma)?.query_row([], |row| row.get(0))?;
+        Ok(number as usize)
     }
 
     fn checkpoint(&self, pragma: &str) -> rusqlite::Result<()> {
@@ -308,9 +367,24 @@ fn read_file_id(path: &Path) -> Option<FileId> {
     fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
 }
 
+/// 0 if the file is missing.
+fn file_size(path: &Path) -> usize {
+    fs::metadata(path).map_or(0, |file| usize::try_from(file.len()).unwrap_or(usize::MAX))
+}
+
 /// Whether the file is missing or empty.
 fn is_empty(path: &Path) -> bool {
-    fs::metadata(path).map_or(true, |file| file.len() == 0)
+    file_size(path) == 0
+}
+
+/// The free space of the disk with this file. Unlimited if the file system doesn't report it.
+fn available_bytes(path: &Path) -> usize {
+    match rustix::fs::statvfs(path) {
+        Ok(disk) if disk.f_blocks > 0 => {
+            usize::try_from(disk.f_bavail.saturating_mul(disk.f_frsize)).unwrap_or(usize::MAX)
+        }
+        _ => usize::MAX,
+    }
 }
 
 fn wal_path(path: &Path) -> PathBuf {
@@ -335,7 +409,12 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
     // With an exclusive lock, SQLite keeps the log's index in memory. A mapped file could crash the process if the
     // disk is full.
     connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
+    // This must be set before the first write. On an existing database it would be a write, which fails on a full disk.
+    if is_empty(path) {
+        connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
+    }
     connection.pragma_update(None, "journal_mode", "WAL")?;
+    connection.pragma_update(None, "journal_size_limit", MAX_WAL_BYTES)?;
     connection.pragma_update(None, "synchronous", "FULL")?;
     connection.pragma_update(None, "wal_autocheckpoint", 0)?;
     // Checkpoints only run when we start them, so that we see disk errors.
@@ -365,6 +444,8 @@ fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result
         sequence: from_sql(row.get(0)?),
         queue: row.get(1)?,
         key: row.get(2)?,
+        headers: codec::decode(row.get_ref(8)?.as_blob()?).unwrap_or_default(),
+        size: row.get::<_, u32>(9)? as usize,
         published_at: Timestamp(from_sql(row.get(3)?)),
         count: row.get::<_, Option<u32>>(4)?.unwrap_or(0),
         first_received_at: first.map(from_sql).map(Timestamp),

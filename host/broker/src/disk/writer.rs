@@ -14,9 +14,10 @@ use pumphouse_contract::{Clock, Mono};
 use rusqlite::ErrorCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use super::reserve::SpaceReserve;
+use super::reserve::{self, SpaceReserve};
 use super::store::{Store, Transaction};
 use crate::error::StoreError;
+use crate::quota::Admission;
 
 /// Maximum number of operations that wait for the writer, and maximum size of a transaction.
 const MAX_QUEUED_OPERATIONS: usize = 1024;
@@ -26,6 +27,29 @@ const MAX_QUEUED_BYTES: u32 = 64 << 20;
 
 /// How long to wait before checking a full disk again.
 const FULL_DISK_RETRY: Duration = Duration::from_secs(1);
+
+/// The space on a full disk that only receiving and settling may use.
+const MIN_FREE_BYTES: usize = 2 << 20;
+
+/// A mostly unused database shrinks if its unused pages have a sixteenth of the disk's free space, within these bounds.
+const MIN_SHRINK_BYTES: usize = 1 << 20;
+const MAX_SHRINK_BYTES: usize = 256 << 20;
+
+/// An operation that needs space.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Insert {
+    pub(super) bytes: usize,
+    /// The bytes that its queue uses, including these.
+    pub(super) queue_bytes: usize,
+    pub(super) admission: Admission,
+}
+
+impl Insert {
+    /// The bytes are written twice: to the log, and then to the database.
+    fn disk_bytes(self) -> usize {
+        2 * self.bytes
+    }
+}
 
 /// Why the store failed. Empty while it works.
 type SharedFailure = Arc<OnceLock<StoreError>>;
@@ -62,15 +86,15 @@ impl Writer {
     /// cancelled between that change and sending the operation.
     pub(super) async fn reserve(&self) -> Result<Permit<'_>, StoreError> {
         let slot = self.sender.reserve().await.map_err(|_| self.closed_error())?;
-        Ok(Permit { writer: self, slot, inserted_bytes: None })
+        Ok(Permit { writer: self, slot, insert: None })
     }
 
-    /// Like [`Self::reserve`], for an operation that adds a message or a queue. Those fail while the disk is full.
-    pub(super) async fn reserve_insert(&self, bytes: usize) -> Result<Permit<'_>, StoreError> {
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(MAX_QUEUED_BYTES);
+    /// Like [`Self::reserve`], for an operation that adds a message or a queue. It fails if there is no space for it.
+    pub(super) async fn reserve_insert(&self, insert: Insert) -> Result<Permit<'_>, StoreError> {
+        let bytes = u32::try_from(insert.bytes).unwrap_or(u32::MAX).min(MAX_QUEUED_BYTES);
         let acquired = Arc::clone(&self.queued_bytes).acquire_many_owned(bytes).await;
-        let inserted_bytes = Some(acquired.map_err(|_| self.closed_error())?);
-        Ok(Permit { inserted_bytes, ..self.reserve().await? })
+        let queued_bytes = acquired.map_err(|_| self.closed_error())?;
+        Ok(Permit { insert: Some((insert, queued_bytes)), ..self.reserve().await? })
     }
 
     /// Why the store failed. `None` while it works.
@@ -96,7 +120,7 @@ impl Writer {
 pub(super) struct Permit<'a> {
     writer: &'a Writer,
     slot: mpsc::Permit<'a, Request>,
-    inserted_bytes: Option<OwnedSemaphorePermit>,
+    insert: Option<(Insert, OwnedSemaphorePermit)>,
 }
 
 impl Permit<'_> {
@@ -110,10 +134,10 @@ impl Permit<'_> {
         write: impl Fn(&mut D, &mut Transaction<'_>) -> rusqlite::Result<T> + Send + 'static,
         finish: impl FnOnce(D, Result<T, StoreError>) -> Result<R, StoreError> + Send + 'static,
     ) -> Result<R, StoreError> {
-        let Self { writer, slot, inserted_bytes } = self;
+        let Self { writer, slot, insert } = self;
         let (reply, response) = oneshot::channel();
         let finish = move |data, result| drop(reply.send(finish(data, result)));
-        let steps = Steps { data, write, output: None, finish, inserted_bytes };
+        let steps = Steps { data, write, output: None, finish, insert };
         slot.send(Request::Commit(Box::new(steps)));
         response.await.unwrap_or_else(|_| Err(writer.closed_error()))
     }
@@ -127,7 +151,7 @@ enum Request {
 
 /// Hides the type parameters of [`Steps`], so that different operations can share a transaction.
 trait Operation: Send {
-    fn is_insert(&self) -> bool;
+    fn insert(&self) -> Option<Insert>;
     fn write(&mut self, transaction: &mut Transaction<'_>) -> rusqlite::Result<()>;
     fn finish(self: Box<Self>, committed: Result<(), StoreError>);
 }
@@ -141,7 +165,7 @@ struct Steps<D, T, W, F> {
     /// The latest result of `write`.
     output: Option<T>,
     finish: F,
-    inserted_bytes: Option<OwnedSemaphorePermit>,
+    insert: Option<(Insert, OwnedSemaphorePermit)>,
 }
 
 impl<D: Send, T: Send, W, F> Operation for Steps<D, T, W, F>
@@ -149,8 +173,8 @@ where
     W: Fn(&mut D, &mut Transaction<'_>) -> rusqlite::Result<T> + Send,
     F: FnOnce(D, Result<T, StoreError>) + Send,
 {
-    fn is_insert(&self) -> bool {
-        self.inserted_bytes.is_some()
+    fn insert(&self) -> Option<Insert> {
+        self.insert.as_ref().map(|(insert, _)| *insert)
     }
 
     fn write(&mut self, transaction: &mut Transaction<'_>) -> rusqlite::Result<()> {
@@ -190,6 +214,7 @@ impl WriterThread {
                 }
             }
             self.commit(batch);
+            while receiver.is_empty() && self.shrink_if_due() {}
         }
         self.close();
         drop(lock);
@@ -215,13 +240,13 @@ impl WriterThread {
         if let Some(failure) = self.failure.get() {
             return refuse(batch, failure);
         }
-        let mut batch = if self.has_space() { batch } else { self.refuse_inserts(batch) };
+        let mut batch = self.admit(batch);
         if batch.is_empty() {
             return;
         }
         let mut result = self.write_with_retry(&mut batch);
         if result.as_ref().is_err_and(is_disk_full) {
-            // The reserved space is only for receiving and settling.
+            // Another program took the space. Receiving and settling come first.
             self.mark_full();
             batch = self.refuse_inserts(batch);
             result = self.write_with_retry(&mut batch);
@@ -233,11 +258,101 @@ impl WriterThread {
         }
     }
 
+    /// Refuses the inserts for which there is no space. Returns the remaining operations.
+    fn admit(&mut self, batch: Batch) -> Batch {
+        if batch.iter().all(|op| op.insert().is_none()) {
+            return batch;
+        }
+        let free = self.make_space(&batch);
+        let mut free = self.check(free).unwrap_or(0);
+        if let Some(failure) = self.failure.get() {
+            refuse(batch, failure);
+            return Vec::new();
+        }
+
+        let mut admitted = Vec::with_capacity(batch.len());
+        for op in batch {
+            match op.insert().map_or(Ok(free), |insert| self.free_after(insert, free)) {
+                Ok(left) => {
+                    free = left;
+                    admitted.push(op);
+                }
+                Err(error) => op.finish(Err(error)),
+            }
+        }
+        admitted
+    }
+
+    /// The space that stays free after an insert, or why it is refused.
+    fn free_after(&self, insert: Insert, free: usize) -> Result<usize, StoreError> {
+        let is_full = self.last_found_full.is_some();
+        match free.checked_sub(insert.disk_bytes()) {
+            None => Err(self.disk_full_error()),
+            Some(_) if is_full && insert.admission == Admission::New => Err(self.disk_full_error()),
+            Some(left) if left < insert.admission.min_free(insert.queue_bytes) => {
+                Err(StoreError::DiskShareUsed)
+            }
+            Some(left) => Ok(left),
+        }
+    }
+
+    /// Returns the space that inserts may use. Replacements may also use most of the reserve, because a queue of
+    /// messages that get rejected could never drain without them.
+    fn make_space(&mut self, batch: &Batch) -> rusqlite::Result<usize> {
+        self.recover_if_due()?;
+
+        let inserts = batch.iter().filter_map(|op| op.insert());
+        let replacements = inserts.filter(|insert| insert.admission == Admission::Replacement);
+        let needed = replacements.map(Insert::disk_bytes).max().unwrap_or(0);
+        let free = self.free_bytes()?;
+        if free >= needed {
+            return Ok(free);
+        }
+
+        self.mark_full();
+        self.reclaim()?;
+        self.free_bytes()
+    }
+
+    fn free_bytes(&self) -> rusqlite::Result<usize> {
+        let kept = if self.last_found_full.is_some() { MIN_FREE_BYTES } else { 0 };
+        Ok(self.store.space()?.free.saturating_sub(kept))
+    }
+
+    /// Returns the log and all unused pages to the file system.
+    fn reclaim(&mut self) -> rusqlite::Result<()> {
+        self.store.truncate_wal()?;
+        while self.store.shrink()? {}
+        self.store.truncate_wal()
+    }
+
+    /// Shrinks a mostly unused database by one step. Returns whether it did.
+    fn shrink_if_due(&mut self) -> bool {
+        if self.failure.get().is_some() {
+            return false;
+        }
+        let shrunk = self.store.space().and_then(|space| {
+            let min_unused = (space.free / 16).clamp(MIN_SHRINK_BYTES, MAX_SHRINK_BYTES);
+            Ok(space.unused > space.used.max(min_unused) && self.store.shrink()?)
+        });
+        self.check(shrunk).unwrap_or(false)
+    }
+
+    /// Fails the store on any error but a full disk.
+    fn check<T>(&self, result: rusqlite::Result<T>) -> Option<T> {
+        if let Err(error) = &result
+            && !is_disk_full(error)
+        {
+            self.fail(error);
+        }
+        result.ok()
+    }
+
     /// Writes the operations. If the disk is full, empties the log and tries once more.
     fn write_with_retry(&mut self, batch: &mut Batch) -> rusqlite::Result<()> {
         match self.write(batch) {
             Err(error) if is_disk_full(&error) => {
-                self.store.truncate_wal()?;
+                self.store.flush_wal()?;
                 self.write(batch)
             }
             result => result,
@@ -251,11 +366,16 @@ impl WriterThread {
 
     fn complete(&mut self, batch: Batch) {
         batch.into_iter().for_each(|op| op.finish(Ok(())));
-        match self.store.checkpoint_if_due(self.clock.wall()) {
-            Ok(()) => {}
-            Err(error) if is_disk_full(&error) => {}
-            Err(error) => drop(self.fail(error)),
+        let checkpointed = self.checkpoint_if_due();
+        self.check(checkpointed);
+    }
+
+    fn checkpoint_if_due(&mut self) -> rusqlite::Result<()> {
+        // Without the reserve, grow before another program takes the space. A log that can't be emptied stops everything.
+        if self.last_found_full.is_some() && self.store.space()?.growth > 0 {
+            self.store.flush_wal()?;
         }
+        self.store.checkpoint_if_due(self.clock.wall())
     }
 
     fn mark_full(&mut self) {
@@ -266,19 +386,27 @@ impl WriterThread {
         self.reserve.release();
     }
 
-    /// Whether messages can be added. Checks a full disk again after [`FULL_DISK_RETRY`].
-    fn has_space(&mut self) -> bool {
-        let Some(since) = self.last_found_full else { return true };
+    /// Checks a full disk again after [`FULL_DISK_RETRY`]. It has space again if the reserve fits.
+    fn recover_if_due(&mut self) -> rusqlite::Result<()> {
         let now = self.clock.mono();
-        if now.since(since) < FULL_DISK_RETRY {
-            return false;
+        if self.last_found_full.is_none_or(|since| now.since(since) < FULL_DISK_RETRY) {
+            return Ok(());
         }
         self.last_found_full = Some(now);
+
+        // Don't give space back in vain. Another program could take it, and settling needs it.
+        let space = self.store.space()?;
+        if space.free.saturating_add(space.unused + space.wal) < reserve::BYTES + MIN_FREE_BYTES {
+            return Ok(());
+        }
+        if space.free < reserve::BYTES + MIN_FREE_BYTES {
+            self.reclaim()?;
+        }
         if self.reserve.allocate() {
             tracing::info!(store = %self.path, "embedded queues accept messages again");
             self.last_found_full = None;
         }
-        self.last_found_full.is_none()
+        Ok(())
     }
 
     fn disk_full_error(&self) -> StoreError {
@@ -287,7 +415,7 @@ impl WriterThread {
 
     /// Returns the remaining operations.
     fn refuse_inserts(&self, batch: Batch) -> Batch {
-        let (inserts, others) = batch.into_iter().partition(|op| op.is_insert());
+        let (inserts, others) = batch.into_iter().partition(|op| op.insert().is_some());
         refuse(inserts, &self.disk_full_error());
         others
     }

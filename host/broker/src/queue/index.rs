@@ -10,7 +10,7 @@ use std::sync::Arc;
 use pumphouse_contract::{Lease, Message, Mono, Timestamp};
 
 use super::dedup::DedupCache;
-use crate::limits::QuotaGuard;
+use crate::quota::QuotaGuard;
 
 /// A number that increases with every message. It defines the order within a key.
 pub(crate) type Sequence = u64;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::limits::{Limits, Quota};
+use crate::limits::Limits;
+use crate::quota::Quota;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -84,7 +85,7 @@ impl Simulation {
     fn publish(&mut self, key: Option<u8>) {
         let message =
             Message { ordering_key: key.map(|key| key.to_string()), ..Message::default() };
-        let quota = self.quota.acquire().unwrap();
+        let quota = self.quota.count(&Arc::default(), 0, &message.headers);
         let entry = Entry::new(Arc::new(message), Timestamp(self.next), quota);
         self.index.push(self.next, entry, None);
         let phase = Phase::Free { from: self.now };

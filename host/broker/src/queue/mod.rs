@@ -6,12 +6,18 @@ pub(crate) mod settle;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
 
-use pumphouse_contract::{Message, Timestamp};
+use pumphouse_contract::copy::names;
+use pumphouse_contract::{Headers, Message, Mono, Timestamp};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
+use crate::quota::{Admission, Usage};
 use index::Index;
+
+/// How often the log says that a queue is full.
+const FULL_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A message that is being published.
 pub(crate) struct NewMessage {
@@ -20,12 +26,19 @@ pub(crate) struct NewMessage {
     pub(crate) deduplication_id: Option<String>,
     /// The bytes that count towards the limits.
     pub(crate) size: usize,
+    pub(crate) admission: Admission,
+    /// The usage that the message counts towards: that of its queue, or of the queue that rejected it.
+    pub(crate) usage: Arc<Usage>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Queue {
     /// The queue's id in the store. 0 in memory.
     pub(crate) id: i64,
+    /// The room that its messages and their dead letters use.
+    pub(crate) usage: Arc<Usage>,
+    /// When the log last said that the queue is full.
+    warned_full_at: Mutex<Option<Mono>>,
     index: Mutex<Index>,
     changed: Notify,
 }
@@ -56,6 +69,16 @@ impl Queue {
         result
     }
 
+    /// Whether to log now that the queue is full.
+    pub(crate) fn should_warn_full(&self, now: Mono) -> bool {
+        let mut warned_at = self.warned_full_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = warned_at.is_none_or(|at| now.since(at) >= FULL_WARNING_INTERVAL);
+        if is_due {
+            *warned_at = Some(now);
+        }
+        is_due
+    }
+
     /// Completes at the next change that concerns a waiting receiver.
     pub(crate) fn changed(&self) -> Notified<'_> {
         self.changed.notified()
@@ -71,11 +94,23 @@ impl QueueMap {
         self.0.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
     }
 
-    /// Adds a queue, unless one with that name exists.
-    pub(crate) fn add(&self, name: &str, id: i64, index: Index) {
-        let queue = Arc::new(Queue { id, index: Mutex::new(index), changed: Notify::new() });
+    /// The queue that a dead letter with these headers came from. `None` for other messages, and for dead letters of
+    /// other brokers.
+    pub(crate) fn origin_of(&self, headers: &Headers) -> Option<Arc<Queue>> {
+        self.get(headers.text(names::ORIGINAL_TOPIC)?)
+    }
+
+    /// Adds an empty queue, unless one with that name exists. Returns the queue.
+    pub(crate) fn add(&self, name: &str, id: i64) -> Arc<Queue> {
+        let queue = Queue {
+            id,
+            usage: Arc::default(),
+            warned_full_at: Mutex::default(),
+            index: Mutex::default(),
+            changed: Notify::new(),
+        };
         let mut queues = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        queues.entry(name.to_owned()).or_insert(queue);
+        Arc::clone(queues.entry(name.to_owned()).or_insert_with(|| Arc::new(queue)))
     }
 
     pub(crate) fn names(&self) -> Vec<String> {

@@ -6,8 +6,13 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use pumphouse_broker::{Broker, Limits};
-use pumphouse_contract::ports::{Action, ReceiveRequest, SettleFailure, Settlement, Sink, Source};
-use pumphouse_contract::{Clock, Delivery, Mono, Outgoing, Timestamp};
+use pumphouse_contract::copy::publish_copy;
+use pumphouse_contract::ports::{
+    Action, PublishError, ReceiveRequest, SettleFailure, Settlement, Sink, Source,
+};
+use pumphouse_contract::{
+    Clock, Delivery, Message, Mono, Outgoing, Reason, RejectionMetadata, Timestamp,
+};
 use tokio::time::Instant;
 
 /// Runs each case with both brokers.
@@ -75,6 +80,7 @@ pub(crate) struct TestQueue {
 }
 
 pub(crate) const QUEUE: &str = "orders";
+pub(crate) const DEAD: &str = "dead";
 
 impl TestQueue {
     pub(crate) async fn memory() -> Self {
@@ -162,6 +168,40 @@ impl TestQueue {
         assert_eq!(self.settle(delivery, Action::Release(delay)).await, Ok(()));
     }
 
+    /// Publishes to a queue until it is full. Returns the number of new messages.
+    pub(crate) async fn fill(&self, queue: &str, body: &str) -> u64 {
+        self.broker.create(queue).await.unwrap();
+        let sink = self.broker.sink(queue).unwrap();
+        for published in 0..100_000 {
+            match sink.publish(outgoing(None, body)).await {
+                Ok(_) => {}
+                Err(PublishError::Full(..)) => return published,
+                Err(error) => panic!("{error}"),
+            }
+        }
+        panic!("{queue} never fills");
+    }
+
+    /// Moves all messages to the queue [`DEAD`], as a pump does.
+    pub(crate) async fn reject_all(&self, description: &str) {
+        self.broker.create(DEAD).await.unwrap();
+        let dead = self.broker.sink(DEAD).unwrap();
+        while let Some(delivery) = self.receive(1, NOW, LONG).await.pop() {
+            let copy = rejected(&delivery.message, QUEUE, description);
+            publish_copy(dead.as_ref(), copy).await.unwrap();
+            self.ack(&delivery).await;
+        }
+    }
+
+    /// Removes all messages of a queue.
+    pub(crate) async fn ack_all(&self, queue: &str) {
+        let source = self.broker.source(queue).unwrap();
+        let request = ReceiveRequest { max: 1, wait: NOW, lease: LONG };
+        while let Some(delivery) = source.receive(request).await.unwrap().pop() {
+            settle(source.as_ref(), &delivery, Action::Ack).await.unwrap();
+        }
+    }
+
     pub(crate) fn depth(&self) -> u64 {
         self.broker.depth(QUEUE).unwrap().messages.unwrap()
     }
@@ -188,6 +228,23 @@ pub(crate) fn outgoing(key: Option<&str>, body: &str) -> Outgoing {
         body: body.to_owned().into(),
         ..Outgoing::default()
     }
+}
+
+/// The rejected copy of a message from `source`.
+pub(crate) fn rejected(message: &Message, source: &str, description: &str) -> Outgoing {
+    let rejection = RejectionMetadata {
+        original_topic: source.into(),
+        original_message_type: "order".into(),
+        reason: Reason::DeliveryError,
+        message: description.into(),
+        timestamp: Timestamp(0),
+        original_message_id: message.id.clone(),
+        rejected_by: "orders/acme/orders@abc".into(),
+        deliveries: 1,
+        kept: 8,
+    };
+    let deduplication_id = Some(message.id.clone());
+    Outgoing { rejection: Some(rejection), deduplication_id, ..message.clone().into() }
 }
 
 pub(crate) fn body(delivery: &Delivery) -> &str {
