@@ -10,6 +10,7 @@ use pumphouse_sandbox::{
     CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
 };
 use tempfile::TempDir;
+use tokio::sync::Mutex;
 
 use crate::generated;
 use crate::row::{Component, Row};
@@ -22,11 +23,16 @@ pub(crate) const WORKER: &str = "compile-worker";
 /// Long enough for a debug build.
 const COMPILE_TIME: Duration = Duration::from_secs(30);
 
+/// Few enough that one attack can occupy them all, on any machine.
+pub(crate) const GUEST_THREADS: usize = 2;
+
 /// Exists once per run.
 pub(crate) struct Harness {
     pub(crate) sandbox: Sandbox,
     /// An honest handler of another tenant, which always has work.
     pub(crate) neighbour: TestSubscription,
+    /// Allows one attack at a time, so that a starved neighbour fails the right trial.
+    pub(crate) attack: Mutex<()>,
     folder: TempDir,
     files: AtomicUsize,
 }
@@ -35,6 +41,7 @@ impl Harness {
     pub(crate) async fn new() -> Result<Arc<Self>> {
         let folder = tempfile::tempdir()?;
         let settings = SandboxSettings {
+            guest_threads: Some(GUEST_THREADS),
             scan_interval: Duration::from_millis(50),
             ..SandboxSettings::default()
         };
@@ -43,7 +50,8 @@ impl Harness {
         std::fs::write(&path, generated::honest()?)?;
         let neighbour = sandbox.load(HandlerSpec::new("neighbour/honest", path)).await?;
         let neighbour = TestSubscription::start(neighbour).await?;
-        Ok(Arc::new(Self { sandbox, neighbour, folder, files: AtomicUsize::new(0) }))
+        let (attack, files) = (Mutex::new(()), AtomicUsize::new(0));
+        Ok(Arc::new(Self { sandbox, neighbour, attack, folder, files }))
     }
 
     /// Writes a component to its own file, so that a test can replace it.
@@ -70,12 +78,11 @@ pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings { compile_mode: CompileMode::Worker(worker), ..SandboxSettings::default() }
 }
 
-/// The tenant has the name of the row.
 pub(crate) fn spec(row: &Row, path: &Path) -> HandlerSpec {
     HandlerSpec {
         limits: row.limits,
         grants: row.grants.clone(),
-        ..HandlerSpec::new(format!("{}/handler", row.name.replace(' ', "-")), path)
+        ..HandlerSpec::new(format!("{}/handler", row.tenant()), path)
     }
 }
 

@@ -15,6 +15,7 @@ mod calls;
 mod generated;
 mod harness;
 mod measure;
+mod neighbour;
 mod row;
 mod rows;
 mod subscription;
@@ -66,7 +67,18 @@ fn run(arguments: &Arguments) -> Result<bool> {
     let runtime = Arc::new(runtime);
     let harness = if arguments.list { None } else { Some(runtime.block_on(Harness::new())?) };
     let rows: Vec<Arc<Row>> = rows::all().into_iter().map(Arc::new).collect();
-    let trials = rows.iter().map(|row| trial(row, &runtime, harness.as_ref())).collect();
+    let mut trials = Vec::new();
+    for row in rows.iter().cloned() {
+        trials.push(trial(row.name, &runtime, harness.as_ref(), async move |harness| {
+            trial::run(harness, &row).await
+        }));
+    }
+    trials.push(trial(
+        "a starved neighbour is noticed",
+        &runtime,
+        harness.as_ref(),
+        async |harness| neighbour::check_that_starving_is_noticed(harness).await,
+    ));
     let conclusion = libtest_mimic::run(arguments, trials);
     if !conclusion.has_failed() && !arguments.list {
         write_or_compare_table(&rows, arguments, &runtime)?;
@@ -74,13 +86,18 @@ fn run(arguments: &Arguments) -> Result<bool> {
     Ok(!conclusion.has_failed())
 }
 
-fn trial(row: &Arc<Row>, runtime: &Arc<Runtime>, harness: Option<&Arc<Harness>>) -> Trial {
-    let (row, runtime, harness) = (row.clone(), runtime.clone(), harness.cloned());
-    Trial::test(row.name, move || {
+fn trial(
+    name: &'static str,
+    runtime: &Arc<Runtime>,
+    harness: Option<&Arc<Harness>>,
+    check: impl AsyncFnOnce(&Harness) -> Result<()> + Send + 'static,
+) -> Trial {
+    let (runtime, harness) = (runtime.clone(), harness.cloned());
+    Trial::test(name, move || {
         let harness = harness.ok_or_else(|| Failed::from("there is no sandbox"))?;
-        let trial = async { timeout(TRIAL_TIMEOUT, trial::run(&harness, &row)).await };
+        let trial = async { timeout(TRIAL_TIMEOUT, check(&harness)).await };
         let outcome = runtime.block_on(trial).unwrap_or_else(|_| bail!("it hangs"));
-        outcome.map_err(|error| format!("{}: {error:#}", row.name).into())
+        outcome.map_err(|error| format!("{name}: {error:#}").into())
     })
 }
 

@@ -273,7 +273,7 @@ fn busy_for(iterations: u64) -> Invocation {
     invocation(Outgoing { body: iterations.to_string().into(), ..Outgoing::default() })
 }
 
-fn invocation(message: Outgoing) -> Invocation {
+pub(crate) fn invocation(message: Outgoing) -> Invocation {
     let Outgoing { headers, body, .. } = message;
     let message = Message { id: "m".into(), headers, body, ..Message::default() };
     Invocation {

@@ -87,6 +87,11 @@ impl Row {
         }
     }
 
+    /// The name of the row's own tenant.
+    pub(crate) fn tenant(&self) -> String {
+        self.name.replace(' ', "-")
+    }
+
     /// Sets a short deadline, for guests that are expected to exceed it.
     pub(crate) fn with_short_deadline(mut self) -> Self {
         self.limits.deadline = SHORT_DEADLINE;

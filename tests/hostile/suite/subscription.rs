@@ -22,7 +22,7 @@ pub(crate) const DEAD: &str = "dead";
 pub(crate) const INVALID: &str = "invalid";
 
 /// Longer than any step takes on a busy machine.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 const LEASE: LeaseBudget = LeaseBudget {

@@ -1,7 +1,6 @@
 //! The checks of one trial.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -12,42 +11,35 @@ use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use crate::calls::Call;
 use crate::generated;
 use crate::harness::{Harness, guest, replace, spec};
+use crate::neighbour;
 use crate::row::{Answer, Component, Expected, Recovery, Row};
 use crate::subscription::{DEAD, INVALID, MAX_DELIVERIES, TestSubscription, wait_until};
 
 /// Time that a call may take beyond its deadline on a busy machine.
 const TOLERANCE: Duration = Duration::from_secs(1);
 
-/// Number of messages for the neighbour in each trial.
-const NEIGHBOUR_MESSAGES: usize = 5;
+/// How often the machine may starve a good message of the hostile handler before one must succeed.
+const MAX_STARVED_CALLS: usize = 30;
 
-pub(crate) async fn run(harness: &Arc<Harness>, row: &Row) -> Result<()> {
-    let neighbour_ids = publish_for_neighbour(harness).await?;
+pub(crate) async fn run(harness: &Harness, row: &Row) -> Result<()> {
+    neighbour::check_during(&harness.neighbour, check_guest(harness, row)).await?;
+    match row.expected {
+        Expected::Fault(_) | Expected::Harmless(..) => {
+            neighbour::check_under_attack(harness, row).await
+        }
+        // These guests attack the host while they are loaded.
+        Expected::Refused(_) | Expected::AcceptedOrRefused | Expected::Recompiled => Ok(()),
+    }
+}
+
+async fn check_guest(harness: &Harness, row: &Row) -> Result<()> {
     match &row.expected {
-        Expected::Fault(kind) => check_fault(harness, row, *kind).await?,
-        Expected::Refused(words) => check_refused(harness, row, words).await?,
-        Expected::Harmless(_, answer) => check_harmless(harness, row, *answer).await?,
-        Expected::AcceptedOrRefused => check_accepted_or_refused(harness, row).await?,
-        Expected::Recompiled => check_poisoned_cache().await?,
+        Expected::Fault(kind) => check_fault(harness, row, *kind).await,
+        Expected::Refused(words) => check_refused(harness, row, words).await,
+        Expected::Harmless(_, answer) => check_harmless(harness, row, *answer).await,
+        Expected::AcceptedOrRefused => check_accepted_or_refused(harness, row).await,
+        Expected::Recompiled => check_poisoned_cache().await,
     }
-    check_neighbour(harness, &neighbour_ids).await
-}
-
-/// Publishes messages for the neighbour, which handles them while the guest misbehaves.
-async fn publish_for_neighbour(harness: &Harness) -> Result<Vec<String>> {
-    let mut ids = Vec::new();
-    for _ in 0..NEIGHBOUR_MESSAGES {
-        ids.push(harness.neighbour.publish(good_message()).await?);
-    }
-    Ok(ids)
-}
-
-/// Checks that the neighbour handled each message with its first call.
-async fn check_neighbour(harness: &Harness, ids: &[String]) -> Result<()> {
-    for id in ids {
-        check_acknowledged(&harness.neighbour, id).await.context("the neighbour")?;
-    }
-    Ok(())
 }
 
 fn good_message() -> Outgoing {
@@ -112,21 +104,19 @@ fn accepted_kinds(kind: FaultKind) -> Vec<FaultKind> {
     }
 }
 
+/// Waits until a first call acknowledges a new message. A busy machine can starve a call with a short deadline.
 async fn check_next_succeeds(subscription: &TestSubscription) -> Result<()> {
-    let id = subscription.publish(good_message()).await?;
-    check_acknowledged(subscription, &id).await.context("the next message")
-}
-
-/// Checks that the first call acknowledged the message. A starved call is accepted too, because the guest never ran.
-async fn check_acknowledged(subscription: &TestSubscription, id: &str) -> Result<()> {
-    wait_until("it is called", || !subscription.calls.for_message(id).is_empty()).await?;
-    let calls = subscription.calls.for_message(id);
-    let first = calls.first().context("a call")?;
-    if matches!(&first.result, Err(fault) if fault.kind == FaultKind::Starved) {
-        return Ok(());
+    for _ in 0..MAX_STARVED_CALLS {
+        let id = subscription.publish(good_message()).await?;
+        let first_call = || subscription.calls.for_message(&id).into_iter().next();
+        wait_until("the next message is called", || first_call().is_some()).await?;
+        match first_call().context("a call")?.result {
+            Ok(Outcome::Ack) => return Ok(()),
+            Err(fault) if fault.kind == FaultKind::Starved => {}
+            other => bail!("the next message ended as {other:?}"),
+        }
     }
-    ensure!(first.result == Ok(Outcome::Ack), "it ended as {first:?}");
-    Ok(())
+    bail!("the next {MAX_STARVED_CALLS} messages were starved")
 }
 
 async fn swap(handler: &LoadedHandler, path: &Path) -> Result<()> {
@@ -253,7 +243,7 @@ fn files_of(folder: &Path) -> Result<Vec<std::path::PathBuf>> {
     Ok(files)
 }
 
-/// The row's handler without watching its file, for measurements.
+/// The row's handler without watching its file.
 pub(crate) fn unwatched_spec(row: &Row, path: &Path) -> HandlerSpec {
     HandlerSpec { watch: false, ..spec(row, path) }
 }
