@@ -7,7 +7,7 @@ use std::path::Path;
 
 use pumphouse_contract::Severity;
 
-use crate::analysis::{findings, rules};
+use crate::analysis::{findings, rules, sharing};
 use crate::diagnostics::{Code, Diagnostics, Problem, Report, join, syntax};
 use crate::reader::Table;
 use crate::sections::root::Config;
@@ -117,7 +117,10 @@ fn parse_and_check(
     let root = Table::new(&report, String::new(), Some(&document));
     let mut config = Config::read(&root, build);
     root.finish();
+    // Comes first, because it needs `reads_dead_letters` as it is in the file.
+    sharing::check(&config, &report);
     config.complete_sources();
+    config.find_unread_topics();
     rules::check(&config, build, &report);
     findings::check(&config, &report);
     config.handlers.values().for_each(|handler| handler.warn_about_private_hosts(&report));

@@ -3,11 +3,12 @@
 use std::collections::{HashMap, HashSet};
 
 use pumphouse_contract::Address;
+use pumphouse_transport::rocketmq;
 
 use crate::sections::endpoint::{Endpoint, SourceConfig};
 use crate::sections::root::Config;
 use crate::sections::transport::Transport;
-use crate::sections::{pubsub, rocketmq, sqs};
+use crate::sections::{pubsub, sqs};
 
 /// The region and the account on SQS, or the project on Pub/Sub. A missing part may have any value.
 type Scope<'a> = [Option<&'a str>; 2];
@@ -54,6 +55,12 @@ impl<'a> Addresses<'a> {
         let topic = spec.topic.as_ref().map(|topic| self.parse_pubsub("topic", topic));
         let resource = topic.or_else(|| self.find_topic(subscription)).unwrap_or(subscription);
         let name = format!("{}s/{}", resource.kind, self.name(resource));
+        Address { transport: Transport::Pubsub.key(), name }
+    }
+
+    /// The address of a Pub/Sub subscription itself.
+    pub(super) fn resolve_subscription(&self, name: &'a str) -> Address {
+        let name = format!("subscriptions/{}", self.name(self.parse_pubsub("subscription", name)));
         Address { transport: Transport::Pubsub.key(), name }
     }
 

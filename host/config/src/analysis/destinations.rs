@@ -10,8 +10,6 @@ use crate::sections::endpoint::{SinkConfig, SourceConfig};
 use crate::sections::root::Config;
 use crate::sections::subscription::Subscription;
 
-/// The consumer group that reads dead letters on RocketMQ.
-const ROCKETMQ_GROUP: &str = "pumphouse-dead-letters";
 /// The shortest acknowledgement deadline on Pub/Sub, so that every subscription is acceptable.
 const PUBSUB_LEASE: Duration = Duration::from_secs(10);
 
@@ -84,7 +82,7 @@ fn reader(sink: &SinkConfig) -> SourceConfig {
         }
         SinkConfig::Rocketmq(spec) => SourceConfig::Rocketmq(rocketmq::SourceSpec {
             kind: spec.kind,
-            ..rocketmq::SourceSpec::new(&spec.topic, ROCKETMQ_GROUP, spec.provision)
+            ..rocketmq::SourceSpec::new(&spec.topic, rocketmq::DEAD_LETTER_GROUP, spec.provision)
         }),
     }
 }
@@ -101,6 +99,6 @@ fn native_reader(source: &SourceConfig) -> Option<SourceConfig> {
     })
 }
 
-fn topic_id(topic: &str) -> &str {
+pub(super) fn topic_id(topic: &str) -> &str {
     topic.rsplit('/').next().unwrap_or(topic)
 }

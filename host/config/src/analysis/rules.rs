@@ -1,6 +1,5 @@
 //! Checks that involve several keys: references, contradictions, and the limits of each broker.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use pumphouse_contract::Rule;
@@ -9,9 +8,10 @@ use pumphouse_transport::pubsub::Mode;
 
 use super::address::Addresses;
 use super::effective::EffectiveSubscription;
+use super::rocketmq;
 use crate::diagnostics::{Code, Problem, Report, join, list_names, nearest};
 use crate::reader::units::format_duration;
-use crate::sections::endpoint::{SinkConfig, SourceConfig};
+use crate::sections::endpoint::SourceConfig;
 use crate::sections::root::Config;
 use crate::sections::sqs;
 use crate::sections::subscription::{Semantics, Subscription};
@@ -23,7 +23,7 @@ const MAX_SHORT_CALL: Duration = Duration::from_mins(1);
 
 pub(crate) fn check(config: &Config, build: &Build, report: &Report<'_>) {
     check_admin_listener(config, report);
-    check_topic_kinds(config, report);
+    rocketmq::check(config, report);
     let addresses = Addresses::new(config);
     for subscription in &config.subscriptions {
         check_handler(subscription, config, report);
@@ -50,30 +50,6 @@ fn check_admin_listener(config: &Config, report: &Report<'_>) {
             "{address} isn't on loopback, and `admin.token` isn't set: other machines can read metrics, but don't know the generated token"
         );
         report.warn("host.admin.listen", Problem::new(Code::Exposed, message));
-    }
-}
-
-/// A RocketMQ topic must have the same kind everywhere.
-fn check_topic_kinds(config: &Config, report: &Report<'_>) {
-    let mut first_uses = HashMap::new();
-    let mut check = |key: String, topic, kind| {
-        let (first_key, first_kind) = first_uses.entry(topic).or_insert((key.clone(), kind));
-        if *first_kind != kind {
-            let message = format!(
-                "topic {topic} has a different `kind` at `{first_key}`; use the same in both"
-            );
-            report.error(&format!("{key}.kind"), Problem::new(Code::Contradiction, message));
-        }
-    };
-    for subscription in &config.subscriptions {
-        if let SourceConfig::Rocketmq(spec) = &subscription.source {
-            check(subscription.key_path("source.rocketmq"), &spec.topic, spec.kind);
-        }
-        for (key, sink) in subscription.sinks() {
-            if let SinkConfig::Rocketmq(spec) = sink {
-                check(subscription.key_path(&format!("{key}.rocketmq")), &spec.topic, spec.kind);
-            }
-        }
     }
 }
 

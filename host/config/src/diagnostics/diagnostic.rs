@@ -35,6 +35,8 @@ pub enum Code {
     Unsupported,
     /// Two keys contradict each other.
     Contradiction,
+    /// Two subscriptions would get or skip each other's messages.
+    Shared,
     /// The file contains a secret as plain text.
     LiteralSecret,
     /// Allowed, but probably a mistake.
@@ -69,6 +71,7 @@ impl fmt::Display for Code {
             Self::MissingFile => "missing-file",
             Self::Unsupported => "unsupported",
             Self::Contradiction => "contradiction",
+            Self::Shared => "shared",
             Self::LiteralSecret => "literal-secret",
             Self::Exposed => "exposed",
             Self::Grant => "grant",

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use pumphouse_contract::ports::Ordering;
-use pumphouse_transport::rocketmq::Kind;
+use pumphouse_transport::rocketmq::{DLQ_PREFIX, Kind};
 use pumphouse_transport::{self as specs, Provision};
 
 use super::transport::{self, Build, Transport};
@@ -137,7 +137,10 @@ impl SinkConfig {
             Transport::Pubsub => pubsub::read_sink(table, context.pubsub).map(Self::Pubsub),
             Transport::Rocketmq => {
                 let mut spec = rocketmq::read_sink(table, context.rocketmq, context.namespace)?;
-                if let Some(SourceConfig::Rocketmq(source)) = source {
+                // The broker creates a group's `%DLQ%` topic as a normal one.
+                if let Some(SourceConfig::Rocketmq(source)) = source
+                    && !spec.topic.starts_with(DLQ_PREFIX)
+                {
                     spec.kind = source.kind;
                 }
                 Some(Self::Rocketmq(spec))

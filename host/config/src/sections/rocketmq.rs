@@ -3,7 +3,10 @@
 use std::net::Ipv6Addr;
 
 use pumphouse_transport::Provision;
-use pumphouse_transport::rocketmq::{Kind, RocketmqSettings, SinkSpec, SourceSpec, Tls};
+use pumphouse_transport::rocketmq::{
+    Kind, RETRY_PREFIX, RocketmqSettings, SinkSpec, SourceSpec, Start, Tls, full_name,
+    split_group_topic,
+};
 
 use super::secret::{Secret, Setting};
 use crate::diagnostics::{Code, Problem};
@@ -86,11 +89,23 @@ pub(super) fn read_source(
         .required("group", string("consumer group", parse_group))
         .inspect(|group| check_length(table, "group", namespace, group, MAX_GROUP_LEN));
     let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
-    Some(SourceSpec {
+    let starts = one_of([("earliest", Start::Earliest), ("latest", Start::Latest)]);
+    let spec = SourceSpec {
         kind: table.optional("kind", kinds).unwrap_or_default(),
         tags: table.optional("tags", string("tags, two vertical bars between them", parse_tags)),
+        start: table.optional("start", starts).unwrap_or_default(),
         ..SourceSpec::new(topic?, group?, provision)
-    })
+    };
+
+    if let Some(owner) = spec.topic.strip_prefix(RETRY_PREFIX)
+        && owner != spec.group
+    {
+        let message = format!(
+            "only group {owner} knows which of its retries were handled; set `group = \"{owner}\"`"
+        );
+        table.error("group", Problem::new(Code::Contradiction, message));
+    }
+    Some(spec)
 }
 
 pub(super) fn read_sink(
@@ -98,17 +113,18 @@ pub(super) fn read_sink(
     provision: Provision,
     namespace: Option<&str>,
 ) -> Option<SinkSpec> {
-    Some(SinkSpec::new(read_topic(table, namespace)?, provision))
+    let topic = read_topic(table, namespace)?;
+    if topic.starts_with(RETRY_PREFIX) {
+        let message =
+            format!("the group would handle messages in {topic} again; use another topic");
+        table.error("topic", Problem::wrong_value(message));
+    }
+    Some(SinkSpec::new(topic, provision))
 }
 
 fn read_topic(table: &Table<'_>, namespace: Option<&str>) -> Option<String> {
     let topic = table.required("topic", string("topic name", parse_topic));
     topic.inspect(|topic| check_length(table, "topic", namespace, topic, MAX_TOPIC_LEN))
-}
-
-/// The name as the broker knows it.
-pub(crate) fn full_name(namespace: Option<&str>, name: &str) -> String {
-    namespace.map_or_else(|| name.to_owned(), |namespace| format!("{namespace}%{name}"))
 }
 
 /// The broker counts the namespace as part of a name.
@@ -121,6 +137,9 @@ fn check_length(table: &Table<'_>, key: &str, namespace: Option<&str>, name: &st
 }
 
 fn parse_topic(name: &str) -> Result<String, String> {
+    if let Some((_, group)) = split_group_topic(name) {
+        return parse_group(group).map(|_| name.to_owned());
+    }
     if RESERVED_TOPICS.contains(&name) || name.to_ascii_lowercase().starts_with("rmq_sys_") {
         return Err(format!("{name:?} is reserved by the broker"));
     }

@@ -17,4 +17,5 @@ mod reading;
 mod robustness;
 mod rocketmq;
 mod rules;
+mod sharing;
 mod tenants;

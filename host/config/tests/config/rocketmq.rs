@@ -4,7 +4,7 @@ use pumphouse_config::{AccessKeys, Code, Config, Secret, Setting, SinkConfig, So
 use pumphouse_contract::Rule;
 use pumphouse_contract::ports::Ordering;
 use pumphouse_transport::Provision;
-use pumphouse_transport::rocketmq::{Kind, SinkSpec, SourceSpec, Tls};
+use pumphouse_transport::rocketmq::{Kind, SinkSpec, SourceSpec, Start, Tls};
 
 use crate::common::{
     at_key, diagnostics, errors, full_build, parse_invalid, parse_valid, warnings, with_handler,
@@ -113,7 +113,7 @@ fn invalid_sections_are_refused() {
 #[test]
 fn every_key_of_a_source_and_its_destinations_is_read() {
     let config = parse_valid(&with_rocketmq(
-        "topic = \"orders\", group = \"work\", kind = \"fifo\", tags = \"paid||shipped\"",
+        "topic = \"orders\", group = \"work\", kind = \"fifo\", tags = \"paid||shipped\", start = \"latest\"",
         r#"
         dead_letter = { rocketmq.topic = "dead" }
         invalid_message = { rocketmq.topic = "invalid" }
@@ -122,7 +122,7 @@ fn every_key_of_a_source_and_its_destinations_is_read() {
     let spec = source(&config);
     assert_eq!((spec.topic.as_str(), spec.group.as_str()), ("orders", "work"));
     assert_eq!(spec.tags.as_deref(), Some("paid || shipped"));
-    assert_eq!(spec.kind, Kind::Fifo);
+    assert_eq!((spec.kind, spec.start), (Kind::Fifo, Start::Latest));
     let subscription = &config.subscriptions[0];
     let dead = subscription.dead_letter.as_ref().map(sink).expect("a destination");
     assert_eq!(dead.kind, Kind::Fifo);
@@ -136,7 +136,7 @@ fn every_key_of_a_source_and_its_destinations_is_read() {
 fn the_defaults_of_a_source_and_the_kind_of_its_destinations() {
     let config = parse_valid(&valid_source(""));
     let spec = source(&config);
-    assert_eq!(spec.kind, Kind::Normal);
+    assert_eq!((spec.kind, spec.start), (Kind::Normal, Start::Earliest));
     assert_eq!(spec.tags, None);
     assert_eq!(config.subscriptions[0].source.ordering(), Ordering::None);
     for (kind, expected) in [("", Kind::Normal), (", kind = \"fifo\"", Kind::Fifo)] {
@@ -161,7 +161,7 @@ fn names_follow_rocketmqs_rules() {
         []
     );
     let (longer, wider) = (topic + "a", group + "a");
-    for bad in ["a b", "a.b", "ä", "acme%orders", "%RETRY%g", "rmq_sys_x", "TBW102", "a|b", &longer]
+    for bad in ["a b", "a.b", "ä", "acme%orders", "%DLQ%a%g", "rmq_sys_x", "TBW102", "a|b", &longer]
     {
         let text = with_rocketmq(&format!("topic = \"{bad}\", group = \"g\""), DEAD);
         assert_eq!(errors(&text), at_key("source.rocketmq.topic", Code::WrongValue), "{bad}");
@@ -172,6 +172,23 @@ fn names_follow_rocketmqs_rules() {
     }
     let percent = parse_invalid(&valid_source("").replace("\"orders\"", "\"acme%orders\""));
     assert!(percent.to_string().contains("`rocketmq.namespace`"), "{percent}");
+}
+
+#[test]
+fn a_groups_retry_and_dead_letter_topics_can_be_used() {
+    let fifo = "topic = \"orders\", group = \"g\", kind = \"fifo\"";
+    let config = parse_valid(&with_rocketmq(fifo, DEAD));
+    assert_eq!(source(&config).unread_topics, ["%RETRY%g", "%DLQ%g"]);
+
+    let retries = with_dead_letter("retries", "{ topic = \"%RETRY%g\", group = \"g\" }", "%DLQ%g");
+    let text = with_rocketmq(fifo, "dead_letter.rocketmq.topic = \"%DLQ%g\"\n") + &retries;
+    assert_eq!(warnings(&text), []);
+    assert!(source(&parse_valid(&text)).unread_topics.is_empty());
+
+    let other_group = with_rocketmq("topic = \"%RETRY%g\", group = \"h\"", DEAD);
+    assert_eq!(errors(&other_group), at_key("source.rocketmq.group", Code::Contradiction));
+    let destination = with_rocketmq(fifo, "dead_letter.rocketmq.topic = \"%RETRY%g\"\n");
+    assert_eq!(errors(&destination), at_key("dead_letter.rocketmq.topic", Code::WrongValue));
 }
 
 #[test]

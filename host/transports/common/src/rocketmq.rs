@@ -1,8 +1,39 @@
 //! The settings for Apache RocketMQ. They are in this crate so that the configuration can use them without the SDK.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use crate::{Provision, Timeouts};
+
+/// The consumer group that reads dead letters.
+pub const DEAD_LETTER_GROUP: &str = "pumphouse-dead-letters";
+
+/// With the name of a group, the topic from which its push consumers get their retries.
+pub const RETRY_PREFIX: &str = "%RETRY%";
+
+/// With the name of a group, the topic that gets a message after a push consumer's last retry.
+pub const DLQ_PREFIX: &str = "%DLQ%";
+
+/// Splits a topic that belongs to a consumer group into its prefix and the group.
+#[must_use]
+pub fn split_group_topic(topic: &str) -> Option<(&'static str, &str)> {
+    let split = |prefix| Some((prefix, topic.strip_prefix(prefix)?));
+    split(RETRY_PREFIX).or_else(|| split(DLQ_PREFIX))
+}
+
+/// The name of a topic or a group as the broker knows it.
+#[must_use]
+pub fn full_name(namespace: Option<&str>, name: &str) -> String {
+    let Some(namespace) = namespace else { return name.to_owned() };
+    let (prefix, name) = split_group_topic(name).unwrap_or(("", name));
+    format!("{prefix}{namespace}%{name}")
+}
+
+/// The tags in `a || b`. Empty for `*`, which selects all messages.
+#[must_use]
+pub fn split_tags(tags: &str) -> BTreeSet<&str> {
+    tags.split("||").map(str::trim).filter(|tag| !["", "*"].contains(tag)).collect()
+}
 
 /// Settings for the connection to RocketMQ.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,6 +100,16 @@ pub enum Kind {
     Fifo,
 }
 
+/// Where a consumer group starts if it has never read the topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Start {
+    /// With the oldest message that the broker still has.
+    #[default]
+    Earliest,
+    /// With the next message that is sent.
+    Latest,
+}
+
 /// A topic to read as a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceSpec {
@@ -80,6 +121,10 @@ pub struct SourceSpec {
     pub kind: Kind,
     /// The tags to read, as `a || b`. `None` for all messages.
     pub tags: Option<String>,
+    /// Where a new group starts.
+    pub start: Start,
+    /// The group's `%RETRY%` and `%DLQ%` topics, unless the configuration uses them. Messages in them cause a warning.
+    pub unread_topics: Vec<String>,
     /// The number of queues on each broker, if the topic is created.
     pub queues: u32,
     /// What to do before reading.
@@ -98,6 +143,8 @@ impl SourceSpec {
             group: group.into(),
             kind: Kind::Normal,
             tags: None,
+            start: Start::Earliest,
+            unread_topics: Vec::new(),
             queues: Self::DEFAULT_QUEUES,
             provision,
         }
@@ -138,4 +185,17 @@ pub struct GroupProperties {
     pub retry_limit: Option<u32>,
     /// The kind of the topic. `None` if the broker doesn't report it.
     pub kind: Option<Kind>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_namespace_comes_before_the_name_of_the_topic_or_group() {
+        assert_eq!(full_name(None, "orders"), "orders");
+        assert_eq!(full_name(Some("acme"), "orders"), "acme%orders");
+        assert_eq!(full_name(Some("acme"), "%RETRY%work"), "%RETRY%acme%work");
+        assert_eq!(full_name(Some("acme"), "%DLQ%work"), "%DLQ%acme%work");
+    }
 }

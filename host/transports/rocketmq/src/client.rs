@@ -6,13 +6,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::{Clock, with_causes};
+use pumphouse_transport::rocketmq::full_name;
 use rocketmq_client_rust::{
-    AclClientRPCHook, ClientConfig, ClientInstanceHandle, ClientResult, ClientRpcHook,
-    ClientRuntime, ClientRuntimeConfig, SessionCredentials, TelemetryHandle,
+    ClientConfig, ClientInstanceHandle, ClientResult, ClientRpcHook, ClientRuntime,
+    ClientRuntimeConfig, TelemetryHandle,
 };
 use rocketmq_runtime::{RuntimeConfig, RuntimeOwner, ShutdownDeadline};
 
-use crate::{Access, RocketmqSettings, Timeouts, Tls, names};
+use crate::signer::Signer;
+use crate::{Access, RocketmqSettings, Timeouts, Tls};
 
 /// The client's own threads only do I/O. Messages are decoded and handled on the host's threads.
 const THREADS: usize = 2;
@@ -54,7 +56,7 @@ struct Client {
     owner: Mutex<Option<RuntimeOwner>>,
     runtime: Arc<ClientRuntime>,
     config: ClientConfig,
-    hook: Option<Arc<ClientRpcHook>>,
+    signer: Option<Arc<Signer>>,
     idle: Mutex<Vec<Arc<ClientInstanceHandle>>>,
 }
 
@@ -105,9 +107,16 @@ impl Rocketmq {
         let _ = owner.shutdown_background();
     }
 
+    /// Signs all later requests with these keys. Does nothing if the settings had no keys.
+    pub fn set_access(&self, access: &Access) {
+        if let Some(signer) = &self.client.signer {
+            signer.set_access(access);
+        }
+    }
+
     /// The name of a topic or a group with its namespace.
     pub(crate) fn namespaced(&self, name: &str) -> String {
-        names::with_namespace(self.namespace.as_deref(), name)
+        full_name(self.namespace.as_deref(), name)
     }
 
     /// Takes a handle for one request.
@@ -145,13 +154,14 @@ impl Client {
             owner: Mutex::new(Some(owner)),
             runtime,
             config: client_config(settings).map_err(|error| failed(with_causes(&error)))?,
-            hook: settings.access.as_ref().map(signing_hook),
+            signer: settings.access.as_ref().map(|access| Arc::new(Signer::new(access))),
             idle: Mutex::default(),
         })
     }
 
     fn create_handle(&self) -> ClientResult<Arc<ClientInstanceHandle>> {
-        let (config, hook) = (self.config.clone(), self.hook.clone());
+        let config = self.config.clone();
+        let hook = self.signer.clone().map(|signer| signer as Arc<ClientRpcHook>);
         let handle =
             ClientInstanceHandle::get_or_create(&self.runtime, CLIENT_DOMAIN, config, hook)?;
         Ok(Arc::new(handle))
@@ -222,6 +232,7 @@ fn client_config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
     Ok(config)
 }
 
+/// The client reads the files again for each new connection.
 fn configure_tls(config: &mut ClientConfig, tls: &Tls) {
     config.set_use_tls(true);
     config.set_tls_client_auth_server(true);
@@ -232,11 +243,6 @@ fn configure_tls(config: &mut ClientConfig, tls: &Tls) {
         config.set_tls_client_cert_path(certificate);
         config.set_tls_client_key_path(key);
     }
-}
-
-fn signing_hook(access: &Access) -> Arc<ClientRpcHook> {
-    let credentials = SessionCredentials::with_keys(access.key.clone(), access.secret.clone());
-    Arc::new(AclClientRPCHook::new(credentials))
 }
 
 /// The client uses the process's default crypto provider. It panics if two are compiled in and none is installed.

@@ -16,6 +16,7 @@ pub mod fuzzing;
 mod names;
 mod provision;
 mod routing;
+mod signer;
 mod sink;
 mod source;
 mod wire;
@@ -24,7 +25,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::ports::{Sink, Source};
 pub use pumphouse_transport::rocketmq::{
-    Access, GroupProperties, Kind, RocketmqSettings, SinkSpec, SourceSpec, Tls,
+    Access, GroupProperties, Kind, RocketmqSettings, SinkSpec, SourceSpec, Start, Tls,
 };
 pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
@@ -53,6 +54,14 @@ impl Rocketmq {
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         provision::sink(self, &spec).await?;
         Ok(Arc::new(TopicSink::new(self, &spec)))
+    }
+
+    /// The number of messages that wait in a consumer group's `%RETRY%` or `%DLQ%` topic. 0 if it doesn't exist.
+    ///
+    /// # Errors
+    /// The brokers can't be asked.
+    pub async fn backlog(&self, topic: &str) -> Result<u64, ProvisionError> {
+        provision::backlog(self, topic).await
     }
 
     /// Reads the topic's kind and the group's retry limit.

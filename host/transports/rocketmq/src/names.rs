@@ -1,4 +1,4 @@
-//! Names of topics, groups and RocketMQ's own properties.
+//! Names of RocketMQ's own properties.
 
 /// Keywords for finding a message.
 pub(crate) const KEYS: &str = "KEYS";
@@ -12,7 +12,7 @@ pub(crate) const ID: &str = "UNIQ_KEY";
 /// Properties with which RocketMQ and its clients route, delay, count and trace a message. They aren't headers of a
 /// received message. If an original from another transport has a header with such a name, its copy can't have it as a
 /// property, because RocketMQ would act on it. For example, it would delay the copy.
-pub(crate) const SYSTEM: [&str; 60] = [
+pub(crate) const SYSTEM: [&str; 59] = [
     GROUP,
     ID,
     "1ST_POP_TIME",
@@ -44,7 +44,6 @@ pub(crate) const SYSTEM: [&str; 60] = [
     "REAL_TOPIC",
     "RECONSUME_TIME",
     "REDIRECT",
-    "RETRY_TOPIC",
     "TIMER_DELAY_LEVEL",
     "TIMER_DELAY_MS",
     "TIMER_DELAY_SEC",
@@ -78,7 +77,7 @@ pub(crate) const SYSTEM: [&str; 60] = [
 /// Other properties that RocketMQ reserves. Senders' clients and the broker's own dead-lettering set them, so they are
 /// headers of a received message (C-11, C-15). A copy can't have them as properties, because RocketMQ would act on
 /// them.
-const RESERVED: [&str; 14] = [
+const RESERVED: [&str; 15] = [
     "BUYER_ID",
     "CORRELATION_ID",
     "DLQ_ORIGIN_MESSAGE_ID",
@@ -88,6 +87,7 @@ const RESERVED: [&str; 14] = [
     "INSTANCE_ID",
     "ORIGIN_MESSAGE_ID",
     "REPLY_TO_CLIENT",
+    "RETRY_TOPIC",
     "TRACE_CONTEXT",
     "TTL",
     "_SYS_MSG_PRIORITY_",
@@ -97,14 +97,6 @@ const RESERVED: [&str; 14] = [
 
 /// The broker doesn't store properties with this prefix.
 const TRANSIENT_PREFIX: &str = "__RMQ.TRANSIENT.";
-
-/// Adds the namespace to the name of a topic or a group.
-pub(crate) fn with_namespace(namespace: Option<&str>, name: &str) -> String {
-    match namespace {
-        Some(namespace) => format!("{namespace}%{name}"),
-        None => name.to_owned(),
-    }
-}
 
 /// Whether this is one of RocketMQ's own properties and not a header.
 pub(crate) fn is_system(property: &str) -> bool {
@@ -119,12 +111,6 @@ pub(crate) fn is_reserved(property: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_namespace_is_a_prefix() {
-        assert_eq!(with_namespace(None, "orders"), "orders");
-        assert_eq!(with_namespace(Some("acme"), "orders"), "acme%orders");
-    }
 
     /// Compares with the list in RocketMQ's own client. Keys and tags are on it, but are headers here.
     #[test]

@@ -34,6 +34,12 @@ pub const GET_ROUTEINFO_BY_TOPIC: i32 = 105;
 pub const GET_BROKER_CLUSTER_INFO: i32 = 106;
 /// Reads the offsets of a consumer group in all queues of some topics.
 pub const GET_CONSUME_STATS: i32 = 208;
+/// Stores the position of a consumer group.
+pub const UPDATE_CONSUMER_OFFSET: i32 = 15;
+/// Hands back a message that a push consumer couldn't handle.
+pub const CONSUMER_SEND_MSG_BACK: i32 = 36;
+/// Commits a transaction or rolls it back.
+pub const END_TRANSACTION: i32 = 37;
 
 /// Answer: success.
 pub const SUCCESS: i32 = 0;

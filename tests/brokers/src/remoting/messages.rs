@@ -7,6 +7,10 @@ use super::call::call_ok;
 use super::code;
 use crate::Error;
 
+const PRODUCER_GROUP: &str = "another-program";
+const TRANSACTION_PREPARED: u32 = 4;
+const TRANSACTION_COMMIT: &str = "8";
+
 /// A message to send.
 #[derive(Debug, Clone, Default)]
 pub struct Message<'a> {
@@ -30,6 +34,82 @@ pub async fn send(
     queues: u32,
     message: Message<'_>,
 ) -> Result<String, Error> {
+    Ok(store(broker, topic, queues, message, 0).await?.id)
+}
+
+/// Sends a message in a transaction to a topic's first queue, and commits it.
+///
+/// # Errors
+/// The broker doesn't answer, or rejects a request.
+pub async fn send_in_transaction(
+    broker: &str,
+    topic: &str,
+    mut message: Message<'_>,
+) -> Result<String, Error> {
+    message.properties.extend([("TRAN_MSG", "true"), ("PGROUP", PRODUCER_GROUP)]);
+    let stored = store(broker, topic, 1, message, TRANSACTION_PREPARED).await?;
+    let fields = [
+        ("topic", topic),
+        ("producerGroup", PRODUCER_GROUP),
+        ("tranStateTableOffset", &stored.queue_offset),
+        ("commitLogOffset", &stored.log_offset),
+        ("commitOrRollback", TRANSACTION_COMMIT),
+        ("msgId", &stored.id),
+    ];
+    call_ok(broker, code::END_TRANSACTION, &fields, &[]).await?;
+    Ok(stored.id)
+}
+
+/// What a push consumer does with a message that it can't handle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SendBack {
+    /// The message arrives in the group's `%RETRY%` topic after a second.
+    Retry,
+    /// The message goes to the group's `%DLQ%` topic.
+    DeadLetter,
+}
+
+/// Sends a message to a topic's first queue. Then sends it back and moves the group past it, as a push consumer does.
+///
+/// # Errors
+/// The broker doesn't answer, or rejects a request.
+pub async fn send_and_fail(
+    broker: &str,
+    topic: &str,
+    group: &str,
+    message: Message<'_>,
+    send_back: SendBack,
+) -> Result<String, Error> {
+    let stored = store(broker, topic, 1, message, 0).await?;
+    let fields = [
+        ("group", group),
+        ("originTopic", topic),
+        ("offset", &stored.log_offset),
+        ("delayLevel", if send_back == SendBack::Retry { "1" } else { "-1" }),
+    ];
+    call_ok(broker, code::CONSUMER_SEND_MSG_BACK, &fields, &[]).await?;
+
+    let next = (stored.queue_offset.parse::<u64>().unwrap_or_default() + 1).to_string();
+    let fields =
+        [("consumerGroup", group), ("topic", topic), ("queueId", "0"), ("commitOffset", &next)];
+    call_ok(broker, code::UPDATE_CONSUMER_OFFSET, &fields, &[]).await?;
+    Ok(stored.id)
+}
+
+/// A message's id and its positions at the broker.
+struct Stored {
+    id: String,
+    queue_offset: String,
+    log_offset: String,
+}
+
+async fn store(
+    broker: &str,
+    topic: &str,
+    queues: u32,
+    message: Message<'_>,
+    flags: u32,
+) -> Result<Stored, Error> {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let number = NEXT.fetch_add(1, Ordering::SeqCst);
     let id = format!("7F000001{:08X}{number:016X}", std::process::id());
@@ -42,13 +122,14 @@ pub async fn send(
     let hash = message.group.map_or(number, |group| java_hash(group).unsigned_abs().into());
     let queue = (hash % u64::from(queues)).to_string();
     let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().to_string();
+    let flags = (flags | u32::from(message.is_compressed)).to_string();
     let fields = [
-        ("producerGroup", "another-program"),
+        ("producerGroup", PRODUCER_GROUP),
         ("topic", topic),
         ("defaultTopic", "TBW102"),
         ("defaultTopicQueueNums", "4"),
         ("queueId", &queue),
-        ("sysFlag", if message.is_compressed { "1" } else { "0" }),
+        ("sysFlag", &flags),
         ("bornTimestamp", &now),
         ("flag", "0"),
         ("properties", &properties),
@@ -56,8 +137,13 @@ pub async fn send(
         ("unitMode", "false"),
         ("batch", "false"),
     ];
-    call_ok(broker, code::SEND_MESSAGE, &fields, message.body).await?;
-    Ok(id)
+    let answer = call_ok(broker, code::SEND_MESSAGE, &fields, message.body).await?;
+
+    // The broker's own id ends with the position in its log, in 16 hexadecimal digits.
+    let field = |name| answer.fields.get(name).cloned().unwrap_or_default();
+    let log_offset =
+        u128::from_str_radix(&field("msgId"), 16).unwrap_or_default() & u128::from(u64::MAX);
+    Ok(Stored { id, queue_offset: field("queueOffset"), log_offset: log_offset.to_string() })
 }
 
 /// Java's `String.hashCode`.

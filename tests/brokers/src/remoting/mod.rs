@@ -39,6 +39,6 @@ mod rule;
 
 pub use call::{Answer, call, call_ok};
 pub use frame::Fields;
-pub use messages::{Message, Offsets, offsets, send};
+pub use messages::{Message, Offsets, SendBack, offsets, send, send_and_fail, send_in_transaction};
 pub use proxy::RemotingProxy;
 pub use rule::{Request, RuleBuilder};

@@ -15,6 +15,8 @@ pub enum TopicKind {
     Fifo,
     /// Messages with a delayed delivery.
     Delay,
+    /// Messages that are sent in a transaction.
+    Transaction,
 }
 
 impl TopicKind {
@@ -23,6 +25,7 @@ impl TopicKind {
             Self::Normal => "NORMAL",
             Self::Fifo => "FIFO",
             Self::Delay => "DELAY",
+            Self::Transaction => "TRANSACTION",
         }
     }
 }

@@ -4,9 +4,9 @@ use std::sync::{LazyLock, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::script::{reject, sequence};
+use pumphouse_e2e::script::{done, reject, sequence};
 use pumphouse_e2e::{Host, TIMEOUT};
-use pumphouse_test_brokers::remoting::{self, Message, RemotingProxy, Request, code};
+use pumphouse_test_brokers::remoting::{self, Message, RemotingProxy, Request, SendBack, code};
 use pumphouse_test_brokers::{Certificate, Network, RocketMq, Setup, TopicKind, unique};
 use serde_json::{Value, json};
 
@@ -21,6 +21,7 @@ pumphouse_e2e::tests! {
     requests_are_signed_and_use_tls,
     assume_waits_for_missing_topics,
     requests_have_the_configured_namespace_and_lease,
+    a_push_consumers_group_is_taken_over,
     the_example_works,
     // Runs alone.
     [an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down],
@@ -182,35 +183,44 @@ fn an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down() {
     }
 }
 
-/// The host creates topics, and publishes, receives, defers and rejects messages. It never shows a secret.
+/// The host creates topics, and publishes, receives, defers and rejects messages. It uses a rotated secret, and never
+/// shows one.
 fn requests_are_signed_and_use_tls() {
     const SECRET: &str = "a secret of 16 or more";
-    let mut env = new_env("", "");
+    let env = new_env("", "");
+    let set_secret = |secret: &str| std::fs::write(env.path("secret"), secret).unwrap();
     let certificate = Certificate::make(&env.path(""), "test").unwrap();
     let server = start(Setup::default().login("pumphouse", SECRET).mutual_tls(&certificate));
     let rocketmq = Rocketmq::on(&server);
     let Certificate { certificate, key } = &certificate;
     let section = format!(
-        "[rocketmq]\naccess_key = \"pumphouse\"\nsecret_key.env = \"ROCKETMQ_SECRET\"\n\
+        "[rocketmq]\naccess_key = \"pumphouse\"\nsecret_key.file = \"secret\"\n\
          tls = {{ ca_file = \"{certificate}\", cert_file = \"{certificate}\", key_file = \"{key}\" }}"
     );
     // The proxy doesn't support TLS.
     let config = rocketmq.config("10s", "").replace(&rocketmq.proxy.namesrv(), &server.namesrv());
     env.configure(&config.replace("[rocketmq]", &section));
 
-    env.set_var("ROCKETMQ_SECRET", SECRET);
+    set_secret(SECRET);
     let host = env.start();
     let body = sequence(&[json!({ "do": "defer", "ms": 100 }), reject()]);
     let ids: Vec<_> = Rocketmq::SOURCES.iter().map(|source| env.publish(source, &body)).collect();
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], ids.len());
     host.wait_until_settled(TIMEOUT);
     assert_eq!(host.metrics().sum("pumphouse_settle_failures_total", &[]), 0.0);
+
+    set_secret("another secret");
+    host.wait_until(RECOVERY_TIMEOUT, "a receive that is denied", || {
+        host.metrics().sum("pumphouse_receive_errors_total", &[("kind", "denied")]) > 0.0
+    });
+    set_secret(&format!("{SECRET}\n"));
+    host.wait_until_done(RECOVERY_TIMEOUT, &[env.publish("normal", &done())]);
     assert_eq!(host.stop(), 0);
     ids.iter().for_each(|id| assert_eq!(env.delivery_counts(id), [0, 1]));
     assert!(!env.logs()[0].text().contains(SECRET));
 
     // Last, because the first handshakes with a new server may time out. The host would then start and keep trying.
-    env.set_var("ROCKETMQ_SECRET", "another secret");
+    set_secret("another secret");
     let output = env.command("run", &[]);
     assert_eq!(output.code, 1, "{output:#?}");
     assert!(output.stderr.contains("denied"), "{output:#?}");
@@ -252,6 +262,54 @@ fn requests_have_the_configured_namespace_and_lease() {
     {
         assert_eq!(pop.field("invisibleTime"), Some("42000"));
     }
+}
+
+/// Follows "Take over a consumer group" in `docs/rocketmq.md`.
+fn a_push_consumers_group_is_taken_over() {
+    let rocketmq = Rocketmq::new();
+    rocketmq.create_sources(&SERVER);
+    let (name, body) = (rocketmq.queue("normal"), done().to_string());
+    let topics = ["%RETRY%", "%DLQ%"].map(|prefix| format!("{prefix}{name}"));
+    let [retry, _] = [SendBack::Retry, SendBack::DeadLetter].map(|send_back| {
+        let message = Message { body: body.as_bytes(), ..Message::default() };
+        block_on(remoting::send_and_fail(&rocketmq.broker, &name, &name, message, send_back))
+            .unwrap()
+    });
+    let deadline = Instant::now() + RECOVERY_TIMEOUT;
+    while !topics.iter().all(|topic| has_messages(&rocketmq.broker, topic)) {
+        assert!(Instant::now() < deadline, "the messages didn't arrive in {topics:?}");
+        sleep(Duration::from_millis(100));
+    }
+
+    let unread_topics = |host: &Host| -> Vec<String> {
+        let lines = host.log.lines().into_iter();
+        let warnings = lines.filter(|line| line.text.contains("earlier consumers left messages"));
+        warnings.map(|line| line.field("topic").to_owned()).collect()
+    };
+    let env = rocketmq.env();
+    let host = env.start();
+    host.wait_until(TIMEOUT, "both warnings", || unread_topics(&host) == topics);
+    assert_eq!(host.stop(), 0);
+
+    let config = rocketmq.config("10s", "").replace(&format!("{name}-dead"), &topics[1]);
+    env.configure(&format!(
+        "{config}\n[subscriptions.retries]\nhandler = \"acme/work\"\nmax_deliveries = 5\n\
+         source.rocketmq = {{ topic = \"%RETRY%{name}\", group = \"{name}\" }}\n\
+         dead_letter.rocketmq.topic = \"%DLQ%{name}\"\n"
+    ));
+    let host = env.start();
+    host.wait_until_done(RECOVERY_TIMEOUT, &[retry]);
+    let _ = env.dead_letters(&["redrive", "--all", "--to", "normal"]).ok();
+    host.wait_until(TIMEOUT, "the redriven message", || env.done_ids().len() == 2);
+    assert_eq!(unread_topics(&host), Vec::<String>::new());
+    assert_eq!(host.stop(), 0);
+}
+
+/// Whether the name server knows the topic, and the broker has stored a message in it.
+fn has_messages(broker: &str, topic: &str) -> bool {
+    let (namesrv, fields) = (SERVER.namesrv(), [("topic", topic)]);
+    block_on(remoting::call_ok(&namesrv, code::GET_ROUTEINFO_BY_TOPIC, &fields, &[])).is_ok()
+        && block_on(remoting::offsets(broker, topic, "any")).unwrap().stored > 0
 }
 
 fn the_example_works() {

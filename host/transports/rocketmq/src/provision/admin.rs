@@ -24,6 +24,12 @@ const ROUTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const GET_ROUTE: &str = "GET_ROUTEINFO_BY_TOPIC";
 const GET_CLUSTERS: &str = "GET_BROKER_CLUSTER_INFO";
 
+/// Response codes: QUERY_NOT_FOUND, CONSUMER_NOT_ONLINE.
+const NOT_FOUND: [i32; 2] = [22, 206];
+
+/// A request code, and its name for errors.
+pub(super) type Call = (RequestCode, &'static str);
+
 /// A master broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Broker {
@@ -209,6 +215,30 @@ impl<'a> Admin<'a> {
         Ok(())
     }
 
+    /// Sends a request that consists of these fields. `None` if the broker doesn't have what it asks for.
+    pub(super) async fn query(
+        &self,
+        (code, call): Call,
+        broker: &Broker,
+        fields: &[(&str, &str)],
+    ) -> Result<Option<RemotingCommand>, ProvisionError> {
+        let request = request_with_fields(code, fields);
+        match calls::send(self.rocketmq, &broker.address, request, self.timeout).await {
+            Err(error) if error.status.is_some_and(|code| NOT_FOUND.contains(&code)) => Ok(None),
+            response => none_if_missing(response).map_err(|it| self.broker_error(call, broker, it)),
+        }
+    }
+
+    /// Sends a request that consists of these fields and changes something.
+    pub(super) async fn update(
+        &self,
+        (code, call): Call,
+        broker: &Broker,
+        fields: &[(&str, &str)],
+    ) -> Result<(), ProvisionError> {
+        self.write(call, broker, request_with_fields(code, fields)).await
+    }
+
     /// The JSON in the response. `None` if the broker doesn't have the resource.
     async fn read(
         &self,
@@ -237,7 +267,7 @@ impl<'a> Admin<'a> {
         response.map(drop).map_err(|error| self.broker_error(call, broker, error))
     }
 
-    fn broker_error(
+    pub(super) fn broker_error(
         &self,
         call: &'static str,
         broker: &Broker,
@@ -250,6 +280,14 @@ impl<'a> Admin<'a> {
     fn error(&self, call: &'static str, error: CallError) -> ProvisionError {
         error.into_provision_error(self.resource, call)
     }
+}
+
+fn request_with_fields(code: RequestCode, fields: &[(&str, &str)]) -> RemotingCommand {
+    let mut request = RemotingCommand::create_remoting_command(code);
+    for (name, value) in fields {
+        request.add_ext_field(CheetahString::from_slice(name), CheetahString::from_slice(value));
+    }
+    request
 }
 
 fn sorted_masters<'a>(brokers: impl Iterator<Item = &'a BrokerData>) -> Vec<Broker> {

@@ -1,39 +1,78 @@
 //! Creates and checks topics and consumer groups before they are used. Existing settings are never changed.
 
 mod admin;
+mod clients;
+mod offsets;
 mod topic;
 
 use pumphouse_transport::describe_missing;
 use serde_json::Value;
 
 use self::admin::{Admin, Broker};
+pub(crate) use self::offsets::backlog;
 use self::topic::Permission;
-use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec};
+use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
 
 /// Provisions a topic and the group that reads it.
 pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {
-    let SourceSpec { kind, queues, provision, .. } = *spec;
-    if provision == Provision::Assume {
-        return Ok(());
-    }
     let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
     let admin = Admin::new(rocketmq, &topic);
-    let topic_spec = SinkSpec { topic: topic.clone(), kind, queues, provision };
-    let (brokers, mut differences) = ensure_topic(&admin, &topic_spec, Permission::Read).await?;
+
+    if spec.provision != Provision::Assume {
+        ensure_source(&admin, spec, &topic, &group).await?;
+        warn_about_unread_topics(rocketmq, spec).await;
+    }
+    if spec.start == Start::Latest {
+        offsets::start_at_latest(&admin, &topic, &group).await?;
+    }
+    Ok(())
+}
+
+/// The names of the topic and the group include the namespace.
+async fn ensure_source(
+    admin: &Admin<'_>,
+    spec: &SourceSpec,
+    topic: &str,
+    group: &str,
+) -> Result<(), ProvisionError> {
+    let SourceSpec { kind, queues, provision, .. } = *spec;
+    let tags = spec.tags.as_deref().unwrap_or("*");
+    let topic_spec = SinkSpec { topic: topic.to_owned(), kind, queues, provision };
+    let (brokers, mut differences) = ensure_topic(admin, &topic_spec, Permission::Read).await?;
+
     // Don't create groups for a topic that has to be fixed first.
     let may_create = provision == Provision::Create && differences.is_empty();
     for broker in &brokers {
-        if may_create && !admin.has_group(broker, &group).await? {
-            admin.create_group(broker, &group, kind).await?;
+        if may_create && !admin.has_group(broker, group).await? {
+            admin.create_group(broker, group, kind).await?;
         }
-        let problem = match admin.find_group(broker, &group).await? {
-            Some(settings) if settings.get("consumeEnable") == Some(&Value::Bool(true)) => continue,
-            Some(_) => format!("group {group}: consumeEnable is false: set it to true"),
-            None => describe_missing("group", &group),
+        let problem = match admin.find_group(broker, group).await? {
+            Some(settings) if settings.get("consumeEnable") == Some(&Value::Bool(true)) => {
+                clients::check(admin, broker, topic, group, tags).await
+            }
+            Some(_) => Some(format!("group {group}: consumeEnable is false: set it to true")),
+            None => Some(describe_missing("group", group)),
         };
-        differences.push(format!("broker {}: {problem}", broker.name));
+        differences.extend(problem.map(|problem| format!("broker {}: {problem}", broker.name)));
     }
-    ProvisionError::check_differences(&topic, differences)
+    ProvisionError::check_differences(topic, differences)
+}
+
+/// POP doesn't deliver what the group's push consumers have left behind.
+async fn warn_about_unread_topics(rocketmq: &Rocketmq, spec: &SourceSpec) {
+    for topic in &spec.unread_topics {
+        match backlog(rocketmq, topic).await {
+            Ok(0) => {}
+            Ok(messages) => tracing::warn!(
+                topic,
+                messages,
+                "earlier consumers left messages that nothing reads: see \"Take over a consumer group\" in docs/rocketmq.md"
+            ),
+            Err(error) => {
+                tracing::info!(topic, %error, "messages of earlier consumers not counted")
+            }
+        }
+    }
 }
 
 /// Provisions a topic to publish to.

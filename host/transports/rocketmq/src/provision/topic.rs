@@ -17,6 +17,10 @@ const MESSAGE_TYPE: &str = "message.type";
 const NORMAL: &str = "NORMAL";
 const UNSPECIFIED: &str = "UNSPECIFIED";
 const FIFO: &str = "FIFO";
+/// Takes messages of every type.
+const MIXED: &str = "MIXED";
+/// These types differ from a normal topic only for senders.
+const READ_AS_NORMAL: [&str; 2] = ["DELAY", "TRANSACTION"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Permission {
@@ -48,21 +52,26 @@ pub(super) fn kind(settings: &Value) -> Option<Kind> {
 /// Describes how a broker's topic differs from the configuration, and what to do about it.
 pub(super) fn compare(settings: &Value, kind: Kind, permission: Permission) -> Vec<String> {
     let differences = [
-        compare_type(settings, kind),
+        compare_type(settings, kind, permission),
         check_permission(settings, permission),
         (permission == Permission::Read).then(|| check_unread_queues(settings)).flatten(),
     ];
     differences.into_iter().flatten().collect()
 }
 
-fn compare_type(settings: &Value, kind: Kind) -> Option<String> {
+fn compare_type(settings: &Value, kind: Kind, permission: Permission) -> Option<String> {
     let (actual, expected) = (message_type(settings).unwrap_or(NORMAL), type_name(kind));
-    let actual = if actual == UNSPECIFIED { NORMAL } else { actual };
-    let advice = match actual {
-        NORMAL | FIFO => format!("set kind = \"{}\"", actual.to_lowercase()),
+    let used_as = match actual {
+        UNSPECIFIED => NORMAL,
+        MIXED => expected,
+        _ if permission == Permission::Read && READ_AS_NORMAL.contains(&actual) => NORMAL,
+        _ => actual,
+    };
+    let advice = match used_as {
+        NORMAL | FIFO => format!("set kind = \"{}\"", used_as.to_lowercase()),
         _ => format!("set its {MESSAGE_TYPE}"),
     };
-    (actual != expected).then(|| {
+    (used_as != expected).then(|| {
         format!(
             "its {MESSAGE_TYPE} is {actual}, expected {expected}: {advice}, or use another topic"
         )
@@ -91,6 +100,11 @@ fn check_unread_queues(settings: &Value) -> Option<String> {
             "its readQueueNums is {read}, but its writeQueueNums is {written}, so some queues are never read: raise readQueueNums to {written}"
         )
     })
+}
+
+/// The number of queues that consumers read.
+pub(super) fn read_queues(settings: &Value) -> u64 {
+    number(settings, "readQueueNums").unwrap_or_default()
 }
 
 fn message_type(settings: &Value) -> Option<&str> {
@@ -123,6 +137,10 @@ mod tests {
             (topic(None, 6, 8, 8), Kind::Normal, Permission::Write, vec![]),
             (topic(Some(UNSPECIFIED), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
             (topic(Some(FIFO), 6, 4, 4), Kind::Fifo, Permission::Read, vec![]),
+            (topic(Some("DELAY"), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
+            (topic(Some("TRANSACTION"), 6, 8, 8), Kind::Normal, Permission::Read, vec![]),
+            (topic(Some("DELAY"), 6, 8, 8), Kind::Fifo, Permission::Read, vec!["\"normal\""]),
+            (topic(Some(MIXED), 6, 8, 8), Kind::Fifo, Permission::Write, vec![]),
             (topic(None, 6, 8, 8), Kind::Fifo, Permission::Read, vec!["NORMAL, expected FIFO"]),
             (
                 topic(Some(FIFO), 6, 8, 8),

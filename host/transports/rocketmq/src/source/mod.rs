@@ -15,22 +15,27 @@ use pumphouse_contract::ports::{
     Settlement, Source,
 };
 use pumphouse_contract::{Delivery, Receipt};
+use pumphouse_transport::rocketmq::{RETRY_PREFIX, split_tags};
 use tokio::time::Instant;
 
 use crate::calls::CallError;
 use crate::capabilities::{MAX_DELAY, MAX_RECEIVE_BATCH, MAX_WAIT};
+use crate::names::TAGS;
 use crate::routing::read::{Broker, ReadRoute};
 use crate::source::attempts::LostAttempts;
 use crate::source::pop::Popper;
 use crate::source::settle::{Settler, UnconfirmedReleases};
 use crate::source::shutdown::ShutdownDeadline;
-use crate::{Rocketmq, SourceSpec, capabilities};
+use crate::{Kind, Rocketmq, SourceSpec, capabilities};
 
 /// How long to wait at one broker before trying the next one.
 const MAX_WAIT_PER_BROKER: Duration = Duration::from_secs(1);
 
 /// Pause after a broker ended a wait early, to avoid polling it in a tight loop.
 const EMPTY_POLL_PAUSE: Duration = Duration::from_millis(100);
+
+/// How long received messages wait while those with other tags are acknowledged.
+const SKIP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads a topic as a consumer group, from all brokers that have it.
 ///
@@ -81,19 +86,22 @@ impl PopSource {
     pub(crate) fn new(rocketmq: &Rocketmq, spec: &SourceSpec) -> Self {
         let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
         let route = Arc::new(ReadRoute::new(rocketmq, topic.clone().into()));
+        // Only an ordered pop is safe on a group's retry topic. After an unordered one, the broker can't parse the name.
+        // It never redelivers the message, and the error also stops redeliveries for other groups.
+        let kind = if topic.starts_with(RETRY_PREFIX) { Kind::Fifo } else { spec.kind };
         let popper = Popper {
             rocketmq: rocketmq.clone(),
             topic: topic.clone().into(),
             group: group.clone().into(),
             tags: spec.tags.as_deref().unwrap_or("*").into(),
-            kind: spec.kind,
+            kind,
             lost: LostAttempts::default(),
         };
         let settler = Settler {
             rocketmq: rocketmq.clone(),
             topic,
             group,
-            kind: spec.kind,
+            kind,
             route: Arc::clone(&route),
             unconfirmed: UnconfirmedReleases::default(),
         };
@@ -101,7 +109,7 @@ impl PopSource {
             popper,
             route,
             settler,
-            capabilities: capabilities(spec.kind),
+            capabilities: capabilities(kind),
             next_broker: AtomicUsize::new(0),
             shutdown: ShutdownDeadline::default(),
         }
@@ -117,7 +125,24 @@ impl PopSource {
             let remaining = deadline.saturating_duration_since(Instant::now());
             tokio::time::sleep(remaining.min(EMPTY_POLL_PAUSE)).await;
         }
-        Ok(deliveries)
+        Ok(self.skip_other_tags(deliveries).await)
+    }
+
+    /// The broker compares only the hashes of tags, so it also delivers `BB` to a group that reads `Aa`.
+    async fn skip_other_tags(&self, deliveries: Vec<Delivery>) -> Vec<Delivery> {
+        let tags = split_tags(&self.popper.tags);
+        if tags.is_empty() {
+            return deliveries;
+        }
+
+        let (selected, others): (Vec<_>, Vec<_>) = deliveries.into_iter().partition(|delivery| {
+            delivery.message.headers.text(TAGS).is_none_or(|tag| tags.contains(tag))
+        });
+        let acks =
+            others.into_iter().map(|it| Settlement { receipt: it.receipt, action: Action::Ack });
+        // If an acknowledgement fails or takes too long, the message comes back and is skipped again.
+        let _ = tokio::time::timeout(SKIP_TIMEOUT, self.settler.settle(acks.collect())).await;
+        selected
     }
 
     async fn receive_until(

@@ -106,7 +106,8 @@ impl Popper {
             // The broker replaces 0 by its own time. If we sent ours and the clocks differed by half a second, pops
             // could return nothing.
             born_time: 0,
-            // A new group starts with the oldest message.
+            // A queue that the group has never read starts with its oldest message. The other mode doesn't reliably
+            // skip old messages, so `start = "latest"` stores the offsets instead.
             init_mode: 0,
             exp_type: Some(CheetahString::from_static_str("TAG")),
             exp: Some(self.tags.clone()),

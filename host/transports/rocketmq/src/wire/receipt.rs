@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Mono;
+use pumphouse_transport::rocketmq::RETRY_PREFIX;
 use rocketmq_model::common::key_builder::KeyBuilder;
 
 const PARTS: usize = 8;
@@ -50,6 +51,8 @@ impl Origin {
     pub(crate) fn name(self, topic: &str, group: &str) -> String {
         match self {
             Self::Topic => topic.to_owned(),
+            // A group's own retry topic also keeps its redeliveries.
+            _ if topic.starts_with(RETRY_PREFIX) => topic.to_owned(),
             Self::Retry => KeyBuilder::build_pop_retry_topic_v1(topic, group),
             Self::RetryV2 => KeyBuilder::build_pop_retry_topic_v2(topic, group),
         }

@@ -2,6 +2,7 @@
 
 use bytes::{Buf, Bytes};
 use pumphouse_contract::{BrokerCount, Delivery, Lease};
+use pumphouse_transport::rocketmq::RETRY_PREFIX;
 use rocketmq_protocol::protocol::body::message_codec::{
     DecodedMessageFrame as Frame, decode_message_frame,
 };
@@ -12,7 +13,6 @@ use crate::wire::incoming::{broker_count, to_delivery, undecodable_delivery};
 use crate::wire::receipt::{Origin, Receipt, with_lease_end};
 
 const POP_CK: &str = "POP_CK";
-const RETRY_PREFIX: &str = "%RETRY%";
 /// Positions of the queue and its offset in an encoded message.
 const QUEUE_POSITION: usize = 12;
 const OFFSET_POSITION: usize = 20;
@@ -64,6 +64,8 @@ impl PopResponse<'_> {
             .filter(|_| is_fifo)
             .and_then(|origin| self.fifo_count(origin, frame.queue_id, frame.queue_offset));
         let count = match times.map(|text| text.parse().map_err(|_| text)) {
+            // The broker's count for an ordered pop doesn't include the attempts of a push consumer.
+            None if is_fifo && frame.topic.starts_with(RETRY_PREFIX) => broker_count(0),
             None => broker_count(frame.reconsume_times),
             Some(Ok(times)) => broker_count(times),
             Some(Err(text)) => BrokerCount::Unreadable(text.to_owned()),

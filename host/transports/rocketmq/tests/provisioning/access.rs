@@ -30,7 +30,10 @@ async fn requests_are_signed() {
         assert!(!error.to_string().contains(SECRET), "{error}");
         unauthorized.close().await;
     }
-    let rocketmq = signed(&server, SECRET).await;
+    // A client whose secret is replaced uses the new one.
+    let rocketmq = signed(&server, "an old secret").await;
+    failure(&rocketmq, config.clone()).await;
+    rocketmq.set_access(&Access { key: format!("{KEY}\n"), secret: format!("{SECRET}\r\n") });
     let source = rocketmq.source(config).await.expect("created");
     let sink = rocketmq.sink(destination(&name, Kind::Normal, Provision::Validate)).await;
     let body = || Outgoing { body: "body ü".into(), ..Outgoing::default() };

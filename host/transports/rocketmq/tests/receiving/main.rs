@@ -9,6 +9,7 @@
 
 mod common;
 mod faults;
+mod groups;
 mod receiving;
 mod settling;
 mod two_brokers;

@@ -1,0 +1,122 @@
+//! Reads and sets a consumer group's position in a topic.
+
+use futures_util::future::try_join_all;
+use pumphouse_transport::rocketmq::{DEAD_LETTER_GROUP, RETRY_PREFIX};
+use rocketmq_protocol::RequestCode;
+
+use super::admin::{Admin, Broker, Call};
+use super::topic;
+use crate::calls::CallError;
+use crate::{ProvisionError, Rocketmq};
+
+const GET_MIN: Call = (RequestCode::GetMinOffset, "GET_MIN_OFFSET");
+const GET_MAX: Call = (RequestCode::GetMaxOffset, "GET_MAX_OFFSET");
+const GET_POSITION: Call = (RequestCode::QueryConsumerOffset, "QUERY_CONSUMER_OFFSET");
+const SET_POSITION: Call = (RequestCode::UpdateConsumerOffset, "UPDATE_CONSUMER_OFFSET");
+
+/// One queue of a topic. The names include the namespace.
+struct Queue<'a> {
+    admin: &'a Admin<'a>,
+    broker: Broker,
+    topic: &'a str,
+    id: String,
+}
+
+/// Moves a group to the end of a topic, unless it already has a position in one of the queues. A queue that is added
+/// later therefore starts with its first message.
+pub(super) async fn start_at_latest(
+    admin: &Admin<'_>,
+    topic: &str,
+    group: &str,
+) -> Result<(), ProvisionError> {
+    let queues = list_queues(admin, topic).await?;
+
+    // Read the ends first. They are then older than the start of any other host with the same new group.
+    let ends = try_join_all(queues.iter().map(|queue| queue.bound(GET_MAX))).await?;
+    let positions = try_join_all(queues.iter().map(|queue| queue.position(group))).await?;
+    if queues.is_empty() || positions.iter().any(Option::is_some) {
+        return Ok(());
+    }
+
+    try_join_all(queues.iter().zip(ends).map(|(queue, end)| queue.set_position(group, end)))
+        .await?;
+    tracing::info!(topic, group, "new consumer group started after the existing messages");
+    Ok(())
+}
+
+/// Counts the retries that their group hasn't read, or the dead letters that no job has read.
+pub(crate) async fn backlog(rocketmq: &Rocketmq, topic: &str) -> Result<u64, ProvisionError> {
+    let group = rocketmq.namespaced(topic.strip_prefix(RETRY_PREFIX).unwrap_or(DEAD_LETTER_GROUP));
+    let topic = rocketmq.namespaced(topic);
+    let admin = Admin::new(rocketmq, &topic);
+
+    let mut messages = 0_u64;
+    for queue in list_queues(&admin, &topic).await? {
+        let position = queue.position(&group).await?.unwrap_or_default();
+        let next = position.max(queue.bound(GET_MIN).await?);
+        messages = messages.saturating_add(queue.bound(GET_MAX).await?.saturating_sub(next));
+    }
+    Ok(messages)
+}
+
+/// Empty if the topic doesn't exist.
+async fn list_queues<'a>(
+    admin: &'a Admin<'a>,
+    topic: &'a str,
+) -> Result<Vec<Queue<'a>>, ProvisionError> {
+    let mut queues = Vec::new();
+    for broker in admin.find_route(topic).await?.unwrap_or_default() {
+        let settings = admin.find_topic(&broker, topic).await?.unwrap_or_default();
+        for id in 0..topic::read_queues(&settings) {
+            queues.push(Queue { admin, broker: broker.clone(), topic, id: id.to_string() });
+        }
+    }
+    Ok(queues)
+}
+
+impl Queue<'_> {
+    /// The offset of the oldest message, or of the next one that is sent.
+    async fn bound(&self, call: Call) -> Result<u64, ProvisionError> {
+        let fields = [("topic", self.topic), ("queueId", &self.id)];
+        Ok(self.read_offset(call, &fields).await?.unwrap_or_default())
+    }
+
+    /// The offset of the group's next message. `None` if the group has never read the queue.
+    async fn position(&self, group: &str) -> Result<Option<u64>, ProvisionError> {
+        let fields = [
+            ("topic", self.topic),
+            ("queueId", &self.id),
+            ("consumerGroup", group),
+            ("setZeroIfNotFound", "false"),
+        ];
+        self.read_offset(GET_POSITION, &fields).await
+    }
+
+    async fn set_position(&self, group: &str, offset: u64) -> Result<(), ProvisionError> {
+        let offset = offset.to_string();
+        let fields = [
+            ("topic", self.topic),
+            ("queueId", &self.id),
+            ("consumerGroup", group),
+            ("commitOffset", &offset),
+        ];
+        self.admin.update(SET_POSITION, &self.broker, &fields).await
+    }
+
+    async fn read_offset(
+        &self,
+        call: Call,
+        fields: &[(&str, &str)],
+    ) -> Result<Option<u64>, ProvisionError> {
+        let Some(response) = self.admin.query(call, &self.broker, fields).await? else {
+            return Ok(None);
+        };
+        let text = response.ext_fields().and_then(|fields| fields.get("offset"));
+        let Some(offset) = text.and_then(|text| text.parse::<i64>().ok()) else {
+            let error = CallError::unavailable("the response has no offset");
+            return Err(self.admin.broker_error(call.1, &self.broker, error));
+        };
+        // A queue that never had a message may report -1.
+        Ok(Some(u64::try_from(offset).unwrap_or_default()))
+    }
+}
