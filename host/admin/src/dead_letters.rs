@@ -1,5 +1,6 @@
 //! Shows the dead letters in the host's index.
 
+use axum::Extension;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
@@ -8,6 +9,7 @@ use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, Page, Summary}
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, page_size};
 use crate::message::JsonMessage;
 
@@ -31,6 +33,8 @@ pub(crate) struct ListQuery {
     since: Option<Timestamp>,
     /// The latest time of rejection.
     until: Option<Timestamp>,
+    /// Selects from the dead letters that only this host's index still has.
+    missing: Option<bool>,
     /// For lists: the previous page's `next`.
     after: Option<String>,
     /// The number of entries or groups: 100 by default, at most 1,000.
@@ -39,9 +43,10 @@ pub(crate) struct ListQuery {
 
 impl From<ListQuery> for Filter {
     fn from(query: ListQuery) -> Self {
+        let missing = query.missing.unwrap_or(false);
         let ListQuery { ids, group, subscription, handler, reason, text, since, until, .. } = query;
         let ids = ids.map(|ids| ids.split(',').map(str::to_owned).collect());
-        Self { ids, group, subscription, handler, reason, text, since, until }
+        Self { ids, group, subscription, handler, reason, text, since, until, missing }
     }
 }
 
@@ -82,15 +87,27 @@ pub(crate) async fn list_dead_letters(
 
 /// Returns a dead letter with its message
 #[utoipa::path(get, path = "/v1/dead-letters/{id}",
+    params(("id" = String, Path, description = "The id of the dead letter, or of its original message")),
     responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
 pub(crate) async fn get_dead_letter(
     State(ports): State<AdminPorts>,
+    Extension(Operator(operator)): Extension<Operator>,
     Path(id): Path<String>,
 ) -> ApiResult {
-    let Some(DeadLetter { entry, message }) = ports.dead_letters.get(id.clone()).await? else {
+    let Some(DeadLetter { entry, message, .. }) = ports.dead_letters.get(id.clone()).await? else {
         let error = format!("this host knows no dead letter {id:?}; a scan may find it");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     };
-    let message = JsonMessage::new(&message, &entry.destination);
+    tracing::info!(
+        target: "pumphouse::audit",
+        operator,
+        subscription = entry.subscription,
+        entry = entry.id,
+        message_id = entry.message_id,
+        "dead letter read"
+    );
+
+    let dead_letter_id = Some(entry.id.clone());
+    let message = JsonMessage { dead_letter_id, ..JsonMessage::new(&message, &entry.destination) };
     Ok(json_response(StatusCode::OK, JsonDeadLetter { entry, message }))
 }

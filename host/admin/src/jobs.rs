@@ -12,6 +12,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::dead_letters::{Filter, JobRequest, JobStatus, Operation, Redrive, Via};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 
 use crate::access::Operator;
@@ -19,6 +21,8 @@ use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 
 /// The server closes a connection after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
+
+type JsonObject = Result<Json<Map<String, Value>>, JsonRejection>;
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -65,13 +69,19 @@ pub(crate) struct ScanRequest {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RedriveRequest {
+    /// Needs a condition, unless `all` is true.
+    #[serde(default)]
     filter: Filter,
+    /// Allows a filter without a condition, which selects the dead letters of all tenants.
+    #[serde(default)]
+    all: bool,
     /// Only report what would go where.
     #[serde(default)]
     dry_run: bool,
     /// The maximum number of entries per second.
     #[schema(value_type = Option<u32>, minimum = 1)]
     rate: Option<NonZeroU32>,
+    /// `handler` by default.
     via: Option<Via>,
     /// The subscription for entries that name none.
     to: Option<String>,
@@ -82,7 +92,12 @@ pub(crate) struct RedriveRequest {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DiscardRequest {
+    /// Needs a condition, unless `all` is true.
+    #[serde(default)]
     filter: Filter,
+    /// Allows a filter without a condition, which selects the dead letters of all tenants.
+    #[serde(default)]
+    all: bool,
     /// Only report what would be removed.
     #[serde(default)]
     dry_run: bool,
@@ -95,9 +110,9 @@ pub(crate) async fn scan(
     State(ports): State<AdminPorts>,
     Extension(Operator(operator)): Extension<Operator>,
     query: Result<Query<WaitQuery>, QueryRejection>,
-    body: Result<Json<ScanRequest>, JsonRejection>,
+    body: JsonObject,
 ) -> ApiResult<JobResponse> {
-    let Json(ScanRequest { filter }) = body?;
+    let ScanRequest { filter } = parse(body)?;
     let request = JobRequest { operation: Operation::Scan, filter, dry_run: false, operator };
     start(&ports, request, query?.0).await
 }
@@ -111,30 +126,34 @@ pub(crate) async fn redrive(
     State(ports): State<AdminPorts>,
     Extension(Operator(operator)): Extension<Operator>,
     query: Result<Query<WaitQuery>, QueryRejection>,
-    body: Result<Json<RedriveRequest>, JsonRejection>,
+    body: JsonObject,
 ) -> ApiResult<JobResponse> {
-    let Json(RedriveRequest { filter, dry_run, rate, via, to, body_base64 }) = body?;
-    let invalid = |error| ApiError(StatusCode::UNPROCESSABLE_ENTITY, error);
+    let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64 } = parse(body)?;
+    check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
         return Err(invalid("a corrected body needs exactly one id".into()));
     }
     let body = body_base64.map(|text| STANDARD.decode(text)).transpose();
     let body =
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
+    let via = via.unwrap_or_default();
     let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
     start(&ports, JobRequest { operation, filter, dry_run, operator }, query?.0).await
 }
 
 /// Removes dead letters permanently
+///
+/// Keeps those that a dry run can't show, because they are hidden behind others with the same ordering key.
 #[utoipa::path(post, path = "/v1/dead-letters/discard", params(WaitQuery), request_body = DiscardRequest,
     responses(JobResponse, Problem))]
 pub(crate) async fn discard(
     State(ports): State<AdminPorts>,
     Extension(Operator(operator)): Extension<Operator>,
     query: Result<Query<WaitQuery>, QueryRejection>,
-    body: Result<Json<DiscardRequest>, JsonRejection>,
+    body: JsonObject,
 ) -> ApiResult<JobResponse> {
-    let Json(DiscardRequest { filter, dry_run }) = body?;
+    let DiscardRequest { filter, all, dry_run } = parse(body)?;
+    check_selection(&filter, all)?;
     let request = JobRequest { operation: Operation::Discard, filter, dry_run, operator };
     start(&ports, request, query?.0).await
 }
@@ -159,6 +178,37 @@ pub(crate) async fn cancel_job(
     Path(id): Path<String>,
 ) -> ApiResult<StatusCode> {
     ports.dead_letters.cancel(&id).then_some(StatusCode::NO_CONTENT).ok_or_else(|| unknown(&id))
+}
+
+/// Refuses null and empty values in the filter. They usually come from a script's unset variable, and ignoring them
+/// would select more than its author meant.
+fn parse<T: DeserializeOwned>(body: JsonObject) -> ApiResult<T> {
+    let Json(body) = body.map_err(|error| match error {
+        JsonRejection::JsonDataError(_) => invalid("the body must be a JSON object".into()),
+        error => error.into(),
+    })?;
+    if let Some(filter) = body.get("filter") {
+        let fields =
+            filter.as_object().ok_or_else(|| invalid("filter must be an object".into()))?;
+        for (name, value) in fields {
+            if value.is_null() || value == "" || value.as_array().is_some_and(Vec::is_empty) {
+                return Err(invalid(format!("filter.{name} is null or empty")));
+            }
+        }
+    }
+    serde_json::from_value(body.into()).map_err(|error| invalid(error.to_string()))
+}
+
+fn check_selection(filter: &Filter, all: bool) -> ApiResult<()> {
+    if filter.selects_all() && !all {
+        let error = r#"the filter has no condition; to select the dead letters of all tenants, send "all": true"#;
+        return Err(invalid(error.into()));
+    }
+    Ok(())
+}
+
+fn invalid(error: String) -> ApiError {
+    ApiError(StatusCode::BAD_REQUEST, error)
 }
 
 async fn start(

@@ -25,6 +25,9 @@ pub struct MessageList {
 pub struct JsonMessage {
     /// The broker's id.
     pub id: String,
+    /// The id of the dead letter, if it is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dead_letter_id: Option<String>,
     /// The queue or topic.
     pub source: String,
     /// The number of deliveries so far.

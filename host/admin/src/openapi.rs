@@ -60,7 +60,30 @@ fn constraints() -> Value {
     let pair = json!({ "type": "array", "items": text, "minItems": 2, "maxItems": 2 });
     let base64 = json!({ "pattern": BASE64 });
 
+    let conditions =
+        ["ids", "group", "subscription", "handler", "reason", "text", "since", "until"];
+    let has_condition = conditions.map(|name| json!({ "required": [name] }));
+    let selection = json!([
+        { "required": ["all"], "properties": { "all": { "const": true } } },
+        { "required": ["filter"], "properties": { "filter": { "anyOf": has_condition } } },
+    ]);
+    let one_id = json!({ "required": ["ids"], "properties": { "ids": { "maxItems": 1 } } });
+
     json!({
+        "DiscardRequest": { "anyOf": selection },
+        "RedriveRequest": {
+            "properties": {
+                "body_base64": base64,
+                "rate": { "format": "uint32", "maximum": u32::MAX },
+            },
+            "allOf": [
+                { "anyOf": selection },
+                { "anyOf": [
+                    { "properties": { "body_base64": { "type": "null" } } },
+                    { "required": ["filter"], "properties": { "filter": one_id } },
+                ] },
+            ],
+        },
         "JsonMessage": {
             "properties": {
                 "headers": { "type": ["object", "array"], "additionalProperties": text, "items": pair },

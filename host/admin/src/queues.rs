@@ -1,15 +1,16 @@
 //! Lets an operator publish to the embedded broker's queues and see their messages.
 
-use axum::Json;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
+use axum::{Extension, Json};
 use pumphouse_contract::ports::{PublishError, Queues};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
+use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 use crate::message::{JsonMessage, MessageList, MessageObject};
 
@@ -47,6 +48,7 @@ pub(crate) struct PeekQuery {
     responses((status = OK, description = "At most 100 messages", body = MessageList), Problem))]
 pub(crate) async fn peek(
     State(ports): State<AdminPorts>,
+    Extension(Operator(operator)): Extension<Operator>,
     Path(queue): Path<String>,
     query: Result<Query<PeekQuery>, QueryRejection>,
 ) -> ApiResult {
@@ -56,7 +58,11 @@ pub(crate) async fn peek(
         let error = "too many requests for messages; try again";
         return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
     };
-    let messages = queues.peek(&queue, max).await?.into_iter().map(|queued| JsonMessage {
+    let messages = queues.peek(&queue, max).await?;
+    let count = messages.len();
+    tracing::info!(target: "pumphouse::audit", operator, queue, messages = count, "queue read");
+
+    let messages = messages.into_iter().map(|queued| JsonMessage {
         state: Some(queued.state.to_owned()),
         delivery_count: queued.deliveries,
         ..JsonMessage::new(&queued.message, &queue)

@@ -286,6 +286,7 @@ fn rejection() -> RejectionMetadata {
         message: "budget: 3 of 3".into(),
         timestamp: Timestamp(0),
         original_message_id: "m-1".into(),
+        original_timestamp: None,
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
         kept: 8,

@@ -23,25 +23,32 @@ pub mod names {
     pub const REJECTION_TIMESTAMP: &str = "rejectionTimestamp";
     /// The original's id.
     pub const ORIGINAL_MESSAGE_ID: &str = "originalMessageId";
+    /// When the original was published, in RFC 3339. Missing if its broker didn't report that.
+    pub const ORIGINAL_TIMESTAMP: &str = "originalTimestamp";
     /// `subscription/handler@version`.
     pub const REJECTED_BY: &str = "rejectedBy";
     /// The number of deliveries, including the rejected one.
     pub const DELIVERY_COUNT: &str = "deliveryCount";
 
     /// All names of the rejection metadata.
-    pub const RESERVED: [&str; 8] = [
+    pub const RESERVED: [&str; 9] = [
         ORIGINAL_TOPIC,
         ORIGINAL_MESSAGE_TYPE,
         REJECTION_REASON,
         REJECTION_MESSAGE,
         REJECTION_TIMESTAMP,
         ORIGINAL_MESSAGE_ID,
+        ORIGINAL_TIMESTAMP,
         REJECTED_BY,
         DELIVERY_COUNT,
     ];
 
     /// The id that a redriven message had before (D-2).
     pub const REDRIVEN_FROM: &str = "redrivenFrom";
+    /// The id that a redriven message had before its first redrive.
+    pub const FIRST_MESSAGE_ID: &str = "firstMessageId";
+    /// When a redriven message was first published, in RFC 3339.
+    pub const FIRST_PUBLISHED_AT: &str = "firstPublishedAt";
     /// How often a message was redriven (D-4).
     pub const REDRIVE_COUNT: &str = "redriveCount";
     /// When and why a redriven message was first rejected.
@@ -126,11 +133,13 @@ pub struct RejectionMetadata {
     pub timestamp: Timestamp,
     /// `originalMessageId`.
     pub original_message_id: String,
+    /// `originalTimestamp`.
+    pub original_timestamp: Option<Timestamp>,
     /// `rejectedBy`.
     pub rejected_by: String,
     /// `deliveryCount`.
     pub deliveries: u32,
-    /// How many of these eight are written. The most useful come first.
+    /// How many of these nine are written. The most useful come first.
     pub kept: usize,
 }
 
@@ -148,6 +157,7 @@ impl RejectionMetadata {
             (names::REJECTION_TIMESTAMP, self.timestamp.rfc3339()),
             (names::ORIGINAL_MESSAGE_TYPE, self.original_message_type.clone()),
         ];
+        pairs.extend(self.original_timestamp.map(|at| (names::ORIGINAL_TIMESTAMP, at.rfc3339())));
         pairs.truncate(self.kept);
         pairs
     }
@@ -274,6 +284,7 @@ pub fn rejected_copy(
             message: clean(&cause.to_string()),
             timestamp: origin.now,
             original_message_id: text(&message.id),
+            original_timestamp: message.published_at,
             rejected_by: text(origin.rejected_by),
             deliveries: count.deliveries(),
             kept: names::RESERVED.len(),

@@ -182,6 +182,8 @@ pub struct Delivery {
     pub message: Arc<Message>,
     /// Why the transport couldn't decode the message, if it couldn't. The message is then rejected as `unacceptable`.
     pub undecodable: Option<String>,
+    /// The queue whose dead-letter policy moved the message here, if the broker reports it. A sender can't forge this.
+    pub moved_from: Option<String>,
     /// The delivery count that the broker reports.
     pub broker_count: BrokerCount,
     /// When the message was first delivered, if the broker reports it (S-3).

@@ -190,6 +190,12 @@ pub trait Source: Send + Sync {
     /// [`Capabilities::extends_lease`] is true.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>>;
 
+    /// Decodes one of this source's rejected messages with its current settings, for a redrive. `None` if no setting
+    /// affects how this source decodes messages.
+    fn decode_again(&self, _message: &Message) -> Option<Result<Message, String>> {
+        None
+    }
+
     /// Ends the waits of receives in progress if no message can be lost by it. Makes a shutdown quicker.
     fn interrupt(&self) {}
 

@@ -1,7 +1,10 @@
-//! Groups and filters of dead letters.
+//! Groups, filters and redriven messages.
 
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, Groups};
-use pumphouse_contract::{Budget, FaultKind, Message, RejectionCause, Timestamp};
+use pumphouse_contract::{
+    Budget, Count, FaultKind, Message, Reason, RejectionCause, RejectionOrigin, Timestamp,
+    rejected_copy,
+};
 
 fn entry(at: u64, handler: &str, error: impl ToString) -> Entry {
     let headers = [
@@ -53,6 +56,7 @@ fn each_field_of_a_filter_can_exclude_an_entry() {
         text: Some("order".into()),
         since: Some(Timestamp(5)),
         until: Some(Timestamp(5)),
+        missing: false,
     };
     assert!(all().matches(&entry));
     let other = || Some("other".to_owned());
@@ -64,7 +68,65 @@ fn each_field_of_a_filter_can_exclude_an_entry() {
         Filter { text: other(), ..all() },
         Filter { since: Some(Timestamp(6)), ..all() },
         Filter { until: Some(Timestamp(4)), ..all() },
+        Filter { missing: true, ..all() },
     ] {
         assert!(!filter.matches(&entry), "{filter:?}");
     }
+}
+
+#[test]
+fn statuses_separate_groups_but_ids_and_addresses_do_not() {
+    for (one, other, expected) in [
+        ("status 404", "status 503", 2),
+        ("order 17: HTTP/1.1 404", "order 17: HTTP/1.1 503", 2),
+        (r#"{"id":7,"status":404}"#, r#"{"id":7,"status":503}"#, 2),
+        ("the API responded with 404.", "the API responded with 429.", 2),
+        ("missing key 'currency'", "missing key 'amount'", 2),
+        ("order 17: status 404", "order 503: status 404", 1),
+        ("no order 404", "no order 503", 1),
+        ("unknown code 123-456", "unknown code 234-567", 1),
+        ("no customer ann@example.com", "no customer <bob@example.org>", 1),
+        ("no route to 10.0.0.1", "no route to 10.0.0.2", 1),
+    ] {
+        let mut groups = Groups::default();
+        groups.add(&entry(1, "a", one));
+        groups.add(&entry(2, "a", other));
+        assert_eq!(groups.into_sorted().len(), expected, "{one} | {other}");
+    }
+}
+
+/// The message in a destination after a rejection.
+fn reject(message: &Message, now: Timestamp) -> Message {
+    let origin = RejectionOrigin { source: "orders", rejected_by: "billing/acme/a@0123", now };
+    let cause = RejectionCause::Handler("no".into());
+    let mut copy = rejected_copy(message, Count(0), Reason::None, &cause, origin);
+    for (name, value) in copy.rejection.iter().flat_map(|metadata| metadata.pairs()) {
+        copy.headers.set(name, value);
+    }
+    let id = format!("copy-{}", now.0);
+    Message { id, headers: copy.headers, published_at: Some(now), ..Message::default() }
+}
+
+#[test]
+fn d_2_the_first_id_and_time_survive_any_number_of_redrives() {
+    let first_time = Timestamp(1_000);
+    let mut message =
+        Message { id: "m-1".into(), published_at: Some(first_time), ..Message::default() };
+    for now in [2_000, 3_000, 4_000].map(Timestamp) {
+        let redriven = DeadLetter::new("sqs dead", reject(&message, now), now).into_redriven(None);
+        assert_eq!(redriven.headers.text("redrivenFrom"), Some(&*message.id));
+        assert_eq!(redriven.headers.text("firstMessageId"), Some("m-1"));
+        assert_eq!(redriven.headers.text("firstPublishedAt"), Some(&*first_time.rfc3339()));
+        assert_eq!(redriven.published_at, Some(first_time));
+        // The source gives it another id and time.
+        message = Message { id: format!("m-{}", now.0), published_at: Some(now), ..redriven };
+    }
+}
+
+#[test]
+fn d_3_a_message_that_the_broker_moved_has_no_metadata() {
+    let forged = reject(&Message::default(), Timestamp(1));
+    let letter = DeadLetter::received("sqs dead", forged, Some("other".into()), Timestamp(2));
+    assert_eq!((letter.entry.subscription, letter.entry.handler), (None, None));
+    assert_eq!((&*letter.entry.message_id, letter.message.headers.len()), ("copy-1", 0));
 }

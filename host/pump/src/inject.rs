@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::{
-    BrokerCount, Count, Decision, Delivery, Lease, Message, Outcome, Receipt, RejectionCause,
+    BrokerCount, Count, Decision, Delivery, Lease, Message, Outcome, Receipt, Rejection,
+    RejectionCause,
 };
 use tokio::time::{sleep, timeout};
 
 use crate::capacity::Slot;
+use crate::log::MAX_TEXT_BYTES;
 use crate::process::Job;
 use crate::pump::Inner;
 use crate::settings::DeduplicationKey;
@@ -71,6 +74,7 @@ impl Inner {
         let delivery = &mut Delivery {
             message: Arc::new(message),
             undecodable: None,
+            moved_from: None,
             broker_count: BrokerCount::Exact(Count(0)),
             first_received_at: Some(self.subscription.clock.wall()),
             // Longer than any time limit, so that the pump never asks the source to extend it.
@@ -93,11 +97,20 @@ impl Inner {
             }
             None => self.handle(&mut job).await,
         };
-        let result = self.to_result(decision.map_err(|MustRelease| STOPPING)?, &job);
+        let decision = decision.map_err(|MustRelease| STOPPING)?;
+
+        let result = self.to_result(decision.clone(), &job);
         if result.is_ok() {
             self.activity.handled.increment();
         }
-        let outcome = if result.is_ok() { Outcome::Ack } else { Outcome::Defer(None) };
+        let outcome = match decision {
+            Decision::Ack if result.is_ok() => Outcome::Ack,
+            Decision::Reject(reason, cause) => {
+                let description = shorten(&cause.to_string(), MAX_TEXT_BYTES);
+                Outcome::Reject(Rejection { reason, description })
+            }
+            Decision::Ack | Decision::Release { .. } => Outcome::Defer(None),
+        };
         self.show_in_tail(&mut job, outcome);
         result
     }

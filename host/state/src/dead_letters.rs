@@ -1,5 +1,6 @@
 //! The index of dead letters, in SQLite.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -15,8 +16,10 @@ use crate::database::{StateOpenError, describe};
 use crate::store::to_sql;
 
 const FILE: &str = "dead-letters.db";
-/// Above this size, only jobs add messages. A handler that rejects everything must not fill the disk.
+/// Limits the messages that the host records when it rejects them, so that they don't fill the disk. Jobs can add more.
 const MAX_RECORDED_BYTES: i64 = 1 << 30;
+/// What a message needs in addition to its headers and body: its entry, the padding and a partly used page.
+const OVERHEAD_BYTES: usize = 3 << 10;
 const MAX_QUEUED_REQUESTS: usize = 64;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a rejection waits for a busy index.
@@ -24,7 +27,9 @@ const RECORD_TIMEOUT: Duration = Duration::from_millis(200);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
 /// A commit survives a crash of the process. A power failure may undo it; an entry may then be redriven twice.
+/// Deleted messages are overwritten, and the file shrinks.
 const SETTINGS: &str = "
+    PRAGMA page_size = 1024; PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
     PRAGMA foreign_keys = ON;";
 
@@ -34,31 +39,39 @@ const SETTINGS: &str = "
 const PURGE: &str =
     "DELETE FROM entries WHERE state != 1 AND seen_at < unixepoch('now', '-31 days')";
 
-const USED_BYTES: &str = "
-    SELECT (page_count - freelist_count) * page_size
-    FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
+/// The write-ahead log has old versions of pages.
+const TRUNCATE_LOG: &str = "PRAGMA wal_checkpoint(TRUNCATE)";
+
+/// The bytes of one tenant, and of all.
+const SELECT_SHARES: &str =
+    "SELECT coalesce(sum(iif(tenant = ?, size, 0)), 0), coalesce(sum(size), 0) FROM shares";
 
 const INSERT_ENTRY: &str = "
     INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
-        rejected_at, ordering_key, redrives, first_error)
-    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+        rejected_at, ordering_key, redrives, first_error, moved_from)
+    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
     ON CONFLICT (id) DO UPDATE SET seen_at = unixepoch(), state = iif(state = 3, 0, state)
     RETURNING *";
 
 const INSERT_MESSAGE: &str = "
-    INSERT OR IGNORE INTO messages SELECT sequence, ?, ?, ?, ?, ? FROM entries WHERE id = ? AND state = 0";
+    INSERT INTO messages SELECT sequence, ?, ?, zeroblob((SELECT * FROM pragma_page_size)), ?, ?, ?, ?, ?
+    FROM entries WHERE id = ? AND state = 0 ON CONFLICT DO NOTHING";
 
 const SELECT_POSITION: &str = "SELECT rejected_at, sequence FROM entries WHERE id = ?";
 
 const SELECT_PAGE: &str = "
-    SELECT * FROM entries WHERE state < 2 AND (rejected_at, sequence) > (?, ?)
+    SELECT * FROM entries WHERE state != 2 AND (rejected_at, sequence) > (?, ?)
     ORDER BY rejected_at, sequence LIMIT ?";
 
 const SELECT_LETTER: &str = "
     SELECT * FROM entries JOIN messages USING (sequence) WHERE id = ?1 OR message_id = ?1
-    ORDER BY id != ?1 LIMIT 1";
+    ORDER BY id != ?1, state LIMIT 1";
 
 const SET_STATE: &str = "UPDATE entries SET state = ? WHERE id = ?";
+
+/// An error may quote the message.
+const CLEAR_ERRORS: &str =
+    "UPDATE entries SET error = '', first_error = NULL, redrive_error = NULL WHERE id = ?";
 
 const DELETE_MESSAGE: &str =
     "DELETE FROM messages WHERE sequence = (SELECT sequence FROM entries WHERE id = ?)";
@@ -82,9 +95,17 @@ impl SqliteIndex {
     /// # Errors
     /// The thread can't be started.
     pub fn open(directory: Option<&Path>) -> Result<Self, StateOpenError> {
+        Self::with_limit(directory, MAX_RECORDED_BYTES)
+    }
+
+    /// Like [`open`](Self::open), with another limit for the recorded messages of all tenants.
+    ///
+    /// # Errors
+    /// The thread can't be started.
+    pub fn with_limit(directory: Option<&Path>, max_bytes: i64) -> Result<Self, StateOpenError> {
         // For an empty path, SQLite creates a temporary database.
         let path = directory.map(|directory| directory.join(FILE)).unwrap_or_default();
-        let mut database = Database { path: path.clone(), ..Database::default() };
+        let mut database = Database { path: path.clone(), max_bytes, ..Database::default() };
         let (requests, mut receiver) = mpsc::channel::<Request>(MAX_QUEUED_REQUESTS);
         let answer_requests = move || {
             while let Some(request) = receiver.blocking_recv() {
@@ -116,7 +137,14 @@ impl SqliteIndex {
         &self,
         work: impl FnOnce(&Connection) -> Result<T> + Send + 'static,
     ) -> IndexResult<'_, T> {
-        let response = self.send(|database| database.transaction(work));
+        self.request(|database| database.transaction(work))
+    }
+
+    fn request<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Database) -> Result<T> + Send + 'static,
+    ) -> IndexResult<'_, T> {
+        let response = self.send(work);
         Box::pin(async {
             let text = match timeout(REQUEST_TIMEOUT, response).await {
                 Ok(Some(Ok(value))) => return Ok(value),
@@ -135,7 +163,9 @@ impl Index for SqliteIndex {
     }
 
     fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>> {
-        self.transaction(move |sql| letters.iter().map(|letter| insert(sql, letter)).collect())
+        self.transaction(move |sql| {
+            letters.iter().map(|letter| insert(sql, letter, None)).collect()
+        })
     }
 
     fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>> {
@@ -157,10 +187,19 @@ impl Index for SqliteIndex {
         self.transaction(move |sql| {
             for id in ids {
                 sql.prepare_cached(SET_STATE)?.execute(params![state as u8, id])?;
-                sql.prepare_cached(DELETE_MESSAGE)?.execute([id])?;
+                if matches!(state, EntryState::Resolved | EntryState::Removed) {
+                    sql.prepare_cached(DELETE_MESSAGE)?.execute([&id])?;
+                }
+                if state == EntryState::Removed {
+                    sql.prepare_cached(CLEAR_ERRORS)?.execute([&id])?;
+                }
             }
             Ok(())
         })
+    }
+
+    fn erase_deleted(&self) -> IndexResult<'_, ()> {
+        self.request(|database| database.connection.as_ref().map_or(Ok(()), truncate_log))
     }
 
     fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()> {
@@ -182,8 +221,10 @@ impl Index for SqliteIndex {
 struct Database {
     path: PathBuf,
     connection: Option<Connection>,
+    max_bytes: i64,
     purged_at: Option<Instant>,
-    warned_not_recorded: bool,
+    /// The tenants whose last message wasn't recorded.
+    warned_not_recorded: HashSet<String>,
 }
 
 impl Database {
@@ -202,11 +243,13 @@ impl Database {
         connection: &mut Connection,
         work: impl FnOnce(&Connection) -> Result<T>,
     ) -> Result<T> {
-        let transaction = connection.transaction()?;
         if self.purged_at.is_none_or(|at| at.elapsed() > PURGE_INTERVAL) {
             self.purged_at = Some(Instant::now());
-            transaction.execute(PURGE, [])?;
+            connection.execute(PURGE, [])?;
+            truncate_log(connection)?;
         }
+
+        let transaction = connection.transaction()?;
         let value = work(&transaction)?;
         transaction.commit()?;
         Ok(value)
@@ -215,24 +258,39 @@ impl Database {
     fn connect(&self) -> Result<Connection> {
         let connection = Connection::open(&self.path)?;
         connection.execute_batch(SETTINGS)?;
-        connection.execute_batch(include_str!("dead_letters.sql"))?;
+        if connection.query_row("PRAGMA user_version", [], |row| row.get(0)) == Ok(0) {
+            // An existing file gets `auto_vacuum` only through `VACUUM`.
+            let schema = include_str!("dead_letters.sql");
+            connection.execute_batch(&format!("BEGIN; {schema} COMMIT; VACUUM;"))?;
+        }
         Ok(connection)
     }
 
+    /// A tenant may use as much as it leaves free. So one tenant gets half of the limit, and some room always remains for
+    /// a tenant that has used less.
     fn record(&mut self, letter: &DeadLetter) {
+        let handler = letter.entry.handler.as_deref().unwrap_or_default();
+        let tenant = handler.split('/').next().unwrap_or_default();
+        let max_bytes = self.max_bytes;
         let inserted = self.transaction(|sql| {
-            let used: i64 = sql.prepare_cached(USED_BYTES)?.query_row([], |row| row.get(0))?;
-            (used < MAX_RECORDED_BYTES).then(|| insert(sql, letter)).transpose()
+            let (own, all): (i64, i64) =
+                sql.prepare_cached(SELECT_SHARES)?.query_row([tenant], |row| row.try_into())?;
+            let has_room = own + size(&letter.message) <= max_bytes - all;
+            has_room.then(|| insert(sql, letter, Some(tenant))).transpose()
         });
+
         let problem = match inserted {
-            Ok(Some(_)) => None,
-            Ok(None) => Some("the index has reached 1 GiB".to_owned()),
-            Err(error) => Some(describe(&error)),
+            Ok(Some(_)) => {
+                self.warned_not_recorded.remove(tenant);
+                return;
+            }
+            Ok(None) => "the tenant's share of the index is full".to_owned(),
+            Err(error) => describe(&error),
         };
-        let has_warned = std::mem::replace(&mut self.warned_not_recorded, problem.is_some());
-        if problem.is_some() && !has_warned {
+        if self.warned_not_recorded.insert(tenant.to_owned()) {
             tracing::warn!(
                 path = %self.path.display(),
+                tenant,
                 problem,
                 "dead letters not indexed; `pumphouse dead-letters --scan` finds them"
             );
@@ -240,7 +298,21 @@ impl Database {
     }
 }
 
-fn insert(sql: &Connection, DeadLetter { entry, message }: &DeadLetter) -> Result<Entry> {
+fn truncate_log(connection: &Connection) -> Result<()> {
+    if connection.query_row(TRUNCATE_LOG, [], |row| row.get("busy"))? {
+        let error = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_BUSY);
+        return Err(Error::SqliteFailure(error, None));
+    }
+    Ok(())
+}
+
+fn size(message: &Message) -> i64 {
+    let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
+    (OVERHEAD_BYTES + headers + message.body.len()).try_into().unwrap_or(i64::MAX)
+}
+
+fn insert(sql: &Connection, letter: &DeadLetter, tenant: Option<&str>) -> Result<Entry> {
+    let DeadLetter { entry, message, .. } = letter;
     let fields = params![
         entry.id,
         entry.destination,
@@ -255,12 +327,14 @@ fn insert(sql: &Connection, DeadLetter { entry, message }: &DeadLetter) -> Resul
         entry.ordering_key,
         entry.redrives,
         entry.first_error,
+        entry.moved_from,
     ];
     let stored = sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)?;
     let Message { id, headers, content_type, published_at, body, .. } = message;
     let headers = serde_json::to_string(headers)
         .map_err(|error| Error::ToSqlConversionFailure(error.into()))?;
-    let fields = params![id, headers, content_type, published_at.map(to_sql), &**body, entry.id];
+    let (size, published_at) = (size(message), published_at.map(to_sql));
+    let fields = params![tenant, size, id, headers, content_type, published_at, &**body, entry.id];
     sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)?;
     Ok(stored)
 }
@@ -282,7 +356,8 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
         redrives: row.get(12)?,
         first_error: row.get(13)?,
         redrive_error: row.get(14)?,
-        state: match row.get(15)? {
+        moved_from: row.get(15)?,
+        state: match row.get(16)? {
             0 => EntryState::Waiting,
             1 => EntryState::Resolved,
             2 => EntryState::Removed,
@@ -303,7 +378,8 @@ fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
         published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
         body: row.get::<_, Vec<u8>>("body")?.into(),
     };
-    Ok(DeadLetter { entry, message })
+    let is_own = row.get::<_, Option<String>>("tenant")?.is_some();
+    Ok(DeadLetter { entry, message, is_own })
 }
 
 fn from_sql(millis: i64) -> Timestamp {

@@ -1,4 +1,9 @@
-CREATE TABLE IF NOT EXISTS entries (
+-- Replaces an index with an older layout. A scan fills the new one.
+DROP TABLE IF EXISTS messages;
+DROP TABLE IF EXISTS entries;
+DROP TABLE IF EXISTS leased;
+
+CREATE TABLE entries (
     -- Orders entries that were rejected in the same millisecond.
     sequence INTEGER PRIMARY KEY,
     id TEXT NOT NULL UNIQUE,
@@ -15,17 +20,24 @@ CREATE TABLE IF NOT EXISTS entries (
     redrives INTEGER NOT NULL,
     first_error TEXT,
     redrive_error TEXT,
+    moved_from TEXT,
     -- 0 waiting, 1 resolved, 2 removed, 3 missing.
     state INTEGER NOT NULL DEFAULT 0,
     -- When the entry was last seen in its destination.
     seen_at INTEGER NOT NULL DEFAULT (unixepoch())
 ) STRICT;
-CREATE INDEX IF NOT EXISTS entries_by_time ON entries (rejected_at) WHERE state < 2;
-CREATE INDEX IF NOT EXISTS entries_by_message ON entries (message_id);
+CREATE INDEX entries_by_time ON entries (rejected_at) WHERE state != 2;
+CREATE INDEX entries_by_message ON entries (message_id);
 
--- The messages of waiting entries. A separate table keeps listing fast.
-CREATE TABLE IF NOT EXISTS messages (
+-- The messages of waiting and missing entries. A separate table keeps listing fast.
+CREATE TABLE messages (
     sequence INTEGER PRIMARY KEY REFERENCES entries ON DELETE CASCADE,
+    -- The tenant whose share it uses. Null if a job added it.
+    tenant TEXT,
+    size INTEGER NOT NULL,
+    -- Pushes the other columns to overflow pages. When SQLite rebalances a table, it leaves old copies of rows
+    -- behind, which `secure_delete` misses. It never does that with overflow pages.
+    padding BLOB NOT NULL,
     copy_id TEXT NOT NULL,
     headers TEXT NOT NULL,
     content_type TEXT,
@@ -33,5 +45,16 @@ CREATE TABLE IF NOT EXISTS messages (
     body BLOB NOT NULL
 ) STRICT;
 
+-- The sum of `messages.size` for each tenant.
+CREATE TABLE shares (tenant TEXT PRIMARY KEY, size INTEGER NOT NULL) STRICT;
+CREATE TRIGGER message_added AFTER INSERT ON messages WHEN new.tenant IS NOT NULL BEGIN
+    INSERT INTO shares VALUES (new.tenant, new.size) ON CONFLICT DO UPDATE SET size = size + new.size;
+END;
+CREATE TRIGGER message_deleted AFTER DELETE ON messages BEGIN
+    UPDATE shares SET size = size - old.size WHERE tenant = old.tenant;
+END;
+
 -- The destinations in which this host may hold leases.
-CREATE TABLE IF NOT EXISTS leased (destination TEXT PRIMARY KEY) STRICT;
+CREATE TABLE leased (destination TEXT PRIMARY KEY) STRICT;
+
+PRAGMA user_version = 1;

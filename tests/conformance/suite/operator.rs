@@ -132,7 +132,7 @@ pub(crate) fn job(operation: Operation, entries: &[&Entry]) -> JobRequest {
 }
 
 pub(crate) fn via(via: Via) -> Operation {
-    Operation::Redrive(Redrive { via: Some(via), ..Redrive::default() })
+    Operation::Redrive(Redrive { via, ..Redrive::default() })
 }
 
 impl TrialCatalog {
@@ -147,7 +147,7 @@ impl Catalog for TrialCatalog {
             name: self.queues.queue(Role::DeadLetter),
             subscriptions: vec![self.host.name.clone()],
             has_several_tenants: false,
-            is_native: false,
+            reports_depth: false,
             is_embedded: self.queues.fixture.configuration().is_embedded(),
         }]
     }
@@ -164,6 +164,10 @@ impl Catalog for TrialCatalog {
 
     fn depth<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Option<u64>> {
         Box::pin(async { None })
+    }
+
+    fn is_native<'a>(&'a self, _: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(async { false })
     }
 
     fn target(&self, subscription: &str) -> Option<Target> {

@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Depth, PublishError, ReceiveError, ReceiveRequest,
     SettleError, SettleFailure, Settlement, Sink, Source,
 };
-use pumphouse_contract::{Delivery, Outgoing, Receipt};
+use pumphouse_contract::{Delivery, Message, Outgoing, Receipt};
 use tokio::time::sleep;
 
 use crate::recorder::tag;
@@ -185,6 +185,10 @@ impl Source for RecordingSource {
 
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         self.inner.extend(receipt, lease)
+    }
+
+    fn decode_again(&self, message: &Message) -> Option<Result<Message, String>> {
+        self.inner.decode_again(message)
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {

@@ -64,6 +64,7 @@ pub fn sample_metadata() -> RejectionMetadata {
         message: "why".into(),
         timestamp: Timestamp(0),
         original_message_id: "m-1".into(),
+        original_timestamp: None,
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
         kept: 8,

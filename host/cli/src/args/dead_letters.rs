@@ -48,16 +48,7 @@ pub(crate) enum DeadLetterCommand {
     /// Hand dead letters back to their handlers, and remove those that succeed
     Redrive(RedriveOptions),
     /// Remove dead letters permanently
-    Discard {
-        #[command(flatten)]
-        selection: Selection,
-        /// Only show what would be removed
-        #[arg(long)]
-        dry_run: bool,
-        /// Don't ask for confirmation
-        #[arg(long, short)]
-        yes: bool,
-    },
+    Discard(DiscardOptions),
     /// Print dead letters as JSON, one per line, for `invoke` and `publish --message`
     Export(Selection),
 }
@@ -73,6 +64,21 @@ pub(crate) struct Selection {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct DiscardOptions {
+    #[command(flatten)]
+    pub(crate) selection: Selection,
+    /// Append each dead letter to this file before it is removed, like `export`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) save: Option<PathBuf>,
+    /// Only show what would be removed
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Don't ask for confirmation; with --save, the command never asks
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct RedriveOptions {
     #[command(flatten)]
     pub(crate) selection: Selection,
@@ -85,10 +91,9 @@ pub(crate) struct RedriveOptions {
     /// Replace the body of one dead letter; `-` reads standard input
     #[arg(long, value_name = "FILE")]
     pub(crate) with_body: Option<PathBuf>,
-    /// Call the handler once, or publish to the subscription's source [default: source for messages of an ordered
-    /// queue, otherwise handler]
-    #[arg(long, value_parser = ["handler", "source"])]
-    pub(crate) via: Option<String>,
+    /// Call the handler once, or publish to the subscription's source
+    #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
+    pub(crate) via: String,
     /// The subscription for dead letters that name none, such as those that the broker moved
     #[arg(long, value_name = "SUBSCRIPTION")]
     pub(crate) to: Option<String>,
@@ -125,13 +130,17 @@ pub(crate) struct FilterOptions {
     /// Only messages that were rejected until then
     #[arg(long, global = true, value_name = "TIME", value_parser = time)]
     until: Option<Timestamp>,
+    /// The dead letters that the broker no longer has, but this host's index does
+    #[arg(long, global = true, conflicts_with = "scan")]
+    missing: bool,
 }
 
 impl FilterOptions {
     pub(crate) fn with_ids(&self, ids: &[String]) -> Filter {
-        let Self { group, subscription, handler, reason, text, since, until } = self.clone();
+        let Self { group, subscription, handler, reason, text, since, until, missing } =
+            self.clone();
         let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
-        Filter { ids, group, subscription, handler, reason, text, since, until }
+        Filter { ids, group, subscription, handler, reason, text, since, until, missing }
     }
 }
 

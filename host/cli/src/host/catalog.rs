@@ -21,7 +21,10 @@ impl Catalog for Registry {
                 name: name.clone(),
                 subscriptions: destination.subscriptions.keys().cloned().collect(),
                 has_several_tenants: tenants.len() > 1,
-                is_native: destination.is_native,
+                reports_depth: matches!(
+                    destination.reader,
+                    SourceConfig::Embedded(_) | SourceConfig::Sqs(_)
+                ),
                 is_embedded: matches!(destination.reader, SourceConfig::Embedded(_)),
             }
         };
@@ -41,6 +44,24 @@ impl Catalog for Registry {
             let active = self.active();
             let reader = &active.destinations.get(destination)?.reader;
             active.transports.publisher(reader).await.ok()?.depth().await.ok()?.messages
+        })
+    }
+
+    fn is_native<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let active = self.active();
+            let Some(destination) = active.destinations.get(destination) else { return true };
+            if destination.is_native {
+                return true;
+            }
+            for name in destination.subscriptions.keys() {
+                if let Some(Subscription { source, .. }) = active.subscription(name)
+                    && active.transports.moves_messages(source, &destination.reader).await
+                {
+                    return true;
+                }
+            }
+            false
         })
     }
 
@@ -74,7 +95,6 @@ fn publishing(subscription: &Subscription, active: &ActiveConfig) -> Publishing 
         SourceConfig::Sqs(spec) if spec.envelope == Envelope::Enveloped => {
             Publishing::Unsafe("its messages need an SNS envelope")
         }
-        SourceConfig::Embedded(_) | SourceConfig::Sqs(_) => Publishing::Safe,
-        SourceConfig::Pubsub(_) | SourceConfig::Rocketmq(_) => Publishing::Unknown,
+        _ => Publishing::Safe,
     }
 }

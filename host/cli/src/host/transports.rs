@@ -133,6 +133,18 @@ impl Transports {
         queue.depth().await.ok()?.messages
     }
 
+    /// Whether the broker's own policy moves a source's messages to a destination. Only asks SQS, because Pub/Sub marks
+    /// the messages that it moves.
+    pub(crate) async fn moves_messages(&self, source: &SourceConfig, to: &SourceConfig) -> bool {
+        match (source, to, self) {
+            #[cfg(feature = "sqs")]
+            (SourceConfig::Sqs(source), SourceConfig::Sqs(to), Self { sqs: Some(sqs), .. }) => {
+                Box::pin(sqs.moves_messages(source, &to.queue)).await
+            }
+            _ => false,
+        }
+    }
+
     /// Opens a sink that publishes to a source.
     pub(crate) async fn publisher(&self, source: &SourceConfig) -> Result<Arc<dyn Sink>> {
         Box::pin(self.open_sink(&to_sink(source)?)).await.map_err(|error| anyhow!(error.message))

@@ -50,7 +50,9 @@ pub struct Entry {
     pub first_error: Option<String>,
     /// Why the handler didn't acknowledge its last redrive.
     pub redrive_error: Option<String>,
-    /// The API shows only waiting entries.
+    /// The queue whose own policy moved it to the destination, if the broker reports that.
+    pub moved_from: Option<String>,
+    /// The API shows only waiting and missing entries.
     #[serde(skip)]
     pub state: EntryState,
 }
@@ -65,7 +67,8 @@ pub enum EntryState {
     Resolved = 1,
     /// It was resolved and removed. If the broker delivers it again, the next job removes it again.
     Removed = 2,
-    /// A job didn't find it in its destination. If a later one does, it waits again.
+    /// A job didn't find it in its destination, so the index may have the last copy. If a later job finds it, it waits
+    /// again.
     Missing = 3,
 }
 
@@ -84,12 +87,29 @@ pub struct DeadLetter {
     pub entry: Entry,
     /// The message in the destination, with the rejection metadata as headers.
     pub message: Message,
+    /// Whether the index got it when this host rejected it. Its metadata then can't be forged.
+    pub is_own: bool,
 }
 
 impl DeadLetter {
     /// Reads the rejection metadata of a message in a destination. Uses `now` if the message has no time.
     #[must_use]
     pub fn new(destination: &str, message: Message, now: Timestamp) -> Self {
+        Self::received(destination, message, None, now)
+    }
+
+    /// Like [`new`](Self::new). If a broker has moved the message, its sender wrote all headers, so it has no metadata.
+    #[must_use]
+    pub fn received(
+        destination: &str,
+        mut message: Message,
+        moved_from: Option<String>,
+        now: Timestamp,
+    ) -> Self {
+        if moved_from.is_some() {
+            message.headers.retain(|name| !names::RESERVED.contains(&name));
+        }
+
         let header = |name| message.headers.text(name).map(|text| shorten(text, MAX_TEXT));
         let metadata = |name| header(name).filter(|_| is_rejected_copy(&message.headers));
         let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
@@ -116,22 +136,45 @@ impl DeadLetter {
             redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
             first_error: header(names::FIRST_REJECTION),
             redrive_error: None,
+            moved_from,
             state: EntryState::Waiting,
         };
-        Self { entry, message }
+        Self { entry, message, is_own: false }
+    }
+
+    /// Whether Pub/Sub says that it moved the message. It uses ordinary attributes for that, so this proves nothing else.
+    #[must_use]
+    pub fn has_pubsub_attributes(&self) -> bool {
+        self.message.headers.iter().any(|(name, _)| name.starts_with(PUBSUB_PREFIX))
+    }
+
+    /// The id and the time that the message had before any redrive.
+    fn first_identity(&self) -> (String, Option<Timestamp>) {
+        let headers = &self.message.headers;
+        let time = |name| headers.text(name).and_then(Timestamp::parse);
+        match (headers.get(names::REDRIVEN_FROM), headers.text(names::FIRST_MESSAGE_ID)) {
+            (Some(_), Some(id)) => (id.to_owned(), time(names::FIRST_PUBLISHED_AT)),
+            _ if is_rejected_copy(headers) => {
+                (self.entry.message_id.clone(), time(names::ORIGINAL_TIMESTAMP))
+            }
+            _ => (self.entry.message_id.clone(), self.message.published_at),
+        }
     }
 
     /// The message that redrives this dead letter (D-2): the original with a new id, and headers that record the redrive.
     /// The id stays the same until the handler fails again or `body` changes, so that a repeat can be deduplicated.
     #[must_use]
     pub fn into_redriven(self, body: Option<Bytes>) -> Message {
-        let Self { entry, mut message } = self;
+        let (first_id, first_published_at) = self.first_identity();
+        let Self { entry, mut message, .. } = self;
         let redrives = entry.redrives.saturating_add(1).to_string();
         let first = entry.first_error.clone();
         let first =
             first.unwrap_or_else(|| format!("{} {}", entry.rejected_at.rfc3339(), entry.cause()));
         message.body = body.unwrap_or(message.body);
         message.id = hash([entry.id.as_bytes(), redrives.as_bytes(), &message.body], 32);
+        message.published_at = first_published_at.or(message.published_at);
+
         let headers = &mut message.headers;
         headers.retain(|name| {
             !names::RESERVED.contains(&name)
@@ -139,6 +182,11 @@ impl DeadLetter {
                 && !name.starts_with(PUBSUB_PREFIX)
         });
         headers.set(names::REDRIVEN_FROM, shorten(&clean(&entry.message_id), MAX_HEADER));
+        headers.set(names::FIRST_MESSAGE_ID, shorten(&clean(&first_id), MAX_HEADER));
+        match first_published_at {
+            Some(at) => headers.set(names::FIRST_PUBLISHED_AT, at.rfc3339()),
+            None => headers.remove(names::FIRST_PUBLISHED_AT),
+        }
         headers.set(names::REDRIVE_COUNT, redrives);
         headers.set(names::FIRST_REJECTION, shorten(&clean(&first), MAX_HEADER));
         message
@@ -155,34 +203,62 @@ pub(super) fn hash(parts: [&[u8]; 3], digits: usize) -> String {
     hasher.finalize().iter().take(digits / 2).map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Selects dead letters. An entry must match all fields that are set, so `{}` selects all.
+/// Selects dead letters. An entry must match all fields that are set. No field may be null or empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
+#[serde(deny_unknown_fields)]
 pub struct Filter {
-    /// Ids of entries, or of their original messages. An empty list selects nothing.
+    /// Ids of entries, or of their original messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<Vec<String>>, min_items = 1)]
     pub ids: Option<BTreeSet<String>>,
     /// The id of a group in the summary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
     pub group: Option<String>,
     /// The subscription that rejected them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
     pub subscription: Option<String>,
     /// The handler that failed: `tenant/name`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
     pub handler: Option<String>,
     /// `unacceptable`, `delivery-error` or `none`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
     pub reason: Option<String>,
     /// A part of the error. Case-sensitive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, min_length = 1)]
     pub text: Option<String>,
     /// The earliest time of rejection.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub since: Option<Timestamp>,
     /// The latest time of rejection.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub until: Option<Timestamp>,
+    /// Selects from the dead letters that only this host's index still has, instead of those in the destinations.
+    #[serde(default)]
+    pub missing: bool,
 }
 
 impl Filter {
+    /// Whether it selects the dead letters of all tenants, without any condition.
+    #[must_use]
+    pub fn selects_all(&self) -> bool {
+        *self == Self { missing: self.missing, ..Self::default() }
+    }
+
     /// Whether it selects this entry.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
-        let Self { ids, group, subscription, handler, reason, text, since, until } = self;
-        ids.as_ref().is_none_or(|ids| ids.contains(&entry.id) || ids.contains(&entry.message_id))
+        let Self { ids, group, subscription, handler, reason, text, since, until, missing } = self;
+        *missing == (entry.state == EntryState::Missing)
+            && ids
+                .as_ref()
+                .is_none_or(|ids| ids.contains(&entry.id) || ids.contains(&entry.message_id))
             && (subscription.is_none() || *subscription == entry.subscription)
             && (handler.is_none() || *handler == entry.handler)
             && (reason.is_none() || *reason == entry.reason)

@@ -9,6 +9,10 @@ use utoipa::ToSchema;
 use super::entry::{Entry, hash};
 use crate::{RejectionCause, Timestamp};
 
+/// A number from 100 to 599 after one of these words is a status, such as that of an HTTP response.
+const BEFORE_STATUS: [&str; 9] =
+    ["status", "statuscode", "code", "http", "error", "returned", "answered", "responded", "got"];
+
 /// Dead letters of one handler with the same cause, in one destination.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Group {
@@ -20,7 +24,7 @@ pub struct Group {
     pub handler: Option<String>,
     /// Where they wait.
     pub destination: String,
-    /// The handler's error or description. `*` replaces numbers and ids that differ.
+    /// The handler's error or description. `*` replaces numbers, ids and addresses that differ.
     pub cause: String,
     /// The time of the first rejection.
     pub first: Timestamp,
@@ -36,19 +40,30 @@ impl Entry {
         cause.lines().next().unwrap_or_default()
     }
 
-    /// The same for entries whose causes differ only in numbers and ids.
+    /// The same for entries whose causes differ only in numbers, ids and addresses, but not in a status.
     pub(super) fn group_id(&self) -> String {
         let words = self.cause().split(' ').map(|word| if varies(word) { "*" } else { word });
-        let pattern = words.collect::<Vec<_>>().join(" ");
+        let pattern = words.chain(statuses(self.cause())).collect::<Vec<_>>().join(" ");
         let handler = self.handler.as_deref().unwrap_or_default();
         hash([&self.destination, handler, &pattern].map(str::as_bytes), 12)
     }
 }
 
-/// Whether a word looks like a number or an id. A location such as `(handler.py:17)` doesn't.
+/// Whether a word looks like a number, an id or an email address. A location such as `(handler.py:17)` doesn't.
 fn varies(word: &str) -> bool {
     let is_location = word.starts_with('(') && word.contains(':');
-    !is_location && word.bytes().any(|byte| byte.is_ascii_digit())
+    !is_location && word.bytes().any(|byte| byte.is_ascii_digit() || byte == b'@')
+}
+
+/// Finds the statuses in texts such as `status 404`, `"code":503` and `HTTP/1.1 502`.
+fn statuses(text: &str) -> impl Iterator<Item = &str> {
+    let tokens = text.split(|c: char| !c.is_alphanumeric() && c != '.' && c != '-');
+    let tokens = tokens.map(|token| token.trim_end_matches('.'));
+    let tokens = tokens.filter(|token| !["", "with", "1.0", "1.1", "2"].contains(token));
+    tokens.clone().zip(tokens.skip(1)).filter_map(|(before, token)| {
+        let is_announced = BEFORE_STATUS.iter().any(|word| before.eq_ignore_ascii_case(word));
+        (is_announced && matches!(token.parse(), Ok(100_u16..=599))).then_some(token)
+    })
 }
 
 /// Collects entries into groups.

@@ -37,8 +37,8 @@ pub enum Operation {
 pub struct Redrive {
     /// The maximum number of entries per second.
     pub rate: Option<NonZeroU32>,
-    /// How messages reach the handler. By default, the host chooses.
-    pub via: Option<Via>,
+    /// How messages reach the handler.
+    pub via: Via,
     /// The subscription for entries that name none.
     pub to: Option<String>,
     /// Replaces the body.
@@ -46,10 +46,11 @@ pub struct Redrive {
 }
 
 /// How a redriven message reaches its handler (D-1).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Via {
     /// The host calls the handler once.
+    #[default]
     Handler,
     /// The host publishes the message to the subscription's source.
     Source,

@@ -23,22 +23,25 @@ pub type IndexResult<'a, T> = BoxFuture<'a, Result<T, StateError>>;
 
 /// The dead letters that a host has seen. If the index is lost, a scan of the destinations fills it again.
 pub trait Index: Send + Sync {
-    /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the message if the index is
-    /// full or fails.
+    /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the message if the index
+    /// fails or its tenant's share is full.
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
 
     /// Adds messages that were read from a destination, unless the index has them. Returns their entries, in order.
     fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>>;
 
-    /// Returns the next `limit` entries after the one with the id `after`, oldest first. Includes only those that are
-    /// still in their destinations: [`EntryState::Waiting`] and [`EntryState::Resolved`].
+    /// Returns the next `limit` entries after the one with the id `after`, oldest first. Omits those that are
+    /// [`EntryState::Removed`].
     fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>>;
 
-    /// Returns a waiting entry with its message. `id` is the entry's id, or that of the original message.
+    /// Returns a waiting or missing entry with its message. `id` is the entry's id, or that of the original message.
     fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
 
-    /// Changes the state of entries, and deletes the index's copies of their messages.
+    /// Changes the state of entries. Deletes the messages of resolved and removed ones.
     fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()>;
+
+    /// Erases what is left of deleted messages on the disk.
+    fn erase_deleted(&self) -> IndexResult<'_, ()>;
 
     /// Records that the handler didn't acknowledge a redriven message.
     fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()>;
@@ -49,10 +52,10 @@ pub trait Index: Send + Sync {
 
 /// The dead letters of a running host, for the admin API.
 pub trait DeadLetters: Send + Sync {
-    /// Groups the waiting entries that match.
+    /// Groups the entries that match.
     fn summary(&self, filter: Filter) -> IndexResult<'_, Summary>;
 
-    /// Returns at most `limit` waiting entries that match, after the one with the id `after`.
+    /// Returns at most `limit` entries that match, after the one with the id `after`.
     fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page>;
 
     /// Like [`Index::get`].
@@ -76,7 +79,7 @@ pub struct Summary {
     pub total: u64,
     /// The largest group comes first.
     pub groups: Vec<Group>,
-    /// Shows whether the host knows all dead letters.
+    /// The destinations that may have matching dead letters. Shows whether the host knows all of them.
     pub destinations: Vec<DestinationCount>,
 }
 
@@ -87,8 +90,18 @@ pub struct DestinationCount {
     pub name: String,
     /// According to the host's index.
     pub indexed: u64,
+    /// The dead letters that a job didn't find there, and that only the index may still have.
+    pub missing: u64,
     /// According to the broker, if it reports that within half a second.
     pub depth: Option<u64>,
+}
+
+impl DestinationCount {
+    /// Whether the broker has messages that the host doesn't know.
+    #[must_use]
+    pub fn has_unknown(&self) -> bool {
+        self.depth.is_some_and(|depth| depth > self.indexed)
+    }
 }
 
 /// A part of a list of dead letters.

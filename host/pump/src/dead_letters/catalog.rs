@@ -17,6 +17,10 @@ pub trait Catalog: Send + Sync {
     /// The number of messages in a destination, if its broker reports it.
     fn depth<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, Option<u64>>;
 
+    /// Whether a broker moves messages to a destination unchanged, so that their senders can forge rejection metadata.
+    /// Asks the broker, because the configuration may not mention its policy.
+    fn is_native<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, bool>;
+
     /// Describes a subscription. `None` if it doesn't exist.
     fn target(&self, subscription: &str) -> Option<Target>;
 
@@ -36,8 +40,8 @@ pub struct DestinationInfo {
     pub subscriptions: Vec<String>,
     /// Whether these subscriptions belong to different tenants.
     pub has_several_tenants: bool,
-    /// Whether a broker moves messages there unchanged, so that their senders can forge rejection metadata.
-    pub is_native: bool,
+    /// Whether its broker can count its messages.
+    pub reports_depth: bool,
     /// Whether it's in the embedded broker. There, an empty receive proves that no message is available.
     pub is_embedded: bool,
 }
@@ -59,10 +63,8 @@ pub struct Target {
 /// Whether a message that is published to a subscription's source reaches that subscription, and no other reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Publishing {
-    /// It does.
+    /// It does, as far as the host knows.
     Safe,
-    /// The source is a topic, and may have readers that the host doesn't know.
-    Unknown,
     /// It doesn't, for this reason.
     Unsafe(&'static str),
 }

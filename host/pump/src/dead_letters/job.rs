@@ -1,7 +1,7 @@
 //! The progress of a job, its connection to the operator (D-6) and its audit log (D-9).
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::collections::{BTreeSet, HashSet};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
@@ -37,6 +37,9 @@ pub(super) struct Job {
     results: Mutex<Vec<EntryReport>>,
     /// The ids in the filter that have no result yet.
     ids_without_result: Mutex<Option<BTreeSet<String>>>,
+    /// The ids in the filter that the index knows as ids of entries. They never select by a message's id, which a
+    /// sender may have chosen.
+    pub(super) entry_ids: OnceLock<HashSet<String>>,
 }
 
 /// Counts a request as waiting until it's dropped.
@@ -53,6 +56,7 @@ impl Job {
         let mut job = Self {
             id: format!("{:016x}", rand::random::<u64>()),
             ids_without_result: Mutex::new(request.filter.ids.clone()),
+            entry_ids: OnceLock::new(),
             request,
             started_at: shared.clock.wall(),
             shared,
@@ -83,8 +87,15 @@ impl Job {
     /// Whether the job redrives or discards this entry. It ignores later rejections, which may be its own messages.
     pub(super) fn selects(&self, entry: &Entry) -> bool {
         let filter = &self.request.filter;
-        let is_named = filter.ids.is_some();
-        !self.is_scan() && (is_named || !self.started_before(entry)) && filter.matches(entry)
+        let is_eligible = match &filter.ids {
+            Some(ids) => ids.contains(&entry.id) || !self.is_entry_id(&entry.message_id),
+            None => !self.started_before(entry),
+        };
+        !self.is_scan() && is_eligible && filter.matches(entry)
+    }
+
+    fn is_entry_id(&self, id: &str) -> bool {
+        self.entry_ids.get().is_some_and(|ids| ids.contains(id))
     }
 
     pub(super) fn started_before(&self, entry: &Entry) -> bool {
@@ -180,7 +191,9 @@ impl Job {
         self.audit(entry, result.label());
         if let Some(ids) = &mut *lock(&self.ids_without_result) {
             ids.remove(&entry.id);
-            ids.remove(&entry.message_id);
+            if !self.is_entry_id(&entry.message_id) {
+                ids.remove(&entry.message_id);
+            }
         }
         self.add_result(EntryReport { id: entry.id.clone(), result, detail });
     }
@@ -196,7 +209,8 @@ impl Job {
         let unknown =
             lock(&self.ids_without_result).take().filter(|_| has_read_all && !self.is_scan());
         for id in unknown.into_iter().flatten() {
-            let detail = "no dead letter with this id was found".to_owned();
+            let detail =
+                "no dead letter with this id was found; another reader may hold it".to_owned();
             self.add_result(EntryReport { id, result: EntryResult::NotFound, detail });
         }
         self.ended.cancel();

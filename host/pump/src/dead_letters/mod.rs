@@ -3,6 +3,7 @@
 //! Lists come from the index. Everything else is a job, which reads each destination once: start at `pass.rs`.
 
 mod catalog;
+mod coverage;
 mod job;
 mod pass;
 mod reader;
@@ -10,7 +11,7 @@ mod redrive;
 mod run;
 mod sink;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ const MAX_JOBS: usize = 16;
 const PAGE_SIZE: usize = 1_000;
 /// How long a summary waits for the brokers.
 const DEPTH_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long the index may lag behind a destination, because the host records a copy after the broker's confirmation.
+const RECORD_DELAY: Duration = Duration::from_millis(200);
 const MAX_CONCURRENT_DESTINATIONS: usize = 16;
 
 /// The dead letters of a host.
@@ -57,6 +60,27 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Shared {
+    /// The destinations that may have matching entries. The index has some in those that `with_matches` names.
+    fn destinations_for(
+        &self,
+        filter: &Filter,
+        with_matches: &HashSet<String>,
+    ) -> Vec<DestinationInfo> {
+        // A group belongs to one destination.
+        let is_located = filter.missing || (filter.group.is_some() && !with_matches.is_empty());
+        let may_match = |name: &String| {
+            let handler = || self.catalog.target(name).map(|target| target.handler);
+            filter.subscription.as_ref().is_none_or(|wanted| wanted == name)
+                && (filter.handler.is_none() || filter.handler == handler())
+        };
+        let mut destinations = self.catalog.destinations();
+        destinations.retain(|it| {
+            with_matches.contains(&it.name)
+                || (!is_located && it.subscriptions.iter().any(may_match))
+        });
+        destinations
+    }
+
     /// Visits the entries after the one with the id `after`, oldest first, for as long as `visit` returns true.
     async fn visit_entries(
         &self,
@@ -98,29 +122,45 @@ impl DeadLetterService {
     }
 
     async fn summarize(&self, filter: Filter) -> Result<Summary, StateError> {
+        let depths = self.depths().await;
+        let summary = self.count(&filter, &depths).await?;
+        if !summary.destinations.iter().any(DestinationCount::has_unknown) {
+            return Ok(summary);
+        }
+        sleep(RECORD_DELAY).await;
+        self.count(&filter, &depths).await
+    }
+
+    async fn count(
+        &self,
+        filter: &Filter,
+        depths: &HashMap<String, Option<u64>>,
+    ) -> Result<Summary, StateError> {
+        let new_count = |name: String| {
+            let depth = depths.get(&name).copied().flatten();
+            (name.clone(), DestinationCount { name, indexed: 0, missing: 0, depth })
+        };
+        let mut counts: HashMap<_, _> = self.destination_names().map(new_count).collect();
         let mut groups = Groups::default();
-        let mut counts: HashMap<_, _> = self.destination_names().map(|name| (name, 0)).collect();
-        let count = self.shared.visit_entries(None, |entry| {
-            if let Some(count) = counts.get_mut(&entry.destination)
-                && entry.state == EntryState::Waiting
-            {
-                *count += 1;
-                if filter.matches(&entry) {
-                    groups.add(&entry);
-                }
+        let visit = |entry: Entry| {
+            let Some(count) = counts.get_mut(&entry.destination) else { return true };
+            match entry.state {
+                EntryState::Missing => count.missing += 1,
+                _ => count.indexed += 1,
+            }
+            if is_listed(&entry, filter) {
+                groups.add(&entry);
             }
             true
-        });
-        let (counted, depths) = tokio::join!(count, self.depths());
-        counted?;
-        let destinations = self.destination_names().map(|name| DestinationCount {
-            indexed: counts.get(&name).copied().unwrap_or(0),
-            depth: depths.get(&name).copied().flatten(),
-            name,
-        });
+        };
+        self.shared.visit_entries(None, visit).await?;
+
         let groups = groups.into_sorted();
         let total = groups.iter().map(|group| group.count).sum();
-        Ok(Summary { total, groups, destinations: destinations.collect() })
+        let with_matches = groups.iter().map(|group| group.destination.clone()).collect();
+        let destinations = self.shared.destinations_for(filter, &with_matches);
+        let destinations = destinations.iter().filter_map(|it| counts.remove(&it.name)).collect();
+        Ok(Summary { total, groups, destinations })
     }
 
     async fn depths(&self) -> HashMap<String, Option<u64>> {
@@ -133,6 +173,10 @@ impl DeadLetterService {
     }
 }
 
+fn is_listed(entry: &Entry, filter: &Filter) -> bool {
+    entry.state != EntryState::Resolved && filter.matches(entry)
+}
+
 impl DeadLetters for DeadLetterService {
     fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
         Box::pin(self.summarize(filter))
@@ -143,8 +187,7 @@ impl DeadLetters for DeadLetterService {
             let destinations: Vec<_> = self.destination_names().collect();
             let mut entries = Vec::new();
             let collect = |entry: Entry| {
-                let is_selected = entry.state == EntryState::Waiting && filter.matches(&entry);
-                if is_selected && destinations.contains(&entry.destination) {
+                if is_listed(&entry, &filter) && destinations.contains(&entry.destination) {
                     entries.push(entry);
                 }
                 entries.len() <= limit

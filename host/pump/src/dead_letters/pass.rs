@@ -15,6 +15,7 @@ use pumphouse_contract::ports::Event;
 use tokio::time::{Instant, timeout};
 
 use super::catalog::DestinationInfo;
+use super::coverage::Coverage;
 use super::job::Job;
 use super::lock;
 use super::reader::Reader;
@@ -30,8 +31,10 @@ const PUBSUB_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 const MISSING_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_CONCURRENT_ENTRIES: usize = 32;
 
-const NOT_FOUND: &str =
-    "not in its destination: it has expired, or another host or program has removed or leased it";
+const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or program has removed or \
+     leased it; this host keeps a copy, which --missing selects";
+const BLOCKED: &str = "it delivers only the first of each ordering key until that is removed";
+const LEASED: &str = "another host or program has leased or just removed some; repeat the command";
 
 /// Why a pass ended early.
 pub(super) type PassResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
@@ -43,32 +46,34 @@ pub(super) struct Pass<'a> {
     redriver: Option<Redriver<'a>>,
     /// The entries that the pass isn't done with, by id. Their numbers order entries with the same time.
     pending: HashMap<String, (usize, Entry)>,
-    /// The ids that the index had for the destination at the start, without those that turned out to be missing.
-    indexed: HashSet<String>,
+    coverage: Coverage,
     /// The broker's count at the start.
     depth: Option<u64>,
+    counted_at: Timestamp,
     /// The number for the next pending entry.
     next_number: usize,
-    /// The entries that it has received, by id, with their ordering keys and times.
-    received: HashMap<String, (Option<String>, Timestamp)>,
+    /// The ids of the entries that have failed or weren't removed.
+    unsuccessful: HashSet<String>,
+    /// The number of entries that a discard has left, because no dry run can have shown them.
+    spared: usize,
     /// The first entry that failed or is missing, by subscription and ordering key. Later ones must not overtake them.
     failed: HashMap<(Option<String>, String), Entry>,
 }
 
 impl<'a> Pass<'a> {
     pub(super) fn new(job: &'a Job, destination: &'a DestinationInfo) -> Self {
-        let (sources, pending, received, failed) = Default::default();
-        let redriver = job.redrive().map(|options| Redriver { job, options, destination, sources });
         Self {
             job,
             destination,
-            redriver,
-            pending,
-            indexed: HashSet::new(),
+            redriver: job.redrive().map(|options| Redriver::new(job, options, destination)),
+            pending: HashMap::new(),
+            coverage: Coverage::default(),
             depth: None,
+            counted_at: job.started_at,
             next_number: 0,
-            received,
-            failed,
+            unsuccessful: HashSet::new(),
+            spared: 0,
+            failed: HashMap::new(),
         }
     }
 
@@ -89,11 +94,12 @@ impl<'a> Pass<'a> {
 
     async fn try_run(&mut self) -> PassResult {
         let (shared, name) = (&self.job.shared, &self.destination.name);
+        let wants_missing = self.job.request.filter.missing && !self.job.is_scan();
         let remember = |entry: Entry| {
-            if entry.destination != *name {
+            if entry.destination != *name || (entry.state == EntryState::Missing) != wants_missing {
                 return true;
             }
-            self.indexed.insert(entry.id.clone());
+            self.coverage.add_indexed(&entry);
             let is_wanted = self.job.is_scan() || self.job.selects(&entry);
             // Each pass also removes what earlier ones have left.
             if is_wanted || entry.state == EntryState::Resolved {
@@ -102,7 +108,12 @@ impl<'a> Pass<'a> {
             true
         };
         shared.visit_entries(None, remember).await?;
-        self.depth = timeout(OPEN_TIMEOUT, shared.catalog.depth(name)).await.unwrap_or(None);
+        if wants_missing {
+            return self.process(None, self.sorted_pending().into()).await;
+        }
+
+        self.depth = self.read_depth().await;
+        self.counted_at = shared.clock.wall();
         let source = timeout(OPEN_TIMEOUT, shared.catalog.open_reader(name)).await;
         let source = source.map_err(|_| "its broker did not answer in time")??;
         let reader = Reader::new(name.clone(), source, shared.clock.clone());
@@ -120,6 +131,11 @@ impl<'a> Pass<'a> {
         result
     }
 
+    async fn read_depth(&self) -> Option<u64> {
+        let depth = self.job.shared.catalog.depth(&self.destination.name);
+        timeout(OPEN_TIMEOUT, depth).await.unwrap_or(None)
+    }
+
     async fn process_all(&mut self, reader: &Reader, old_leases_end: Instant) -> PassResult {
         let wait = if self.destination.is_embedded { Duration::ZERO } else { RECEIVE_WAIT };
         let mut last_new_at = Instant::now();
@@ -132,7 +148,8 @@ impl<'a> Pass<'a> {
                 break;
             }
             let mut entries = self.job.shared.index.add(letters).await?;
-            entries.retain(|entry| self.mark_received(entry));
+            entries.retain(|entry| self.coverage.add_received(entry));
+            self.job.status().read += entries.len() as u64;
             // Later rejections don't prolong the pass, because they may never stop.
             let has_new = entries.iter().any(|entry| !self.job.started_before(entry));
             self.process_batch(reader, entries).await?;
@@ -144,14 +161,6 @@ impl<'a> Pass<'a> {
         }
         self.job.status().waiting_for = None;
         self.process_rest(reader).await
-    }
-
-    /// Returns whether the entry is new to this pass.
-    fn mark_received(&mut self, entry: &Entry) -> bool {
-        let position = (entry.ordering_key.clone(), entry.rejected_at);
-        let is_new = self.received.insert(entry.id.clone(), position).is_none();
-        self.job.status().read += u64::from(is_new);
-        is_new
     }
 
     /// Cloud brokers don't say that a queue is empty, so this depends on how long nothing new has arrived.
@@ -172,13 +181,8 @@ impl<'a> Pass<'a> {
 
     /// The pending entries that the broker hasn't delivered, although no earlier message with their key blocks them.
     fn missing(&self, reader: &Reader) -> Vec<Entry> {
-        let blocking = self.received.iter().filter(|(id, _)| reader.blocks_its_key(id));
-        let blocked_since: HashMap<_, _> = blocking.map(|(_, (key, at))| (key, *at)).collect();
-        let is_missing = |entry: &&Entry| {
-            let since = blocked_since.get(&entry.ordering_key);
-            !self.received.contains_key(&entry.id) && since.is_none_or(|at| entry.rejected_at < *at)
-        };
-        self.pending.values().map(|(_, entry)| entry).filter(is_missing).cloned().collect()
+        let ids = self.coverage.missing(reader).into_iter();
+        ids.filter_map(|id| self.pending.get(id)).map(|(_, entry)| entry.clone()).collect()
     }
 
     async fn process_batch(&mut self, reader: &Reader, entries: Vec<Entry>) -> PassResult {
@@ -188,25 +192,30 @@ impl<'a> Pass<'a> {
             if !is_waiting && !self.job.request.dry_run {
                 let detail = "after an earlier redrive or discard".to_owned();
                 resolved.push((entry, EntryResult::Removed, detail));
-            } else if self.job.selects(&entry) {
+            } else if !self.job.selects(&entry) {
+                self.pending.remove(&entry.id);
+            } else if self.discards_by_filter() && self.coverage.was_hidden(&entry) {
+                self.spared += 1;
+            } else {
                 self.add_pending(entry.clone());
                 // An unordered destination delivers in any order, so `process_rest` must sort these entries first.
                 if reader.is_ordered() || self.ordering_group(&entry).is_none() {
                     ready.push_back(entry);
                 }
-            } else {
-                self.pending.remove(&entry.id);
             }
         }
-        self.remove(reader, resolved).await?;
-        self.process(reader, ready).await
+        self.remove(Some(reader), resolved).await?;
+        self.process(Some(reader), ready).await
+    }
+
+    fn discards_by_filter(&self) -> bool {
+        self.redriver.is_none() && self.job.request.filter.ids.is_none()
     }
 
     /// Reports the missing entries. Then processes those that had to be sorted, and those that are blocked.
     async fn process_rest(&mut self, reader: &Reader) -> PassResult {
         let (mut not_found, mut removed) = (Vec::new(), Vec::new());
         for entry in self.missing(reader) {
-            self.indexed.remove(&entry.id);
             if entry.state == EntryState::Waiting {
                 self.report(&entry, EntryResult::NotFound, NOT_FOUND.to_owned());
                 not_found.push(entry.id);
@@ -215,32 +224,61 @@ impl<'a> Pass<'a> {
                 removed.push(entry.id);
             }
         }
-        self.check_completeness(reader, !not_found.is_empty());
-        self.job.shared.index.set_state(not_found, EntryState::Missing).await?;
-        self.job.shared.index.set_state(removed, EntryState::Removed).await?;
-        self.pending.retain(|_, (_, entry)| self.job.selects(entry));
-        self.process(reader, self.sorted_pending().into()).await
-    }
-
-    /// Reports an error if the destination has messages that the pass couldn't see. Otherwise an export would look
-    /// complete. The broker's count alone isn't enough for that, because it lags behind on SQS.
-    fn check_completeness(&self, reader: &Reader, has_missing: bool) {
-        let is_blocked = self.received.keys().any(|id| reader.blocks_its_key(id));
-        let new = self.received.keys().filter(|id| !self.indexed.contains(*id)).count();
-        let known = (self.indexed.len() + new) as u64;
-        let may_have_more = self.depth.map_or(self.job.is_scan(), |depth| depth > known);
-        if may_have_more && (is_blocked || has_missing) && self.job.request.filter.ids.is_none() {
-            let why = match is_blocked {
-                true => "it delivers only the first of each ordering key until that is removed",
-                false => "another host or program has leased or removed some",
-            };
+        if let Some(why) = self.why_incomplete(reader, !not_found.is_empty()).await {
             let name = &self.destination.name;
             self.job.status().errors.push(format!("{name} may have more dead letters: {why}"));
         }
+        self.job.shared.index.set_state(not_found, EntryState::Missing).await?;
+        self.job.shared.index.set_state(removed, EntryState::Removed).await?;
+        self.pending.retain(|_, (_, entry)| self.job.selects(entry));
+        self.process(Some(reader), self.sorted_pending().into()).await
     }
 
-    /// Redrives or discards entries, several at a time.
-    async fn process(&mut self, reader: &Reader, mut entries: VecDeque<Entry>) -> PassResult {
+    /// Why the destination may have selected messages that the pass hasn't processed, if it may.
+    async fn why_incomplete(&self, reader: &Reader, has_missing: bool) -> Option<&'static str> {
+        let filter = &self.job.request.filter;
+        if filter.ids.is_some() {
+            return None; // each id gets a result
+        }
+        if self.spared > 0 {
+            return Some(
+                "some were hidden behind the discarded ones, and were kept; --save discards those too",
+            );
+        }
+
+        // An entry that stays already has a result that says so.
+        let until = filter.until.unwrap_or(self.job.started_at);
+        let hides_selected =
+            |(id, at): &(&str, Timestamp)| *at <= until && !self.unsuccessful.contains(*id);
+        let blocking = self.coverage.blocking(reader);
+        let Some(depth) = self.depth else {
+            return if self.destination.reports_depth {
+                Some("its broker did not report their number; repeat the command")
+            } else if blocking.iter().any(hides_selected) {
+                Some(BLOCKED)
+            } else {
+                (has_missing && self.job.is_scan()).then_some(LEASED)
+            };
+        };
+
+        let blocked = self.coverage.count_blocked(reader);
+        if depth <= (self.coverage.count_received(self.counted_at) + blocked) as u64 {
+            return None;
+        }
+        // The others may have been removed meanwhile, or the count may have lagged behind.
+        let known = (reader.count_held() + blocked) as u64;
+        if self.read_depth().await.is_some_and(|depth| depth <= known) {
+            return None;
+        }
+        Some(if blocking.is_empty() { LEASED } else { BLOCKED })
+    }
+
+    /// Redrives or discards entries, several at a time. Without a reader, they are only in the index.
+    async fn process(
+        &mut self,
+        reader: Option<&Reader>,
+        mut entries: VecDeque<Entry>,
+    ) -> PassResult {
         while !entries.is_empty()
             && let Some(count) = self.job.wait_to_begin(self.count_concurrent(&entries)).await
         {
@@ -280,21 +318,29 @@ impl<'a> Pass<'a> {
     }
 
     /// Does everything that comes before an entry's removal.
-    async fn attempt(&self, reader: &Reader, entry: &Entry) -> Attempt {
+    async fn attempt(&self, reader: Option<&Reader>, entry: &Entry) -> Attempt {
         let (destination, dry_run) = (&self.destination.name, self.job.request.dry_run);
         if let Some(first) = self.ordering_group(entry).and_then(|order| self.failed.get(&order))
             // A missing entry may be a later one.
-            && (first.rejected_at <= entry.rejected_at || reader.holds(&first.id))
+            && (first.rejected_at <= entry.rejected_at || reader.is_some_and(|it| it.holds(&first.id)))
         {
             return Err(format!("{} has the same ordering key and must succeed first", first.id));
         }
         // Another host may have received it meanwhile.
-        if reader.has_lost(&entry.id) {
+        if reader.is_some_and(|it| it.has_lost(&entry.id)) {
             return Err("its lease ended before its turn; repeat the command".to_owned());
         }
         self.job.audit(entry, "started");
         let (result, detail) = match (&self.redriver, entry.state) {
-            (Some(redriver), EntryState::Waiting) => redriver.redrive(entry).await?,
+            (Some(redriver), EntryState::Waiting | EntryState::Missing) => {
+                redriver.redrive(entry).await?
+            }
+            (None, EntryState::Missing) if dry_run => {
+                (EntryResult::Planned, "to remove it from this host's index".to_owned())
+            }
+            (None, EntryState::Missing) => {
+                (EntryResult::Discarded, "from this host's index".to_owned())
+            }
             _ if dry_run => (EntryResult::Planned, format!("to remove it from {destination}")),
             (None, EntryState::Waiting) => (EntryResult::Discarded, format!("from {destination}")),
             _ => (EntryResult::Removed, "from this host's list earlier".to_owned()),
@@ -310,16 +356,22 @@ impl<'a> Pass<'a> {
     /// Removes resolved entries from the destination, and reports their results.
     async fn remove(
         &mut self,
-        reader: &Reader,
+        reader: Option<&Reader>,
         resolved: Vec<(Entry, EntryResult, String)>,
     ) -> PassResult {
         let ids: Vec<_> = resolved.iter().map(|(entry, ..)| entry.id.clone()).collect();
-        let errors = reader.remove(&ids).await;
+        let errors = match reader {
+            Some(reader) => reader.remove(&ids).await,
+            None => HashMap::new(),
+        };
         for (entry, result, detail) in resolved {
             let why = match errors.get(&entry.id) {
-                Some(error) if reader.holds(&entry.id) => error,
+                Some(error) if reader.is_some_and(|it| it.holds(&entry.id)) => error,
                 Some(_) => "an earlier dead letter has the same ordering key and must go first",
                 None => {
+                    if let Some(reader) = reader {
+                        self.coverage.add_removed(reader, &entry);
+                    }
                     self.report(&entry, result, detail);
                     continue;
                 }
@@ -361,6 +413,9 @@ impl<'a> Pass<'a> {
             return;
         }
         self.job.report(entry, result, detail);
+        if !result.is_success() {
+            self.unsuccessful.insert(entry.id.clone());
+        }
         if matches!(result, EntryResult::Failed | EntryResult::NotFound)
             && let Some(order) = self.ordering_group(entry)
             && self.failed.get(&order).is_none_or(|first| entry.rejected_at < first.rejected_at)

@@ -60,6 +60,10 @@ impl Reader {
         lock(&self.leased).contains_key(id)
     }
 
+    pub(super) fn count_held(&self) -> usize {
+        lock(&self.leased).len()
+    }
+
     /// Whether the entry was received, but its lease has ended.
     pub(super) fn has_lost(&self, id: &str) -> bool {
         lock(&self.leased).get(id).is_some_and(|it| it.lease.until <= self.clock.mono())
@@ -86,11 +90,12 @@ impl Reader {
     }
 
     fn hold(&self, delivery: Delivery, position: usize) -> DeadLetter {
-        let Delivery { message, undecodable, receipt, lease, .. } = delivery;
+        let Delivery { message, undecodable, moved_from, receipt, lease, .. } = delivery;
         let leased =
             Leased { receipt, lease, position, has_ordering_key: message.ordering_key.is_some() };
         let message = Arc::unwrap_or_clone(message);
-        let mut letter = DeadLetter::new(&self.destination, message, self.clock.wall());
+        let mut letter =
+            DeadLetter::received(&self.destination, message, moved_from, self.clock.wall());
         if let Some(error) = undecodable {
             letter.entry.error = RejectionCause::Undecodable(error).to_string();
         }

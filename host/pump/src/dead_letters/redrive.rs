@@ -6,28 +6,40 @@ use std::sync::Arc;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryResult, Redrive, Via};
 use pumphouse_contract::ports::{PublishError, Sink};
-use pumphouse_contract::{Message, Outgoing};
-use tokio::sync::Mutex;
+use pumphouse_contract::{Message, Outgoing, Reason};
+use tokio::sync::{Mutex, OnceCell};
 use tokio::time::timeout;
 
 use super::catalog::{DestinationInfo, Publishing, Target};
 use super::job::Job;
+use crate::Pump;
 use crate::inject::{InjectError, MIN_TIME_LIMIT};
 use crate::log::MAX_TEXT_BYTES;
+use crate::settings::{DeduplicationKey, Subscription};
 
 /// The result of an entry and where it went, or why it stays.
 pub(super) type Attempt = Result<(EntryResult, String), String>;
 
 /// Redrives the entries of one destination.
 pub(super) struct Redriver<'a> {
-    pub(super) job: &'a Job,
-    pub(super) options: &'a Redrive,
-    pub(super) destination: &'a DestinationInfo,
+    job: &'a Job,
+    options: &'a Redrive,
+    destination: &'a DestinationInfo,
+    /// Whether a broker moves messages to the destination.
+    is_native: OnceCell<bool>,
     /// The sources that are open for publishing, by subscription.
-    pub(super) sources: Mutex<HashMap<String, Arc<dyn Sink>>>,
+    sources: Mutex<HashMap<String, Arc<dyn Sink>>>,
 }
 
-impl Redriver<'_> {
+impl<'a> Redriver<'a> {
+    pub(super) fn new(
+        job: &'a Job,
+        options: &'a Redrive,
+        destination: &'a DestinationInfo,
+    ) -> Self {
+        Self { job, options, destination, is_native: OnceCell::new(), sources: Mutex::default() }
+    }
+
     /// The subscription that gets an entry, if it exists.
     pub(super) fn target(&self, entry: &Entry) -> Option<Target> {
         self.job.shared.catalog.target(entry.subscription.as_ref().or(self.options.to.as_ref())?)
@@ -39,17 +51,24 @@ impl Redriver<'_> {
         let letter = letter.map_err(|error| error.to_string())?;
         let letter = letter.filter(|letter| letter.entry.id == entry.id);
         let letter = letter.ok_or("the index has lost the message; try again")?;
-        let (subscription, target) = self.check_target(&letter)?;
-        if entry.is_undecodable() && self.options.body.is_none() {
-            return Err("its body can't be decoded; send a corrected one with --with-body".into());
-        }
+        let (subscription, target) = self.check_target(&letter).await?;
+        let Target { handler, source, pump, .. } = &target;
+        let pump = pump.as_ref();
+        let pump = pump.ok_or("the subscription has not started; `pumphouse status` says why")?;
+
+        let letter = self.decode(letter, &pump.inner.subscription)?;
         let message = letter.into_redriven(self.options.body.clone());
-        let Target { handler, source, .. } = &target;
-        Ok(match (self.choose_via(entry, &target)?, self.job.request.dry_run) {
+        if self.options.via == Via::Source
+            && let Some(why) = why_not_publish(&target, &pump.inner.subscription, &message)
+        {
+            return Err(format!("can't publish to {source}, because {why}; use --via handler"));
+        }
+
+        Ok(match (self.options.via, self.job.request.dry_run) {
             (Via::Handler, true) => (EntryResult::Planned, format!("to call {handler}")),
             (Via::Source, true) => (EntryResult::Planned, format!("to publish to {source}")),
             (Via::Handler, false) => {
-                let id = self.call_handler(entry, &target, message).await?;
+                let id = self.call_handler(entry, pump, message).await?;
                 (EntryResult::Handled, format!("by {handler} as {id}"))
             }
             (Via::Source, false) => {
@@ -62,15 +81,9 @@ impl Redriver<'_> {
 
     /// Finds the subscription that rejected the message. Any program with access to the destination can write the
     /// metadata, so it must agree with the configuration (D-3).
-    fn check_target(&self, letter: &DeadLetter) -> Result<(String, Target), String> {
+    async fn check_target(&self, letter: &DeadLetter) -> Result<(String, Target), String> {
         let (entry, to) = (&letter.entry, self.options.to.as_ref());
-        let DestinationInfo {
-            name: destination,
-            subscriptions,
-            has_several_tenants,
-            is_native,
-            ..
-        } = self.destination;
+        let DestinationInfo { name: destination, subscriptions, .. } = self.destination;
         let Some(name) = entry.subscription.as_ref().or(to) else {
             let choices = shorten(&subscriptions.join(" or "), MAX_TEXT_BYTES);
             return Err(format!("it names no subscription; add --to {choices}"));
@@ -80,8 +93,13 @@ impl Redriver<'_> {
         if !subscriptions.contains(name) {
             return Err(format!("{destination} is not a destination of subscription {name}"));
         }
-        let is_owner_unknown = *has_several_tenants && (*is_native || entry.subscription.is_none());
-        if is_owner_unknown && (to != Some(name) || self.job.request.filter.ids.is_none()) {
+        if let Some(queue) = &entry.moved_from
+            && short_name(queue) != short_name(&target.source)
+        {
+            return Err(format!("it comes from {queue}, which subscription {name} doesn't read"));
+        }
+        let is_confirmed = to == Some(name) && self.job.request.filter.ids.is_some();
+        if !is_confirmed && self.is_owner_unknown(letter).await {
             return Err(format!(
                 "it may belong to another tenant; if not, redrive it by its id with --to {name}"
             ));
@@ -102,28 +120,42 @@ impl Redriver<'_> {
         Ok((name.clone(), target))
     }
 
-    /// Ordered messages go through their source if that is safe, because only the broker orders the calls of all hosts.
-    fn choose_via(&self, entry: &Entry, target: &Target) -> Result<Via, String> {
-        let is_ordered = target.is_ordered && entry.ordering_key.is_some();
-        match (self.options.via, target.publishing) {
-            (Some(Via::Source), Publishing::Unsafe(why)) => {
-                Err(format!("can't publish to {}, because {why}; use --via handler", target.source))
-            }
-            (Some(via), _) => Ok(via),
-            (None, Publishing::Safe) if is_ordered => Ok(Via::Source),
-            (None, _) => Ok(Via::Handler),
+    /// Whether the message may belong to another tenant than its metadata says.
+    async fn is_owner_unknown(&self, letter: &DeadLetter) -> bool {
+        if !self.destination.has_several_tenants || letter.is_own {
+            return false;
         }
+        let ask_broker = || self.job.shared.catalog.is_native(&self.destination.name);
+        letter.entry.subscription.is_none()
+            || letter.has_pubsub_attributes()
+            || *self.is_native.get_or_init(ask_broker).await
+    }
+
+    /// Decodes the message with the subscription's current settings, which may have been wrong when it was rejected.
+    fn decode(
+        &self,
+        letter: DeadLetter,
+        subscription: &Subscription,
+    ) -> Result<DeadLetter, String> {
+        let error = match subscription.source.decode_again(&letter.message) {
+            Some(Ok(message)) => return Ok(DeadLetter { message, ..letter }),
+            // The body was decoded before its rejection, or it will be replaced.
+            _ if !letter.entry.is_undecodable() || self.options.body.is_some() => {
+                return Ok(letter);
+            }
+            Some(Err(error)) => format!(" ({})", shorten(&error, MAX_TEXT_BYTES)),
+            None => String::new(),
+        };
+        Err(format!("its body can't be decoded{error}; send a corrected one with --with-body"))
     }
 
     /// Returns the new message id.
     async fn call_handler(
         &self,
         entry: &Entry,
-        target: &Target,
+        pump: &Pump,
         message: Message,
     ) -> Result<String, String> {
-        let pump = target.pump.as_ref();
-        let pump = pump.ok_or("the subscription has not started; `pumphouse status` says why")?;
         let id = message.id.clone();
         match pump.inner.inject(message).await {
             Ok(()) => Ok(id),
@@ -155,4 +187,31 @@ impl Redriver<'_> {
         sources.insert(subscription.to_owned(), source.clone());
         Ok(source)
     }
+}
+
+/// Why the message could reach other readers, or be dropped, after its dead letter was removed (D-1).
+fn why_not_publish(
+    target: &Target,
+    subscription: &Subscription,
+    message: &Message,
+) -> Option<&'static str> {
+    if let Publishing::Unsafe(why) = target.publishing {
+        return Some(why);
+    }
+    if Reason::ALL.into_iter().any(|reason| subscription.sinks.for_reason(reason).is_none()) {
+        return Some(
+            "the subscription has no `dead_letter`, so another rejection could discard it",
+        );
+    }
+    match subscription.deduplicate.as_ref().map(|settings| &settings.key) {
+        Some(DeduplicationKey::Header(name)) if message.headers.get(name).is_some() => {
+            Some("`deduplicate.key` could drop it as a duplicate")
+        }
+        _ => None,
+    }
+}
+
+/// A queue's name without the rest of a URL or an ARN.
+fn short_name(queue: &str) -> &str {
+    queue.trim_end_matches('/').rsplit(['/', ':']).next().unwrap_or(queue)
 }

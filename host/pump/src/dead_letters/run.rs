@@ -1,6 +1,6 @@
 //! Chooses the destinations of a job, and reads them concurrently.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
@@ -21,45 +21,51 @@ pub(super) async fn run_all(job: Arc<Job>) {
         }
         Err(error) => job.status().errors.push(error.to_string()),
     }
+    if let Err(error) = job.shared.index.erase_deleted().await {
+        job.status().errors.push(format!("removed messages may still be on the disk: {error}"));
+    }
     job.end();
 }
 
 async fn find_destinations(job: &Job) -> PassResult<Vec<DestinationInfo>> {
-    let (filter, catalog) = (&job.request.filter, &job.shared.catalog);
-    let mut with_matches = HashSet::new();
-    let mut unknown_ids = filter.ids.clone();
-    let (mut message_ids, mut ambiguous_id) = (HashSet::new(), None);
+    let filter = &job.request.filter;
+    if job.is_scan() && filter.missing {
+        return Ok(Vec::new()); // they are only in the index
+    }
+
+    let (mut with_matches, mut entry_ids) = (HashSet::new(), HashSet::new());
+    let mut matches_by_message_id = HashMap::<String, usize>::new();
     if *filter != Default::default() {
         let visit = |entry: Entry| {
+            let is_named = filter.ids.as_ref().map(|ids| ids.contains(&entry.id));
             if filter.matches(&entry) {
-                unknown_ids.iter_mut().for_each(|ids| _ = ids.remove(&entry.id));
-                let is_by_message_id =
-                    filter.ids.as_ref().is_some_and(|ids| !ids.contains(&entry.id));
-                if is_by_message_id && !message_ids.insert(entry.message_id.clone()) {
-                    ambiguous_id = Some(entry.message_id);
-                }
                 with_matches.insert(entry.destination);
+                if is_named == Some(false) {
+                    *matches_by_message_id.entry(entry.message_id).or_default() += 1;
+                }
+            }
+            if is_named == Some(true) {
+                entry_ids.insert(entry.id);
             }
             true
         };
         job.shared.visit_entries(None, visit).await?;
     }
-    if let Some(id) = ambiguous_id.filter(|_| !job.is_scan()) {
+
+    matches_by_message_id.retain(|id, count| *count > 1 && !entry_ids.contains(id));
+    if !job.is_scan()
+        && let Some(id) = matches_by_message_id.keys().next()
+    {
         return Err(
             format!("several dead letters have the message id {id}; use their own ids").into()
         );
     }
-    // Each id and each group belongs to one destination.
-    let is_located = unknown_ids.as_ref().is_some_and(BTreeSet::is_empty)
-        || (filter.group.is_some() && !with_matches.is_empty());
-    let may_match = |name: &String| {
-        let handler = || catalog.target(name).map(|target| target.handler);
-        filter.subscription.as_ref().is_none_or(|wanted| wanted == name)
-            && (filter.handler.is_none() || filter.handler == handler())
-    };
-    let mut destinations = catalog.destinations();
-    destinations.retain(|it| {
-        with_matches.contains(&it.name) || (!is_located && it.subscriptions.iter().any(may_match))
-    });
+
+    let knows_all_ids = filter.ids.as_ref().is_some_and(|ids| ids.len() == entry_ids.len());
+    job.entry_ids.get_or_init(|| entry_ids);
+    let mut destinations = job.shared.destinations_for(filter, &with_matches);
+    if knows_all_ids {
+        destinations.retain(|destination| with_matches.contains(&destination.name));
+    }
     Ok(destinations)
 }

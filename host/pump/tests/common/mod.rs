@@ -182,6 +182,7 @@ impl FakeSource {
                 ..Message::default()
             }),
             undecodable: None,
+            moved_from: None,
             broker_count: if is_unreadable {
                 BrokerCount::Unreadable("many".into())
             } else {

@@ -103,6 +103,8 @@ impl SinkSpec {
 pub struct QueueProperties {
     /// `maxReceiveCount` of the redrive policy, if there is one.
     pub native_limit: Option<u32>,
+    /// `deadLetterTargetArn` of the redrive policy, if there is one.
+    pub native_dead_letter: Option<String>,
     /// How long the queue keeps messages.
     pub retention: Option<Duration>,
 }

@@ -25,6 +25,7 @@ pub(crate) fn to_delivery(received: ReceivedMessage, lease: Lease) -> Delivery {
         lease,
         receipt: Receipt::from(received.ack_id),
         undecodable: None,
+        moved_from: None,
         message: Arc::new(decode(message)),
     }
 }

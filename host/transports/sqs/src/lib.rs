@@ -69,6 +69,12 @@ impl Sqs {
         Ok(Arc::new(SqsSink::new(self, spec.queue, url, max_message_bytes)))
     }
 
+    /// Whether SQS's own policy moves the messages of a queue to `dead_letter`. False if the policy can't be read.
+    pub async fn moves_messages(&self, spec: &SourceSpec, dead_letter: &str) -> bool {
+        let target = self.properties(spec).await.ok().and_then(|it| it.native_dead_letter);
+        target.is_some_and(|arn| name::short_name(&arn) == name::short_name(dead_letter))
+    }
+
     /// Reads the queue's redrive policy and retention.
     ///
     /// # Errors

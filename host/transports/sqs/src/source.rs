@@ -7,13 +7,13 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Delivery, Lease, Receipt};
+use pumphouse_contract::{Delivery, Lease, Message, Receipt};
 use pumphouse_transport::{ceil_seconds, saturating_i32};
 
 use crate::calls::call_aws;
 use crate::name::is_fifo;
 use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
-use crate::wire::incoming::{has_id_and_receipt, to_delivery};
+use crate::wire::incoming::{decode_again, has_id_and_receipt, to_delivery};
 use crate::wire::receipt;
 use crate::{Envelope, SourceSpec, Sqs};
 
@@ -23,12 +23,13 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 const LINGER: Duration = Duration::from_millis(5);
 
 /// The system attributes that deliveries need. Requesting `All` would transfer and parse more.
-const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 5] = [
+const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 6] = [
     MessageSystemAttributeName::ApproximateReceiveCount,
     MessageSystemAttributeName::ApproximateFirstReceiveTimestamp,
     MessageSystemAttributeName::SentTimestamp,
     MessageSystemAttributeName::MessageGroupId,
     MessageSystemAttributeName::AwsTraceHeader,
+    MessageSystemAttributeName::DeadLetterQueueSourceArn,
 ];
 
 pub(crate) struct SqsSource {
@@ -120,6 +121,10 @@ impl Source for SqsSource {
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
         Box::pin(self.settler.settle(batch))
+    }
+
+    fn decode_again(&self, message: &Message) -> Option<Result<Message, String>> {
+        Some(decode_again(message.clone(), self.envelope))
     }
 
     /// Does nothing: queues share the connections, which close when the last client is dropped.

@@ -15,6 +15,7 @@ use tracing::Level;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case};
 use crate::fixture::{Fixture, ensure_eq};
+use crate::host::HostOptions;
 use crate::operator::{Operator, job, via};
 
 pub(super) const CASES: &[Case] = &[
@@ -57,15 +58,27 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 async fn refusal(fixture: Fixture) -> Result<Verdict> {
-    let operator = Operator::start(&fixture).await?;
+    let options = HostOptions { invalid_message: None, ..HostOptions::budget(1) };
+    let operator = Operator::start_with(&fixture, options).await?;
     *operator.catalog.publishing() = Publishing::Unsafe("it is shared");
     let entry = operator.poison("a", "a", ack()).await?;
-    // The same text as in the host's own rejection, which not every broker can cause.
-    let undecodable = operator.poison("b", "the message could not be decoded: bad", ack()).await?;
-    let status = operator.run(job(via(Via::Source), &[&entry, &undecodable]), &[Failed; 2]).await?;
-    let text = format!("{status:?}");
-    ensure!(text.contains("it is shared") && text.contains("--with-body"), "{text}");
-    ensure_eq("calls", operator.host.calls.len(), 2)?;
+    let status = operator.run(job(via(Via::Source), &[&entry]), &[Failed]).await?;
+    ensure!(format!("{status:?}").contains("it is shared"), "{status:?}");
+    ensure_eq("calls", operator.host.calls.len(), 1)?;
+
+    if fixture.configuration().decodes_everything() {
+        // The same text as in the host's own rejection, which this broker can't cause.
+        operator.poison("b", "the message could not be decoded: bad", ack()).await?;
+    } else {
+        operator.queues.send_undecodable("b").await?;
+        operator.host.wait_for_events("CopyPublished", 2).await?;
+    }
+    let calls = operator.host.calls.len();
+    let undecodable = operator.entries().await?.pop().context("no entry")?;
+    let status = operator.run(job(via(Via::Handler), &[&undecodable]), &[Failed]).await?;
+    ensure!(format!("{status:?}").contains("--with-body"), "{status:?}");
+    ensure_eq("calls", operator.host.calls.len(), calls)?;
+
     let corrected = Redrive { body: Some(r#"{"tag":"corrected"}"#.into()), ..Redrive::default() };
     operator.run(job(Operation::Redrive(corrected), &[&undecodable]), &[Handled]).await?;
     operator.host.wait_for_ack("corrected").await?;
@@ -79,7 +92,7 @@ async fn disconnect(fixture: Fixture) -> Result<Verdict> {
         operator.poison(tag, tag, json!({ "do": "sleep", "ms": 2_000 })).await?;
     }
     // At this rate, entries begin one by one.
-    let slow = Redrive { rate: 1.try_into().ok(), via: Some(Via::Handler), ..Redrive::default() };
+    let slow = Redrive { rate: 1.try_into().ok(), ..Redrive::default() };
     let id = operator.begin(job(Operation::Redrive(slow), &[]))?;
     tokio::select! {
         status = operator.finish(&id) => anyhow::bail!("the job ended: {status:?}"),

@@ -26,13 +26,13 @@ pub(super) const CASES: &[Case] = &[
         "D-1",
         "handler",
         direct,
-        "a direct redrive keeps the subscription's concurrency and order, and removes the entry after the handler's answer"
+        "by default, a redrive calls the handler, keeps the subscription's concurrency and order, and removes the entry after the handler's answer"
     ),
     case!(
         "D-1",
         "source",
         through_source,
-        "a redrive through the source removes the entry only after the broker's confirmation"
+        "a redrive through the source removes the entry only after the broker's confirmation, and is refused if `deduplicate` could drop the message"
     ),
     case!(
         "D-1",
@@ -44,7 +44,7 @@ pub(super) const CASES: &[Case] = &[
         "D-2",
         "",
         identity,
-        "a redriven message has a new id, a link to the old one, the count 0 and no rejection metadata"
+        "a redriven message has a new id, its old and its first id, its first time, the count 0 and no rejection metadata"
     ),
     case!(
         "D-3",
@@ -71,7 +71,7 @@ async fn direct(fixture: Fixture) -> Result<Verdict> {
     let entry = operator.poison("k", "old", ack()).await?;
     operator.queues.send_keyed("k", "new", json!({ "do": "sleep", "ms": 1_500 })).await?;
     operator.host.wait_for_calls("new", 1).await?;
-    operator.run(job(via(Via::Handler), &[&entry]), &[Handled]).await?;
+    operator.run(job(Operation::Redrive(Redrive::default()), &[&entry]), &[Handled]).await?;
     let redriven = operator.host.calls.for_tag("old").pop().context("no call")?;
     ensure!(redriven.ended.is_some_and(|(_, result)| result == "Ok(Ack)"), "no answer yet");
     if operator.is_ordered() || fixture.cell().dispatch == Dispatch::Sequential {
@@ -84,8 +84,16 @@ async fn direct(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
+/// A host that deduplicates by the header `customer`.
+async fn start_deduplicating(fixture: &Fixture) -> Result<Operator> {
+    let mut options = HostOptions::budget(1);
+    let key = DeduplicationKey::Header("customer".into());
+    options.deduplicate = Some((Arc::new(MemoryState::new()), key));
+    Operator::start_with(fixture, options).await
+}
+
 async fn through_source(fixture: Fixture) -> Result<Verdict> {
-    let operator = Operator::start(&fixture).await?;
+    let operator = start_deduplicating(&fixture).await?;
     let entry = operator.poison("k", "a", ack()).await?;
     operator.catalog.source.unconfirmed.store(1, SeqCst);
     operator.run(job(via(Via::Source), &[&entry]), &[Failed]).await?;
@@ -99,6 +107,12 @@ async fn through_source(fixture: Fixture) -> Result<Verdict> {
     // The repeat has the same deduplication id (D-2).
     let deduplicates = fixture.configuration().is_fifo() || fixture.configuration().is_embedded();
     ensure_eq("calls", operator.host.calls.len(), if deduplicates { 2 } else { 3 })?;
+
+    operator.queues.send_message(with_header("b", until_redriven("b", ack()))).await?;
+    operator.host.wait_for_events("CopyPublished", 2).await?;
+    let entry = operator.entries().await?.pop().context("no entry")?;
+    let status = operator.run(job(via(Via::Source), &[&entry]), &[Failed]).await?;
+    ensure!(format!("{status:?}").contains("deduplicate.key"), "{status:?}");
     Ok(Holds)
 }
 
@@ -109,8 +123,7 @@ async fn order(fixture: Fixture) -> Result<Verdict> {
         operator.poison("k", tag, ack()).await?;
     }
     operator.lose_index()?;
-    let result = if operator.is_ordered() { Published } else { Handled };
-    operator.run(job(Operation::Redrive(Redrive::default()), &[]), &[result; 4]).await?;
+    operator.run(job(Operation::Redrive(Redrive::default()), &[]), &[Handled; 4]).await?;
     operator.wait_for_depth(0).await?;
     if !operator.is_ordered() {
         return Ok(NotApplicable);
@@ -150,7 +163,12 @@ async fn identity(fixture: Fixture) -> Result<Verdict> {
         ensure_eq("count", new.count, 0)?;
         let Message { mut headers, body, .. } = Message::clone(&new.message);
         ensure_eq("link", headers.text(names::REDRIVEN_FROM), Some(&old.message.id))?;
-        headers.remove(names::REDRIVEN_FROM);
+        ensure_eq("first id", headers.text(names::FIRST_MESSAGE_ID), Some(&old.message.id))?;
+        let first_time = headers.text(names::FIRST_PUBLISHED_AT).and_then(Timestamp::parse);
+        ensure_eq("first time", first_time, old.message.published_at)?;
+        for name in [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT] {
+            headers.remove(name);
+        }
         ensure_eq("contents", (&headers, &body), (&old.message.headers, &old.message.body))?;
     }
     Ok(Holds)
@@ -180,7 +198,7 @@ async fn target(fixture: Fixture) -> Result<Verdict> {
         ensure!(status.results.iter().any(|it| it.detail.contains(error)), "{error}: {status:?}");
     }
     ensure_eq("calls", operator.host.calls.len(), 0)?;
-    let named = Redrive { to: Some(name.clone()), via: Some(Via::Handler), ..Redrive::default() };
+    let named = Redrive { to: Some(name.clone()), ..Redrive::default() };
     let results = [Handled, Failed, Failed, Failed, Failed];
     operator.run(job(Operation::Redrive(named), &[]), &results).await?;
     operator.host.wait_for_ack("plain").await?;
@@ -189,10 +207,7 @@ async fn target(fixture: Fixture) -> Result<Verdict> {
 }
 
 async fn stays(fixture: Fixture) -> Result<Verdict> {
-    let mut options = HostOptions::budget(1);
-    let key = DeduplicationKey::Header("customer".into());
-    options.deduplicate = Some((Arc::new(MemoryState::new()), key));
-    let operator = Operator::start_with(&fixture, options).await?;
+    let operator = start_deduplicating(&fixture).await?;
     let answers = [("deferred", defer()), ("rejected", reject("none")), ("trap", json!("trap"))];
     for (tag, answer) in answers {
         operator.poison(tag, tag, answer).await?;
@@ -240,6 +255,6 @@ async fn history(fixture: Fixture) -> Result<Verdict> {
         let letter = operator.service.get(entry.id.clone()).await?.context("no message")?;
         header_counts.push(letter.message.headers.len());
     }
-    ensure_eq("headers", header_counts, vec![names::RESERVED.len() + 3; 3])?;
+    ensure_eq("headers", header_counts, vec![names::RESERVED.len() + 5; 3])?;
     Ok(Holds)
 }

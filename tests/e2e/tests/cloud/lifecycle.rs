@@ -231,8 +231,10 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
         let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
     }
     let host = env.start();
-    let summary = env.dead_letters(&[]).ok();
+    let summary = env.dead_letters(&[]);
     assert!(summary.stderr.contains("--scan reads it"), "{summary:?}");
+    // It fails if the broker has counted messages that the host doesn't know.
+    assert_eq!(summary.code == 1, summary.stderr.contains("this host knows 0"), "{summary:?}");
     assert_eq!(ids(&["list", "--json", "--scan"]), recorded);
     assert_eq!(ids(&["redrive", "--json", "--all"]), recorded);
     host.wait_until(TIMEOUT, "all handled", || env.done_ids().len() == count);

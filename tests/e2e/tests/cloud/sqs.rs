@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use pumphouse_e2e::script::{done, handler, hang_once, reject};
+use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT};
 use pumphouse_test_brokers::proxy::Proxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
@@ -19,6 +19,8 @@ pumphouse_e2e::tests! {
     the_example_works,
     the_status_shows_how_many_messages_wait,
     an_enveloped_source_unwraps_sns_notifications,
+    a_redrive_decodes_with_the_corrected_envelope,
+    d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy,
     // Runs alone.
     [a_shared_dead_letter_queue_is_checked_once],
 }
@@ -175,6 +177,75 @@ fn an_enveloped_source_unwraps_sns_notifications() {
     });
     host.wait_until_done(TIMEOUT, &sqs.send_to_all("a", &notification));
     sqs.stop_and_assert_empty(host);
+}
+
+fn a_redrive_decodes_with_the_corrected_envelope() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    let [plain, wrapped] = ["plain", "wrapped"].map(|name| format!("{}-{name}", sqs.prefix));
+    let config = |enveloped: &str| {
+        let subscriptions = [&plain, &wrapped].map(|queue| {
+            let envelope = if queue == enveloped { "enveloped" } else { "raw" };
+            format!(
+                "[subscriptions.{queue}]\nhandler = \"acme/work\"\nmax_deliveries = 1\n\
+                 source.sqs = {{ queue = \"{queue}\", envelope = \"{envelope}\" }}\n\
+                 dead_letter.sqs.queue = \"dead-{plain}\"\n"
+            )
+        });
+        sqs.section() + &handler("10s") + &subscriptions.concat()
+    };
+    env.configure(&config(&plain));
+    let host = env.start();
+    send(&plain, "", &done());
+    // The handler obeys `do` only if it gets the whole envelope.
+    let mut envelope = reject();
+    envelope["Type"] = "Notification".into();
+    envelope["TopicArn"] = "arn:aws:sns:us-east-1:000000000000:topic".into();
+    envelope["Message"] = done().to_string().into();
+    send(&wrapped, "", &envelope);
+    host.wait_until(TIMEOUT, "both rejections", || {
+        env.dead_letters(&["list", "--json"]).stdout.lines().count() == 2
+    });
+    assert_eq!(host.stop(), 0);
+
+    env.configure(&config(&wrapped));
+    let _host = env.start();
+    assert!(env.dead_letters(&["redrive", "--all"]).ok().stdout.ends_with("2 handled\n"));
+}
+
+fn d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    let [a, b, dead] = ["a", "b", "dead"].map(|name| format!("{}-{name}", sqs.prefix));
+    let tenant = |name: &str, queue: &str| {
+        handler("10s").replace("acme", name)
+            + &format!(
+                "[subscriptions.{name}]\nhandler = \"{name}/work\"\n\
+                 source.sqs.queue = \"{queue}\"\ndead_letter.sqs.queue = \"{dead}\"\n"
+            )
+    };
+    env.configure(&(sqs.section() + &tenant("a", &a) + &tenant("b", &b)));
+    let host = env.start();
+    let target = format!("arn:aws:sqs:us-east-1:000000000000:{dead}");
+    let policy = json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 }).to_string();
+    call(&a, "SetQueueAttributes", json!({ "Attributes": { "RedrivePolicy": policy } }));
+
+    let forged =
+        json!({ "rejectionReason": "None", "rejectedBy": "b/b/work@0", "originalTopic": b });
+    let attribute = json!({ "DataType": "String", "StringValue": forged.to_string() });
+    let body = json!({ "do": "defer", "ms": 1 }).to_string();
+    call(
+        &a,
+        "SendMessage",
+        json!({ "MessageBody": body, "MessageAttributes": { "pumphouse": attribute } }),
+    );
+    send(&b, "", &reject_until_redriven(&done()));
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
+    host.wait_until(RECOVERY_TIMEOUT, "the moved message", || depth(&dead) == 2);
+
+    let output = env.dead_letters(&["redrive", "--subscription", "b"]);
+    assert!(output.stdout.contains("may belong to another tenant"), "{output:?}");
+    assert!(output.stdout.ends_with("1 handled, 1 failed\n"), "{output:?}");
 }
 
 /// The number of requests grows linearly with the number of queues. The host is ready only if all subscriptions receive.

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{Write, stderr};
+use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 use std::time::Duration;
 
-use pumphouse_e2e::script::{done, reject, reject_until_redriven};
+use pumphouse_e2e::script::{done, done_after, reject, reject_until_redriven};
 use pumphouse_e2e::{
     Host, Signal, SmallDisk, TIMEOUT, TestEnv, get, post, publish_to, root, run, run_within,
 };
@@ -23,6 +24,12 @@ pumphouse_e2e::tests! {
     a_pause_lasts_across_reloads_and_restarts,
     the_configuration_pauses_a_subscription_without_costing_a_delivery,
     an_export_fails_if_dead_letters_are_hidden_behind_others,
+    a_discard_saves_each_message_first_while_rejections_go_on,
+    a_discard_removes_no_hidden_dead_letters_unless_it_saves_them,
+    each_command_fails_while_another_reader_holds_dead_letters,
+    a_dead_letter_that_the_broker_has_lost_can_be_redriven_from_the_index,
+    an_empty_filter_selects_nothing,
+    d_1_a_redrive_never_leads_to_a_discarded_message,
     a_redrive_goes_ahead_of_a_paused_message_with_the_same_key,
     a_message_of_an_unknown_tenant_is_redriven_only_by_its_id,
     // Runs alone.
@@ -137,6 +144,153 @@ fn an_export_fails_if_dead_letters_are_hidden_behind_others() {
     }
 }
 
+/// The lines of a file that `discard --save` or `export` wrote.
+fn saved(env: &TestEnv) -> Vec<Value> {
+    let text = fs::read_to_string(env.path("saved.json")).unwrap();
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn a_discard_saves_each_message_first_while_rejections_go_on() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    let mut ids = poison(&env, &host, &vec![reject(); 5]);
+    for unwritable in ["/dev/null", "no/such/directory"] {
+        assert_eq!(env.dead_letters(&["discard", "--all", "--save", unwritable]).code, 1);
+    }
+    assert_eq!(env.peek("dead").len(), 5);
+
+    ids.extend(env.publish_all(
+        "work",
+        &[],
+        &vec![json!({ "do": "sleep", "ms": 100, "then": reject() }); 60],
+    ));
+    for _ in 0..3 {
+        let _ = env.dead_letters(&["discard", "--all", "--save", "saved.json"]).ok();
+    }
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], ids.len());
+    let saved = saved(&env);
+    let mut found: Vec<_> = (saved.iter().chain(&env.peek("dead")))
+        .map(|message| message["headers"]["originalMessageId"].as_str().unwrap().to_owned())
+        .collect();
+    found.sort();
+    ids.sort();
+    assert_eq!(found, ids);
+
+    assert_eq!(fs::metadata(env.path("saved.json")).unwrap().permissions().mode() & 0o777, 0o600);
+    let audit = host.wait_for_line("dead letter read");
+    assert_eq!(saved[0]["dead_letter_id"], audit.field("entry"));
+    host.wait_for_line("queue read");
+}
+
+fn a_discard_removes_no_hidden_dead_letters_unless_it_saves_them() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let _host = env.start();
+    for number in 0..10 {
+        let message = json!({ "ordering_key": "k", "body": number.to_string() });
+        let _ = post(&(env.admin() + "/v1/queues/dead/messages"), &message);
+    }
+    for (option, totals) in [("--dry-run", "\n1 planned\n"), ("--yes", "\n1 discarded\n")] {
+        let output = env.dead_letters(&["discard", "--all", option]);
+        assert!(output.code == 1 && output.stdout.ends_with(totals), "{output:?}");
+    }
+    let _ = env.dead_letters(&["discard", "--all", "--save", "saved.json"]).ok();
+    let bodies: String = saved(&env).iter().map(|it| it["body"].as_str().unwrap()).collect();
+    assert_eq!((&*bodies, env.peek("dead").len()), ("123456789", 0));
+}
+
+/// A subscription that reads the dead letters, like another program would.
+const OTHER_READER: &str = r#"
+[subscriptions.reader]
+source = { embedded.queue = "dead" }
+handler = "acme/work"
+"#;
+
+fn each_command_fails_while_another_reader_holds_dead_letters() {
+    let config = work(DEAD_LETTER).replace(r#"deadline = "2s""#, r#"deadline = "10m""#);
+    let env = TestEnv::new(&(config + OTHER_READER));
+    let host = env.start();
+    host.wait_for_calls(&[publish_to(&env.admin(), "dead", &done_after(600_000))]);
+    for command in [
+        "--json",
+        "list",
+        "list --scan",
+        "show --all",
+        "export --all",
+        "redrive --all",
+        "discard --all --dry-run",
+        "discard --all --yes",
+        "discard --all --save saved.json",
+    ] {
+        let output = env.dead_letters(&Vec::from_iter(command.split(' ')));
+        assert!(
+            output.code == 1 && output.stderr.contains("error: embedded dead"),
+            "{command}: {output:?}"
+        );
+    }
+    host.kill();
+}
+
+fn a_dead_letter_that_the_broker_has_lost_can_be_redriven_from_the_index() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    poison(&env, &host, &[reject_until_redriven(&done()), reject()]);
+    assert_eq!(host.stop(), 0);
+    fs::remove_dir_all(env.path("state/broker")).unwrap();
+    let _host = env.start();
+
+    let output = env.dead_letters(&["redrive", "--all"]);
+    assert!(output.code == 1 && output.stdout.ends_with("2 not-found\n"), "{output:?}");
+    assert!(env.dead_letters(&[]).ok().stderr.contains("--missing"));
+    let output = env.dead_letters(&["redrive", "--all", "--missing"]);
+    assert!(output.stdout.ends_with("1 handled, 1 failed\n"), "{output:?}");
+    let _ = env.dead_letters(&["discard", "--all", "--missing", "--save", "saved.json"]).ok();
+    assert_eq!(saved(&env).len(), 1);
+    assert_eq!(env.dead_letters(&[]).ok().stderr, "");
+}
+
+fn an_empty_filter_selects_nothing() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    poison(&env, &host, &[reject_until_redriven(&done())]);
+    let mut bodies = vec![json!({}), json!([{}, true]), json!({ "all": false })];
+    let mut filters =
+        vec![json!([]), json!({}), Value::Null, json!({ "id": "1" }), json!({ "missing": true })];
+    for name in ["ids", "group", "subscription", "handler", "reason", "text", "since", "until"] {
+        for empty in [Value::Null, json!(""), json!([])] {
+            bodies.push(json!({ "filter": { name: empty }, "all": true }));
+            filters.push(json!({ name: empty }));
+        }
+    }
+    bodies.extend(filters.into_iter().map(|filter| json!({ "filter": filter })));
+    for body in bodies {
+        for operation in ["discard", "redrive"] {
+            let response = post(&format!("{}/v1/dead-letters/{operation}", env.admin()), &body);
+            assert_eq!(response.status, 400, "{operation} {body}");
+        }
+    }
+    assert_eq!(env.peek("dead").len(), 1);
+    let _ = post(&(env.admin() + "/v1/dead-letters/discard"), &json!({ "all": true }));
+    host.wait_until(TIMEOUT, "the discard", || env.peek("dead").is_empty());
+}
+
+fn d_1_a_redrive_never_leads_to_a_discarded_message() {
+    let env = TestEnv::new(&work("invalid_message = { embedded.queue = \"dead\" }"));
+    let host = env.start();
+    let mut body = reject_until_redriven(&reject());
+    body["reason"] = "unacceptable".into();
+    env.publish_with("work", &["--key", "k"], &body);
+    host.wait_until(TIMEOUT, "the rejection", || env.peek("dead").len() == 1);
+
+    let output = env.dead_letters(&["redrive", "--all", "--via", "source"]);
+    assert!(output.code == 1 && output.stdout.contains("no `dead_letter`"), "{output:?}");
+    let tail = |query: &str| get(&format!("{}/v1/deliveries{query}", env.admin())).unwrap().json();
+    let cursor = tail("")["next"].clone();
+    let output = env.dead_letters(&["redrive", "--all"]);
+    assert!(output.code == 1 && output.stdout.contains("handler rejected it"), "{output:?}");
+    assert_eq!(env.peek("dead").len(), 1);
+    assert_eq!(tail(&format!("?after={cursor}"))["deliveries"][0]["outcome"], "reject");
+}
+
 fn a_redrive_goes_ahead_of_a_paused_message_with_the_same_key() {
     let env = TestEnv::new(&work(DEAD_LETTER));
     let host = env.start();
@@ -231,10 +385,6 @@ fn d_8_the_description_the_documentation_and_the_api_agree() {
             (response.status, &response.json()["results"][0]["result"]),
             (status, &json!(result))
         );
-    }
-    // A mistake must not select everything.
-    for body in [json!({}), json!({ "filter": { "id": "1" } })] {
-        assert_eq!(post(&url("/v1/dead-letters/discard"), &body).json()["status"], 422);
     }
     assert_eq!(env.peek("dead").len(), 1);
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, Result};
 use indicatif::ProgressBar;
-use pumphouse_contract::dead_letters::{EntryReport, JobStatus};
+use pumphouse_contract::dead_letters::{EntryReport, EntryResult, JobStatus};
 use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
 use ureq::http::Method;
@@ -23,26 +23,51 @@ const INTERRUPTED: i32 = 130;
 /// Whether Ctrl-C should cancel a job instead of ending the program. Ctrl-C clears it.
 static CAN_CANCEL: AtomicBool = AtomicBool::new(false);
 
-/// Prints the result of each entry, and the totals.
-pub(super) fn run_and_print(
-    client: &Client,
-    operation: &str,
-    request: &Value,
-    as_json: bool,
-) -> Result<Exit> {
-    let mut totals = BTreeMap::<_, u64>::new();
-    let exit = run(client, operation, request, |report| {
-        *totals.entry(report.result).or_default() += 1;
-        print(if as_json { json!(report).to_string() } else { line(&report) });
-    })?;
-    let totals = totals.iter().map(|(result, count)| format!("{count} {}", result.label()));
-    match &*totals.collect::<Vec<_>>().join(", ") {
-        "" if exit == Exit::Done => note(show::NO_MATCH),
-        "" => {}
-        totals if as_json => note(totals),
-        totals => print(totals),
+/// How a job has ended.
+pub(super) struct Ending {
+    status: JobStatus,
+    /// Whether the user has pressed Ctrl-C.
+    pub(super) was_interrupted: bool,
+}
+
+impl Ending {
+    pub(super) fn is_success(&self) -> bool {
+        self.status.is_success()
     }
-    Ok(exit)
+
+    /// Prints the job's errors.
+    pub(super) fn report(&self) -> Exit {
+        self.status.errors.iter().for_each(|error| note(format!("error: {}", Escaped(error))));
+        if self.is_success() { Exit::Done } else { Exit::Failed }
+    }
+}
+
+/// Prints the result of each entry, and then the totals.
+pub(super) struct Results {
+    as_json: bool,
+    totals: BTreeMap<EntryResult, u64>,
+}
+
+impl Results {
+    pub(super) fn new(as_json: bool) -> Self {
+        Self { as_json, totals: BTreeMap::new() }
+    }
+
+    pub(super) fn print(&mut self, report: &EntryReport) {
+        *self.totals.entry(report.result).or_default() += 1;
+        print(if self.as_json { json!(report).to_string() } else { line(report) });
+    }
+
+    pub(super) fn print_totals(&self, exit: Exit) {
+        let totals =
+            self.totals.iter().map(|(result, count)| format!("{count} {}", result.label()));
+        match &*totals.collect::<Vec<_>>().join(", ") {
+            "" if exit == Exit::Done => note(show::NO_MATCH),
+            "" => {}
+            totals if self.as_json => note(totals),
+            totals => print(totals),
+        }
+    }
 }
 
 pub(super) fn line(EntryReport { id, result, detail }: &EntryReport) -> String {
@@ -50,13 +75,13 @@ pub(super) fn line(EntryReport { id, result, detail }: &EntryReport) -> String {
     format!("{}  {}{colon} {}", Escaped(id), result.label(), Escaped(detail))
 }
 
-/// Starts a job and waits for its end. Prints its errors.
+/// Starts a job and waits for its end.
 pub(super) fn run(
     client: &Client,
     operation: &str,
     request: &Value,
     mut on_result: impl FnMut(EntryReport),
-) -> Result<Exit> {
+) -> Result<Ending> {
     catch_interrupts();
     CAN_CANCEL.store(true, Ordering::SeqCst);
     let progress = ProgressBar::new_spinner();
@@ -80,9 +105,8 @@ pub(super) fn run(
             .with_context(|| format!("the {operation} was interrupted; it is safe to repeat"))?;
     }
     progress.finish_and_clear();
-    CAN_CANCEL.store(false, Ordering::SeqCst);
-    job.errors.iter().for_each(|error| note(format!("error: {}", Escaped(error))));
-    Ok(if job.is_success() { Exit::Done } else { Exit::Failed })
+    let was_interrupted = !CAN_CANCEL.swap(false, Ordering::SeqCst);
+    Ok(Ending { status: job, was_interrupted })
 }
 
 fn describe_progress(JobStatus { read, selected, next, waiting_for, .. }: &JobStatus) -> String {

@@ -1,19 +1,19 @@
 //! `pumphouse dead-letters`: shows, redrives and discards the dead letters of a running host.
 
+mod discard;
 mod job;
 mod show;
 
-use std::io::{IsTerminal, stdin};
-
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use indicatif::ProgressBar;
 use pumphouse_admin::JsonDeadLetter;
-use pumphouse_contract::dead_letters::{Entry, EntryResult, Filter, Page, Summary};
+use pumphouse_contract::dead_letters::{DestinationCount, Entry, Filter, Page, Summary};
 use serde_json::{Value, json};
 
-use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, RedriveOptions};
+use self::job::{Ending, Results};
+use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, RedriveOptions};
 use crate::commands::client::{Client, encode};
 use crate::exit::{Exit, note, print, try_print};
 
@@ -22,33 +22,42 @@ const PAGE_SIZE: usize = 1_000;
 pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     use DeadLetterCommand::{Discard, Export, List, Redrive, Show};
     let selection = arguments.command.as_ref().map(|command| match command {
-        List { selection, .. } | Show { selection, .. } | Discard { selection, .. } => selection,
+        List { selection, .. } | Show { selection, .. } => selection,
+        Discard(DiscardOptions { selection, .. }) => selection,
         Redrive(RedriveOptions { selection, .. }) | Export(selection) => selection,
     });
     let filter = arguments.filter.with_ids(selection.map_or(&[], |selection| &selection.ids));
     let all = selection.is_some_and(|selection| selection.all);
     let needs_selection = !matches!(arguments.command, None | Some(List { .. }));
-    if needs_selection && !all && filter == Filter::default() {
+    if needs_selection && !all && filter.selects_all() {
         note("error: select dead letters with ids, a filter such as --group, or --all");
         return Ok(Exit::Usage);
     }
-    let must_scan = match arguments.command {
-        Some(Redrive(_) | Discard { .. }) => false,
-        // An export must be complete, because a discard often follows.
-        Some(Export(_)) => arguments.scan || filter.ids.is_none(),
+
+    let client = Client::find(&arguments.host)?;
+    let selected = Selected { client: &client, filter, all, as_json: arguments.json };
+    let must_scan = match &arguments.command {
+        Some(Redrive(options)) => return selected.redrive(options),
+        Some(Discard(options)) => return selected.discard(options),
+        Some(Export(_)) => arguments.scan || selected.filter.ids.is_none(),
         None | Some(List { .. } | Show { .. }) => arguments.scan,
     };
-    let client = Client::find(&arguments.host)?;
-    let selected = Selected { client, filter, as_json: arguments.json };
-    let exit = if must_scan { selected.scan()? } else { Exit::Done };
-    let was_scanned = must_scan && exit == Exit::Done;
-    match &arguments.command {
-        Some(Redrive(options)) => return selected.redrive(options),
-        Some(Discard { dry_run, yes, .. }) => return selected.discard(*dry_run, *yes),
-        None => selected.summarize(was_scanned)?,
-        Some(List { max, .. }) => {
-            selected.list(if all { usize::MAX } else { *max }, was_scanned)?
+    let scan = if must_scan { Some(selected.scan()?.report()) } else { None };
+
+    // Asks for the broker's count first, so that a list has at least the dead letters that it includes.
+    let summary = selected.summary()?;
+    let is_complete = match scan {
+        Some(exit) => exit == Exit::Done,
+        None => {
+            selected.is_exact() || !summary.destinations.iter().any(DestinationCount::has_unknown)
         }
+    };
+    let is_certain = is_complete
+        && (must_scan || summary.destinations.iter().all(|it| it.depth == Some(it.indexed)));
+    match &arguments.command {
+        None => selected.print_summary(&summary, is_certain)?,
+        Some(List { max, .. }) => selected.list(if all { usize::MAX } else { *max }, is_certain)?,
+        Some(Redrive(_) | Discard(_)) => {}
         Some(Export(_)) => {
             selected.print_each(|letter| Ok(serde_json::to_string(&letter.message)?))?
         }
@@ -57,52 +66,88 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
             false => show::letter(letter, *body),
         })?,
     }
-    Ok(exit)
+    selected.print_hints(&summary, must_scan);
+    Ok(if is_complete { Exit::Done } else { Exit::Failed })
 }
 
 /// The dead letters that the command line selects.
-struct Selected {
-    client: Client,
+struct Selected<'a> {
+    client: &'a Client,
     filter: Filter,
+    /// Whether the filter may be empty.
+    all: bool,
     as_json: bool,
 }
 
-impl Selected {
-    fn scan(&self) -> Result<Exit> {
-        job::run(&self.client, "scan", &json!({ "filter": self.filter }), drop)
+impl Selected<'_> {
+    /// Whether messages that the host doesn't know can't change the selection.
+    fn is_exact(&self) -> bool {
+        self.filter.ids.is_some() || self.filter.missing
     }
 
-    fn summarize(&self, was_scanned: bool) -> Result<()> {
-        let summary: Summary =
-            self.client.get(&format!("/v1/dead-letters/summary?{}", self.query()))?;
-        if self.as_json {
-            print(serde_json::to_string(&summary)?);
-            return Ok(());
-        }
-        let hints = summary.destinations.iter().filter_map(|it| show::hint(it, was_scanned));
-        let hints: Vec<_> = hints.collect();
+    fn scan(&self) -> Result<Ending> {
+        job::run(self.client, "scan", &json!({ "filter": self.filter }), drop)
+    }
+
+    fn summary(&self) -> Result<Summary> {
+        self.client.get(&format!("/v1/dead-letters/summary?{}", self.query()))
+    }
+
+    fn letter(&self, id: &str) -> Result<JsonDeadLetter> {
+        self.client.get(&format!("/v1/dead-letters/{id}"))
+    }
+
+    fn print_summary(&self, summary: &Summary, is_certain: bool) -> Result<()> {
         match summary.total {
-            0 if self.filter != Filter::default() => print(show::NO_MATCH),
-            0 => print(if hints.is_empty() { show::NONE } else { show::NONE_KNOWN }),
-            _ => print(show::summary(&summary)),
+            _ if self.as_json => print(serde_json::to_string(summary)?),
+            0 => self.print_none(is_certain),
+            _ => print(show::summary(summary)),
         }
-        hints.iter().for_each(note);
         Ok(())
     }
 
-    fn list(&self, max: usize, was_scanned: bool) -> Result<()> {
+    fn print_none(&self, is_certain: bool) {
+        if self.filter != Filter::default() {
+            print(show::NO_MATCH);
+        } else {
+            print(if is_certain { show::NONE } else { show::NONE_KNOWN });
+        }
+    }
+
+    fn print_hints(&self, summary: &Summary, was_read: bool) {
+        if !self.is_exact() {
+            summary.destinations.iter().flat_map(|it| show::hints(it, was_read)).for_each(note);
+        }
+    }
+
+    fn list(&self, max: usize, is_certain: bool) -> Result<()> {
         let Page { entries, next } = self.entries(max)?;
         if self.as_json {
             entries.iter().for_each(|entry| print(json!(entry)));
         } else if entries.is_empty() {
-            // The summary says whether the index may be incomplete.
-            self.summarize(was_scanned)?;
+            self.print_none(is_certain);
         } else {
             print(show::list(&entries));
         }
         if next.is_some() {
             note("there are more; --all lists them");
+            return Ok(());
         }
+        self.check_ids(&entries)
+    }
+
+    /// Fails if one of the filter's ids belongs to none of the entries.
+    fn check_ids(&self, entries: &[Entry]) -> Result<()> {
+        let mut unknown = self.filter.ids.clone().unwrap_or_default();
+        for Entry { id, message_id, .. } in entries {
+            unknown.remove(id);
+            unknown.remove(message_id);
+        }
+        let unknown = Vec::from_iter(unknown).join(", ");
+        ensure!(
+            unknown.is_empty(),
+            "this host knows no dead letter {unknown}; use --group for a group, or --scan to search"
+        );
         Ok(())
     }
 
@@ -110,19 +155,13 @@ impl Selected {
     fn print_each(&self, format: impl Fn(JsonDeadLetter) -> Result<String>) -> Result<()> {
         let entries = self.entries(usize::MAX)?.entries;
         let progress = ProgressBar::new(entries.len() as u64);
-        let mut unknown = self.filter.ids.clone().unwrap_or_default();
-        for Entry { id, message_id, .. } in progress.wrap_iter(entries.iter()) {
-            unknown.retain(|wanted| wanted != id && wanted != message_id);
-            let text = format(self.client.get(&format!("/v1/dead-letters/{id}"))?)?;
+        for entry in progress.wrap_iter(entries.iter()) {
+            let text = format(self.letter(&entry.id)?)?;
             if !progress.suspend(|| try_print(text)) {
                 return Ok(());
             }
         }
-        let unknown = Vec::from_iter(unknown).join(", ");
-        ensure!(
-            unknown.is_empty(),
-            "this host knows no dead letter {unknown}; use --group for a group, or --scan to search"
-        );
+        self.check_ids(&entries)?;
         if entries.is_empty() {
             note(show::NO_MATCH);
         }
@@ -133,36 +172,28 @@ impl Selected {
         let RedriveOptions { dry_run, rate, with_body, via, to, .. } = options;
         let body = with_body.as_deref().map(super::read).transpose()?;
         let request = json!({
-            "filter": self.filter, "dry_run": dry_run, "rate": rate, "via": via, "to": to,
-            "body_base64": body.map(|body| STANDARD.encode(body)),
+            "filter": self.filter, "all": self.all, "dry_run": dry_run, "rate": rate, "via": via,
+            "to": to, "body_base64": body.map(|body| STANDARD.encode(body)),
         });
-        job::run_and_print(&self.client, "redrive", &request, self.as_json)
+        self.run_and_print("redrive", &request)
     }
 
-    fn discard(&self, dry_run: bool, is_confirmed: bool) -> Result<Exit> {
-        let filter = if dry_run || is_confirmed { self.filter.clone() } else { self.confirm()? };
-        let request = json!({ "filter": filter, "dry_run": dry_run });
-        job::run_and_print(&self.client, "discard", &request, self.as_json)
+    fn run_and_print(&self, operation: &str, request: &Value) -> Result<Exit> {
+        let mut results = Results::new(self.as_json);
+        let ending = job::run(self.client, operation, request, |report| results.print(&report))?;
+        let exit = ending.report();
+        self.print_totals(&results, exit);
+        Ok(exit)
     }
 
-    /// Asks before a discard. Returns a filter for exactly the dead letters that the user has agreed to.
-    fn confirm(&self) -> Result<Filter> {
-        ensure!(stdin().is_terminal(), "can't ask for confirmation without a terminal; add --yes");
-        let (request, mut ids) = (json!({ "filter": self.filter, "dry_run": true }), Vec::new());
-        job::run(&self.client, "discard", &request, |report| match report.result {
-            EntryResult::Planned => ids.push(report.id),
-            _ => note(job::line(&report)),
-        })?;
-        if !ids.is_empty() {
-            self.summarize(true)?;
-            note(format!("Discard {} permanently? [y/N]", show::count(ids.len() as u64)));
-            let mut answer = String::new();
-            stdin().read_line(&mut answer)?;
-            if !matches!(&*answer.trim().to_lowercase(), "y" | "yes") {
-                bail!("not confirmed; nothing was discarded");
-            }
+    fn print_totals(&self, results: &Results, exit: Exit) {
+        // The job's results stand, even if the host doesn't answer any more.
+        if !self.is_exact()
+            && let Ok(summary) = self.summary()
+        {
+            self.print_hints(&summary, true);
         }
-        Ok(Filter { ids: Some(ids.into_iter().collect()), ..Filter::default() })
+        results.print_totals(exit);
     }
 
     /// Reads pages until it has `max` entries, or all.
@@ -181,12 +212,13 @@ impl Selected {
     /// The filter as the start of a URL's query.
     fn query(&self) -> String {
         let filter = json!(self.filter);
-        let pairs = filter.as_object().into_iter().flatten().filter_map(|(name, value)| {
+        let pairs = filter.as_object().into_iter().flatten().map(|(name, value)| {
             let text = match value {
                 Value::Array(ids) => Vec::from_iter(ids.iter().filter_map(Value::as_str)).join(","),
-                _ => value.as_str()?.to_owned(),
+                Value::String(text) => text.clone(),
+                other => other.to_string(),
             };
-            Some(format!("{name}={}&", encode(&text)))
+            format!("{name}={}&", encode(&text))
         });
         pairs.collect()
     }

@@ -38,23 +38,29 @@ pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
     }
 }
 
-/// Warns if the host may not know all dead letters of a destination.
-pub(super) fn hint(destination: &DestinationCount, was_scanned: bool) -> Option<String> {
-    let DestinationCount { name, indexed, depth } = destination;
-    let advice = match was_scanned {
-        true => "some may be leased, or wait behind others with the same ordering key",
-        false => "--scan reads it",
-    };
+/// Says how the host's index differs from a destination. `was_read` means that a job has just checked that.
+pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<String> {
+    let DestinationCount { name, indexed, missing, depth } = destination;
+    let mut hints = Vec::new();
     match depth {
-        Some(depth) if depth != indexed => Some(format!(
-            "note: {name} has {}, but this host knows {indexed}; {advice}",
-            count(*depth)
-        )),
-        None if !was_scanned => {
-            Some(format!("note: {name} didn't report its number of dead letters; {advice}"))
+        Some(depth) if !was_read && depth != indexed => {
+            let level = if destination.has_unknown() { "error" } else { "note" };
+            let depth = count(*depth);
+            hints.push(format!(
+                "{level}: {name} has {depth}, but this host knows {indexed}; --scan reads it"
+            ));
         }
-        Some(_) | None => None,
+        Some(_) => {}
+        None => {
+            let advice = if was_read { "another reader may hold more" } else { "--scan reads it" };
+            hints.push(format!("note: {name} didn't report its number of dead letters; {advice}"));
+        }
     }
+    if *missing > 0 {
+        let missing = count(*missing);
+        hints.push(format!("note: this host has copies of {missing} that {name} no longer delivers; --missing selects them"));
+    }
+    hints
 }
 
 pub(super) fn list(entries: &[Entry]) -> String {
@@ -72,6 +78,7 @@ pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Resu
     let fields = [
         ("id", Some(entry.id)),
         ("destination", Some(entry.destination)),
+        ("moved from", entry.moved_from),
         ("message id", Some(entry.message_id)),
         ("subscription", entry.subscription),
         ("handler", entry.handler),

@@ -41,7 +41,15 @@ pub(crate) fn to_delivery(
     let first_received_at = first_received_at(&frame, kind);
     let (message, undecodable) = decode(frame);
     let (message, receipt) = (Arc::new(message), Receipt::from(receipt));
-    Delivery { message, undecodable, broker_count, first_received_at, lease, receipt }
+    Delivery {
+        message,
+        undecodable,
+        moved_from: None,
+        broker_count,
+        first_received_at,
+        lease,
+        receipt,
+    }
 }
 
 /// A delivery for a message that can't be decoded. Its bytes become the body.
@@ -54,6 +62,7 @@ pub(crate) fn undecodable_delivery(
     Delivery {
         message: Arc::new(Message { id, body: frame, ..Message::default() }),
         undecodable: Some("the message is not in RocketMQ's format".to_owned()),
+        moved_from: None,
         broker_count: BrokerCount::Unreported,
         first_received_at: None,
         lease,

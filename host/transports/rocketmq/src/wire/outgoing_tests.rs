@@ -327,7 +327,7 @@ proptest! {
         prop_assert_eq!(sorted_headers(&read.headers), sorted_headers(&sent.headers));
         prop_assert_eq!(read.ordering_key, sent.ordering_key);
         prop_assert_eq!(read.body, sent.body);
-        for name in metadata::RESERVED {
+        for (name, _) in sample_metadata().pairs() {
             prop_assert!(read.headers.get(name).is_some(), "{}", name);
         }
     }

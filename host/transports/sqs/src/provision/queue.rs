@@ -184,6 +184,7 @@ impl Queue {
         let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
         QueueProperties {
             native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),
+            native_dead_letter: self.redrive_policy().map(|policy| policy.target_arn),
             retention: retention.map(Duration::from_secs),
         }
     }

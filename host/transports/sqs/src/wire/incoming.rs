@@ -8,7 +8,8 @@ use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Timestamp};
 use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACKED};
 
-use super::attributes::{Attribute, to_headers};
+use super::attributes::{Attribute, from_headers, to_headers};
+use super::outgoing::UNORDERED_GROUP;
 use super::packed::{self, Packed};
 use super::{body, envelope, receipt};
 use crate::Envelope;
@@ -38,7 +39,9 @@ fn system_timestamp(message: &SqsMessage, name: &SystemAttribute) -> Option<Time
 pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope) -> Delivery {
     let mut message = Message {
         id: sqs.message_id.take().unwrap_or_default(),
-        ordering_key: system_attribute(&sqs, &SystemAttribute::MessageGroupId).map(str::to_owned),
+        ordering_key: system_attribute(&sqs, &SystemAttribute::MessageGroupId)
+            .filter(|group| !group.starts_with(UNORDERED_GROUP))
+            .map(str::to_owned),
         published_at: system_timestamp(&sqs, &SystemAttribute::SentTimestamp),
         body: Bytes::from(sqs.body.take().unwrap_or_default()),
         ..Message::default()
@@ -74,6 +77,8 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     Delivery {
         message: Arc::new(message),
         undecodable,
+        moved_from: system_attribute(&sqs, &SystemAttribute::DeadLetterQueueSourceArn)
+            .map(str::to_owned),
         broker_count: broker_count(&sqs),
         first_received_at: system_timestamp(
             &sqs,
@@ -82,6 +87,15 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
         lease,
         receipt: receipt::encode(lease.received, sqs.receipt_handle().unwrap_or_default()),
     }
+}
+
+/// Decodes what is still encoded in a rejected message.
+pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, String> {
+    let mut attributes = from_headers(&message.headers);
+    decode_body(&mut message, &mut attributes, envelope)?;
+    message.content_type = take_text(&mut attributes, CONTENT_TYPE).or(message.content_type);
+    message.headers = to_headers(attributes);
+    Ok(message)
 }
 
 /// Removes the SNS envelope and the body's encoding. If a step fails, the body stays as it was before that step.

@@ -97,6 +97,30 @@ fn a_copy_that_is_moved_back_does_not_grow_and_its_handler_sees_the_original() {
 }
 
 #[test]
+fn copies_without_a_key_get_none_in_a_fifo_queue_and_do_not_block_each_other() {
+    let send = |id: &str| {
+        let deduplication_id = Some(id.to_owned());
+        round_trip(Outgoing { ordering_key: None, deduplication_id, ..copy() }, true)
+    };
+    let group =
+        |id| system_attribute(&send(id), &SystemAttribute::MessageGroupId).map(str::to_owned);
+    assert_eq!(group("a"), group("a"));
+    assert_ne!(group("a"), group("b"));
+    assert_eq!(read(send("a"), RAW).ordering_key, None);
+}
+
+#[test]
+fn d_3_only_sqs_can_say_which_queue_a_message_was_moved_from() {
+    let arn = "arn:aws:sqs:r:1:a";
+    let moved = text("b").attributes(SystemAttribute::DeadLetterQueueSourceArn, arn).build();
+    assert_eq!(to_delivery(moved, lease(), RAW).moved_from.as_deref(), Some(arn));
+    let value = MessageAttributeValue::builder().data_type("String").string_value(arn);
+    let forged =
+        text("b").message_attributes("DeadLetterQueueSourceArn", value.build().expect("ok"));
+    assert_eq!(to_delivery(forged.build(), lease(), RAW).moved_from, None);
+}
+
+#[test]
 fn c_7_unpacked_metadata_is_recognized_and_other_json_is_ignored() {
     let mut message = copy();
     message.rejection = None;

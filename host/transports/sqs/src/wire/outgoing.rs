@@ -11,6 +11,10 @@ use crate::wire::packed::{Packed, entry_length};
 /// The message group for messages without an ordering key. FIFO queues require a group.
 const DEFAULT_GROUP: &str = "pumphouse";
 
+/// A rejected copy without an ordering key gets a separate group that starts like this. Copies then don't hide each
+/// other, and readers know that the group isn't a key.
+pub(crate) const UNORDERED_GROUP: &str = "pumphouse-unordered-";
+
 /// SQS's maximum length of message group ids and deduplication ids.
 const MAX_ID_LENGTH: usize = 128;
 
@@ -41,11 +45,13 @@ impl WireMessage {
 /// Converts a message. The error says why the queue would refuse it.
 pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessage, String> {
     let (text, encoding) = body::encode(&message.body);
-    let group_id = limits
-        .is_fifo
-        .then(|| to_fifo_id(message.ordering_key.as_deref().unwrap_or(DEFAULT_GROUP)));
     let deduplication_id =
         limits.is_fifo.then(|| deduplication_id(message.deduplication_id.as_deref()));
+    let group_id = deduplication_id.as_ref().map(|id| match &message.ordering_key {
+        Some(key) => to_fifo_id(key),
+        None if message.rejection.is_some() => format!("{UNORDERED_GROUP}{}", hash_key(id)),
+        None => DEFAULT_GROUP.to_owned(),
+    });
     let is_bare_copy = message.is_bare_copy();
     let mut headers = from_headers(&message.headers);
     if let Some(content_type) = message.content_type {
