@@ -239,6 +239,7 @@ pub(crate) fn rejected(message: &Message, source: &str, description: &str) -> Ou
         message: description.into(),
         timestamp: Timestamp(0),
         original_message_id: message.id.clone(),
+        original_timestamp: None,
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 1,
         kept: 8,
