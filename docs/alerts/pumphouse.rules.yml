@@ -84,13 +84,13 @@ groups:
           summary: "There are no metrics from any host"
           description: "The host is down, or its admin address can't be reached."
 
-      - alert: PumphouseSubscriptionNotReady
-        expr: min by (subscription) (pumphouse_subscription_ready) == 0
+      - alert: PumphouseSubscriptionUnhealthy
+        expr: min by (subscription) (pumphouse_subscription_healthy) == 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.subscription }} doesn't receive"
+          summary: "{{ $labels.subscription }} makes no progress, or a message is stuck"
           description: "`pumphouse status` says why."
 
       - alert: PumphouseBrokerUnreachable

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use crate::{Count, FaultKind, Outcome, Timestamp};
 
-/// What a subscription has done since it started.
+/// What a subscription has done since the host started it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Activity {
-    /// Deliveries that were acknowledged.
+    /// Deliveries whose acknowledgements the broker confirmed.
     pub handled: u64,
     /// Calls that the handler answered with `defer`.
     pub deferred: u64,

@@ -203,14 +203,13 @@ pub fn count_in_copy(headers: &Headers) -> Count {
 }
 
 /// The message as its handler sees it: without headers that look like a broker's delivery counter (C-6), the history of
-/// its redrives, or the metadata of a copy that another tool moved back. Only copies the message if it has such headers.
+/// its redrives, or the metadata of a copy that another tool moved back to its own source (C-7). `origin` is what this
+/// source's copies have as `originalTopic`. Only copies the message if it has such headers.
 #[must_use]
-pub fn for_handler(message: &Arc<Message>, reads_dead_letters: bool) -> Arc<Message> {
-    // A sender may use one of the reserved names for something else, but hardly all three.
+pub fn for_handler(message: &Arc<Message>, origin: &str, reads_dead_letters: bool) -> Arc<Message> {
     let was_moved_back = !reads_dead_letters
-        && [names::REJECTION_REASON, names::DELIVERY_COUNT, names::ORIGINAL_MESSAGE_ID]
-            .iter()
-            .all(|name| message.headers.get(name).is_some());
+        && is_rejected_copy(&message.headers)
+        && message.headers.text(names::ORIGINAL_TOPIC) == Some(origin);
     let is_hidden = |name: &str| {
         names::COUNTERS.contains(&name)
             || (was_moved_back && names::RESERVED.contains(&name))
@@ -460,11 +459,14 @@ mod tests {
                 .into_iter()
                 .collect();
         let message = Arc::new(Message { headers, ..Message::default() });
-        let names: Vec<_> =
-            for_handler(&message, false).headers.iter().map(|(n, _)| n.to_owned()).collect();
+        let names: Vec<_> = for_handler(&message, "orders", false)
+            .headers
+            .iter()
+            .map(|(n, _)| n.to_owned())
+            .collect();
         assert_eq!(names, ["own"]);
         let plain = Arc::new(Message::default());
-        assert!(Arc::ptr_eq(&plain, &for_handler(&plain, false)));
+        assert!(Arc::ptr_eq(&plain, &for_handler(&plain, "orders", false)));
     }
 
     #[test]

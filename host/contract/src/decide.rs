@@ -265,7 +265,17 @@ pub fn short_backoff(
     policy: &Policy,
     jitter: JitterSample,
 ) -> Duration {
-    backoff(delivery, policy, jitter).min(MAX_DELAY_AFTER_FAILED_COPY).min(delivery.max_delay)
+    full_backoff(delivery, policy, jitter).min(MAX_DELAY_AFTER_FAILED_COPY)
+}
+
+/// The delay of a message whose rejected copy its destination refuses (C-13).
+#[must_use]
+pub fn full_backoff(
+    delivery: &DeliveryInfo<'_>,
+    policy: &Policy,
+    jitter: JitterSample,
+) -> Duration {
+    backoff(delivery, policy, jitter).min(delivery.max_delay)
 }
 
 #[cfg(test)]

@@ -372,6 +372,8 @@ pub enum Condition {
     Held,
     /// The circuit breaker is open: the pump receives only an occasional message.
     Probing,
+    /// The broker answers, but no message has been removed for a minute although there are some.
+    Stalled,
     /// The last receive failed or timed out.
     Waiting,
     /// The pump receives nothing more, and finishes or releases its messages.
@@ -396,6 +398,7 @@ impl Condition {
             Self::Paused => "paused",
             Self::Held => "held",
             Self::Probing => "probing",
+            Self::Stalled => "stalled",
             Self::Waiting => "waiting",
             Self::Draining => "draining",
             Self::Stopped => "stopped",
@@ -410,7 +413,7 @@ pub struct SubscriptionStatus {
     pub name: String,
     /// The condition of its pump.
     pub condition: Condition,
-    /// Why it waits, if it does.
+    /// What an operator should look at, if anything.
     pub problem: Option<String>,
     /// The number of messages in progress.
     pub in_flight: usize,
@@ -420,6 +423,14 @@ pub struct SubscriptionStatus {
     pub handler: String,
     /// What it has done so far.
     pub activity: Activity,
+}
+
+impl SubscriptionStatus {
+    /// Whether the subscription makes progress, has nothing to do, or is paused on purpose.
+    #[must_use]
+    pub fn is_healthy(&self) -> bool {
+        matches!(self.condition, Condition::Running | Condition::Paused | Condition::Held) && self.problem.is_none()
+    }
 }
 
 /// The subscriptions of a running host, for the admin API.

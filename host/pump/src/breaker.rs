@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::settings::CircuitBreaker;
-use pumphouse_contract::{Decision, RejectionCause};
+use pumphouse_contract::{Decision, Delivery, RejectionCause};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -29,35 +29,48 @@ pub(crate) struct Breaker {
     /// Whether an operator has switched the breaker off until the next success.
     is_overridden: AtomicBool,
     open_since: watch::Sender<Option<Instant>>,
-    /// Held by the receive that waits for the next probe.
-    probe_lock: tokio::sync::Mutex<()>,
+    /// Whether the last probe got a message that had been delivered before.
+    last_probe_was_retry: AtomicBool,
 }
-
-/// Allows one receive of one message.
-pub(crate) type Probe<'a> = tokio::sync::MutexGuard<'a, ()>;
 
 impl Breaker {
     pub(crate) fn new(subscription: Arc<str>, settings: Option<CircuitBreaker>) -> Self {
-        let (failed, has_failures, is_overridden, open_since, probe_lock) = Default::default();
-        Self { subscription, settings, failed, has_failures, is_overridden, open_since, probe_lock }
+        Self {
+            subscription,
+            settings,
+            failed: Mutex::default(),
+            has_failures: AtomicBool::new(false),
+            is_overridden: AtomicBool::new(false),
+            open_since: watch::Sender::default(),
+            last_probe_was_retry: AtomicBool::new(false),
+        }
     }
 
     pub(crate) fn is_open(&self) -> bool {
         self.has_failures.load(Ordering::Relaxed) && self.open_since.borrow().is_some()
     }
 
-    /// Waits until the next probe is due. Returns `None` if the breaker is closed, or closes meanwhile. Cancel-safe.
-    pub(crate) async fn wait_for_probe(&self) -> Option<Probe<'_>> {
-        let interval = self.settings.filter(|_| self.is_open())?.probe_interval;
-        let probe = self.probe_lock.lock().await;
+    /// Waits until the next probe is due, or until the breaker is closed. Cancel-safe.
+    pub(crate) async fn wait_for_probe(&self) {
+        let Some(settings) = self.settings else { return };
+        if self.last_probe_was_retry.swap(false, Ordering::Relaxed) {
+            return;
+        }
         let mut open_since = self.open_since.subscribe();
-        let is_due = timeout(interval, open_since.wait_for(Option::is_none)).await.is_err();
-        is_due.then_some(probe)
+        let _ = timeout(settings.probe_interval, open_since.wait_for(Option::is_none)).await;
+    }
+
+    /// A retry doesn't use up the probe. Otherwise, the retries of bad messages could keep the
+    /// good ones waiting without a bound.
+    pub(crate) fn record_probe(&self, deliveries: &[Delivery]) {
+        let is_retry = deliveries.iter().any(|delivery| delivery.broker_count.count().0 > 0);
+        self.last_probe_was_retry.store(is_retry, Ordering::Relaxed);
     }
 
     /// Forgets all failures. With `may_override`, an open breaker also ignores further ones until the next success.
     pub(crate) fn reset(&self, may_override: bool) {
-        let must_override = may_override && self.is_open();
+        let must_override =
+            may_override && (self.is_open() || self.is_overridden.load(Ordering::Relaxed));
         self.forget_failures(usize::MAX);
         if must_override {
             let _failed = self.failed();

@@ -64,7 +64,7 @@ pub(crate) struct Capacity {
     own: Arc<Semaphore>,
     /// The same limit for the calls of received and redriven messages together. A redrive can't use `own`, because
     /// receives that wait for messages hold all its permits.
-    calls: Arc<Semaphore>,
+    calls: Arc<SharedLimit>,
     concurrency: usize,
     /// The limits of the handler and the tenant. All subscriptions acquire them in this order, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
@@ -85,13 +85,15 @@ impl Capacity {
         subscription: &Subscription,
         progress: Arc<Progress>,
         health: Arc<Health>,
+        calls: Arc<SharedLimit>,
     ) -> Self {
         let capabilities = subscription.source.capabilities();
         let concurrency = subscription.settings.concurrency;
         let concurrency = subscription.handler.max_calls().unwrap_or(concurrency).min(concurrency);
+        calls.set_max(concurrency);
         Self {
             own: Arc::new(Semaphore::new(concurrency.max(1))),
-            calls: Arc::new(Semaphore::new(concurrency.max(1))),
+            calls,
             concurrency: concurrency.max(1),
             shared: subscription.limits.clone(),
             rate_limiters: subscription.rate_limiters.clone(),
@@ -114,6 +116,11 @@ impl Capacity {
     pub(crate) fn max_calls(&self) -> usize {
         let shared = self.shared.iter().map(|limit| limit.max());
         shared.fold(self.concurrency, usize::min)
+    }
+
+    /// Takes up to this many free slots away from receives, until the permits are dropped.
+    pub(crate) fn withhold(&self, slots: usize) -> Vec<OwnedSemaphorePermit> {
+        (0..slots).map_while(|_| self.own.clone().try_acquire_owned().ok()).collect()
     }
 
     /// The maximum number of messages of one receive.
@@ -237,10 +244,10 @@ impl Capacity {
             slot.shared = Some(Box::pin(self.acquire_shared()).await);
         }
         if slot.call.is_none() {
-            slot.call = self.calls.clone().try_acquire_owned().ok();
+            slot.call = self.calls.try_acquire();
         }
         if slot.call.is_none() {
-            slot.call = Some(Box::pin(acquire(&self.calls)).await);
+            slot.call = Some(Box::pin(self.calls.acquire()).await);
         }
     }
 

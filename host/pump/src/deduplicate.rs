@@ -12,9 +12,11 @@ use crate::settings::{Deduplicate, DeduplicationKey, Subscription};
 pub(crate) struct Deduplicator {
     settings: Deduplicate,
     clock: Arc<dyn Clock>,
-    /// The keys of messages in progress. Each channel closes when its message is settled.
-    locked: Mutex<HashMap<String, watch::Receiver<()>>>,
+    locked: Arc<LockedKeys>,
 }
+
+/// The keys of messages in progress. Each channel closes when its message is settled.
+pub(crate) type LockedKeys = Mutex<HashMap<String, watch::Receiver<()>>>;
 
 /// Makes other messages with the same key wait until it's dropped.
 pub(crate) struct KeyLock<'a> {
@@ -26,9 +28,9 @@ pub(crate) struct KeyLock<'a> {
 
 impl Deduplicator {
     /// `None` if the subscription doesn't deduplicate.
-    pub(crate) fn new(subscription: &Subscription) -> Option<Self> {
+    pub(crate) fn new(subscription: &Subscription, locked: Arc<LockedKeys>) -> Option<Self> {
         let settings = subscription.deduplicate.clone()?;
-        Some(Self { settings, clock: subscription.clock.clone(), locked: Mutex::default() })
+        Some(Self { settings, clock: subscription.clock.clone(), locked })
     }
 
     pub(crate) fn key(&self, message: &Message) -> MarkKey {

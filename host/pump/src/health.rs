@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use pumphouse_contract::ports::{Condition, ReceiveError, StateError};
-use pumphouse_contract::{Backoff, Jitter};
+use pumphouse_contract::{Backoff, Jitter, Mono};
 
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
@@ -20,6 +20,8 @@ struct State {
     receive_error: Option<ReceiveError>,
     /// Why the state store can't be used. The pump receives nothing meanwhile.
     state_store_error: Option<String>,
+    /// When the last receive ended, or the last pause.
+    last_receive: Mono,
 }
 
 #[derive(Debug)]
@@ -31,6 +33,7 @@ impl Default for Health {
             condition: Condition::Starting,
             receive_error: None,
             state_store_error: None,
+            last_receive: Mono(Duration::ZERO),
         }))
     }
 }
@@ -54,7 +57,7 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running | Condition::Paused | Condition::Held | Condition::Probing => {
+            Condition::Running | Condition::Paused | Condition::Held | Condition::Probing | Condition::Stalled => {
                 state.state_store_error.is_none()
             }
             Condition::Draining | Condition::Stopped => true,
@@ -71,8 +74,18 @@ impl Health {
         self.state().condition = condition;
     }
 
-    pub(crate) fn receive_succeeded(&self, subscription: &str) {
+    pub(crate) fn last_receive(&self) -> Mono {
+        self.state().last_receive
+    }
+
+    /// Keeps the time of a pause from counting as a stall.
+    pub(crate) fn pause_ended(&self, now: Mono) {
+        self.state().last_receive = now;
+    }
+
+    pub(crate) fn receive_succeeded(&self, subscription: &str, now: Mono) {
         let mut state = self.state();
+        state.last_receive = now;
         match state.condition {
             Condition::Starting => tracing::info!(subscription, "receiving"),
             Condition::Waiting => tracing::info!(subscription, "receiving again"),

@@ -70,9 +70,10 @@ impl Inner {
     }
 
     async fn handle_injected(&self, message: Message, slot: Slot) -> Result<(), InjectError> {
-        let _in_progress = self.progress.begin(self.now());
+        let message = Arc::new(message);
+        let _in_progress = self.progress.begin(&message, self.now());
         let delivery = &mut Delivery {
-            message: Arc::new(message),
+            message,
             undecodable: None,
             moved_from: None,
             broker_count: BrokerCount::Exact(Count(0)),

@@ -10,6 +10,7 @@ mod clock;
 mod crash_guard;
 pub mod dead_letters;
 mod deduplicate;
+mod handover;
 mod health;
 mod inject;
 mod lanes;
@@ -24,7 +25,9 @@ mod reject;
 mod settings;
 mod settle;
 mod shared_limit;
+mod stall;
 mod state_store;
+mod status;
 mod tail;
 mod waiting;
 

@@ -3,10 +3,10 @@
 use std::sync::atomic::Ordering as AtomicOrdering;
 use std::time::Duration;
 
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::copy::{is_rejected_copy, shorten};
 use pumphouse_contract::ports::{Action, Event, SettleFailure, Version};
 use pumphouse_contract::trace::TraceContext;
-use pumphouse_contract::{Delivery, Fault};
+use pumphouse_contract::{Delivery, Fault, Message};
 
 use crate::pump::Inner;
 
@@ -60,6 +60,44 @@ impl Inner {
             tracing::info!(
                 subscription = self.name(),
                 "reading rejected copies; they keep the delivery counts of their originals"
+            );
+        }
+    }
+
+    /// Warns the first time that a handler gets a rejected copy as an ordinary message (C-7).
+    pub(crate) fn warn_if_foreign_copy(&self, message: &Message) {
+        if !self.subscription.settings.reads_dead_letters
+            && is_rejected_copy(&message.headers)
+            && !self.logged_copy_mode.swap(true, AtomicOrdering::Relaxed)
+        {
+            tracing::warn!(
+                subscription = self.name(),
+                "message has rejection metadata; if the source is a dead-letter queue, set reads_dead_letters = true to keep the delivery counts"
+            );
+        }
+    }
+
+    pub(crate) fn log_aborted_call(&self, delivery: &Delivery) {
+        let cause = if self.abort.is_cancelled() {
+            "the host is stopping; raise host.shutdown_timeout to let such calls finish"
+        } else {
+            "the message's lease could not be extended"
+        };
+        tracing::warn!(
+            subscription = self.name(),
+            message_id = short_id(delivery),
+            cause,
+            "call aborted; the message will be delivered again"
+        );
+    }
+
+    /// Names every message that the pump still has when its shutdown times out.
+    pub(crate) fn log_abandoned_messages(&self) {
+        for message in self.progress.messages() {
+            tracing::error!(
+                subscription = self.name(),
+                message_id = shorten(&message.id, MAX_ID_BYTES),
+                "settlement not confirmed before the stop; the message may be handled again"
             );
         }
     }

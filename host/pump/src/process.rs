@@ -13,6 +13,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{
     Admission, BrokerCount, CallReport, Count, Decision, Delivery, DeliveryInfo, Fault,
     JitterSample, Outcome, Rejection, admit, decide, estimate_age, short_backoff,
+full_backoff,
 };
 use tokio::sync::oneshot::error::RecvError;
 
@@ -61,7 +62,6 @@ impl Inner {
     ) -> Disposition {
         // A receive that began before a pause or a shutdown can still return messages.
         if self.is_releasing() {
-            let _in_progress = self.progress.begin(self.now());
             Box::pin(self.wait_for_open_receives(delivery, &mut slot)).await;
         }
         if self.is_releasing() {
@@ -71,9 +71,10 @@ impl Inner {
         if let BrokerCount::Unreadable(counter) = &delivery.broker_count {
             drop(undecided);
             self.log_unreadable_count(counter, delivery);
+            let cause = format!("the broker's delivery counter can't be read: {counter:?}");
+            self.record_stuck(delivery, &cause, UNREADABLE_DELAY);
             return Box::pin(self.release_without_call(delivery, slot, UNREADABLE_DELAY)).await;
         }
-        let _in_progress = self.progress.begin(self.now());
         let count = self.count_for_handler(delivery);
         let version = self.subscription.handler.version();
         let mut job = Job {
@@ -99,7 +100,8 @@ impl Inner {
             }
             key_lock = None;
             self.prepare_retry(&mut job);
-            if self.is_releasing() {
+            // After a reload, holds must not keep a message with the old settings forever.
+            if self.is_releasing() || self.stop_receiving.is_cancelled() {
                 break Err(MustRelease);
             }
         };
@@ -121,11 +123,19 @@ impl Inner {
                 Box::pin(self.publish_rejected(&job, reason, cause)).await
             }
         };
+        let is_rejected = matches!(decision, Decision::Reject(..));
         self.record_outcome(&mut job, decision, action);
         drop(undecided);
         let settled = self.settle_queue.enqueue(job.delivery, action).await;
         drop(job.slot); // the next message can start while this one is being settled
-        self.disposition(job.delivery, action, settled.await)
+        let disposition = self.disposition(job.delivery, action, settled.await);
+        // Count only what the broker has confirmed.
+        match disposition {
+            Disposition::Acked if is_rejected => self.activity.rejected.increment(),
+            Disposition::Acked => self.activity.handled.increment(),
+            Disposition::Requeued => {}
+        }
+        disposition
     }
 
     /// Forgets a call that the handler ended with a hold. The message may reach a newer version afterwards.
@@ -141,16 +151,15 @@ impl Inner {
     fn record_outcome(&self, job: &mut Job<'_>, decision: Decision, action: Action) {
         let outcome = match (action, decision) {
             // Also a rejected message whose copy couldn't be published.
-            (Action::Release(delay), _) => Outcome::Defer(Some(delay)),
+            (Action::Release(delay), _) => {
+                self.record_release(job, delay);
+                Outcome::Defer(Some(delay))
+            }
             (Action::Ack, Decision::Reject(reason, cause)) => {
-                self.activity.rejected.increment();
                 let description = shorten(&cause.to_string(), MAX_TEXT_BYTES);
                 Outcome::Reject(Rejection { reason, description })
             }
-            (Action::Ack, _) => {
-                self.activity.handled.increment();
-                Outcome::Ack
-            }
+            (Action::Ack, _) => Outcome::Ack,
         };
         self.show_in_tail(job, outcome);
     }
@@ -239,7 +248,8 @@ impl Inner {
     ) -> Decision {
         let count = job.count;
         let Subscription { name, observer, settings, source_name, clock, .. } = &self.subscription;
-        let message = for_handler(&job.delivery.message, settings.reads_dead_letters);
+        let message = for_handler(&job.delivery.message, source_name, settings.reads_dead_letters);
+        self.warn_if_foreign_copy(&message);
         let (source, subscription) = (source_name.clone(), name.clone());
         let invocation = Invocation { message, source, subscription, count };
         observer.record(Event::CallStarted);
@@ -248,7 +258,10 @@ impl Inner {
             Err(fault) => CallReport::fault(fault),
             Ok(call) => match self.wait_during_call(job.delivery, call.run(invocation)).await {
                 Ok(report) => report,
-                Err(MustRelease) => return self.release_decision(job.delivery),
+                Err(MustRelease) => {
+                    self.log_aborted_call(job.delivery);
+                    return self.release_decision(job.delivery);
+                }
             },
         };
         let took = self.now().since(started);
@@ -286,13 +299,17 @@ impl Inner {
         settled: Result<Result<(), SettleError>, RecvError>,
     ) -> Disposition {
         let (failure, text) = match settled {
-            Ok(Ok(())) if action == Action::Ack => return Disposition::Acked,
+            Ok(Ok(())) if action == Action::Ack => {
+                self.stalls.record_removal(&delivery.message.id, self.now());
+                return Disposition::Acked;
+            }
             Ok(Ok(())) => return Disposition::Requeued,
             Ok(Err(error)) => (error.failure, error.text),
             Err(_) => (SettleFailure::Retry, "the pump ended before it was settled".to_owned()),
         };
         self.left_unsettled.fetch_or(self.drain.is_cancelled(), AtomicOrdering::SeqCst);
         self.log_unsettled(delivery, action, failure, &text);
+        self.record_failed_settlement(delivery, action, failure, &text);
         Disposition::Requeued
     }
 
@@ -364,6 +381,11 @@ impl Inner {
     pub(crate) fn short_backoff(&self, delivery: &Delivery, count: Count) -> Duration {
         let policy = &self.subscription.settings.policy;
         short_backoff(&self.info(delivery, count), policy, random_jitter())
+    }
+
+    pub(crate) fn full_backoff(&self, delivery: &Delivery, count: Count) -> Duration {
+        let policy = &self.subscription.settings.policy;
+        full_backoff(&self.info(delivery, count), policy, random_jitter())
     }
 }
 

@@ -5,26 +5,32 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use pumphouse_contract::Mono;
+use pumphouse_contract::{Message, Mono};
+
+#[derive(Debug)]
+struct Started {
+    message: Arc<Message>,
+    at: Mono,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    /// When each message started. Ids increase, so the first entry is the oldest.
-    started: Mutex<BTreeMap<u64, Mono>>,
+    /// Ids increase, so the first entry is the oldest.
+    started: Mutex<BTreeMap<u64, Started>>,
     /// The number of received messages without a decision. Settlements wait briefly for them, to share a request.
     undecided: AtomicUsize,
 }
 
 impl Progress {
-    fn started(&self) -> MutexGuard<'_, BTreeMap<u64, Mono>> {
+    fn started(&self) -> MutexGuard<'_, BTreeMap<u64, Started>> {
         self.started.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Counts a message as in progress until the guard is dropped.
-    pub(crate) fn begin(&self, now: Mono) -> InProgress<'_> {
+    pub(crate) fn begin(&self, message: &Arc<Message>, now: Mono) -> InProgress<'_> {
         let mut started = self.started();
         let id = started.last_key_value().map_or(0, |(last, _)| last + 1);
-        started.insert(id, now);
+        started.insert(id, Started { message: message.clone(), at: now });
         InProgress { progress: self, id }
     }
 
@@ -43,7 +49,11 @@ impl Progress {
     }
 
     pub(crate) fn oldest(&self, now: Mono) -> Option<Duration> {
-        self.started().first_key_value().map(|(_, started)| now.since(*started))
+        self.started().first_key_value().map(|(_, started)| now.since(started.at))
+    }
+
+    pub(crate) fn messages(&self) -> Vec<Arc<Message>> {
+        self.started().values().map(|started| started.message.clone()).collect()
     }
 }
 
@@ -77,8 +87,8 @@ mod tests {
     fn the_oldest_message_is_the_first_that_is_still_in_progress() {
         let progress = Progress::default();
         let at = |seconds| Mono(Duration::from_secs(seconds));
-        let first = progress.begin(at(1));
-        let second = progress.begin(at(3));
+        let first = progress.begin(&Arc::default(), at(1));
+        let second = progress.begin(&Arc::default(), at(3));
         assert_eq!(progress.oldest(at(5)), Some(Duration::from_secs(4)));
         drop(first);
         assert_eq!(progress.in_flight(), 1);

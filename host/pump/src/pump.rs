@@ -10,15 +10,16 @@ use pumphouse_contract::ports::{
     Condition, Event, Ordering, ReceiveError, ReceiveRequest, SubscriptionStatus,
 };
 use pumphouse_contract::{Delivery, Message, Mono};
-use tokio::sync::oneshot;
+use tokio::sync::{Mutex, MutexGuard, oneshot};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::activity::ActivityRecorder;
-use crate::breaker::{Breaker, Probe};
+use crate::breaker::Breaker;
 use crate::capacity::{Batch, Capacity, Slot};
 use crate::deduplicate::Deduplicator;
+use crate::handover::Inherited;
 use crate::health::{Health, receive_backoff};
 use crate::lanes::{Lanes, Requeued};
 use crate::pause::Pause;
@@ -26,11 +27,14 @@ use crate::progress::{Progress, Undecided};
 use crate::receives::Receives;
 use crate::settings::Subscription;
 use crate::settle::{SettleQueue, Settler};
+use crate::stall::StallDetector;
 
 /// Maximum number of concurrent receives: enough to keep the handlers busy while other receives wait for messages.
 const MAX_POLLS: usize = 8;
 /// A rate limit allows one concurrent receive for each call that may start within this time.
 const TIME_PER_POLL: Duration = Duration::from_millis(100);
+/// Lets the removal of one probe fail before the next probe is received.
+const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum time that a shutdown reserves for releasing the messages of aborted calls.
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 
@@ -49,12 +53,18 @@ pub(crate) struct Inner {
     pub(crate) settle_queue: SettleQueue,
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
-    pub(crate) activity: ActivityRecorder,
+    pub(crate) activity: Arc<ActivityRecorder>,
+    pub(crate) inherited: Inherited,
+    pub(crate) stalls: StallDetector,
     pub(crate) breaker: Breaker,
     pub(crate) pause: Pause,
     pub(crate) receives: Receives,
+    /// Held by the receive that waits for the next probe.
+    probe_lock: Mutex<()>,
     pub(crate) tasks: TaskTracker,
-    /// Cancelled to stop receiving. Calls in progress continue.
+    /// Cancelled to start no more receives. `drain` includes it.
+    pub(crate) stop_receiving: CancellationToken,
+    /// Cancelled to release the messages whose calls haven't started. Calls in progress continue.
     pub(crate) drain: CancellationToken,
     /// Cancelled to abort calls in progress.
     pub(crate) abort: CancellationToken,
@@ -63,6 +73,9 @@ pub(crate) struct Inner {
     /// Whether a settlement failed during the shutdown.
     pub(crate) left_unsettled: AtomicBool,
 }
+
+/// Allows one receive of one message, while the pump is slowed down.
+type Probe<'a> = MutexGuard<'a, ()>;
 
 /// The result of [`Pump::stop`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,9 +105,13 @@ impl Pump {
     /// Starts a pump that receives nothing until [`Pump::resume`].
     #[must_use]
     pub fn start_paused(subscription: Subscription) -> Self {
+        Self::start_with(subscription, Inherited::default())
+    }
+
+    pub(crate) fn start_with(subscription: Subscription, inherited: Inherited) -> Self {
         let progress = Arc::new(Progress::default());
         let (settle_queue, settler) = Settler::new(&subscription, progress.clone());
-        let inner = Arc::new(Inner::new(subscription, settle_queue, progress));
+        let inner = Arc::new(Inner::new(subscription, settle_queue, progress, inherited));
         for _ in 0..inner.polls() {
             inner.tasks.spawn(inner.clone().run());
         }
@@ -111,6 +128,7 @@ impl Pump {
     /// Ends a pause or a hold, and closes the circuit breaker. If the pump was probing, the breaker stays closed until a success.
     pub fn resume(&self) {
         self.inner.breaker.reset(!self.inner.is_paused());
+        self.inner.health.pause_ended(self.inner.now());
         self.inner.subscription.source.set_paused(false);
         self.inner.pause.resume();
     }
@@ -129,9 +147,8 @@ impl Pump {
 
     /// Stops receiving. Calls in progress continue.
     pub fn drain(&self) {
-        self.inner.health.set_condition(Condition::Draining);
         self.inner.drain.cancel();
-        self.inner.subscription.source.interrupt();
+        self.retire();
     }
 
     /// Stops receiving, aborts calls in progress and releases their messages.
@@ -156,6 +173,7 @@ impl Pump {
         self.abort();
         let ended = drained || timeout(abort_time, idle).await.is_ok();
         if !ended {
+            self.inner.log_abandoned_messages();
             tracing::error!(
                 subscription = self.inner.name(),
                 in_flight = self.inner.progress.in_flight(),
@@ -171,21 +189,36 @@ impl Pump {
 }
 
 impl Inner {
-    fn new(subscription: Subscription, settle_queue: SettleQueue, progress: Arc<Progress>) -> Self {
+    fn new(
+        subscription: Subscription,
+        settle_queue: SettleQueue,
+        progress: Arc<Progress>,
+        inherited: Inherited,
+    ) -> Self {
         let health = Arc::new(Health::default());
+        let drain = CancellationToken::new();
         Self {
-            capacity: Capacity::new(&subscription, progress.clone(), health.clone()),
+            capacity: Capacity::new(
+                &subscription,
+                progress.clone(),
+                health.clone(),
+                inherited.calls.clone(),
+            ),
             lanes: Lanes::default(),
-            deduplicator: Deduplicator::new(&subscription),
+            deduplicator: Deduplicator::new(&subscription, inherited.locked_keys.clone()),
             settle_queue,
             progress,
             health,
-            activity: ActivityRecorder::default(),
+            activity: inherited.activity.clone(),
+            inherited,
+            stalls: StallDetector::default(),
             breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
             pause: Pause::new(),
             receives: Receives::default(),
+probe_lock: Mutex::default(),
             tasks: TaskTracker::new(),
-            drain: CancellationToken::new(),
+            stop_receiving: drain.child_token(),
+            drain,
             abort: CancellationToken::new(),
             logged_shortened_delay: AtomicBool::new(false),
             logged_copy_mode: AtomicBool::new(false),
@@ -216,13 +249,17 @@ impl Inner {
                 }
                 Ok(deliveries) => {
                     failures = 0;
+                    if probe.is_some() {
+                        self.breaker.record_probe(&deliveries);
+                    }
                     self.dispatch(deliveries, batch);
                     self.receives.notify_found_messages();
                 }
                 Err(error) => {
                     drop(batch); // other subscriptions of the tenant can use the slots meanwhile
                     self.health.receive_failed(self.name(), error);
-                    self.drain.run_until_cancelled(sleep(receive_backoff(failures))).await;
+                    let backoff = sleep(receive_backoff(failures));
+                    self.stop_receiving.run_until_cancelled(backoff).await;
                     failures = failures.saturating_add(1);
                 }
             }
@@ -236,23 +273,43 @@ impl Inner {
                 self.pause.wait_until_resumed().await;
                 self.pause.wait_while_held().await;
                 self.wait_for_state_store().await;
-                let probe = self.breaker.wait_for_probe().await;
+                let probe = self.wait_for_probe().await;
                 let mut batch = self.capacity.acquire_batch().await;
                 if probe.is_some() {
                     batch.slots.truncate(1);
                 }
-                // A pause or a hold may have begun meanwhile, or the breaker may have opened.
+                // A pause or a hold may have begun meanwhile, or the pump may have slowed down.
                 let may_receive = !self.is_paused() && !self.pause.is_held();
-                if may_receive && (probe.is_some() || !self.breaker.is_open()) {
+                if may_receive && (probe.is_some() || !self.is_slowed_down()) {
                     return (batch, probe);
                 }
             }
         };
         tokio::select! {
             biased;
-            () = self.drain.cancelled() => None,
+            () = self.stop_receiving.cancelled() => None,
             acquired = acquire => Some(acquired),
         }
+    }
+
+    /// Whether the pump receives only single messages, because its handler or its removals fail.
+    fn is_slowed_down(&self) -> bool {
+        self.breaker.is_open() || self.stalls.receive_delay(self.now()).is_some()
+    }
+
+    /// Waits until the next probe is due. Returns `None` unless the pump is slowed down. Cancel-safe.
+    async fn wait_for_probe(&self) -> Option<Probe<'_>> {
+        if !self.is_slowed_down() {
+            return None;
+        }
+
+        let probe = self.probe_lock.lock().await;
+        self.breaker.wait_for_probe().await;
+        if self.stalls.receive_delay(self.now()).is_some() {
+            sleep(MIN_PROBE_INTERVAL).await;
+            sleep(self.stalls.receive_delay(self.now()).unwrap_or_default()).await;
+        }
+        self.is_slowed_down().then_some(probe)
     }
 
     /// Receives once. A shutdown doesn't cancel it: messages that the broker is sending would stay leased.
@@ -274,7 +331,7 @@ impl Inner {
             Ok(deliveries) => {
                 self.capacity.add_received(deliveries.len());
                 observer.record(Event::Received { messages: deliveries.len(), took });
-                self.health.receive_succeeded(self.name());
+                self.health.receive_succeeded(self.name(), self.now());
             }
             Err(error) => observer.record(Event::ReceiveFailed { kind: error.label(), took }),
         }
@@ -312,6 +369,7 @@ impl Inner {
                 Some(key) => {
                     let turn = self.lanes.enter(&key);
                     self.tasks.spawn(async move {
+                        let _in_progress = this.progress.begin(&delivery.message, this.now());
                         let requeued =
                             this.process_in_order(turn, &mut delivery, slot, undecided).await;
                         this.lanes.leave(&key, &requeued);
@@ -320,7 +378,9 @@ impl Inner {
                 None => {
                     // `process` borrows the delivery to keep its future small.
                     self.tasks
-                        .spawn(async move { this.process(&mut delivery, slot, undecided).await });
+                        .spawn(async move {
+ let _in_progress = this.progress.begin(&delivery.message, this.now());
+ this.process(&mut delivery, slot, undecided).await });
                 }
             }
         }
@@ -366,30 +426,5 @@ impl Inner {
 
     pub(crate) fn name(&self) -> &str {
         &self.subscription.name
-    }
-
-    fn status(&self) -> SubscriptionStatus {
-        let (condition, problem) = match self.health.status() {
-            stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
-            _ if self.is_paused() => (Condition::Paused, None),
-            (Condition::Running, _) if self.breaker.is_open() => {
-                (Condition::Probing, Some("the handler fails for nearly every message".to_owned()))
-            }
-            (Condition::Running, _) => {
-                let problem = self.pause.problem(self.activity.handled.get());
-                (if self.pause.is_held() { Condition::Held } else { Condition::Running }, problem)
-            }
-            other => other,
-        };
-        let version = self.subscription.handler.version();
-        SubscriptionStatus {
-            name: self.name().to_owned(),
-            condition,
-            problem,
-            in_flight: self.progress.in_flight(),
-            oldest_in_progress: self.progress.oldest(self.now()),
-            handler: version.name().to_owned(),
-            activity: self.activity.snapshot(version.digest()),
-        }
     }
 }

@@ -33,22 +33,30 @@ impl Inner {
         cause: &RejectionCause,
     ) -> Action {
         let rejected = Rejected { pump: self, job, reason, cause };
-        if rejected.publish().instrument(self.span(job.delivery)).await {
-            Action::Ack
-        } else {
-            Action::Release(self.short_backoff(job.delivery, job.count))
-        }
+        let Err(error) = rejected.publish().instrument(self.span(job.delivery)).await else {
+            return Action::Ack;
+        };
+
+        let delay = match error {
+            // Trying again soon would only repeat the call and the refusal.
+            PublishError::Refused(..) | PublishError::CopyRefused(..) => {
+                self.full_backoff(job.delivery, job.count)
+            }
+            _ => self.short_backoff(job.delivery, job.count),
+        };
+        self.record_stuck(job.delivery, &format!("it was rejected, but {error}"), delay);
+        Action::Release(delay)
     }
 }
 
 impl Rejected<'_> {
-    /// Returns whether the original can be removed: the copy is confirmed, or no destination is configured.
-    async fn publish(&self) -> bool {
+    /// Succeeds if the original can be removed: the copy is confirmed, or no destination is configured.
+    async fn publish(&self) -> Result<(), PublishError> {
         let (subscription, reason) = (&self.pump.subscription, self.reason);
         let Some((to, sink)) = subscription.sinks.for_reason(reason) else {
             self.log_discarded();
             subscription.observer.record(Event::Discarded { reason });
-            return true;
+            return Ok(());
         };
         let started = self.pump.now();
         let published = timeout(self.publish_timeout(), publish_copy(sink.as_ref(), self.copy()));
@@ -60,12 +68,12 @@ impl Rejected<'_> {
                 self.log_published(&copy, sink.as_ref(), to.label());
                 let took = self.pump.now().since(started);
                 subscription.observer.record(Event::CopyPublished { to, reason, took });
-                true
+                Ok(())
             }
             Err(error) => {
                 self.log_failed(&error);
                 subscription.observer.record(Event::CopyFailed { to, reason });
-                false
+                Err(error)
             }
         }
     }

@@ -32,6 +32,13 @@ impl std::io::Write for &Buffer {
     }
 }
 
+/// The log lines of a subscription that contain this text.
+fn lines_of(subscription: &str, text: &str) -> Vec<String> {
+    let log = String::from_utf8(LOG.0.lock().unwrap().clone()).unwrap();
+    let lines = log.lines().filter(|line| line.contains(subscription) && line.contains(text));
+    lines.map(str::to_owned).collect()
+}
+
 async fn handle_all(setup: &Setup, ids: impl IntoIterator<Item = impl ToString>) {
     LazyLock::force(&LOG);
     ids.into_iter().for_each(|id| setup.source.publish(&id.to_string(), None));
@@ -131,10 +138,7 @@ async fn each_fault_gets_a_short_line_and_a_repeated_one_gets_one_warning() {
         handle_all(&setup, [id]).await;
     }
     stop(&pump).await;
-    let log = String::from_utf8(LOG.0.lock().unwrap().clone()).unwrap();
-    let lines = |text| -> Vec<&str> {
-        log.lines().filter(|line| line.contains("uploads") && line.contains(text)).collect()
-    };
+    let lines = |text| lines_of("uploads", text);
     let (failed, repeated) = (lines("handler failed"), lines("handler keeps failing"));
     assert_eq!((failed.len(), repeated.len()), (120, 1));
     assert!(failed.iter().all(|line| line.len() < 16_000));
@@ -142,4 +146,35 @@ async fn each_fault_gets_a_short_line_and_a_repeated_one_gets_one_warning() {
         assert!(failed[0].contains(part), "{part}");
     }
     assert!(repeated[0].contains("no Records") && repeated[0].contains(r#""message_id":"40""#));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_names_each_aborted_call_and_each_message_that_it_leaves_unsettled() {
+    LazyLock::force(&LOG);
+    let mut setup = setup(CAPABILITIES, 16, FakeHandler::new(|_, _| std::future::pending()));
+    setup.subscription.name = "silent".into();
+    *setup.source.settle_delay.lock().unwrap() = Duration::from_hours(1);
+    for (id, key) in [("alone", None), ("first", Some("key")), ("second", Some("key"))] {
+        setup.source.publish(id, key);
+    }
+    let pump = setup.start();
+    eventually("two calls", || setup.handler.calls().len() == 2).await;
+
+    assert!(!pump.stop(Duration::from_secs(10)).await.clean);
+    let names = |text, id| lines_of("silent", text).iter().any(|line| line.contains(id));
+    let ids = ["\"alone\"", "\"first\"", "\"second\""];
+    assert_eq!(ids.map(|id| names("call aborted", id)), [true, true, false]);
+    assert_eq!(ids.map(|id| names("not confirmed before the stop", id)), [true; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_7_copies_from_elsewhere_get_one_warning_and_those_that_were_moved_back_none() {
+    let mut setup = setup(CAPABILITIES, 1, always(Outcome::Ack));
+    setup.subscription.name = "reader".into();
+    let pump = setup.start();
+    handle_all(&setup, ["ordinary", "copy from queue"]).await;
+    assert_eq!(lines_of("reader", "reads_dead_letters").len(), 0);
+    handle_all(&setup, ["copy from orders", "copy from returns"]).await;
+    assert_eq!(lines_of("reader", "reads_dead_letters").len(), 1);
+    stop(&pump).await;
 }

@@ -14,7 +14,7 @@ use pumphouse_contract::{Budget, Fault, FaultKind, Outcome};
 use pumphouse_pump::Pump;
 use tokio::time::sleep;
 
-/// A subscription with the default breaker and this many messages. `fails` gets the number of each.
+/// A subscription with a circuit breaker and this many messages. `fails` gets the number of each.
 fn failing(
     concurrency: usize,
     messages: usize,
@@ -83,9 +83,13 @@ async fn a_broken_handler_gets_only_probes_until_it_works_again() {
         sleep(Duration::from_secs(4)).await;
         let before = setup.handler.calls().len();
         assert!((50..=50 + concurrency).contains(&before), "{before}");
+        sleep(Duration::from_secs(100)).await;
+        let calls = setup.handler.calls();
+        let probes = calls.iter().skip(before).filter(|(_, count)| *count == 0).count();
+        assert!(probes <= 21, "{probes}");
         sleep(Duration::from_hours(1)).await;
-        let probes = setup.handler.calls().len() - before;
-        assert!((710..=720).contains(&probes), "{probes}");
+        let first_calls = setup.handler.calls().iter().filter(|(_, count)| *count == 0).count();
+        assert_eq!(first_calls, 500, "one every five seconds");
         assert_eq!((pump.status().condition, setup.source.left()), (Condition::Probing, 500));
         assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
         is_broken.store(false, Ordering::SeqCst);
@@ -105,16 +109,19 @@ async fn retries_of_bad_messages_among_good_ones_do_not_open_the_breaker() {
     sleep(Duration::from_mins(5)).await;
     assert_eq!(
         (pump.status().condition, pump.status().activity.handled),
-        (Condition::Running, 100)
+        (Condition::Stalled, 100),
+        "the bad messages are retried at full speed"
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn probes_get_past_bad_messages_at_the_head_of_the_queue() {
-    let setup = failing(1, 100, |number| number < 55);
-    let pump = setup.start();
-    sleep(Duration::from_mins(20)).await;
-    assert_eq!(pump.status().activity.handled, 45);
+async fn bad_messages_delay_good_ones_by_at_most_one_probe_interval_each() {
+    for concurrency in BOTH {
+        let setup = failing(concurrency, 245, |number| number < 200);
+        let pump = setup.start();
+        sleep(Duration::from_secs(5) * (200 - 50 + 2)).await;
+        assert_eq!(pump.status().activity.handled, 45);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -123,6 +130,7 @@ async fn resuming_switches_the_breaker_off_until_the_next_success() {
     let pump = setup.start();
     eventually("open", || pump.status().condition == Condition::Probing).await;
     pump.resume();
+    pump.resume(); // a second one changes nothing
     sleep(Duration::from_secs(5)).await;
     assert_eq!((pump.status().activity.handled, pump.status().condition), (45, Condition::Probing));
 }

@@ -80,7 +80,7 @@ fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
         } else {
             count
         },
-        message: for_handler(&Arc::new(message), keep_rejection),
+        message: for_handler(&Arc::new(message), &source, keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
     }

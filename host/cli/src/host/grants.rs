@@ -11,13 +11,30 @@ use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, SecretText};
 pub(crate) fn resolve(handler: &HandlerConfig) -> Result<Grants> {
     let grants = &handler.grants;
     Ok(Grants {
-        logging: grants.logging,
         config: resolve_settings(&grants.config)?,
-        config_references: list_references(&grants.config),
         secrets: resolve_secrets(&grants.secrets)?,
+        ..without_values(handler)
+    })
+}
+
+/// The grants of a handler whose secrets and settings can't be read yet.
+pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
+    let grants = &handler.grants;
+    Grants {
+        logging: grants.logging,
+        config: None,
+        config_references: list_references(&grants.config),
+        secrets: BTreeMap::new(),
         http: allow_http(&grants.http, handler.limits.deadline),
         wasi_async: grants.wasi_async,
-    })
+    }
+}
+
+/// Whether a secret or a setting of the handler comes from a file.
+pub(crate) fn has_files(handler: &HandlerConfig) -> bool {
+    let grants = &handler.grants;
+    grants.secrets.values().any(|secret| matches!(secret, Secret::File(_)))
+        || grants.config.values().any(|setting| matches!(setting, Setting::Secret(Secret::File(_))))
 }
 
 /// `None` if there are no settings.

@@ -10,9 +10,10 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, Fallback, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox,
-    SandboxSettings,
+    CompileMode, CompileWorker, Fallback, Grants, HandlerSpec, InstancePolicy, LoadedHandler,
+    Sandbox, SandboxSettings,
 };
+use tokio::task::spawn_blocking;
 
 use crate::host::grants;
 
@@ -59,7 +60,8 @@ pub(crate) fn set_tenants<'a>(
 }
 
 /// Loads these handlers concurrently. If a component can't be used, its handler keeps the earlier version or has none
-/// yet. Fails if the configuration of any handler is wrong, and names all of them.
+/// yet. If a secret can't be read, its handler waits for it. Fails if the configuration of any handler is wrong, or
+/// would stop a handler that works, and names all of them.
 pub(crate) async fn load(
     sandbox: &Sandbox,
     config: &Config,
@@ -77,7 +79,9 @@ pub(crate) async fn load(
             timeout: timeout.saturating_sub(started.elapsed()),
             version: previous.and_then(|handler| handler.current()),
         };
-        let loaded = load_one(sandbox, handler.clone(), fallback).await;
+        let is_working =
+            previous.is_some_and(|old| old.current().is_some() && old.grants_problem().is_none());
+        let loaded = load_one(sandbox, handler, fallback, is_working).await;
         loaded
             .map(|loaded| (handler.name.clone(), loaded))
             .with_context(|| format!("handler {}", handler.name))
@@ -97,23 +101,38 @@ pub(crate) async fn load(
 
 async fn load_one(
     sandbox: &Sandbox,
-    handler: HandlerConfig,
+    handler: &HandlerConfig,
     fallback: Fallback,
+    is_working: bool,
 ) -> Result<Arc<LoadedHandler>> {
+    let config = handler.clone();
     // This may read secrets from files.
-    let spec = tokio::task::spawn_blocking(move || to_spec(&handler)).await??;
-    Ok(sandbox.load_with_fallback(spec, fallback).await?)
+    let (grants, problem) = match spawn_blocking(move || grants::resolve(&config)).await? {
+        Ok(grants) => (grants, None),
+        Err(error) if is_working => return Err(error),
+        Err(error) => (grants::without_values(handler), Some(format!("{error:#}"))),
+    };
+
+    let loaded = sandbox.load_with_fallback(spec_with(handler, grants), fallback).await?;
+    if let Some(problem) = problem {
+        loaded.set_grants_problem(problem);
+    }
+    Ok(loaded)
 }
 
 pub(crate) fn to_spec(handler: &HandlerConfig) -> Result<HandlerSpec> {
-    Ok(HandlerSpec {
+    Ok(spec_with(handler, grants::resolve(handler)?))
+}
+
+fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec {
+    HandlerSpec {
         name: handler.name.clone(),
         component: handler.component.clone(),
         limits: handler.limits,
-        grants: grants::resolve(handler)?,
+        grants,
         watch: true,
         instances: handler
             .reuse_instances
             .map(|reuse| if reuse { InstancePolicy::REUSED } else { InstancePolicy::Fresh }),
-    })
+    }
 }

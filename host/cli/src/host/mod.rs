@@ -13,6 +13,7 @@ mod private;
 mod readiness;
 mod registry;
 mod reload;
+mod rotation;
 mod run;
 mod starter;
 mod subscription;

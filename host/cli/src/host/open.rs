@@ -1,19 +1,47 @@
 //! Opens the sources and destinations of subscriptions, and checks what their brokers report.
 
+use std::slice;
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
-use futures_util::future::join_all;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, MaybeDone, join_all, maybe_done};
 use pumphouse_config::{Config, NO_DELIVERY_COUNT, Subscription};
 use pumphouse_contract::{Rule, SubscriptionInfo, review};
+use tokio::time::timeout;
 
 use crate::host::transports::{BrokerInfo, Endpoints, OpenError, SharedSinks, Transports};
 
 /// Maximum duration of one attempt to open a subscription.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A subscription, and the result of opening it.
-pub(crate) type Attempt = (Subscription, Result<Endpoints, OpenError>);
+/// How long a start or a reload waits for brokers. A silent one must not delay the subscriptions of
+/// the others.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+
+/// The first attempt to open a subscription. It may still be running.
+pub(crate) struct Attempt {
+    pub(crate) subscription: Subscription,
+    opening: MaybeDone<BoxFuture<'static, Result<Endpoints, OpenError>>>,
+}
+
+impl Attempt {
+    /// The error, if the attempt has failed and only an operator can help.
+    pub(crate) fn fatal_error(&self) -> Option<&str> {
+        match &self.opening {
+            MaybeDone::Done(Err(error)) if !error.is_retryable => Some(&error.message),
+            _ => None,
+        }
+    }
+
+    pub(crate) async fn result(self) -> Result<Endpoints, OpenError> {
+        match self.opening {
+            MaybeDone::Future(opening) => opening.await,
+            MaybeDone::Done(result) => result,
+            MaybeDone::Gone => Err(timed_out()),
+        }
+    }
+}
 
 /// Tries once to open a subscription's source and destinations.
 pub(crate) async fn try_open(
@@ -22,57 +50,39 @@ pub(crate) async fn try_open(
     shared: &SharedSinks,
 ) -> Result<Endpoints, OpenError> {
     let endpoints = transports.open_endpoints(subscription, shared);
-    tokio::time::timeout(OPEN_TIMEOUT, endpoints).await.unwrap_or_else(|_| {
-        Err(OpenError {
-            is_retryable: true,
-            message: "its broker did not answer in time".to_owned(),
-        })
-    })
+    timeout(OPEN_TIMEOUT, endpoints).await.unwrap_or_else(|_| Err(timed_out()))
 }
 
-/// Tries once to open each of these subscriptions. If a broker is unavailable, a later retry can succeed. Any other
-/// problem is an error, and the message lists all of them.
+fn timed_out() -> OpenError {
+    OpenError { is_retryable: true, message: "its broker did not answer in time".to_owned() }
+}
+
+/// Begins to open each of these subscriptions, and waits a few seconds for the results.
 pub(crate) async fn open_all(
     names: &[String],
     config: &Config,
     transports: &Transports,
-) -> Result<Vec<Attempt>> {
+) -> Vec<Attempt> {
+    let shared = Arc::new(SharedSinks::default());
+    let begin = |subscription: &Subscription| {
+        let (to_open, transports) = (subscription.clone(), transports.clone());
+        let shared = shared.clone();
+        let opening = async move { try_open(&to_open, &transports, &shared).await };
+        Attempt { subscription: subscription.clone(), opening: maybe_done(opening.boxed()) }
+    };
     let subscriptions =
         config.subscriptions.iter().filter(|subscription| names.contains(&subscription.name));
-    let shared = &SharedSinks::default();
-    let attempts = subscriptions.map(|subscription| async move {
-        (subscription.clone(), try_open(subscription, transports, shared).await)
-    });
-    let attempts = join_all(attempts).await;
-    let problem = |(subscription, endpoints): &Attempt| match endpoints {
-        Err(error) if !error.is_retryable => {
-            Some(format!("subscription {}: {}", subscription.name, error.message))
-        }
-        Ok(_) | Err(_) => None,
-    };
-    let problems: Vec<String> = attempts.iter().filter_map(problem).collect();
-    if !problems.is_empty() {
-        bail!("{}", problems.join("\n"));
-    }
-    Ok(attempts)
+    let mut attempts: Vec<Attempt> = subscriptions.map(begin).collect();
+
+    let openings = attempts.iter_mut().map(|attempt| &mut attempt.opening);
+    let _ = timeout(MAX_WAIT, join_all(openings)).await;
+    attempts
 }
 
-/// Logs the findings that depend on what the brokers reported, except F-3, which is logged when a subscription opens.
-pub(crate) fn log_broker_findings(config: &Config, attempts: &[Attempt]) {
-    let offline = config.facts();
-    let known = review(&offline);
-    let facts: Vec<_> = offline
-        .iter()
-        .map(|facts| {
-            let endpoints =
-                attempts.iter().find(|(subscription, _)| subscription.name == facts.name);
-            match endpoints {
-                Some((_, Ok(endpoints))) => with_broker_facts(facts, endpoints),
-                Some((_, Err(_))) | None => facts.clone(),
-            }
-        })
-        .collect();
-    for finding in review(&facts) {
+/// Logs the findings that depend on what the broker reported. F-3 is logged separately, and only once.
+pub(crate) fn log_broker_findings(offline: &SubscriptionInfo, endpoints: &Endpoints) {
+    let known = review(slice::from_ref(offline));
+    for finding in review(&[with_broker_facts(offline, endpoints)]) {
         if finding.rule != Rule::F3 && !known.contains(&finding) {
             tracing::warn!(
                 subscription = finding.subscription,
@@ -104,8 +114,6 @@ pub(crate) fn with_broker_facts(
 #[cfg(test)]
 #[cfg(feature = "pubsub")]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
     use crate::host::transports::build;
     use pumphouse_contract::Clock;

@@ -1,8 +1,10 @@
 //! The subscriptions of a running host. Reloads change them, and the admin API shows them.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use pumphouse_config::Subscription;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{
     BoxFuture, EffectiveHandler, EffectiveLimits, EffectiveTenant, PublishError, QueuedMessage,
@@ -20,11 +22,13 @@ use crate::host::subscription::SubscriptionState;
 /// The subscriptions by name, and the active configuration.
 pub(crate) struct Registry {
     subscriptions: Mutex<BTreeMap<String, Arc<SubscriptionState>>>,
+    /// Subscriptions that a reload has replaced or removed, until they have settled their messages.
+    retired: Arc<Mutex<Vec<Arc<SubscriptionState>>>>,
     active: Mutex<Arc<ActiveConfig>>,
     /// Why the last reload failed.
     reload_error: Mutex<Option<String>>,
     pauses: Mutex<Pauses>,
-    /// Cancelled when the host stops. No subscription starts after that.
+    /// Cancelled when the host stops.
     pub(crate) closing: CancellationToken,
 }
 
@@ -36,6 +40,7 @@ impl Registry {
     pub(crate) fn new(active: Arc<ActiveConfig>, pauses: Pauses) -> Self {
         Self {
             subscriptions: Mutex::default(),
+            retired: Arc::default(),
             active: Mutex::new(active),
             reload_error: Mutex::default(),
             pauses: Mutex::new(pauses),
@@ -51,25 +56,51 @@ impl Registry {
         *lock(&self.active) = active;
     }
 
-    /// Starts these subscriptions, unless the host is stopping.
+    /// Starts these subscriptions. Each replaces the one with its name.
     pub(crate) fn start(&self, attempts: Vec<Attempt>, services: &Services) {
-        if self.closing.is_cancelled() {
-            return;
-        }
-        let mut pauses = lock(&self.pauses);
+        let (mut pauses, active) = (lock(&self.pauses), self.active());
+        let mut subscriptions = lock(&self.subscriptions);
         for attempt in attempts {
-            let is_paused = pauses.starts_paused(&attempt.0.name, attempt.0.paused);
-            let subscription = starter::start(attempt, services, &self.active(), is_paused);
-            lock(&self.subscriptions).insert(subscription.name().to_owned(), subscription);
+            let Subscription { name, handler, paused, .. } = &attempt.subscription;
+            let is_paused = pauses.starts_paused(name, *paused);
+            let old = subscriptions.remove(name);
+            if let Some(old) = &old {
+ if is_paused { old.set_paused(true); }
+                self.retire(old, services);
+            }
+
+            let new = Arc::new(SubscriptionState::new(name, handler, old.as_deref()));
+            new.set_paused(is_paused);
+            subscriptions.insert(name.clone(), new.clone());
+            starter::start(attempt, &new, services, &active);
         }
+    }
+
+    /// Removes a subscription. Its running calls finish, and its other messages are released.
+    pub(crate) fn remove(&self, name: &str, services: &Services) {
+        let mut subscriptions = lock(&self.subscriptions);
+        if let Some(old) = subscriptions.remove(name) {
+            old.drain();
+            self.retire(&old, services);
+        }
+    }
+
+    /// Lets a subscription finish its messages in the background, however long that takes.
+    fn retire(&self, subscription: &Arc<SubscriptionState>, services: &Services) {
+        subscription.retire();
+        lock(&self.retired).push(subscription.clone());
+
+        let (subscription, retired) = (subscription.clone(), self.retired.clone());
+        let shutdown_timeout = services.shutdown_timeout;
+        tokio::spawn(async move {
+            subscription.wait_until_finished().await;
+            subscription.stop(shutdown_timeout).await;
+            lock(&retired).retain(|other| !Arc::ptr_eq(other, &subscription));
+        });
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<Arc<SubscriptionState>> {
         lock(&self.subscriptions).get(name).cloned()
-    }
-
-    pub(crate) fn remove(&self, name: &str) {
-        lock(&self.subscriptions).remove(name);
     }
 
     pub(crate) fn set_reload_error(&self, error: Option<String>) {
@@ -79,6 +110,12 @@ impl Registry {
     /// All subscriptions, so that callers can use them without holding the lock.
     pub(crate) fn all(&self) -> Vec<Arc<SubscriptionState>> {
         lock(&self.subscriptions).values().cloned().collect()
+    }
+
+    /// All subscriptions, followed by those that still finish their messages after a reload.
+    pub(crate) fn all_with_retired(&self) -> Vec<Arc<SubscriptionState>> {
+        let subscriptions = lock(&self.subscriptions);
+        subscriptions.values().chain(lock(&self.retired).iter()).cloned().collect()
     }
 
     pub(crate) fn warn_about_unread_queues(&self) {
@@ -100,7 +137,22 @@ impl Registry {
 
 impl Subscriptions for Registry {
     fn list(&self) -> Vec<SubscriptionStatus> {
-        self.all().iter().map(|subscription| subscription.status()).collect()
+        let mut by_name = BTreeMap::<String, SubscriptionStatus>::new();
+        for subscription in self.all_with_retired() {
+            let status = subscription.status();
+            match by_name.entry(status.name.clone()) {
+                Entry::Vacant(entry) => {
+                    entry.insert(status);
+                }
+                Entry::Occupied(entry) => {
+                    let current = entry.into_mut();
+                    current.in_flight += status.in_flight;
+                    current.oldest_in_progress =
+                        current.oldest_in_progress.max(status.oldest_in_progress);
+                }
+            }
+        }
+        by_name.into_values().collect()
     }
 
     fn rejected_configuration(&self) -> Option<String> {
@@ -117,7 +169,11 @@ impl Subscriptions for Registry {
 
     fn set_paused(&self, name: &str, is_paused: bool) -> std::io::Result<()> {
         let mut pauses = lock(&self.pauses);
-        self.get(name).inspect(|subscription| subscription.set_paused(is_paused));
+        for subscription in self.all_with_retired() {
+            if subscription.name() == name {
+                subscription.set_paused(is_paused);
+            }
+        }
         pauses.set(name, is_paused)
     }
 }

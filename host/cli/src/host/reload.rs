@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use futures_util::future::join_all;
 use pumphouse_config::{Changes, Config, Delta};
 use pumphouse_sandbox::{Fingerprint, RepeatCounter};
 
 use crate::host::active::{ActiveConfig, Services};
 use crate::host::handlers;
-use crate::host::open::{Attempt, log_broker_findings, open_all};
+use crate::host::open::{Attempt, open_all};
 use crate::host::registry::Registry;
 use crate::host::transports::build;
 
@@ -87,8 +86,8 @@ async fn try_reload(path: &Path, services: &Services, registry: &Registry) -> Re
         tracing::info!("configuration unchanged");
         return Ok(());
     }
-    let (new, attempts) = prepare(loaded.config, &changes, services, &old).await?;
-    apply(&changes, services, new, attempts, registry).await;
+    let (new, attempts) = prepare(loaded.config, &changes, services, registry).await?;
+    apply(&changes, services, new, attempts, registry);
     Ok(())
 }
 
@@ -98,10 +97,12 @@ async fn prepare(
     config: Config,
     changes: &Changes,
     services: &Services,
-    old: &ActiveConfig,
+    registry: &Registry,
 ) -> Result<(Arc<ActiveConfig>, Vec<Attempt>)> {
+    let old = &*registry.active();
     let transports = old.transports.reopen(&config, &services.clock).await?;
-    let attempts = open_all(&to_start(&changes.subscriptions), &config, &transports).await?;
+    let attempts = open_all(&to_start(&changes.subscriptions), &config, &transports).await;
+    protect_working_subscriptions(&attempts, registry)?;
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading fails.
     handlers::set_tenants(&services.sandbox, &config, &changes.tenants);
     let names = to_start(&changes.handlers);
@@ -109,29 +110,43 @@ async fn prepare(
     let loaded = loaded.inspect_err(|_| {
         handlers::set_tenants(&services.sandbox, &old.config, &changes.tenants);
     })?;
-    log_broker_findings(&config, &attempts);
     let mut handlers = old.handlers.clone();
     handlers.retain(|name, _| config.handlers.contains_key(name));
     handlers.extend(loaded);
     Ok((ActiveConfig::new(config, transports, handlers, Some(old)), attempts))
 }
 
+/// Fails if the reload would stop a subscription that works. Any other subscription that can't be
+/// opened waits, as at the start, so that it doesn't block the changes of other tenants.
+fn protect_working_subscriptions(attempts: &[Attempt], registry: &Registry) -> Result<()> {
+    let mut problems = Vec::new();
+    for attempt in attempts {
+        let name = &attempt.subscription.name;
+        if let Some(error) = attempt.fatal_error()
+            && registry.get(name).is_some_and(|running| running.status().is_healthy())
+        {
+            problems.push(format!("subscription {name}: {error}"));
+        }
+    }
+    if !problems.is_empty() {
+        bail!("{}", problems.join("\n"));
+    }
+    Ok(())
+}
+
 fn to_start(delta: &Delta) -> Vec<String> {
     delta.started.iter().chain(&delta.restarted).cloned().collect()
 }
 
-async fn apply(
+/// Waits for nothing: the replaced subscriptions finish their calls in the background.
+fn apply(
     changes: &Changes,
     services: &Services,
     new: Arc<ActiveConfig>,
     attempts: Vec<Attempt>,
     registry: &Registry,
 ) {
-    let subscriptions = &changes.subscriptions;
-    let names = || subscriptions.stopped.iter().chain(&subscriptions.restarted);
-    let to_stop: Vec<_> = names().filter_map(|name| registry.get(name)).collect();
-    join_all(to_stop.iter().map(|subscription| subscription.stop(services.shutdown_timeout))).await;
-    names().for_each(|name| registry.remove(name));
+    changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name, services));
     let old = registry.active();
     registry.set_active(new);
     registry.start(attempts, services);

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use pumphouse_admin::AdminPorts;
 use pumphouse_config::{Code, Config, Loaded, Store};
 use pumphouse_contract::ports::{Handlers, State, Subscriptions, Tenants};
@@ -23,14 +23,14 @@ use crate::exit::Exit;
 use crate::host::active::{ActiveConfig, Services};
 use crate::host::handlers;
 use crate::host::lock::StateLock;
-use crate::host::open::{log_broker_findings, open_all};
+use crate::host::open::open_all;
 use crate::host::pauses::Pauses;
 use crate::host::readiness;
 use crate::host::registry::Registry;
 use crate::host::reload::{SCAN_INTERVAL, Watch, reload};
 use crate::host::token::AdminToken;
 use crate::host::transports::Transports;
-use crate::host::usage;
+use crate::host::{rotation, usage};
 
 /// Runs the host until a signal stops it.
 pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result<Exit> {
@@ -62,6 +62,7 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result
         tokio::spawn(serve_admin(listener, ports, stop.clone()))
     });
     let usage = tokio::spawn(usage::log(services.sandbox.clone(), stop.clone()));
+    tokio::spawn(rotation::watch(registry.clone()));
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
         subscriptions = registry.list().len(),
@@ -69,8 +70,9 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result
         "pumphouse started"
     );
     watch_until_stopped(watch, &lock, &services, &registry, &mut signals).await;
-    let jobs = tokio::time::timeout(services.shutdown_timeout, dead_letters.stop());
-    let (_, clean) = tokio::join!(jobs, drain(&registry, services.shutdown_timeout, &mut signals));
+    registry.closing.cancel();
+    let jobs = dead_letters.stop();
+    let clean = shut_down(&registry, jobs, services.shutdown_timeout, &mut signals).await;
     services.index.flush().await;
     stop.cancel();
     for task in admin.into_iter().chain([usage]) {
@@ -91,8 +93,7 @@ async fn start(config: Config, is_paused: bool) -> Result<(Services, Arc<Registr
     let loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
     let subscriptions: Vec<String> =
         config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
-    let attempts = open_all(&subscriptions, &config, &transports).await?;
-    log_broker_findings(&config, &attempts);
+    let attempts = open_all(&subscriptions, &config, &transports).await;
     let services = Services {
         clock,
         sandbox,
@@ -224,35 +225,41 @@ async fn watch_until_stopped(
                 }
             }
         }
-        let mut reloading = std::pin::pin!(reload(watch.path(), services, registry));
+        // A reload changes the subscriptions in one step, so a signal may cancel it.
         tokio::select! {
-            () = &mut reloading => {}
-            () = signals.stop() => {
-                // The reload must finish, but must neither start subscriptions nor delay the shutdown.
-                registry.closing.cancel();
-                tokio::join!(reloading, drain(registry, services.shutdown_timeout, signals));
-                return;
-            }
+            () = reload(watch.path(), services, registry) => {}
+            () = signals.stop() => return,
         }
     }
 }
 
-/// Stops every subscription within the timeout. A second signal aborts the running calls immediately.
-async fn drain(registry: &Registry, shutdown_timeout: Duration, signals: &mut Signals) -> bool {
-    registry.closing.cancel();
-    let subscriptions = registry.all();
+/// Stops every subscription and waits for the jobs, within the timeout. A second signal aborts the
+/// running calls and ends the wait for the jobs. Returns whether all messages were settled.
+async fn shut_down(
+    registry: &Registry,
+    jobs: impl Future<Output = ()>,
+    shutdown_timeout: Duration,
+    signals: &mut Signals,
+) -> bool {
+    let subscriptions = registry.all_with_retired();
     subscriptions.iter().for_each(|subscription| subscription.drain());
     tracing::info!(
         timeout_s = shutdown_timeout.as_secs(),
         "shutting down; a second signal aborts running calls"
     );
-    let stopping =
+
+    let aborted = CancellationToken::new();
+    let jobs = aborted.run_until_cancelled(tokio::time::timeout(shutdown_timeout, jobs));
+    let pumps =
         join_all(subscriptions.iter().map(|subscription| subscription.stop(shutdown_timeout)));
-    tokio::pin!(stopping);
+    let mut stopping = std::pin::pin!(join(jobs, pumps));
     loop {
         tokio::select! {
-            stopped = &mut stopping => return stopped.iter().all(|stopped| stopped.clean),
-            () = signals.stop() => subscriptions.iter().for_each(|subscription| subscription.abort()),
+            (_, stopped) = &mut stopping => return stopped.iter().all(|stopped| stopped.clean),
+            () = signals.stop() => {
+                subscriptions.iter().for_each(|subscription| subscription.abort());
+                aborted.cancel();
+            }
         }
     }
 }

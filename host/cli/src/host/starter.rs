@@ -12,11 +12,11 @@ use pumphouse_transport::Provision;
 
 use crate::host::active::{ActiveConfig, RateOwner, Services};
 use crate::host::depths;
-use crate::host::open::{Attempt, try_open, with_broker_facts};
+use crate::host::open::{Attempt, log_broker_findings, try_open, with_broker_facts};
 use crate::host::subscription::SubscriptionState;
 use crate::host::transports::{Endpoints, OpenError, SharedSinks};
 
-/// Delay between attempts to open a subscription while its broker is unavailable.
+/// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
 /// Delay between checks for a missing source, and between attempts to create it again.
@@ -31,17 +31,18 @@ const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Starts a subscription in the background. Retries until it succeeds or the subscription is stopped.
 pub(crate) fn start(
-    (subscription, result): Attempt,
+    attempt: Attempt,
+    state: &Arc<SubscriptionState>,
     services: &Services,
     active: &Arc<ActiveConfig>,
-    is_paused: bool,
-) -> Arc<SubscriptionState> {
-    let state = Arc::new(SubscriptionState::new(&subscription.name, &subscription.handler));
-    state.set_paused(is_paused);
-    let (services, active) = (services.clone(), active.clone());
-    let starter = Starter { subscription, state: state.clone(), services, active };
-    tokio::spawn(starter.run(result));
-    state
+) {
+    let starter = Starter {
+        subscription: attempt.subscription.clone(),
+        state: state.clone(),
+        services: services.clone(),
+        active: active.clone(),
+    };
+    tokio::spawn(starter.run(attempt));
 }
 
 struct Starter {
@@ -53,8 +54,10 @@ struct Starter {
 
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
-    async fn run(self, first_attempt: Result<Endpoints, OpenError>) -> Option<()> {
-        let endpoints = self.wait_for_broker(first_attempt).await?;
+    async fn run(self, first_attempt: Attempt) -> Option<()> {
+        let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
+        let endpoints = self.wait_for_broker(result).await?;
+        log_broker_findings(self.active.facts_of(self.name())?, &endpoints);
         self.wait_for_handler().await?;
         self.warn_if_uncounted(&endpoints);
         let (metrics, stop) = (self.services.metrics.clone(), self.state.stopping.clone());
@@ -82,11 +85,11 @@ impl Starter {
         }
     }
 
-    /// Receiving before the handler is loaded would cost the messages deliveries.
+    /// Receiving before the handler has its component and its secrets would cost the messages deliveries.
     async fn wait_for_handler(&self) -> Option<()> {
         let name = &self.subscription.handler;
         let handler = self.active.handlers.get(name)?;
-        while handler.current().is_none() {
+        while handler.current().is_none() || handler.grants_problem().is_some() {
             let problem = handler.status().problem;
             let problem = problem.as_deref().unwrap_or("its component is still being loaded");
             self.state.set_problem(format!("handler {name} can't be called: {problem}"));

@@ -19,6 +19,8 @@ pub(crate) struct SubscriptionState {
     name: String,
     handler: String,
     phase: Mutex<Phase>,
+    /// The pump from before a reload, until this subscription has its own.
+    predecessor: Mutex<Option<Arc<Pump>>>,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
     /// Cancelled when the subscription stops.
@@ -26,11 +28,13 @@ pub(crate) struct SubscriptionState {
 }
 
 impl SubscriptionState {
-    pub(crate) fn new(name: &str, handler: &str) -> Self {
+    pub(crate) fn new(name: &str, handler: &str, replaces: Option<&Self>) -> Self {
+        let predecessor = replaces.and_then(|old| old.pump().or_else(|| old.take_predecessor()));
         Self {
             name: name.to_owned(),
             handler: handler.to_owned(),
             phase: Mutex::new(Phase::Waiting(None)),
+            predecessor: Mutex::new(predecessor),
             is_paused: AtomicBool::new(false),
             stopping: CancellationToken::new(),
         }
@@ -38,6 +42,10 @@ impl SubscriptionState {
 
     fn phase(&self) -> std::sync::MutexGuard<'_, Phase> {
         self.phase.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn take_predecessor(&self) -> Option<Arc<Pump>> {
+        self.predecessor.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Records why the subscription can't start. Returns whether the problem is new.
@@ -51,11 +59,16 @@ impl SubscriptionState {
     /// Starts the pump, unless the subscription was stopped in the meantime.
     pub(crate) fn start_pump(&self, subscription: Subscription) {
         let mut phase = self.phase();
-        if matches!(*phase, Phase::Waiting(_)) {
+        if matches!(*phase, Phase::Waiting(_)) && !self.stopping.is_cancelled() {
             let source = subscription.source.clone();
-            let is_paused = self.is_paused.load(Ordering::Relaxed);
-            let start = if is_paused { Pump::start_paused } else { Pump::start };
-            *phase = Phase::Running(Arc::new(start(subscription)), source);
+            let pump = match self.take_predecessor() {
+                Some(predecessor) => predecessor.start_replacement(subscription),
+                None => Pump::start_paused(subscription),
+            };
+            if !self.is_paused.load(Ordering::Relaxed) {
+                pump.resume();
+            }
+            *phase = Phase::Running(Arc::new(pump), source);
         }
     }
 
@@ -85,6 +98,21 @@ impl SubscriptionState {
     pub(crate) fn drain(&self) {
         if let Some(pump) = self.pump() {
             pump.drain();
+        }
+    }
+
+    /// Starts no more receives, but handles what was or is being received.
+    pub(crate) fn retire(&self) {
+        self.stopping.cancel();
+        if let Some(pump) = self.pump() {
+            pump.retire();
+        }
+    }
+
+    /// Waits until a retired subscription has settled all its messages.
+    pub(crate) async fn wait_until_finished(&self) {
+        if let Some(pump) = self.pump() {
+            pump.wait_until_finished().await;
         }
     }
 

@@ -107,6 +107,10 @@ fn parse_reference(value: &Value<'_>, directory: &Path) -> Result<Secret, Proble
 
 fn read_secret(path: &Path) -> Result<String, SecretError> {
     let to_error = |source| SecretError::File { path: path.to_owned(), source };
+    // Opening a pipe would wait for a writer, and the file is read again to notice a rotation.
+    if !std::fs::metadata(path).map_err(to_error)?.is_file() {
+        return Err(to_error(std::io::Error::other("not a regular file")));
+    }
     let file = std::fs::File::open(path).map_err(to_error)?;
     let mut bytes = Vec::new();
     file.take(MAX_SECRET_BYTES + 1).read_to_end(&mut bytes).map_err(to_error)?;

@@ -152,10 +152,13 @@ fn read_on_fault(subscription: &Table<'_>) -> OnFault {
 
 fn read_circuit_breaker(table: &Table<'_>) -> Option<CircuitBreaker> {
     let defaults = CircuitBreaker::default();
-    let failures = table.optional("failures", integer(0..=10_000)).unwrap_or(defaults.failures);
-    let probe_interval = table.optional("probe_interval", duration(MILLISECOND..=DAY));
-    let probe_interval = probe_interval.unwrap_or(defaults.probe_interval);
-    (failures > 0).then_some(CircuitBreaker { failures, probe_interval })
+    let settings = CircuitBreaker {
+        failures: table.optional("failures", integer(1..=10_000)).unwrap_or(defaults.failures),
+        probe_interval: table
+            .optional("probe_interval", duration(MILLISECOND..=DAY))
+            .unwrap_or(defaults.probe_interval),
+    };
+    table.exists().then_some(settings)
 }
 
 fn handler_name() -> Parser<String> {

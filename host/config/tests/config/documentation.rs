@@ -61,8 +61,9 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
             None => (minimal_config(&path), assignment(&path, value)),
         };
         let explicit = match path.as_str() {
-            // Any key of `deduplicate` switches it on, so compare with the empty table.
+            // Any key of these tables switches the feature on, so compare with the empty table.
             path if path.contains(".deduplicate.") => implicit.replace(DEDUPLICATE, &line),
+            path if path.contains(".circuit_breaker.") => implicit.replace(BREAKER, &line),
             _ => format!("{implicit}{line}"),
         };
         assert_eq!(parse_valid(&explicit), parse_valid(&implicit), "{path}");
@@ -70,6 +71,7 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
 }
 
 const DEDUPLICATE: &str = "subscriptions.NAME.deduplicate = {}\n";
+const BREAKER: &str = "subscriptions.NAME.circuit_breaker = {}\n";
 
 /// A valid configuration in which this key has an effect.
 fn minimal_config(path: &str) -> String {
@@ -82,7 +84,7 @@ fn minimal_config(path: &str) -> String {
     let mut text = format!(
         "rocketmq.name_servers = [\"mq:9876\"]\n\
          tenants.NAME.handlers.NAME.component = \"orders.wasm\"\n\
-         subscriptions.NAME.handler = \"NAME/NAME\"\n{DEDUPLICATE}"
+         subscriptions.NAME.handler = \"NAME/NAME\"\n{DEDUPLICATE}{BREAKER}"
     );
     for key in source_keys {
         text += &format!("subscriptions.NAME.source.{key} = \"orders\"\n");

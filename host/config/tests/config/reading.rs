@@ -231,13 +231,14 @@ fn on_fault_can_differ_by_kind() {
 }
 
 #[test]
-fn the_circuit_breaker_can_be_changed_or_switched_off() {
+fn the_circuit_breaker_is_off_unless_it_is_configured() {
     let read = |value| {
         let config = parse_valid(&with_subscription(&format!("circuit_breaker = {value}")));
         config.subscriptions[0].circuit_breaker.map(|it| (it.failures, it.probe_interval))
     };
     assert_eq!(read(r#"{ failures = 7, probe_interval = "1m" }"#), Some((7, SECONDS(60))));
-    assert_eq!(read("{ failures = 0 }"), None);
+    assert_eq!(read("{}"), Some((50, SECONDS(5))));
+    assert_eq!(parse_valid(&with_subscription("")).subscriptions[0].circuit_breaker, None);
 }
 
 #[test]

@@ -172,11 +172,16 @@ impl FakeSource {
         *deliveries += 1;
         let backlog_millis = self.backlog_time.lock().unwrap().as_millis() as u64;
         let is_unreadable = count == Count(0) && id.starts_with("unreadable");
+        let mut headers = vec![("empty", "")];
+        if let Some(origin) = id.strip_prefix("copy from ") {
+            headers.extend([("rejectionReason", "None"), ("originalTopic", origin)]);
+        }
+        let headers = headers.into_iter().collect();
         Delivery {
             message: Arc::new(Message {
                 id,
                 ordering_key: key,
-                headers: [("empty".to_owned(), String::new())].into_iter().collect(),
+headers,
                 published_at: Some(Timestamp(self.clock.wall().0 - backlog_millis)),
                 body: Bytes::from_static(b"body"),
                 ..Message::default()
@@ -364,6 +369,8 @@ pub struct FakeSink {
     pub refuse: Mutex<u32>,
     /// Whether it refuses copies with metadata.
     pub is_full: Mutex<bool>,
+    /// Whether it refuses every copy.
+    pub is_too_small: Mutex<bool>,
     pub slow: Mutex<Duration>,
 }
 
@@ -381,7 +388,8 @@ impl Sink for FakeSink {
                 *refuse -= 1;
                 return Err(PublishError::Unavailable("dead".into(), "refused".into()));
             }
-            if *self.is_full.lock().unwrap() && !message.is_bare_copy() {
+            let has_no_room = *self.is_full.lock().unwrap() && !message.is_bare_copy();
+            if has_no_room || *self.is_too_small.lock().unwrap() {
                 return Err(PublishError::CopyRefused("dead".into(), "too large".into()));
             }
             self.copies.lock().unwrap().push(message);

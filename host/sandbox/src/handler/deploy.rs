@@ -1,4 +1,4 @@
-//! Turns a file into a version: reads, compiles, checks and links it.
+//! Turns a file into a component: reads, compiles, checks and links it.
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -26,11 +26,11 @@ enum Content {
     NotCompiled(Arc<LazyComponent>),
 }
 
-/// Creates a version from the handler's file. Returns no version if the file still has the current digest.
+/// Loads the component in the handler's file. Returns none if the file still has the current digest.
 pub(super) async fn from_file(
     handler: &Arc<HandlerContext>,
     current_digest: Option<String>,
-) -> Result<(Option<Arc<LoadedVersion>>, Fingerprint), ComponentError> {
+) -> Result<(Option<Arc<LazyComponent>>, Fingerprint), ComponentError> {
     let (resources, handler) = (&handler.resources, handler.clone());
     let permit = resources.deploy_limit.acquire().await;
     let inspection = resources.run_blocking(move || {
@@ -60,7 +60,7 @@ pub(super) async fn from_file(
             resources.run_blocking(record).await?
         }
     };
-    Ok((Some(LoadedVersion::new(component)?), fingerprint))
+    Ok((Some(component), fingerprint))
 }
 
 /// Returns when the handler's file has another content than this component, and is no longer being written.
@@ -81,18 +81,18 @@ async fn wait_until_replaced(component: &LazyComponent, mut known: Fingerprint) 
     }
 }
 
-/// Creates a version from an earlier version's component, with the handler's current limits and grants.
+/// Links an earlier version's component again, for the handler's current limits and grants.
 pub(super) async fn from_previous(
     handler: &Arc<HandlerContext>,
     previous: &LoadedVersion,
-) -> Result<Arc<LoadedVersion>, ComponentError> {
+) -> Result<Arc<LazyComponent>, ComponentError> {
     let previous = previous.component();
     compat::check_profile(previous.pool.profile, &handler.spec.grants)?;
     let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
     let component = LazyComponent::new(handler, &previous.digest, previous.pool.clone());
     let link = move || {
         component.link(loaded.component.clone(), loaded.is_cached)?;
-        LoadedVersion::new(component)
+        Ok(component)
     };
     handler.resources.run_blocking(link).await
 }

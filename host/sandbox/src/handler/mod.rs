@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use crate::errors::ComponentError;
 use crate::file::{Fingerprint, RepeatCounter};
 use crate::resources::Resources;
-use crate::settings::HandlerSpec;
+use crate::settings::{Grants, HandlerSpec};
 use crate::util::lock;
 use component::HandlerContext;
 use version::NoVersion;
@@ -37,6 +37,16 @@ pub struct LoadedHandler {
     is_loading: AtomicBool,
     is_unloaded: AtomicBool,
     file: Mutex<FileState>,
+    /// Also locked while `current` changes, so that no version misses new grants.
+    grants: Mutex<GrantsState>,
+}
+
+#[derive(Debug)]
+struct GrantsState {
+    /// The handler's settings, with the latest values of its secrets.
+    spec: Arc<HandlerSpec>,
+    /// Why these values may be missing or out of date.
+    problem: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -75,10 +85,12 @@ impl LoadedHandler {
         let fingerprint = Fingerprint::read(&spec.component);
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
+        let spec = Arc::new(spec);
         let handler = Arc::new(Self {
+            grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None }),
             context: Arc::new(HandlerContext {
                 resources,
-                spec: spec.into(),
+                spec,
                 owner,
                 call_limit,
                 compiling: Mutex::default(),
@@ -129,13 +141,51 @@ impl LoadedHandler {
     #[must_use]
     pub fn status(&self) -> HandlerStatus {
         let current = self.current();
+        let file_problem = lock(&self.file).problem.clone();
         HandlerStatus {
             name: self.context.spec.name.clone(),
             digest: current.as_ref().map(|version| version.digest().to_owned()).unwrap_or_default(),
             component: self.context.spec.component.display().to_string(),
-            problem: lock(&self.file).problem.clone(),
+            problem: file_problem.or_else(|| self.grants_problem()),
             compiling: lock(&self.context.compiling).clone(),
         }
+    }
+
+    /// Gives later calls new values of the handler's secrets and settings. Running calls keep the
+    /// old ones. Does nothing if the values are the same.
+    pub fn set_grants(&self, grants: Grants) {
+        let mut state = lock(&self.grants);
+        if state.spec.grants == grants {
+            state.problem = None;
+            return;
+        }
+
+        let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&state.spec) });
+        // A new version, because a reused instance may remember the old values.
+        if let Some(current) = self.current() {
+            match LoadedVersion::new(current.component().clone(), &spec) {
+                Ok(version) => self.current.store(Some(version)),
+                Err(error) => {
+                    state.problem = Some(format!("with its new secrets, the component {error}"));
+                    return;
+                }
+            }
+        }
+        *state = GrantsState { spec, problem: None };
+        tracing::info!(handler = self.name(), "secrets and settings updated");
+    }
+
+    /// Records that the handler's secrets or settings can't be read. It keeps the values that it has.
+    pub fn set_grants_problem(&self, problem: String) {
+        if lock(&self.grants).problem.replace(problem.clone()).as_ref() != Some(&problem) {
+            tracing::warn!(handler = self.name(), problem, "secret or setting not readable");
+        }
+    }
+
+    /// The problem from [`LoadedHandler::set_grants_problem`], until the next [`LoadedHandler::set_grants`].
+    #[must_use]
+    pub fn grants_problem(&self) -> Option<String> {
+        lock(&self.grants).problem.clone()
     }
 
     /// Stops listing and watching the handler. It can still be called. A compilation continues silently, because the
@@ -187,8 +237,10 @@ impl LoadedHandler {
 
     /// Loads the file, and replaces the current version if the content is new.
     async fn deploy(&self, current_digest: Option<String>) -> Result<(), ComponentError> {
-        let (version, fingerprint) = deploy::from_file(&self.context, current_digest).await?;
-        if let Some(new) = version {
+        let (component, fingerprint) = deploy::from_file(&self.context, current_digest).await?;
+        if let Some(component) = component {
+            let grants = lock(&self.grants);
+            let new = LoadedVersion::new(component, &grants.spec)?;
             let (handler, to) = (self.name(), new.digest());
             match self.current.swap(Some(new.clone())) {
                 _ if !self.is_watched() => {}
@@ -204,13 +256,14 @@ impl LoadedHandler {
     /// Uses the component of an earlier version with the new limits and grants, unless there is already a new version.
     async fn use_fallback(&self, fallback: Fallback) {
         let Some(previous) = fallback.version.filter(|_| self.current().is_none()) else { return };
-        match deploy::from_previous(&self.context, &previous).await {
-            Ok(version) => {
-                self.current.compare_and_swap(&None::<Arc<LoadedVersion>>, Some(version));
-            }
-            Err(error) => {
-                tracing::debug!(handler = self.name(), %error, "earlier handler version not usable");
-            }
+        let result = deploy::from_previous(&self.context, &previous).await.and_then(|component| {
+            let grants = lock(&self.grants);
+            let version = LoadedVersion::new(component, &grants.spec)?;
+            self.current.compare_and_swap(&None::<Arc<LoadedVersion>>, Some(version));
+            Ok(())
+        });
+        if let Err(error) = result {
+            tracing::debug!(handler = self.name(), %error, "earlier handler version not usable");
         }
     }
 

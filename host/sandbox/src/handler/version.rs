@@ -13,6 +13,7 @@ use super::component::{HandlerContext, LazyComponent};
 use crate::errors::ComponentError;
 use crate::guest::Services;
 use crate::pool::WarmPool;
+use crate::settings::HandlerSpec;
 use crate::tenant::Author;
 use crate::util::lock;
 
@@ -29,8 +30,11 @@ impl fmt::Debug for LoadedVersion {
 }
 
 impl LoadedVersion {
-    pub(super) fn new(component: Arc<LazyComponent>) -> Result<Arc<Self>, ComponentError> {
-        let HandlerContext { resources, spec, owner, .. } = &*component.handler;
+    pub(super) fn new(
+        component: Arc<LazyComponent>,
+        spec: &Arc<HandlerSpec>,
+    ) -> Result<Arc<Self>, ComponentError> {
+        let HandlerContext { resources, owner, .. } = &*component.handler;
         let digest = component.digest.clone();
         let services = Services::new(spec.clone(), digest, owner.clone(), &resources.http_clients);
         let services = Arc::new(services.map_err(ComponentError::Host)?);

@@ -229,9 +229,9 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
         statuses.map(|status| status.oldest_in_progress.unwrap_or_default().as_secs_f64()),
     );
     scrape.gauge(
-        "pumphouse_subscription_ready",
-        "1 if the last receive request of the subscription succeeded or it is paused, else 0",
-        statuses.map(|status| f64::from(status.condition.is_ready())),
+        "pumphouse_subscription_healthy",
+        "1 if the subscription makes progress, has nothing to do or is paused, else 0",
+        statuses.map(|status| f64::from(status.is_healthy())),
     );
     scrape.gauge(
         "pumphouse_subscription_paused",

@@ -258,8 +258,8 @@ fn each_scrape_shows_the_current_status() {
         ("pumphouse_oldest_in_progress_age_seconds", r#"subscription="orders""#, Some(2.5)),
         ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
         ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),
-        ("pumphouse_subscription_ready", r#"subscription="orders""#, Some(1.0)),
-        ("pumphouse_subscription_ready", r#"subscription="returns""#, Some(0.0)),
+        ("pumphouse_subscription_healthy", r#"subscription="orders""#, Some(1.0)),
+        ("pumphouse_subscription_healthy", r#"subscription="returns""#, Some(0.0)),
         (
             "pumphouse_dead_letter_depth",
             r#"subscription="orders",destination="dead_letter""#,
@@ -280,8 +280,8 @@ fn each_scrape_shows_the_current_status() {
     let host = HostStatus { subscriptions, ..HostStatus::default() };
     let scrape = Scrape::parse(&metrics.encode(&host));
     for (name, labels, value) in [
-        ("pumphouse_subscription_ready", r#"subscription="orders""#, Some(0.0)),
-        ("pumphouse_subscription_ready", r#"subscription="returns""#, None),
+        ("pumphouse_subscription_healthy", r#"subscription="orders""#, Some(0.0)),
+        ("pumphouse_subscription_healthy", r#"subscription="returns""#, None),
         ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
         ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),
         ("pumphouse_buffered_messages", r#"subscription="returns""#, None),

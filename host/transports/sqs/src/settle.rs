@@ -74,7 +74,7 @@ impl Settler {
                 let successful = response.successful.iter().map(|entry| entry.id());
                 collect_failures(&indexes, successful, &response.failed)
             }
-            Err(error) => fail_all(&indexes, &error),
+            Err(error) => fail_all(&indexes, &error, "sqs:DeleteMessage"),
         }
     }
 
@@ -91,7 +91,7 @@ impl Settler {
                 let successful = response.successful.iter().map(|entry| entry.id());
                 collect_failures(&indexes, successful, &response.failed)
             }
-            Err(error) => fail_all(&indexes, &error),
+            Err(error) => fail_all(&indexes, &error, "sqs:ChangeMessageVisibility"),
         }
     }
 }
@@ -137,9 +137,13 @@ fn classify_entry(entry: &BatchResultErrorEntry) -> (SettleFailure, String) {
 }
 
 /// If the whole request fails, every entry fails.
-fn fail_all(indexes: &[usize], error: &CallError) -> Failures {
+fn fail_all(indexes: &[usize], error: &CallError, permission: &str) -> Failures {
     let failure = error.kind.settle_failure();
-    indexes.iter().map(|index| (*index, (failure, error.text.clone()))).collect()
+    let text = match error.kind {
+        ErrorKind::Denied => format!("the host needs the permission {permission}: {}", error.text),
+        _ => error.text.clone(),
+    };
+    indexes.iter().map(|index| (*index, (failure, text.clone()))).collect()
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! C-7: rejected copies, and messages that look like one.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, ensure};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::{Headers, Outgoing};
@@ -27,7 +29,7 @@ pub(super) const CASES: &[Case] = &[
         "C-7",
         "ordinary source",
         ordinary_source,
-        "on an ordinary source, rejection metadata is treated as headers and doesn't change the count"
+        "on an ordinary source, rejection metadata from elsewhere stays visible and doesn't change the count"
     ),
     case!("C-7", "other client", other_client, "another client can read the metadata"),
 ];
@@ -86,15 +88,15 @@ async fn limit_continues(fixture: Fixture) -> Result<Verdict> {
 async fn ordinary_source(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::default()).await?;
-    let packed = json!({ "rejectionReason": "DeliveryError", "deliveryCount": "7" }).to_string();
-    let headers: Headers = [
+    let foreign = [
         (names::REJECTION_REASON, "DeliveryError"),
         (names::DELIVERY_COUNT, "7"),
-        ("pumphouse", packed.as_str()),
-        ("googclient_deliveryattempt", "9"),
-    ]
-    .into_iter()
-    .collect();
+        (names::ORIGINAL_MESSAGE_ID, "m-0"),
+        (names::ORIGINAL_TOPIC, "elsewhere"),
+    ];
+    let packed = json!(BTreeMap::from(foreign)).to_string();
+    let others = [("pumphouse", packed.as_str()), ("googclient_deliveryattempt", "9")];
+    let headers: Headers = foreign.into_iter().chain(others).collect();
     let last = json!({ "do": "reject", "reason": "unacceptable", "text": "ours" });
     let mut body = steps([defer(), last]);
     if let Some(body) = body.as_object_mut() {

@@ -19,7 +19,7 @@ macro_rules! tests_on {
             an_idle_host_stays_connected,
             the_host_waits_for_an_unavailable_broker,
             a_shutdown_releases_unfinished_messages,
-            validate_fails_until_the_queues_exist,
+            validate_waits_until_the_queues_exist,
             publish_works_without_a_host,
             message_bodies_are_never_logged
         )
@@ -158,19 +158,21 @@ pub(crate) fn a_shutdown_releases_unfinished_messages<B: Broker>() {
 }
 
 /// `provision = "validate"` is the default.
-pub(crate) fn validate_fails_until_the_queues_exist<B: Broker>() {
+pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     let broker = B::new();
     let env = broker.env();
     env.configure(&broker.config("10s", "").replace("provision = \"create\"", ""));
-    let output = env.command("run", &[]);
-    assert_eq!(output.code, 1, "{output:#?}");
-    assert!(
-        B::SOURCES.iter().any(|source| output.stderr.contains(&broker.queue(source))),
-        "{output:#?}"
-    );
+    let mut host = env.spawn();
+    for source in B::SOURCES {
+        host.wait_until(RECOVERY_TIMEOUT, "the missing queue's name", || {
+            let problem = &host.status_of("subscriptions", source)["problem"];
+            problem.as_str().is_some_and(|problem| problem.contains(&broker.queue(source)))
+        });
+    }
+    host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
 
     assert_eq!(broker.env().start().stop(), 0);
-    let host = env.start();
+    host.wait_ready();
     broker.assert_receiving(&host);
     broker.stop_and_assert_empty(host);
 }

@@ -219,12 +219,12 @@ fn requests_are_signed_and_use_tls() {
     ids.iter().for_each(|id| assert_eq!(env.delivery_counts(id), [0, 1]));
     assert!(!env.logs()[0].text().contains(SECRET));
 
-    // Last, because the first handshakes with a new server may time out. The host would then start and keep trying.
     set_secret("another secret");
-    let output = env.command("run", &[]);
-    assert_eq!(output.code, 1, "{output:#?}");
-    assert!(output.stderr.contains("denied"), "{output:#?}");
-    assert!(!output.stderr.contains("another secret"), "{output:#?}");
+    let host = env.spawn();
+    host.wait_until(RECOVERY_TIMEOUT, "the refusal", || {
+        host.status().to_string().contains("denied")
+    });
+    assert!(!format!("{}{}", host.status(), host.log.text()).contains("another secret"));
 }
 
 fn assume_waits_for_missing_topics() {

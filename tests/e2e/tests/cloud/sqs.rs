@@ -17,6 +17,7 @@ pumphouse_e2e::tests! {
     a_kill_before_the_removal_repeats_copies_but_not_deduplicated_calls,
     a_shutdown_with_failed_settlements_exits_with_1,
     the_example_works,
+    the_status_names_a_missing_permission,
     the_status_shows_how_many_messages_wait,
     an_enveloped_source_unwraps_sns_notifications,
     a_redrive_decodes_with_the_corrected_envelope,
@@ -273,6 +274,20 @@ fn a_shared_dead_letter_queue_is_checked_once() {
         "{:?}",
         sqs.proxy.counts()
     );
+}
+
+fn the_status_names_a_missing_permission() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    let host = env.start();
+    sqs.proxy.on("DeleteMessageBatch").error(403, "AccessDenied", "simulated");
+    sqs.send("standard", "", &done());
+    host.wait_until(TIMEOUT, "the problem", || {
+        let status = host.status_of("subscriptions", "standard");
+        let problem = status["problem"].as_str().unwrap_or_default();
+        problem.contains("sqs:DeleteMessage") && status["handled"] == 0
+    });
+    let _ = host.kill();
 }
 
 fn the_status_shows_how_many_messages_wait() {

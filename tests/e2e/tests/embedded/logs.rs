@@ -68,7 +68,7 @@ fn a_guest_cannot_forge_a_log_line() {
 fn a_log_flood_hides_no_rejection() {
     let text =
         work(DESTINATIONS).replace("deadline = \"2s\"", "deadline = \"2s\", log_rate = \"1KiB\"");
-    let env = TestEnv::new(&(text + "circuit_breaker.failures = 0"));
+    let env = TestEnv::new(&text);
     let host = env.start();
     let long = "x".repeat(3_000);
     let reject = json!({ "do": "reject", "text": long });
@@ -140,7 +140,7 @@ fn metrics_count_each_outcome() {
     assert_eq!(sum("pumphouse_dead_letter_messages_total", &[]), 2.0);
     assert_eq!(sum("messaging_client_consumed_messages_total", &[]), 6.0);
     assert_eq!(sum("messaging_process_duration_seconds_count", &[]), 6.0);
-    assert_eq!(metrics.sum("pumphouse_subscription_ready", &[("subscription", "work")]), 1.0);
+    assert_eq!(metrics.sum("pumphouse_subscription_healthy", &[("subscription", "work")]), 1.0);
     assert_eq!(metrics.sum("pumphouse_inflight", &[("subscription", "work")]), 0.0);
     assert!(metrics.has("pumphouse_oldest_in_progress_age_seconds"));
     assert!(metrics.has("pumphouse_handler_version_info"));

@@ -22,6 +22,7 @@ mod new_project;
 mod openapi;
 mod reload;
 mod sandbox;
+mod secrets;
 mod session;
 mod shutdown;
 mod soak;
@@ -45,6 +46,7 @@ fn main() -> std::process::ExitCode {
             openapi::TESTS,
             reload::TESTS,
             sandbox::TESTS,
+            secrets::TESTS,
             session::TESTS,
             shutdown::TESTS,
             soak::TESTS,

@@ -1,6 +1,6 @@
 //! Changes the configuration of a running host.
 
-use pumphouse_e2e::script::{done, done_after, handler};
+use pumphouse_e2e::script::{done, done_after, handler, hang_once};
 use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, publish_to};
 
 use crate::common::set;
@@ -9,6 +9,7 @@ pumphouse_e2e::tests! {
     an_invalid_configuration_changes_nothing,
     sighup_reloads_the_configuration,
     a_change_during_the_start_is_applied,
+    a_reload_neither_aborts_a_long_call_nor_waits_for_it,
 }
 
 fn subscription(name: &str) -> String {
@@ -134,4 +135,30 @@ fn sighup_reloads_the_configuration() {
     let id = env.publish("changed", &done());
     host.wait_until_done(TIMEOUT, &[id]);
     assert_eq!(host.stop(), 0);
+}
+
+/// Only the stop aborts the call, although a reload has replaced its subscription long before.
+fn a_reload_neither_aborts_a_long_call_nor_waits_for_it() {
+    let text = |concurrency: u32| {
+        let text = configuration(&["long", "other"]).replace("30s", "10m");
+        text.replace("max_deliveries", &format!("concurrency = {concurrency}\nmax_deliveries"))
+    };
+    let env = TestEnv::with_host("shutdown_timeout = \"2s\"", &text(2));
+    let host = env.start();
+    let long = [env.publish("long", &hang_once())];
+    host.wait_for_calls(&long);
+
+    env.configure(&text(3));
+    host.wait_for_line("configuration reloaded");
+    let slow = ["long", "other"].map(|name| env.publish(name, &done_after(2_500)));
+    host.wait_until_done(TIMEOUT, &slow);
+    host.wait_until(TIMEOUT, "only the long call", || {
+        host.status_of("subscriptions", "long")["in_flight"] == 1
+    });
+    assert_eq!(env.delivery_counts(&long[0]), [0]);
+
+    let _ = host.stop();
+    let aborted = env.logs()[0].with_message("call aborted; the message will be delivered again");
+    assert_eq!(aborted.len(), 1);
+    assert_eq!(aborted[0].field("message_id"), long[0]);
 }

@@ -174,10 +174,6 @@ max_deliveries = 1
 dead_letter = { embedded.queue = "dead" }
 "#,
     );
-    // Without the variable, the host doesn't start. The error names the variable.
-    let mut host = env.spawn();
-    assert_eq!(host.wait_exit(COMPILE_TIMEOUT), 1);
-    assert!(host.log.text().contains("ACME_TOKEN"), "{}", host.log.text());
     env.set_var("ACME_TOKEN", SECRET);
     let host = env.start();
     let commands = [

@@ -87,8 +87,9 @@ fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
 fn a_copy_that_is_moved_back_does_not_grow_and_its_handler_sees_the_original() {
     let first = round_trip(copy(), false);
     let moved_back = Arc::new(read(first.clone(), Envelope::Enveloped));
-    assert_eq!(for_handler(&moved_back, true).headers.len(), copy().headers.len() + 8);
-    let headers = for_handler(&moved_back, false).headers.clone();
+    let origin = copy().rejection.expect("metadata").original_topic;
+    assert_eq!(for_handler(&moved_back, &origin, true).headers.len(), copy().headers.len() + 8);
+    let headers = for_handler(&moved_back, &origin, false).headers.clone();
     assert_eq!(sorted_headers(&headers), sorted_headers(&copy().headers));
     assert_eq!(headers.len(), copy().headers.len());
     let second = round_trip(Outgoing { headers, ..copy() }, false);

@@ -1,0 +1,73 @@
+//! Replaces a pump when its subscription's settings change.
+//!
+//! The old pump finishes the messages that it has, however long that takes. The new one starts
+//! immediately, with the slots that the old one doesn't use.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::Condition;
+use tokio::time::sleep;
+
+use crate::activity::ActivityRecorder;
+use crate::deduplicate::LockedKeys;
+use crate::pump::Pump;
+use crate::settings::Subscription;
+use crate::shared_limit::SharedLimit;
+
+/// How often the new pump takes over the slots that the old one has freed.
+const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
+
+/// What a pump passes on to its replacement, because both run for a while.
+#[derive(Clone)]
+pub(crate) struct Inherited {
+    /// The subscription's `concurrency`.
+    pub(crate) calls: Arc<SharedLimit>,
+    pub(crate) locked_keys: Arc<LockedKeys>,
+    pub(crate) activity: Arc<ActivityRecorder>,
+}
+
+impl Default for Inherited {
+    fn default() -> Self {
+        Self {
+            calls: Arc::new(SharedLimit::new(1)),
+            locked_keys: Arc::default(),
+            activity: Arc::default(),
+        }
+    }
+}
+
+impl Pump {
+    /// Starts no more receives. Unlike [`Pump::drain`], it still handles the messages that wait or
+    /// that an open receive returns, because releasing them would cost each a delivery.
+    pub fn retire(&self) {
+        self.inner.health.set_condition(Condition::Draining);
+        self.inner.stop_receiving.cancel();
+        self.inner.subscription.source.interrupt();
+    }
+
+    /// Waits until a retired or draining pump has settled all its messages. Aborts no call. Call
+    /// [`Pump::stop`] afterwards, to close the source. Cancel-safe.
+    pub async fn wait_until_finished(&self) {
+        self.inner.tasks.close();
+        self.inner.tasks.wait().await;
+    }
+
+    /// Starts the pump that replaces this retired one. It receives nothing until [`Pump::resume`].
+    ///
+    /// Together, the two stay within the new `concurrency`, and don't handle duplicates
+    /// concurrently. The counts in the status continue.
+    #[must_use]
+    pub fn start_replacement(&self, subscription: Subscription) -> Self {
+        let new = Self::start_with(subscription, self.inner.inherited.clone());
+        let old = self.inner.clone();
+        let mut withheld = new.inner.capacity.withhold(old.progress.in_flight());
+        tokio::spawn(async move {
+            while !withheld.is_empty() {
+                sleep(TAKEOVER_INTERVAL).await;
+                withheld.truncate(old.progress.in_flight());
+            }
+        });
+        new
+    }
+}

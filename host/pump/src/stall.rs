@@ -1,0 +1,153 @@
+//! Notices that a subscription makes no progress.
+//!
+//! Progress means that a message was removed from its source. A message that goes back to its
+//! source is a setback, whatever the cause. So a cause that nobody foresaw is noticed too.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use pumphouse_contract::Mono;
+
+/// A subscription is stalled if it has had only setbacks for this long.
+const STALLED_AFTER: Duration = Duration::from_mins(1);
+/// A setback is forgotten if its message is overdue by this much. Another host has it then.
+const FORGET_AFTER: Duration = Duration::from_mins(1);
+/// After this many failed removals in a row, the pump slows down. Each call would be repeated.
+const MAX_FAILED_REMOVALS: u32 = 5;
+/// While the pump is slowed down, it receives nothing for this long after a failed removal.
+const PAUSE_AFTER_FAILED_REMOVAL: Duration = Duration::from_secs(5);
+
+/// A message that goes back to its source.
+#[derive(Debug)]
+pub(crate) struct Setback {
+    /// Why it wasn't removed.
+    pub(crate) cause: String,
+    /// When that happened.
+    pub(crate) at: Mono,
+    /// The time until its next delivery.
+    pub(crate) returns_in: Duration,
+}
+
+impl Setback {
+    fn expires_at(&self) -> Mono {
+        self.at.plus(self.returns_in).plus(FORGET_AFTER)
+    }
+}
+
+/// The setbacks since the last removal.
+#[derive(Debug)]
+struct Series {
+    first_at: Mono,
+    last: Setback,
+    expires_at: Mono,
+}
+
+/// A message that can't be removed until an operator acts.
+#[derive(Debug)]
+struct Stuck {
+    message_id: String,
+    setback: Setback,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    series: Option<Series>,
+    stuck: Option<Stuck>,
+    failed_removals: u32,
+    last_failed_removal: Option<Mono>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct StallDetector {
+    state: Mutex<State>,
+    /// If false, a removal has nothing to change and needs no lock.
+    has_setbacks: AtomicBool,
+    /// In seconds of the monotonic clock.
+    last_removal: AtomicU64,
+}
+
+impl StallDetector {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn last_removal(&self) -> Mono {
+        Mono(Duration::from_secs(self.last_removal.load(Ordering::Relaxed)))
+    }
+
+    pub(crate) fn record_removal(&self, message_id: &str, now: Mono) {
+        self.last_removal.store(now.0.as_secs(), Ordering::Relaxed);
+        if !self.has_setbacks.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let mut state = self.state();
+        let mut stuck = state.stuck.take();
+        stuck.take_if(|stuck| stuck.message_id == message_id || stuck.setback.expires_at() < now);
+        self.has_setbacks.store(stuck.is_some(), Ordering::Relaxed);
+        *state = State { stuck, ..State::default() };
+    }
+
+    pub(crate) fn record_setback(&self, setback: Setback) {
+        let mut state = self.state();
+        let (mut first_at, mut expires_at) = (setback.at, setback.expires_at());
+        if let Some(series) = state.series.take()
+            && setback.at <= series.expires_at
+        {
+            first_at = series.first_at;
+            expires_at = expires_at.max(series.expires_at);
+        }
+
+        state.series = Some(Series { first_at, last: setback, expires_at });
+        self.has_setbacks.store(true, Ordering::Relaxed);
+    }
+
+    /// Records a setback that is a problem immediately, even if other messages are removed.
+    pub(crate) fn record_stuck(&self, message_id: &str, setback: Setback) {
+        let mut state = self.state();
+        state.stuck = Some(Stuck { message_id: message_id.to_owned(), setback });
+        self.has_setbacks.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn record_failed_removal(&self, now: Mono) {
+        let mut state = self.state();
+        state.failed_removals = state.failed_removals.saturating_add(1);
+        state.last_failed_removal = Some(now);
+        self.has_setbacks.store(true, Ordering::Relaxed);
+    }
+
+    /// While removals keep failing, the time until the pump may receive one more message.
+    pub(crate) fn receive_delay(&self, now: Mono) -> Option<Duration> {
+        if !self.has_setbacks.load(Ordering::Relaxed) {
+            return None;
+        }
+
+        let state = self.state();
+        if state.failed_removals < MAX_FAILED_REMOVALS {
+            return None;
+        }
+        Some(state.last_failed_removal?.plus(PAUSE_AFTER_FAILED_REMOVAL).since(now))
+    }
+
+    /// Why no messages are removed. `None` unless the subscription is stalled.
+    pub(crate) fn stall(&self, now: Mono) -> Option<String> {
+        let state = self.state();
+        let Series { first_at, last, expires_at } = state.series.as_ref()?;
+        let is_stalled = last.at.since(*first_at) >= STALLED_AFTER
+            || state.failed_removals >= MAX_FAILED_REMOVALS;
+        if !is_stalled || *expires_at < now {
+            return None;
+        }
+
+        let seconds = now.since(*first_at).as_secs();
+        Some(format!("no message was completed for {seconds} s; last cause: {}", last.cause))
+    }
+
+    /// Why a message is stuck, if one is.
+    pub(crate) fn stuck_message(&self, now: Mono) -> Option<String> {
+        let state = self.state();
+        let Stuck { setback, .. } = state.stuck.as_ref()?;
+        (now <= setback.expires_at()).then(|| setback.cause.clone())
+    }
+}

@@ -1,0 +1,64 @@
+//! Replaces a pump, as a reload does. Runs on paused time.
+
+#![allow(clippy::unwrap_used, reason = "a test's helpers")]
+
+mod common;
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use common::{CAPABILITIES, FakeHandler, Setup, counting_concurrency, eventually, setup, stop};
+use pumphouse_contract::Outcome;
+use pumphouse_contract::ports::Capabilities;
+use pumphouse_pump::Pump;
+use tokio::time::sleep;
+
+fn replace(old: &Pump, setup: &Setup, concurrency: usize) -> Pump {
+    let mut subscription = setup.subscription.clone();
+    subscription.settings.concurrency = concurrency;
+    old.retire();
+    let new = old.start_replacement(subscription);
+    new.resume();
+    new
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_call_finishes_while_the_new_pump_works_and_no_message_loses_a_delivery() {
+    let handler = FakeHandler::new(|id, _| async move {
+        sleep(Duration::from_secs(if id == "a long" { 70 } else { 0 })).await;
+        Ok(Outcome::Ack)
+    });
+    let setup = setup(Capabilities { batch_may_share_key: true, ..CAPABILITIES }, 4, handler);
+    setup.source.publish("a long", Some("key"));
+    setup.source.publish("b behind it", Some("key"));
+    let old = setup.start();
+    sleep(Duration::from_secs(1)).await;
+
+    let new = replace(&old, &setup, 8);
+    (0..50).for_each(|number| setup.source.publish(&format!("short {number}"), None));
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(setup.source.left(), 2);
+
+    old.wait_until_finished().await;
+    stop(&old).await;
+    eventually("all handled", || new.status().activity.handled == 52).await;
+    assert!(setup.handler.calls().iter().all(|(_, count)| *count == 0));
+    stop(&new).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_pumps_together_stay_within_the_concurrency() {
+    for concurrency in [1, 4] {
+        let (handler, max) = counting_concurrency(Duration::from_secs(5));
+        let setup = setup(CAPABILITIES, concurrency, handler);
+        (0..12).for_each(|number| setup.source.publish(&number.to_string(), None));
+        let old = setup.start();
+        sleep(Duration::from_secs(1)).await;
+
+        let _new = replace(&old, &setup, concurrency);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(setup.source.ready().len(), 12 - concurrency, "nothing is received to wait");
+        eventually("all handled", || setup.source.left() == 0).await;
+        assert_eq!(max.load(Ordering::SeqCst) as usize, concurrency);
+    }
+}
