@@ -58,6 +58,8 @@ struct Status {
 #[derive(Serialize, ToSchema)]
 struct Subscription {
     name: String,
+    /// Whether it is running, paused or held, and has no problem.
+    healthy: bool,
     condition: &'static str,
     problem: Option<String>,
     handled: u64,
@@ -73,6 +75,7 @@ struct Subscription {
 impl Subscription {
     fn new(status: SubscriptionStatus, depths: &BTreeMap<String, u64>) -> Self {
         Self {
+            healthy: status.is_healthy(),
             handled: status.activity.handled,
             deferred: status.activity.deferred,
             failed: status.activity.failed,

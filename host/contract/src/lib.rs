@@ -30,8 +30,7 @@ pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, rejected_copy};
 pub use count::{BrokerCount, Count};
 pub use decide::{
     Admission, Decision, DeliveryInfo, JitterSample, RejectionCause, admit, decide, estimate_age,
-full_backoff,
-    short_backoff,
+    full_backoff, short_backoff,
 };
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};

@@ -383,12 +383,6 @@ pub enum Condition {
 }
 
 impl Condition {
-    /// Whether the pump works as intended, even if it receives little or nothing.
-    #[must_use]
-    pub fn is_ready(self) -> bool {
-        matches!(self, Self::Running | Self::Paused | Self::Held | Self::Probing)
-    }
-
     /// The name in logs and in the status.
     #[must_use]
     pub fn label(self) -> &'static str {
@@ -429,7 +423,8 @@ impl SubscriptionStatus {
     /// Whether the subscription makes progress, has nothing to do, or is paused on purpose.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
-        matches!(self.condition, Condition::Running | Condition::Paused | Condition::Held) && self.problem.is_none()
+        matches!(self.condition, Condition::Running | Condition::Paused | Condition::Held)
+            && self.problem.is_none()
     }
 }
 

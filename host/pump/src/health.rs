@@ -57,9 +57,11 @@ impl Health {
         let state = self.state();
         match state.condition {
             Condition::Starting | Condition::Waiting => false,
-            Condition::Running | Condition::Paused | Condition::Held | Condition::Probing | Condition::Stalled => {
-                state.state_store_error.is_none()
-            }
+            Condition::Running
+            | Condition::Paused
+            | Condition::Held
+            | Condition::Probing
+            | Condition::Stalled => state.state_store_error.is_none(),
             Condition::Draining | Condition::Stopped => true,
         }
     }

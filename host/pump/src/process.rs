@@ -12,8 +12,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::{
     Admission, BrokerCount, CallReport, Count, Decision, Delivery, DeliveryInfo, Fault,
-    JitterSample, Outcome, Rejection, admit, decide, estimate_age, short_backoff,
-full_backoff,
+    JitterSample, Outcome, Rejection, admit, decide, estimate_age, full_backoff, short_backoff,
 };
 use tokio::sync::oneshot::error::RecvError;
 

@@ -215,7 +215,7 @@ impl Inner {
             breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
             pause: Pause::new(),
             receives: Receives::default(),
-probe_lock: Mutex::default(),
+            probe_lock: Mutex::default(),
             tasks: TaskTracker::new(),
             stop_receiving: drain.child_token(),
             drain,
@@ -377,10 +377,10 @@ probe_lock: Mutex::default(),
                 }
                 None => {
                     // `process` borrows the delivery to keep its future small.
-                    self.tasks
-                        .spawn(async move {
- let _in_progress = this.progress.begin(&delivery.message, this.now());
- this.process(&mut delivery, slot, undecided).await });
+                    self.tasks.spawn(async move {
+                        let _in_progress = this.progress.begin(&delivery.message, this.now());
+                        this.process(&mut delivery, slot, undecided).await
+                    });
                 }
             }
         }

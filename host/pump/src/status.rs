@@ -57,8 +57,8 @@ impl Inner {
     fn endless_wait(&self) -> Option<String> {
         let max_wait = self.subscription.settings.lease.deadline.saturating_add(MAX_EXTRA_WAIT);
         if self.now().since(self.stalls.last_removal()) <= max_wait {
- return None;
- }
+            return None;
+        }
 
         let oldest = self.progress.oldest(self.now()).unwrap_or_default();
         if oldest > max_wait {

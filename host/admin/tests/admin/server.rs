@@ -101,6 +101,7 @@ async fn the_status_lists_subscriptions_and_handlers() {
         "configuration_problem": null,
         "subscriptions": [{
             "name": "orders",
+            "healthy": false,
             "condition": "waiting",
             "problem": "broker unavailable",
             "in_flight": 2,

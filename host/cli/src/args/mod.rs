@@ -232,6 +232,9 @@ pub(crate) struct Status {
     /// Only check whether the host, its configuration and all subscriptions work; if not, say why and exit with 1
     #[arg(long)]
     pub(crate) ready: bool,
+    /// With --ready, check only this subscription and its handler
+    #[arg(long, value_name = "NAME", requires = "ready")]
+    pub(crate) subscription: Option<String>,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,

@@ -52,10 +52,11 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        return Ok(show_readiness(
-            &not_ready(&client.readiness()?, &client.get("/status")?),
-            arguments.json,
-        ));
+        let mut status = client.get("/status")?;
+        if let Some(name) = &arguments.subscription {
+            status = only_subscription(&status, name)?;
+        }
+        return Ok(show_readiness(&not_ready(&client.readiness()?, &status), arguments.json));
     }
     let response: Value = client?.get("/status?waiting=true")?;
     if arguments.json {
@@ -80,6 +81,15 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
+/// The part of the status that is about one subscription and its handler.
+fn only_subscription(status: &Value, name: &str) -> Result<Value> {
+    let find = |key, name: &str| list(status, key).iter().find(|entry| text(entry, "name") == name);
+    let subscription = find("subscriptions", name)
+        .ok_or_else(|| anyhow!("unknown subscription {name:?}; `pumphouse status` lists them"))?;
+    let handlers = Vec::from_iter(find("handlers", &text(subscription, "handler")));
+    Ok(json!({ "subscriptions": [subscription], "handlers": handlers }))
+}
+
 /// Everything that a deployment should wait for. That is more than the host's own readiness.
 fn not_ready(readiness: &Value, status: &Value) -> Vec<Value> {
     let entry = |name: &str, condition: &str, problem: Option<&Value>| json!({ "name": name, "condition": condition, "problem": problem });
@@ -94,9 +104,9 @@ fn not_ready(readiness: &Value, status: &Value) -> Vec<Value> {
     }
 
     for subscription in list(status, "subscriptions") {
-        let condition = text(subscription, "condition");
-        let problem = subscription.get("problem").filter(|it| it.is_string());
-        if problem.is_some() || !["running", "paused"].contains(&&*condition) {
+        if subscription.get("healthy") != Some(&Value::Bool(true)) {
+            let (condition, problem) =
+                (text(subscription, "condition"), subscription.get("problem"));
             entries.push(entry(&text(subscription, "name"), &condition, problem));
         }
     }

@@ -65,7 +65,9 @@ impl Registry {
             let is_paused = pauses.starts_paused(name, *paused);
             let old = subscriptions.remove(name);
             if let Some(old) = &old {
- if is_paused { old.set_paused(true); }
+                if is_paused {
+                    old.set_paused(true);
+                }
                 self.retire(old, services);
             }
 

@@ -181,7 +181,7 @@ impl FakeSource {
             message: Arc::new(Message {
                 id,
                 ordering_key: key,
-headers,
+                headers,
                 published_at: Some(Timestamp(self.clock.wall().0 - backlog_millis)),
                 body: Bytes::from_static(b"body"),
                 ..Message::default()
