@@ -292,6 +292,8 @@ fn a_push_consumers_group_is_taken_over() {
     assert_eq!(host.stop(), 0);
 
     let config = rocketmq.config("10s", "").replace(&format!("{name}-dead"), &topics[1]);
+    // The broker remembers that the first host read all tags.
+    let config = config.replace("kind = \"normal\"", "tags = \"paid\"");
     env.configure(&format!(
         "{config}\n[subscriptions.retries]\nhandler = \"acme/work\"\nmax_deliveries = 5\n\
          source.rocketmq = {{ topic = \"%RETRY%{name}\", group = \"{name}\" }}\n\
@@ -302,6 +304,7 @@ fn a_push_consumers_group_is_taken_over() {
     let _ = env.dead_letters(&["redrive", "--all", "--to", "normal"]).ok();
     host.wait_until(TIMEOUT, "the redriven message", || env.done_ids().len() == 2);
     assert_eq!(unread_topics(&host), Vec::<String>::new());
+    assert!(host.log.text().contains("recently read with other tags"), "{}", host.log.text());
     assert_eq!(host.stop(), 0);
 }
 
