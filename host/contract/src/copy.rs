@@ -341,7 +341,7 @@ mod tests {
                 content_type: content_type.map(Into::into),
                 ..Message::default()
             };
-            for_handler(&Arc::new(message), false).content_type.clone()
+            for_handler(&Arc::new(message), "orders", false).content_type.clone()
         };
 
         for name in ["content-type", "Content-Type", "contentType", "CONTENT_TYPE"] {
