@@ -95,7 +95,9 @@ fn install(
         .map_or_else(|| (settings.filter.clone(), "the settings"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
-    subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)
+    subscriber(filter, layer).try_init().map_err(LogError::AlreadyInitialized)?;
+    limit::limit_panics();
+    Ok(())
 }
 
 fn parse_filter(library_filter: &str, filter: &str) -> Result<EnvFilter, ParseError> {

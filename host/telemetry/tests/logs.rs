@@ -4,7 +4,7 @@
 
 use std::process::{Command, Output};
 
-use pumphouse_telemetry::{LogError, LogFormat, LogSettings, init_logs};
+use pumphouse_telemetry::{LogError, LogFormat, LogSettings, MAX_LINE_BYTES, init_logs};
 
 /// Passes the log filter to the child process.
 const CHILD: &str = "PUMPHOUSE_TEST_LOGS";
@@ -67,4 +67,17 @@ fn an_invalid_filter_is_reported_with_its_origin() {
         assert!(output.status.success(), "{output:?}");
         assert_eq!(String::from_utf8(output.stderr).unwrap().trim_end(), expected);
     }
+}
+
+#[test]
+fn a_long_panic_message_is_shortened() {
+    if let Ok(filter) = std::env::var(CHILD) {
+        log(filter).unwrap();
+        panic!("{}", "x".repeat(100_000));
+    }
+
+    let output = run_child("a_long_panic_message_is_shortened", "info", None);
+    let text = String::from_utf8(output.stderr).unwrap();
+    assert!(text.contains("panicked at") && text.contains("xxx"), "{text}");
+    assert!(text.lines().all(|line| line.len() < MAX_LINE_BYTES));
 }

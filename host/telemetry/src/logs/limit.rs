@@ -38,6 +38,17 @@ impl<W: Write> Write for LimitedWriter<W> {
     }
 }
 
+/// Shortens the message of a panic, which the runtime writes directly to standard error.
+pub(crate) fn limit_panics() {
+    let default_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        if panic.payload_as_str().is_none_or(|text| text.len() < MAX_LINE_BYTES) {
+            return default_hook(panic);
+        }
+        let _ = LimitedWriter(io::stderr()).write_all(format!("{panic}\n").as_bytes());
+    }));
+}
+
 /// Shortens the longest texts of a flat object until it fits, so that all fields stay.
 fn shorten_json(line: &[u8]) -> Option<String> {
     let mut object: Value = serde_json::from_slice(line).ok()?;
