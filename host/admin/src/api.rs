@@ -11,7 +11,9 @@ use pumphouse_contract::dead_letters::DeadLetters;
 use pumphouse_contract::ports::{
     Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
-use serde::Serialize;
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
@@ -65,6 +67,17 @@ pub struct AdminPorts {
 /// A JSON response that must not be cached.
 pub(crate) fn json_response(status: StatusCode, body: impl Serialize) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], Json(body)).into_response()
+}
+
+/// Deserializes an integer that may be written as `3.0`, as JSON Schema allows.
+pub(crate) fn whole_number<'a, D: Deserializer<'a>, T: DeserializeOwned>(
+    from: D,
+) -> Result<T, D::Error> {
+    let mut value = Value::deserialize(from)?;
+    if let Some(number) = value.as_f64().filter(|number| number.fract() == 0.0) {
+        value = (number as i64).into();
+    }
+    T::deserialize(value).map_err(D::Error::custom)
 }
 
 pub(crate) fn page_size(limit: Option<usize>) -> usize {

@@ -15,7 +15,6 @@ use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
 #[into_params(parameter_in = Query)]
 pub(crate) struct ReadQuery {
     subscription: Option<String>,
-    #[param(format = "uint64")]
     after: Option<u64>,
 }
 

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 
 use crate::access::Operator;
-use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
+use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, whole_number};
 
 /// The server closes a connection after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
@@ -29,7 +29,6 @@ type JsonObject = Result<Json<Map<String, Value>>, JsonRejection>;
 #[into_params(parameter_in = Query)]
 pub(crate) struct WaitQuery {
     /// How long to wait for the job's end. The default and the maximum are 5,000.
-    #[param(format = "uint64")]
     wait_ms: Option<u64>,
     /// The previous response's `next`.
     after: Option<usize>,
@@ -80,6 +79,7 @@ pub(crate) struct RedriveRequest {
     dry_run: bool,
     /// The maximum number of entries per second.
     #[schema(value_type = Option<u32>, minimum = 1)]
+    #[serde(default, deserialize_with = "whole_number")]
     rate: Option<NonZeroU32>,
     /// `handler` by default.
     via: Option<Via>,
@@ -218,7 +218,7 @@ async fn start(
 ) -> ApiResult<JobResponse> {
     let Some(id) = ports.dead_letters.start(request) else {
         let error = "too many jobs are running, or the host is stopping; try again";
-        return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into()));
+        return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
     };
     wait(ports, &id, query).await
 }

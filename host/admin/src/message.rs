@@ -12,6 +12,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+use crate::api::whole_number;
+
 /// The messages in a queue.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct MessageList {
@@ -31,6 +33,7 @@ pub struct JsonMessage {
     /// The queue or topic.
     pub source: String,
     /// The number of deliveries so far.
+    #[serde(deserialize_with = "whole_number")]
     pub delivery_count: u32,
     /// Its state in an embedded queue.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -91,8 +94,10 @@ impl JsonMessage {
             (Some(_), Some(_)) => return Err("it has both body and body_base64".into()),
         };
         let published_at = self.published_at.map(|at| {
-            let parsed =
-                at.as_u64().map(Timestamp).or_else(|| Timestamp::parse_clamped(at.as_str()?));
+            let millis = at.as_f64().filter(|millis| *millis >= 0.0);
+            let parsed = millis
+                .map(|millis| Timestamp(millis as u64))
+                .or_else(|| Timestamp::parse_clamped(at.as_str()?));
             parsed.ok_or("published_at is not a date such as \"2026-12-24T18:00:00Z\"")
         });
         Ok(Message {

@@ -28,6 +28,7 @@ pub(crate) fn complete(description: utoipa::openapi::OpenApi) -> Value {
     for (path, operations) in paths.into_iter().flatten() {
         for (_, operation) in operations.as_object_mut().into_iter().flatten() {
             add_path_parameters(path, operation);
+            add_integer_limits(operation);
         }
     }
 
@@ -51,6 +52,16 @@ fn add_path_parameters(path: &str, operation: &mut Value) {
     }
     if !parameters.is_empty() {
         merge(operation, json!({ "parameters": parameters }));
+    }
+}
+
+/// All integers in queries are unsigned and have 64 bits.
+fn add_integer_limits(operation: &mut Value) {
+    let parameters = operation.get_mut("parameters").and_then(Value::as_array_mut);
+    for parameter in parameters.into_iter().flatten() {
+        if parameter.pointer("/schema/type").is_some_and(|name| name == "integer") {
+            merge(parameter, json!({ "schema": { "format": "uint64", "maximum": u64::MAX } }));
+        }
     }
 }
 
@@ -89,7 +100,7 @@ fn constraints() -> Value {
                 "headers": { "type": ["object", "array"], "additionalProperties": text, "items": pair },
                 "published_at": { "anyOf": [
                     { "type": "string", "format": "date-time" },
-                    { "type": "integer", "minimum": 0, "maximum": u64::MAX },
+                    { "type": "number", "minimum": 0 },
                     { "type": "null" },
                 ] },
                 "delivery_count": { "format": "uint32", "maximum": u32::MAX },

@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::args::Tenants;
-use crate::commands::client::Client;
+use crate::commands::client::{Client, encode};
 use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
 
@@ -14,7 +14,9 @@ const PAGE: usize = 1_000;
 pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     let client = Client::find(&arguments.host)?;
     let (list, path) = match &arguments.handlers {
-        Some(tenant) => ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={tenant}")),
+        Some(tenant) => {
+            ("handlers", format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant)))
+        }
         None => ("tenants", format!("/v1/tenants?limit={PAGE}")),
     };
     let all = pages(&client, &path, list)?;

@@ -18,12 +18,14 @@ pumphouse_e2e::tests! {
 /// The tools need seconds, but much longer on a busy machine.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Names that exist, so that requests get further than "not found".
+/// Names that exist, so that requests get further than "not found". Jobs wait for each other,
+/// so a longer `wait_ms` would only slow the test down.
 const SCHEMATHESIS_TOML: &str = r#"
 [parameters]
 "path.queue" = "dead"
 "path.tenant" = "acme"
 "path.handler" = "work"
+"query.wait_ms" = 20
 "#;
 
 /// `None` if the tool isn't installed. CI sets the variable, so that no test is skipped there.
