@@ -81,7 +81,14 @@ impl Catalog for Registry {
         Box::pin(async move {
             let active = self.active();
             let source = &active.subscription(name).ok_or(REMOVED)?.source;
-            active.transports.publisher(source).await.map_err(|error| error.to_string())
+            let why = match active.transports.other_reader(source).await {
+                Ok(None) => {
+                    return active.transports.publisher(source).await.map_err(|it| it.to_string());
+                }
+                Ok(Some(other)) => format!("{other} reads it too"),
+                Err(error) => format!("its other readers are unknown: {error}"),
+            };
+            Err(format!("can't publish to the topic, because {why}; use --via handler"))
         })
     }
 }

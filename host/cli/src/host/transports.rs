@@ -145,6 +145,21 @@ impl Transports {
         }
     }
 
+    /// Asks the broker for another subscription or consumer group of a source's topic.
+    pub(crate) async fn other_reader(&self, source: &SourceConfig) -> Result<Option<String>> {
+        match (source, self) {
+            #[cfg(feature = "pubsub")]
+            (SourceConfig::Pubsub(spec), Self { pubsub: Some(pubsub), .. }) => {
+                Ok(Box::pin(pubsub.other_reader(spec)).await?)
+            }
+            #[cfg(feature = "rocketmq")]
+            (SourceConfig::Rocketmq(spec), Self { rocketmq: Some(client), .. }) => {
+                Ok(Box::pin(client.connection.other_reader(spec)).await?)
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Opens a sink that publishes to a source.
     pub(crate) async fn publisher(&self, source: &SourceConfig) -> Result<Arc<dyn Sink>> {
         Box::pin(self.open_sink(&to_sink(source)?)).await.map_err(|error| anyhow!(error.message))

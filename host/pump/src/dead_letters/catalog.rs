@@ -24,7 +24,7 @@ pub trait Catalog: Send + Sync {
     /// Describes a subscription. `None` if it doesn't exist.
     fn target(&self, subscription: &str) -> Option<Target>;
 
-    /// Opens a subscription's source for publishing.
+    /// Opens a subscription's source for publishing. Fails if its broker knows other readers, or can't tell (D-1).
     fn open_publisher<'a>(
         &'a self,
         subscription: &'a str,
@@ -63,7 +63,7 @@ pub struct Target {
 /// Whether a message that is published to a subscription's source reaches that subscription, and no other reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Publishing {
-    /// It does, as far as the host knows.
+    /// It does, as far as the configuration shows.
     Safe,
     /// It doesn't, for this reason.
     Unsafe(&'static str),

@@ -20,6 +20,9 @@ use crate::settings::{DeduplicationKey, Subscription};
 /// The result of an entry and where it went, or why it stays.
 pub(super) type Attempt = Result<(EntryResult, String), String>;
 
+/// A source that is open for publishing, or why it can't be opened.
+type Publisher = Result<Arc<dyn Sink>, String>;
+
 /// Redrives the entries of one destination.
 pub(super) struct Redriver<'a> {
     job: &'a Job,
@@ -27,8 +30,8 @@ pub(super) struct Redriver<'a> {
     destination: &'a DestinationInfo,
     /// Whether a broker moves messages to the destination.
     is_native: OnceCell<bool>,
-    /// The sources that are open for publishing, by subscription.
-    sources: Mutex<HashMap<String, Arc<dyn Sink>>>,
+    /// By subscription.
+    sources: Mutex<HashMap<String, Publisher>>,
 }
 
 impl<'a> Redriver<'a> {
@@ -66,7 +69,11 @@ impl<'a> Redriver<'a> {
 
         Ok(match (self.options.via, self.job.request.dry_run) {
             (Via::Handler, true) => (EntryResult::Planned, format!("to call {handler}")),
-            (Via::Source, true) => (EntryResult::Planned, format!("to publish to {source}")),
+            (Via::Source, true) => {
+                let opened = timeout(MIN_TIME_LIMIT, self.source(&subscription)).await;
+                opened.map_err(|_| format!("the broker of {source} did not answer in time"))??;
+                (EntryResult::Planned, format!("to publish to {source}"))
+            }
             (Via::Handler, false) => {
                 let id = self.call_handler(entry, pump, message).await?;
                 (EntryResult::Handled, format!("by {handler} as {id}"))
@@ -178,14 +185,14 @@ impl<'a> Redriver<'a> {
         })
     }
 
-    async fn source(&self, subscription: &str) -> Result<Arc<dyn Sink>, String> {
+    async fn source(&self, subscription: &str) -> Publisher {
         let mut sources = self.sources.lock().await;
         if let Some(source) = sources.get(subscription) {
-            return Ok(source.clone());
+            return source.clone();
         }
-        let source = self.job.shared.catalog.open_publisher(subscription).await?;
+        let source = self.job.shared.catalog.open_publisher(subscription).await;
         sources.insert(subscription.to_owned(), source.clone());
-        Ok(source)
+        source
     }
 }
 

@@ -103,6 +103,18 @@ impl Pubsub {
         Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))
     }
 
+    /// Finds another subscription of the source's topic. `None` if there is none, or the source names no topic.
+    ///
+    /// # Errors
+    /// The topic's subscriptions can't be listed.
+    pub async fn other_reader(&self, spec: &SourceSpec) -> Result<Option<String>, ProvisionError> {
+        let Some(topic) = &spec.topic else { return Ok(None) };
+        let pubsub = self.with_project(&spec.subscription)?;
+        let (topic, own) = (pubsub.topic_name(topic), pubsub.subscription_name(&spec.subscription));
+        let admin = provision::Admin::new(&pubsub, &topic).await?;
+        admin.search_subscriptions(&topic, |name| *name != own).await
+    }
+
     /// Reads the subscription's dead-letter policy, retention and acknowledgement deadline.
     ///
     /// # Errors

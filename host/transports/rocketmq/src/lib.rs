@@ -71,4 +71,12 @@ impl Rocketmq {
     pub async fn properties(&self, spec: &SourceSpec) -> Result<GroupProperties, ProvisionError> {
         provision::properties(self, spec).await
     }
+
+    /// Finds another consumer group that reads the source's topic, or has read it.
+    ///
+    /// # Errors
+    /// The topic doesn't exist, or a broker doesn't list its groups.
+    pub async fn other_reader(&self, spec: &SourceSpec) -> Result<Option<String>, ProvisionError> {
+        provision::other_group(self, spec).await
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::script::{done, done_after, hang_once, reject, reject_until_redriven};
+use pumphouse_e2e::script::{done, done_after, handler, hang_once, reject, reject_until_redriven};
 use pumphouse_e2e::{Signal, TIMEOUT};
 use serde_json::{Value, json};
 
@@ -241,4 +241,23 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     assert_eq!(ids(&["redrive", "--json", "--all"]), recorded);
     host.wait_until(TIMEOUT, "all handled", || env.done_ids().len() == count);
     assert_eq!(env.dead_letters(&["--scan"]).ok().stdout, "no dead letters found\n");
+}
+
+/// For brokers with topics. `other_source` reads the first source's topic as `other`, on another host.
+pub(crate) fn assert_no_redrive_to_other_readers<B: Broker>(broker: &B, other_source: &str) {
+    let env = broker.env();
+    let host = env.start();
+    let id = broker.send(B::SOURCES[0], "", &reject());
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
+    let redrive = || env.dead_letters(&["redrive", &id, "--via", "source", "--dry-run"]);
+    assert!(redrive().ok().stdout.ends_with("1 planned\n"));
+
+    let subscription = format!("[subscriptions.other]\nhandler = \"acme/work\"\n{other_source}\n");
+    let other_env = new_env("", &(broker.section() + &handler("10s") + &subscription));
+    let other_host = other_env.start();
+    other_host.wait_until_done(RECOVERY_TIMEOUT, &[broker.send(B::SOURCES[0], "", &done())]);
+    host.wait_until(RECOVERY_TIMEOUT, "the refusal", || {
+        let output = redrive();
+        output.code == 1 && output.stdout.contains("other reads it too")
+    });
 }

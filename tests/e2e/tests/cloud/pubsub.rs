@@ -14,6 +14,7 @@ use crate::common::{
     Broker, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders, new_env,
     read_example, start_example, wait_for_example_orders,
 };
+use crate::lifecycle::assert_no_redrive_to_other_readers;
 
 pumphouse_e2e::tests! {
     the_host_recreates_topics_and_subscriptions_that_were_lost,
@@ -21,6 +22,7 @@ pumphouse_e2e::tests! {
     a_shutdown_releases_buffered_messages,
     an_early_redelivery_on_a_stream_is_counted,
     the_example_works,
+    d_1_a_redrive_is_not_published_to_other_subscriptions,
 }
 
 static SERVER: LazyLock<PubsubEmulator> =
@@ -254,4 +256,9 @@ fn the_example_works() {
     }
     // Every subscription has a policy, so there is no warning about uncounted deliveries.
     assert!(!env.lines().iter().any(|line| line.field("rule") == "F-3"));
+}
+
+fn d_1_a_redrive_is_not_published_to_other_subscriptions() {
+    let other = r#"source.pubsub = { subscription = "other", topic = "pull" }"#;
+    assert_no_redrive_to_other_readers(&Pubsub::new(), other);
 }

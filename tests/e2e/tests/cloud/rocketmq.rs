@@ -14,6 +14,7 @@ use crate::common::{
     Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders,
     new_env, read_example, start_example, wait_for_example_orders,
 };
+use crate::lifecycle::assert_no_redrive_to_other_readers;
 
 pumphouse_e2e::tests! {
     the_host_finds_a_broker_that_joins,
@@ -23,6 +24,7 @@ pumphouse_e2e::tests! {
     requests_have_the_configured_namespace_and_lease,
     a_push_consumers_group_is_taken_over,
     the_example_works,
+    d_1_a_redrive_is_not_published_to_other_groups,
     // Runs alone.
     [an_idle_host_exits_within_five_seconds_even_if_the_broker_is_down],
 }
@@ -337,4 +339,11 @@ fn the_example_works() {
     for line in env.lines() {
         assert_ne!(line.field("level"), "ERROR", "{}", line.text);
     }
+}
+
+fn d_1_a_redrive_is_not_published_to_other_groups() {
+    let rocketmq = Rocketmq::new();
+    let topic = rocketmq.queue("normal");
+    let other = format!(r#"source.rocketmq = {{ topic = "{topic}", group = "{topic}-other" }}"#);
+    assert_no_redrive_to_other_readers(&rocketmq, &other);
 }

@@ -55,20 +55,29 @@ impl Admin {
     }
 
     pub(crate) async fn has_subscription(&self, topic: &str) -> Result<bool, ProvisionError> {
+        Ok(self.search_subscriptions(topic, |_| true).await?.is_some())
+    }
+
+    /// The full name of the topic's first subscription that `is_wanted` accepts.
+    pub(crate) async fn search_subscriptions(
+        &self,
+        topic: &str,
+        mut is_wanted: impl FnMut(&String) -> bool,
+    ) -> Result<Option<String>, ProvisionError> {
         let mut token = String::new();
         for _ in 0..MAX_PAGES {
             let call = self.topics.list_topic_subscriptions().set_topic(topic);
             let page = self.call(call.set_page_token(token).send()).await;
             let page = page.map_err(self.error_of("ListTopicSubscriptions"))?;
-            if !page.subscriptions.is_empty() {
-                return Ok(true);
+            if let Some(name) = page.subscriptions.into_iter().find(&mut is_wanted) {
+                return Ok(Some(name));
             }
             token = page.next_page_token;
             if token.is_empty() {
                 break;
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
     /// `None` if the subscription doesn't exist.

@@ -215,6 +215,18 @@ impl<'a> Admin<'a> {
         Ok(())
     }
 
+    /// The groups that are connected to a topic, or have a position in it.
+    pub(super) async fn list_groups(
+        &self,
+        broker: &Broker,
+        topic: &str,
+    ) -> Result<Vec<String>, ProvisionError> {
+        let request = request_with_fields(RequestCode::QueryTopicConsumeByWho, &[("topic", topic)]);
+        let response = self.read("QUERY_TOPIC_CONSUME_BY_WHO", broker, request).await?;
+        let groups = response.as_ref().and_then(|response| response.get("groupList")?.as_array());
+        Ok(groups.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect())
+    }
+
     /// Sends a request that consists of these fields. `None` if the broker doesn't have what it asks for.
     pub(super) async fn query(
         &self,

@@ -106,6 +106,22 @@ pub(crate) async fn properties(
     Ok(properties)
 }
 
+pub(crate) async fn other_group(
+    rocketmq: &Rocketmq,
+    spec: &SourceSpec,
+) -> Result<Option<String>, ProvisionError> {
+    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
+    let admin = Admin::new(rocketmq, &topic);
+    let brokers = admin.find_route(&topic).await?;
+    for broker in &brokers.ok_or_else(|| ProvisionError::missing("topic", &topic))? {
+        let groups = admin.list_groups(broker, &topic).await?;
+        if let Some(other) = groups.into_iter().find(|other| *other != *group) {
+            return Ok(Some(other));
+        }
+    }
+    Ok(None)
+}
+
 /// Returns the masters that have the topic, and their differences from `spec`. The name includes the namespace.
 async fn ensure_topic(
     admin: &Admin<'_>,
