@@ -11,13 +11,13 @@ use crate::{Count, Headers, Message, Reason, Timestamp};
 
 /// The names of the rejection metadata. They are the same on every transport. `publish` refuses headers with these names.
 pub mod names {
-    /// The original's source, as configured.
+    /// The original's queue or topic, as configured. On Pub/Sub, the subscription if its topic is unknown.
     pub const ORIGINAL_TOPIC: &str = "originalTopic";
     /// The original's `type` header, or an empty text.
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
     /// The reason. A message with this header is a rejected copy.
     pub const REJECTION_REASON: &str = "rejectionReason";
-    /// The handler's description, or the host's.
+    /// The handler's description, or the host's. Omitted if it's empty.
     pub const REJECTION_MESSAGE: &str = "rejectionMessage";
     /// The time of the rejection in RFC 3339, UTC.
     pub const REJECTION_TIMESTAMP: &str = "rejectionTimestamp";
@@ -159,6 +159,7 @@ impl RejectionMetadata {
         ];
         pairs.extend(self.original_timestamp.map(|at| (names::ORIGINAL_TIMESTAMP, at.rfc3339())));
         pairs.truncate(self.kept);
+        pairs.retain(|(name, value)| *name != names::REJECTION_MESSAGE || !value.is_empty());
         pairs
     }
 }

@@ -170,6 +170,11 @@ pub trait Source: Send + Sync {
     /// What this source can do.
     fn capabilities(&self) -> &Capabilities;
 
+    /// The topic of a source that is named after its subscription, if it's known. Rejected copies name it (C-11).
+    fn topic(&self) -> Option<&str> {
+        None
+    }
+
     /// Receives up to `request.max` messages. Returns an empty list if none arrives. Takes no longer than `request.wait`
     /// and one request to the broker.
     ///
@@ -277,6 +282,11 @@ pub trait Sink: Send + Sync {
     /// # Errors
     /// The broker didn't answer.
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>>;
+
+    /// The size of the largest message that the destination accepts, if it's known.
+    fn max_message_bytes(&self) -> Option<usize> {
+        None
+    }
 }
 
 /// The arguments of a handler's call.

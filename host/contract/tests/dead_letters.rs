@@ -130,3 +130,15 @@ fn d_3_a_message_that_the_broker_moved_has_no_metadata() {
     assert_eq!((letter.entry.subscription, letter.entry.handler), (None, None));
     assert_eq!((&*letter.entry.message_id, letter.message.headers.len()), ("copy-1", 0));
 }
+
+#[test]
+fn c_11_an_empty_description_is_omitted_from_the_copy_and_empty_in_its_entry() {
+    let now = Timestamp(0);
+    let origin = RejectionOrigin { source: "events", rejected_by: "work/acme/work@0", now };
+    let cause = RejectionCause::Handler(String::new());
+    let copy = rejected_copy(&Message::default(), Count(0), Reason::None, &cause, origin);
+    let headers = copy.rejection.expect("metadata").pairs().into_iter().collect();
+    let letter = DeadLetter::new("dead", Message { headers, ..Message::default() }, now);
+    assert_eq!(letter.message.headers.get("rejectionMessage"), None);
+    assert_eq!(letter.entry.error, "");
+}

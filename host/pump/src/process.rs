@@ -247,7 +247,11 @@ impl Inner {
     ) -> Decision {
         let count = job.count;
         let Subscription { name, observer, settings, source_name, clock, .. } = &self.subscription;
-        let message = for_handler(&job.delivery.message, source_name, settings.reads_dead_letters);
+        let message = for_handler(
+            &job.delivery.message,
+            self.subscription.origin(),
+            settings.reads_dead_letters,
+        );
         self.warn_if_foreign_copy(&message);
         let (source, subscription) = (source_name.clone(), name.clone());
         let invocation = Invocation { message, source, subscription, count };

@@ -90,7 +90,7 @@ impl Rejected<'_> {
         let (name, digest) = (self.job.version.name(), self.job.version.digest());
         let version = digest.get(..12).unwrap_or(digest);
         let origin = RejectionOrigin {
-            source: &subscription.source_name,
+            source: subscription.origin(),
             rejected_by: &format!("{}/{name}@{version}", subscription.name),
             now: subscription.clock.wall(),
         };

@@ -75,7 +75,7 @@ pub struct Deduplicate {
 pub struct Subscription {
     /// The subscription's name.
     pub name: Arc<str>,
-    /// The source as configured, for handlers and rejected copies.
+    /// The source as configured, for handlers.
     pub source_name: Arc<str>,
     /// Where messages come from.
     pub source: Arc<dyn Source>,
@@ -99,4 +99,11 @@ pub struct Subscription {
     pub clock: Arc<dyn Clock>,
     /// All other settings.
     pub settings: Settings,
+}
+
+impl Subscription {
+    /// The `originalTopic` of its rejected copies.
+    pub(crate) fn origin(&self) -> &str {
+        self.source.topic().unwrap_or(&self.source_name)
+    }
 }

@@ -26,6 +26,9 @@ use series::{Families, lock};
 pub use events::Subscription;
 pub use sampled::HostStatus;
 
+/// The label `destination` for the broker's own dead-letter policy.
+const NATIVE: &str = "native";
+
 const DEFAULT_MAX_LABELS: usize = 1_000;
 
 /// All metrics of a host. Clones share the same values.
@@ -62,7 +65,23 @@ impl Metrics {
     /// counters, even after a reload.
     #[must_use]
     pub fn subscription(&self, subscription: Subscription<'_>) -> Arc<dyn Observer> {
-        Arc::new(Recorder::new(&self.families, subscription))
+        self.subscription_with_native_limit(subscription, None)
+    }
+
+    /// Like [`subscription`](Self::subscription), for a source whose broker moves a message after `native_limit`
+    /// deliveries. A deferral of the last one counts as a dead letter, because no broker reports the move (S-7).
+    #[must_use]
+    pub fn subscription_with_native_limit(
+        &self,
+        subscription: Subscription<'_>,
+        native_limit: Option<u32>,
+    ) -> Arc<dyn Observer> {
+        Arc::new(Recorder::new(&self.families, subscription, native_limit))
+    }
+
+    /// Sets the depth of the queue to which the broker's own policy moves a subscription's messages.
+    pub fn set_native_depth(&self, subscription: &str, depth: Depth) {
+        lock(&self.sampler).depths.insert((subscription.to_owned(), NATIVE), depth);
     }
 
     /// Sets the depth of a subscription's dead-letter or invalid-message destination.

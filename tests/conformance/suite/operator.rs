@@ -174,6 +174,7 @@ impl Catalog for TrialCatalog {
         (subscription != "removed").then(|| Target {
             handler: self.host.pump.status().handler,
             source: self.queues.queue(Role::Source),
+            topic: None,
             is_ordered: self.host.capabilities().ordering == Ordering::Key,
             publishing: *self.publishing(),
             pump: Some(self.host.pump.clone()),

@@ -68,9 +68,11 @@ impl Catalog for Registry {
     fn target(&self, name: &str) -> Option<Target> {
         let active = self.active();
         let subscription = active.subscription(name)?;
+        let source = self.get(name).and_then(|subscription| subscription.source());
         Some(Target {
             handler: subscription.handler.clone(),
             source: subscription.source.endpoint().name.to_owned(),
+            topic: source.and_then(|source| source.topic().map(str::to_owned)),
             is_ordered: subscription.source.ordering() == Ordering::Key,
             publishing: publishing(subscription, &active),
             pump: self.get(name).and_then(|subscription| subscription.pump()),

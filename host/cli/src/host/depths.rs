@@ -7,13 +7,13 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use pumphouse_config::{SinkConfig, SourceConfig};
 use pumphouse_contract::Destination;
-use pumphouse_contract::ports::{Sink, UnreadQueue};
-use pumphouse_pump::Sinks;
+use pumphouse_contract::ports::{PublishError, Sink, UnreadQueue};
 use pumphouse_telemetry::Metrics;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::host::active::ActiveConfig;
+use crate::host::transports::Endpoints;
 
 /// How long `pumphouse status` waits for the brokers.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,32 +23,55 @@ const INTERVAL: Duration = Duration::from_secs(15);
 /// Maximum duration of one request.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Measures a subscription's destinations until `stop` is cancelled. If a request fails, the metric keeps the last
-/// depth instead of showing an empty destination. Failures to publish there have a separate metric.
-pub(crate) async fn watch(
-    subscription: String,
-    sinks: Sinks,
-    metrics: Metrics,
-    stop: CancellationToken,
+/// Measures a subscription's destinations in the background, until `stop` is cancelled.
+pub(crate) fn spawn(
+    subscription: &str,
+    endpoints: &Endpoints,
+    metrics: &Metrics,
+    stop: &CancellationToken,
 ) {
-    let mut ticks = interval(INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = ticks.tick() => {}
-        }
-        for (destination, sink) in destinations(&sinks) {
-            if let Ok(Ok(depth)) = timeout(TIMEOUT, sink.depth()).await {
-                metrics.set_depth(&subscription, destination, depth);
-            }
-        }
+    let Endpoints { sinks, native_queue, .. } = endpoints;
+    for (destination, sink) in [
+        (Some(Destination::DeadLetter), &sinks.dead_letter),
+        (Some(Destination::InvalidMessage), &sinks.invalid_message),
+        (None, native_queue),
+    ] {
+        let Some(sink) = sink.clone() else { continue };
+        let task = watch(subscription.to_owned(), destination, sink, metrics.clone());
+        tokio::spawn(stop.clone().run_until_cancelled_owned(task));
     }
 }
 
-fn destinations(sinks: &Sinks) -> impl Iterator<Item = (Destination, &Arc<dyn Sink>)> {
-    let dead_letter = sinks.dead_letter.iter().map(|sink| (Destination::DeadLetter, sink));
-    dead_letter.chain(sinks.invalid_message.iter().map(|sink| (Destination::InvalidMessage, sink)))
+/// `destination` is `None` for the queue of a native policy. If a request fails, the metric keeps the last depth
+/// instead of showing an empty destination.
+async fn watch(
+    subscription: String,
+    destination: Option<Destination>,
+    sink: Arc<dyn Sink>,
+    metrics: Metrics,
+) {
+    let mut ticks = interval(INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut warned_refused = false;
+    loop {
+        ticks.tick().await;
+        match (timeout(TIMEOUT, sink.depth()).await, destination) {
+            (Ok(Ok(depth)), Some(destination)) => {
+                metrics.set_depth(&subscription, destination, depth)
+            }
+            (Ok(Ok(depth)), None) => metrics.set_native_depth(&subscription, depth),
+            (Ok(Err(PublishError::Refused(destination, error))), _) if !warned_refused => {
+                warned_refused = true;
+                tracing::warn!(
+                    subscription,
+                    destination,
+                    error,
+                    "depth of a destination not measured"
+                );
+            }
+            _ => {}
+        }
+    }
 }
 
 /// The number of messages in each subscription's source. Only SQS and the embedded broker report it.

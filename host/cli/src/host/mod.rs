@@ -20,6 +20,7 @@ mod subscription;
 pub(crate) mod token;
 mod transports;
 mod usage;
+mod validation;
 
 use std::io::IsTerminal;
 use std::path::Path;

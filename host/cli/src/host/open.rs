@@ -100,7 +100,7 @@ pub(crate) fn with_broker_facts(
     facts: &SubscriptionInfo,
     endpoints: &Endpoints,
 ) -> SubscriptionInfo {
-    let BrokerInfo { native_limit, advisory_limit, retention } = &endpoints.broker_facts;
+    let BrokerInfo { native_limit, advisory_limit, retention, .. } = &endpoints.broker_facts;
     let counts = endpoints.source.capabilities().count_advances;
     SubscriptionInfo {
         native_limit: native_limit.or(facts.native_limit).filter(|_| counts),

@@ -11,10 +11,10 @@ use pumphouse_pump::{CrashGuard, Deduplicate, Settings, Sinks, Subscription};
 use pumphouse_transport::Provision;
 
 use crate::host::active::{ActiveConfig, RateOwner, Services};
-use crate::host::depths;
 use crate::host::open::{Attempt, log_broker_findings, try_open, with_broker_facts};
 use crate::host::subscription::SubscriptionState;
 use crate::host::transports::{Endpoints, OpenError, SharedSinks};
+use crate::host::{depths, validation};
 
 /// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
@@ -60,8 +60,8 @@ impl Starter {
         log_broker_findings(self.active.facts_of(self.name())?, &endpoints);
         self.wait_for_handler().await?;
         self.warn_if_uncounted(&endpoints);
-        let (metrics, stop) = (self.services.metrics.clone(), self.state.stopping.clone());
-        tokio::spawn(depths::watch(self.name().to_owned(), endpoints.sinks.clone(), metrics, stop));
+        depths::spawn(self.name(), &endpoints, &self.services.metrics, &self.state.stopping);
+        validation::spawn(&self.subscription, &self.state, &self.active);
         self.state.start_pump(self.assemble(endpoints)?);
         if self.subscription.source.endpoint().provision == Provision::Create {
             self.recreate_source_when_missing().await;
@@ -145,6 +145,7 @@ impl Starter {
         let system = endpoints.source.capabilities().system;
         let source = subscription.source.endpoint().name;
         let labels = pumphouse_telemetry::Subscription { name, tenant, handler, system, source };
+        let native_limit = endpoints.broker_facts.native_limit.or(subscription.native_limit);
         // Separates the subscription's entries in the state store from those of others.
         let scope: Arc<str> = format!("{tenant}/{name}/{handler}").into();
         let limits = [handler, tenant].into_iter().filter_map(|name| active.limits.get(name));
@@ -166,7 +167,7 @@ impl Starter {
             }),
             limits: limits.cloned().collect(),
             rate_limiters: rate_limiters.cloned().collect(),
-            observer: services.metrics.subscription(labels),
+            observer: services.metrics.subscription_with_native_limit(labels, native_limit),
             tail: services.tail.clone(),
             clock: services.clock.clone(),
         })

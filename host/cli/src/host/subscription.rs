@@ -21,6 +21,8 @@ pub(crate) struct SubscriptionState {
     phase: Mutex<Phase>,
     /// The pump from before a reload, until this subscription has its own.
     predecessor: Mutex<Option<Arc<Pump>>>,
+    /// How its source or destinations have come to differ from the configuration since it started.
+    broker_problem: Mutex<Option<String>>,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
     /// Cancelled when the subscription stops.
@@ -35,6 +37,7 @@ impl SubscriptionState {
             handler: handler.to_owned(),
             phase: Mutex::new(Phase::Waiting(None)),
             predecessor: Mutex::new(predecessor),
+            broker_problem: Mutex::default(),
             is_paused: AtomicBool::new(false),
             stopping: CancellationToken::new(),
         }
@@ -54,6 +57,15 @@ impl SubscriptionState {
             Phase::Waiting(before) => before.replace(problem.clone()).as_ref() != Some(&problem),
             Phase::Running(..) | Phase::Stopped => false,
         }
+    }
+
+    /// Records the result of checking the source and destinations again. Returns whether it has changed.
+    pub(crate) fn set_broker_problem(&self, problem: Option<String>) -> bool {
+        std::mem::replace(&mut *self.broker_problem(), problem.clone()) != problem
+    }
+
+    fn broker_problem(&self) -> std::sync::MutexGuard<'_, Option<String>> {
+        self.broker_problem.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts the pump, unless the subscription was stopped in the meantime.
@@ -149,7 +161,11 @@ impl SubscriptionState {
 
     pub(crate) fn status(&self) -> SubscriptionStatus {
         let (condition, problem) = match &*self.phase() {
-            Phase::Running(pump, _) => return pump.status(),
+            Phase::Running(pump, _) => {
+                let mut status = pump.status();
+                status.problem = status.problem.or_else(|| self.broker_problem().clone());
+                return status;
+            }
             Phase::Waiting(None) => (Condition::Starting, None),
             Phase::Waiting(problem) => (Condition::Waiting, problem.clone()),
             Phase::Stopped => (Condition::Stopped, None),

@@ -4,6 +4,7 @@ mod error;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
 mod shared;
+mod validate;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use pumphouse_broker::Broker;
+use pumphouse_broker::{Broker, Limits};
 use pumphouse_config::{Build, Config, SinkConfig, SourceConfig, Store, Subscription, Transport};
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Queues, Sink, Source};
@@ -20,6 +21,11 @@ use pumphouse_transport::{self as specs, Provision};
 
 pub(crate) use error::OpenError;
 pub(crate) use shared::SharedSinks;
+use validate::SinkResults;
+pub(crate) use validate::Validity;
+
+/// Both stores of the embedded broker have this limit.
+const MAX_EMBEDDED_BYTES: usize = Limits::MEMORY.message_bytes;
 
 /// The transports in this build. The limits that the configuration checks are the same for all their modes.
 pub(crate) fn build() -> Build {
@@ -44,6 +50,8 @@ pub(crate) struct Endpoints {
     pub(crate) source: Arc<dyn Source>,
     pub(crate) broker_facts: BrokerInfo,
     pub(crate) sinks: Sinks,
+    /// The queue of the broker's own dead-letter policy. The host only measures its depth (S-7).
+    pub(crate) native_queue: Option<Arc<dyn Sink>>,
 }
 
 /// The settings that the broker reported for a source. Each is `None` if it isn't set or is unknown.
@@ -55,12 +63,17 @@ pub(crate) struct BrokerInfo {
     pub(crate) advisory_limit: Option<u32>,
     /// How long the broker keeps a message.
     pub(crate) retention: Option<Duration>,
+    /// The ARN of the queue to which SQS's redrive policy moves messages.
+    pub(crate) native_queue: Option<String>,
+    /// The size of the largest message.
+    pub(crate) max_message_bytes: Option<usize>,
 }
 
 /// The connections that all subscriptions share. `None` for brokers that the configuration doesn't use.
 #[derive(Clone, Default)]
 pub(crate) struct Transports {
     embedded: Option<Broker>,
+    sink_results: Arc<SinkResults>,
     #[cfg(feature = "sqs")]
     sqs: Option<pumphouse_sqs::Sqs>,
     #[cfg(feature = "pubsub")]
@@ -98,6 +111,7 @@ impl Transports {
     ) -> Result<Self> {
         Ok(Self {
             embedded,
+            sink_results: Arc::default(),
             #[cfg(feature = "sqs")]
             sqs: match config.sqs.clone() {
                 Some(settings) => Some(pumphouse_sqs::Sqs::connect(settings, clock.clone()).await?),
@@ -221,7 +235,22 @@ impl Transports {
         let dead_letter = self.share_sink(subscription.dead_letter.as_ref(), shared).await?;
         let invalid_message =
             self.share_sink(subscription.invalid_message.as_ref(), shared).await?;
-        Ok(Endpoints { source, broker_facts, sinks: Sinks { dead_letter, invalid_message } })
+        let sinks = Sinks { dead_letter, invalid_message };
+        warn_about_smaller_destinations(subscription, &broker_facts, &sinks);
+
+        let native_queue = native_queue(subscription, &broker_facts);
+        let native_queue = match self.share_sink(native_queue.as_ref(), shared).await {
+            Err(OpenError { is_retryable: false, message: problem, .. }) => {
+                tracing::warn!(
+                    subscription = subscription.name,
+                    problem,
+                    "queue of the redrive policy not monitored"
+                );
+                None
+            }
+            result => result?,
+        };
+        Ok(Endpoints { source, broker_facts, sinks, native_queue })
     }
 
     async fn open_source(
@@ -232,17 +261,26 @@ impl Transports {
         match (config, self) {
             (SourceConfig::Embedded(queue), Self { embedded: Some(broker), .. }) => {
                 broker.create(queue).await.map_err(OpenError::fatal)?;
-                Ok((broker.source(queue).map_err(OpenError::fatal)?, unknown))
+                let info = BrokerInfo { max_message_bytes: Some(MAX_EMBEDDED_BYTES), ..unknown };
+                Ok((broker.source(queue).map_err(OpenError::fatal)?, info))
             }
             #[cfg(feature = "sqs")]
             (SourceConfig::Sqs(spec), Self { sqs: Some(sqs), .. }) => {
                 let (source, facts) = sqs.source_with_properties(spec.clone()).await?;
-                let (native_limit, retention) = (facts.native_limit, facts.retention);
-                Ok((source, BrokerInfo { native_limit, retention, ..unknown }))
+                let info = BrokerInfo {
+                    native_limit: facts.native_limit,
+                    retention: facts.retention,
+                    native_queue: facts.native_dead_letter,
+                    max_message_bytes: facts.max_message_bytes,
+                    ..unknown
+                };
+                Ok((source, info))
             }
             #[cfg(feature = "pubsub")]
             (SourceConfig::Pubsub(spec), Self { pubsub: Some(pubsub), .. }) => {
                 let source = pubsub.source(spec.clone()).await?;
+                let max_message_bytes = Some(specs::pubsub::MAX_MESSAGE_BYTES);
+                let unknown = BrokerInfo { max_message_bytes, ..unknown };
                 if spec.provision == Provision::Assume {
                     return Ok((source, unknown));
                 }
@@ -291,6 +329,55 @@ impl Transports {
                 Ok(client.connection.sink(spec.clone()).await?)
             }
             _ => Err(OpenError::not_connected(config.endpoint())),
+        }
+    }
+}
+
+/// The queue of an SQS source's redrive policy, also if only SQS knows it. `None` if it's one of the subscription's
+/// destinations, which are measured anyway.
+fn native_queue(subscription: &Subscription, info: &BrokerInfo) -> Option<SinkConfig> {
+    let SourceConfig::Sqs(source) = &subscription.source else { return None };
+    let configured = source.native.as_ref().map(|native| &native.dead_letter);
+    let queue = info.native_queue.as_ref().or(configured)?;
+
+    let is_same_queue = |sink: &SinkConfig| match sink {
+        SinkConfig::Sqs(spec) => {
+            specs::sqs::short_name(&spec.queue) == specs::sqs::short_name(queue)
+        }
+        _ => false,
+    };
+    if [&subscription.dead_letter, &subscription.invalid_message]
+        .into_iter()
+        .flatten()
+        .any(is_same_queue)
+    {
+        return None;
+    }
+    Some(SinkConfig::Sqs(specs::sqs::SinkSpec::new(queue, Provision::Assume)))
+}
+
+/// A message that its destination refuses stays at the source, and keeps coming back (C-14).
+fn warn_about_smaller_destinations(subscription: &Subscription, info: &BrokerInfo, sinks: &Sinks) {
+    let Some(source_max_bytes) = info.max_message_bytes else { return };
+    for (config, sink) in [
+        (&subscription.dead_letter, &sinks.dead_letter),
+        (&subscription.invalid_message, &sinks.invalid_message),
+    ] {
+        let (Some(config), Some(sink)) = (config, sink) else { continue };
+        let max_bytes = match config {
+            SinkConfig::Embedded(_) => Some(MAX_EMBEDDED_BYTES),
+            _ => sink.max_message_bytes(),
+        };
+        if let Some(max_bytes) = max_bytes
+            && max_bytes < source_max_bytes
+        {
+            tracing::warn!(
+                subscription = subscription.name,
+                destination = sink.name(),
+                max_bytes,
+                source_max_bytes,
+                "destination takes smaller messages than the source: larger ones can't be rejected, and keep coming back"
+            );
         }
     }
 }

@@ -25,6 +25,7 @@ struct Resource<'a> {
 /// Gives all spellings of a source or destination the same address.
 #[derive(Default)]
 pub(super) struct Addresses<'a> {
+    region: Option<&'a str>,
     project: Option<&'a str>,
     namespace: Option<&'a str>,
     /// The scopes in which the configuration uses each kind and name.
@@ -36,6 +37,7 @@ pub(super) struct Addresses<'a> {
 impl<'a> Addresses<'a> {
     pub(super) fn new(config: &'a Config) -> Self {
         let mut addresses = Self {
+            region: config.sqs.as_ref().and_then(|it| it.region.as_deref()),
             project: config.pubsub.as_ref().and_then(|it| it.project.as_deref()),
             namespace: config.rocketmq.as_ref().and_then(|it| it.settings.namespace.as_deref()),
             ..Self::default()
@@ -68,7 +70,7 @@ impl<'a> Addresses<'a> {
     pub(super) fn resolve(&self, Endpoint { transport, name, .. }: Endpoint<'a>) -> Address {
         let name = match transport {
             Transport::Embedded => name.to_owned(),
-            Transport::Sqs => self.name(parse_queue(name)),
+            Transport::Sqs => self.name(self.parse_queue(name)),
             Transport::Pubsub => format!("topics/{}", self.name(self.parse_pubsub("topic", name))),
             Transport::Rocketmq => rocketmq::full_name(self.namespace, name),
         };
@@ -88,7 +90,7 @@ impl<'a> Addresses<'a> {
 
     fn add(&mut self, endpoint: Endpoint<'a>) {
         match endpoint.transport {
-            Transport::Sqs => self.add_scope(parse_queue(endpoint.name)),
+            Transport::Sqs => self.add_scope(self.parse_queue(endpoint.name)),
             Transport::Pubsub => {
                 let topic = self.parse_pubsub("topic", endpoint.name);
                 self.add_scope(topic);
@@ -110,6 +112,15 @@ impl<'a> Addresses<'a> {
         entry.map(|(_, topic)| *topic)
     }
 
+    fn parse_queue(&self, text: &'a str) -> Resource<'a> {
+        let queue = sqs::parse_queue(text).unwrap_or_default();
+        Resource {
+            kind: "queue",
+            name: queue.name,
+            scope: [queue.region.or(self.region), queue.account],
+        }
+    }
+
     fn parse_pubsub(&self, kind: &'static str, text: &'a str) -> Resource<'a> {
         let (project, name) = pubsub::split_name(text, kind).unwrap_or_default();
         Resource { kind, name, scope: [project.or(self.project), None] }
@@ -119,11 +130,6 @@ impl<'a> Addresses<'a> {
         let scopes = self.scopes.get(&(kind, name)).into_iter().flatten();
         canonical_name(name, scope, scopes.copied().collect())
     }
-}
-
-fn parse_queue(text: &str) -> Resource<'_> {
-    let queue = sqs::parse_queue(text).unwrap_or_default();
-    Resource { kind: "queue", name: queue.name, scope: [queue.region, queue.account] }
 }
 
 /// Returns only the name if all its `scopes` can be the same. Otherwise adds the known parts of the scope.

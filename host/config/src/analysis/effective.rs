@@ -42,14 +42,23 @@ impl EffectiveSubscription<'_> {
     /// Number of deliveries after which the host or the broker stops, whichever is lower (C-15).
     #[must_use]
     pub fn delivery_limit(&self) -> Option<u32> {
-        let budget = match self.subscription.policy.budget {
+        [self.budget(), self.subscription.native_limit].into_iter().flatten().min()
+    }
+
+    /// Whether the broker moves a message before the host would reject it.
+    fn is_native_limit_first(&self) -> bool {
+        let Some(native_limit) = self.subscription.native_limit else { return false };
+        self.budget().is_none_or(|budget| native_limit < budget)
+    }
+
+    fn budget(&self) -> Option<u32> {
+        match self.subscription.policy.budget {
             Budget::Unlimited => None,
             // Without a count, only the first deferral can be recognized.
             Budget::Deliveries(2..) if !self.subscription.counts_deliveries() => None,
             Budget::Deliveries(max) => Some(max),
             Budget::Suspicious(_) => Some(1),
-        };
-        [budget, self.subscription.native_limit].into_iter().flatten().min()
+        }
     }
 
     /// All settings by name, as `pumphouse check --verbose` shows them.
@@ -159,12 +168,21 @@ impl fmt::Display for EffectiveSubscription<'_> {
             source.endpoint(),
             self.describe_deliveries()
         )?;
-        let then =
-            if self.delivery_limit().is_some() { ", then" } else { "; rejected messages go to" };
-        match dead_letter {
-            Some(sink) => write!(f, "{then} {}", sink.endpoint()),
-            None if self.delivery_limit().is_some() => f.write_str(", then discarded"),
-            None => f.write_str("; rejected messages are discarded"),
+
+        let is_native_first = self.is_native_limit_first();
+        if is_native_first {
+            match source.native_dead_letter() {
+                Some(native) => write!(f, ", then {native}")?,
+                None => f.write_str(", then the queue of its redrive policy")?,
+            }
+        }
+
+        let ends_in_rejection = self.delivery_limit().is_some() && !is_native_first;
+        match (dead_letter, ends_in_rejection) {
+            (Some(sink), true) => write!(f, ", then {}", sink.endpoint()),
+            (Some(sink), false) => write!(f, "; rejected messages go to {}", sink.endpoint()),
+            (None, true) => f.write_str(", then discarded"),
+            (None, false) => f.write_str("; rejected messages are discarded"),
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::reader::parser::integer;
 
 const SQS_LIMIT: &str = "max_receive_count";
 const PUBSUB_LIMIT: &str = "max_delivery_attempts";
+const SERVICE_AGENT: &str = "service_agent";
 
 /// Adds the policy to the source, and returns its delivery limit.
 pub(super) fn read(subscription: &Table<'_>, source: Option<&mut SourceConfig>) -> Option<u32> {
@@ -21,11 +22,16 @@ pub(super) fn read(subscription: &Table<'_>, source: Option<&mut SourceConfig>) 
     let destination = table.table("dead_letter");
     let queue = destination.optional("queue", sqs::queue());
     let topic = destination.optional("topic", pubsub::resource("topic"));
+    let service_agent = table.optional(SERVICE_AGENT, pubsub::service_account());
     let error = |code, message: &str| subscription.error("native", Problem::new(code, message));
     match source.filter(|_| table.exists())? {
         SourceConfig::Sqs(spec) => {
             require_limit(&table, SQS_LIMIT, PUBSUB_LIMIT);
             reject_foreign_key(&destination, "queue", "topic");
+            if table.has(SERVICE_AGENT) {
+                let message = format!("`{SERVICE_AGENT}` is only for Pub/Sub");
+                table.key_error(SERVICE_AGENT, Problem::new(Code::UnknownKey, message));
+            }
             let max_receive_count = sqs_limit?;
             if queue.is_none() && spec.provision == Provision::Create {
                 let message = "`native.dead_letter.queue` is missing: `provision = \"create\"` needs it to create the redrive policy";
@@ -41,8 +47,11 @@ pub(super) fn read(subscription: &Table<'_>, source: Option<&mut SourceConfig>) 
             if topic.is_none() {
                 error(Code::Missing, "`native.dead_letter.topic` is missing: Pub/Sub requires it");
             }
-            spec.native =
-                topic.map(|dead_letter| NativeDeadLetter { max_delivery_attempts, dead_letter });
+            spec.native = topic.map(|dead_letter| NativeDeadLetter {
+                max_delivery_attempts,
+                dead_letter,
+                service_agent,
+            });
             Some(max_delivery_attempts)
         }
         SourceConfig::Embedded(_) => {

@@ -63,6 +63,20 @@ pub(super) fn resource(kind: &'static str) -> Parser<String> {
     })
 }
 
+/// The address of a service account. Returns it as an IAM member.
+pub(super) fn service_account() -> Parser<String> {
+    string("email address of a service account", |text| {
+        let address = text.strip_prefix("serviceAccount:").unwrap_or(text);
+        let is_part = |part| is_name(part, "-._", MAX_ID_LEN);
+        match address.split_once('@') {
+            Some((user, domain)) if is_part(user) && is_part(domain) => {
+                Ok(format!("serviceAccount:{address}"))
+            }
+            _ => Err(format!("invalid service account {text:?}")),
+        }
+    })
+}
+
 /// Splits a name into its project, if it has one, and its id.
 pub(crate) fn split_name<'a>(text: &'a str, kind: &str) -> Option<(Option<&'a str>, &'a str)> {
     match *text.split('/').collect::<Vec<_>>() {

@@ -1,7 +1,8 @@
 //! `[sqs]`, and sources and destinations on SQS.
 
 use pumphouse_transport::Provision;
-use pumphouse_transport::sqs::{Envelope, SinkSpec, SourceSpec, SqsSettings};
+pub(crate) use pumphouse_transport::sqs::short_name;
+use pumphouse_transport::sqs::{Envelope, SinkSpec, SourceSpec, SqsSettings, region_of};
 
 use crate::diagnostics::{Code, Problem};
 use crate::reader::parser::{is_name, one_of, string, url};
@@ -39,11 +40,6 @@ pub(super) fn read_source(table: &Table<'_>, provision: Provision) -> Option<Sou
 
 pub(super) fn read_sink(table: &Table<'_>, provision: Provision) -> Option<SinkSpec> {
     Some(SinkSpec::new(table.required("queue", queue())?, provision))
-}
-
-/// The name at the end of a URL or ARN.
-pub(crate) fn short_name(text: &str) -> &str {
-    text.trim_end_matches('/').rsplit(['/', ':']).next().unwrap_or(text)
 }
 
 pub(crate) fn is_fifo(text: &str) -> bool {
@@ -102,12 +98,7 @@ fn parse_url(text: &str) -> Option<Resource<'_>> {
     if host.is_empty() || host.contains('@') {
         return None;
     }
-    let region = match *host.split('.').collect::<Vec<_>>() {
-        ["sqs" | "sqs-fips", region, "amazonaws", ..] | [region, "queue", "amazonaws", ..] => {
-            Some(region)
-        }
-        _ => None,
-    };
+    let region = region_of(text);
     let is_account = !account.is_empty() && account.chars().all(|c| c.is_ascii_digit());
     Some(Resource { region, account: is_account.then_some(account), name })
 }

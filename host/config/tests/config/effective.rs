@@ -54,3 +54,22 @@ fn c_15_the_lower_limit_applies() {
     assert_eq!(limit("10", native), Some(5));
     assert_eq!(limit("0", ""), Some(1));
 }
+
+#[test]
+fn s_7_the_sentence_names_the_native_queue_if_its_limit_is_reached_first() {
+    let sentence = |budget: &str| {
+        let native = "native = { max_receive_count = 5, dead_letter.queue = \"moved\" }\n";
+        let text = with_sqs("queue = \"q\"", native)
+            .replace("max_deliveries = 3", &format!("max_deliveries = {budget}"));
+        let (config, build) = (parse_valid(&text), full_build());
+        config.effective_subscriptions(&build)[0].to_string()
+    };
+    for budget in ["-1", "6"] {
+        let sentence = sentence(budget);
+        assert!(
+            sentence.ends_with("then SQS moved; rejected messages are discarded"),
+            "{sentence}"
+        );
+    }
+    assert!(sentence("5").ends_with(", then discarded"));
+}

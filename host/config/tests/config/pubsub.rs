@@ -335,3 +335,18 @@ fn mistakes_on_pubsub_are_shown() {
         [text, policy, uncounted].iter().map(|text| diagnostics(text).render(false)).collect();
     insta::assert_snapshot!(output.join("\n---\n"));
 }
+
+#[test]
+fn c_16_the_service_agent_can_be_configured_and_must_not_be_empty() {
+    let with = |agent: &str| {
+        valid_source("").replace("native = {", &format!("native = {{ service_agent = \"{agent}\","))
+    };
+    for agent in ["agent@example.com", "serviceAccount:agent@example.com"] {
+        let config = parse_valid(&with(agent));
+        let native = source(&config).native.as_ref().expect("a policy");
+        assert_eq!(native.service_agent.as_deref(), Some("serviceAccount:agent@example.com"));
+    }
+    for agent in ["", "serviceAccount:", "agent"] {
+        assert_eq!(errors(&with(agent)), at_key("native.service_agent", Code::WrongValue));
+    }
+}

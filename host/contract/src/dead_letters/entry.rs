@@ -118,6 +118,7 @@ impl DeadLetter {
         let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
         let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
         let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));
+        let no_description = if subscription.is_some() { "" } else { NO_METADATA };
         let entry = Entry {
             // Includes the body, because a sender can choose the id on RocketMQ.
             id: hash([destination.as_bytes(), message.id.as_bytes(), &message.body], 16),
@@ -128,7 +129,7 @@ impl DeadLetter {
             handler: handler.map(str::to_owned),
             version: version.map(str::to_owned),
             reason: reason.map(|reason| reason.label().to_owned()),
-            error: metadata(names::REJECTION_MESSAGE).unwrap_or_else(|| NO_METADATA.to_owned()),
+            error: metadata(names::REJECTION_MESSAGE).unwrap_or_else(|| no_description.to_owned()),
             attempts: metadata(names::DELIVERY_COUNT).and_then(|count| count.parse().ok()),
             // Jobs skip entries that are newer than they are, so a time in the future would hide this one.
             rejected_at: rejected_at.or(message.published_at).unwrap_or(now).min(now),

@@ -117,7 +117,7 @@ impl<'a> Redriver<'a> {
             if handler != target.handler {
                 return Err(format!("handler {handler} no longer exists in subscription {name}"));
             }
-            if source != target.source {
+            if source != target.source && Some(source) != target.topic.as_deref() {
                 let source = shorten(source, MAX_TEXT_BYTES);
                 return Err(format!(
                     "it comes from {source}, which subscription {name} doesn't read"

@@ -5,6 +5,7 @@ use pumphouse_contract::dead_letters::EntryResult;
 use pumphouse_contract::ports::{Event, Observer, SettleFailure};
 use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
 
+use super::NATIVE;
 use super::histogram::{COUNTS, Histogram, MEMORY, SHORT_LATENCY};
 use super::series::{CounterVec, Families, Scope, Timer};
 
@@ -55,6 +56,7 @@ pub(super) struct Recorder {
     send_duration: Timer,
     sent_messages: Counter,
     dead_letters: CounterVec<2>,
+    native_limit: Option<u32>,
     dead_letter_failures: CounterVec<2>,
     discarded: CounterVec<1>,
     redriven: CounterVec<1>,
@@ -66,7 +68,11 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn new(families: &Families, subscription: Subscription<'_>) -> Self {
+    pub(super) fn new(
+        families: &Families,
+        subscription: Subscription<'_>,
+        native_limit: Option<u32>,
+    ) -> Self {
         let Subscription { name, tenant, handler, system, source } = subscription;
         let labels = [("subscription", name), ("tenant", tenant), ("handler", handler)];
         let scope = Scope::new(families).with(labels);
@@ -155,10 +161,11 @@ impl Recorder {
             ),
             dead_letters: scope.counter_vec(
                 "pumphouse_dead_letter_messages_total",
-                "Messages published to a dead-letter or invalid-message destination",
+                "Messages published to a rejection destination, or left to the broker's own policy",
                 ["destination", "reason"],
-                rejection_routes(),
+                rejection_routes().chain(native_limit.map(|_| native_route())),
             ),
+            native_limit,
             dead_letter_failures: scope.counter_vec(
                 "pumphouse_dead_letter_publish_failures_total",
                 "Rejected messages that could not be published. They were released",
@@ -205,6 +212,11 @@ impl Recorder {
             Decision::Reject(reason, _) => ["reject", reason.label(), redelivered],
         });
         self.delivery_count.observe(count.0.into());
+
+        let is_last = self.native_limit.is_some_and(|limit| count.0.saturating_add(1) >= limit);
+        if is_last && matches!(decision, Decision::Release { .. }) {
+            self.dead_letters.inc(native_route());
+        }
     }
 
     fn record_usage(&self, usage: CallUsage) {
@@ -293,6 +305,10 @@ fn rejection_routes() -> impl Iterator<Item = [&'static str; 2]> {
     let dead_letter = Reason::ALL.map(|reason| [Destination::DeadLetter.label(), reason.label()]);
     let invalid = [Destination::InvalidMessage.label(), Reason::Unacceptable.label()];
     dead_letter.into_iter().chain([invalid])
+}
+
+fn native_route() -> [&'static str; 2] {
+    [NATIVE, Reason::DeliveryError.label()]
 }
 
 fn failure_label(failure: SettleFailure) -> &'static str {

@@ -306,6 +306,25 @@ fn counters_continue_after_a_reload() {
 }
 
 #[test]
+fn s_7_a_deferral_at_the_native_limit_counts_as_a_dead_letter() {
+    let metrics = Metrics::new();
+    let observer = metrics.subscription_with_native_limit(ORDERS, Some(5));
+    let deferral = Decision::Release { delay: SECOND, is_shortened: false };
+    for (decision, count) in [(&deferral, 3), (&Decision::Ack, 4), (&deferral, 4)] {
+        observer.record(call_ended(decision, count, None));
+    }
+
+    let text = metrics.encode(&HostStatus::default());
+    let native: Vec<_> =
+        text.lines().filter(|line| line.contains(r#"destination="native""#)).collect();
+    let [line] = native[..] else { panic!("{native:?}") };
+    assert!(
+        line.starts_with("pumphouse_dead_letter_messages_total") && line.ends_with(" 1"),
+        "{line}"
+    );
+}
+
+#[test]
 fn label_values_are_escaped() {
     let metrics = Metrics::new();
     let name = "or\"ders\\\nforged 1";

@@ -137,9 +137,7 @@ impl AttributeRules {
         if is_body_intact && attributes.contains_key(names::REJECTION_REASON) {
             packed = self.take_packed(&mut attributes, &mut body).unwrap_or_default();
             if self.drops_empty_values {
-                for name in [names::ORIGINAL_MESSAGE_TYPE, names::REJECTION_MESSAGE] {
-                    attributes.entry(name.to_owned()).or_default();
-                }
+                attributes.entry(names::ORIGINAL_MESSAGE_TYPE.to_owned()).or_default();
             }
         }
         if body == self.empty_body_placeholder.unwrap_or_default()

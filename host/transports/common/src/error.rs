@@ -212,10 +212,13 @@ impl ProvisionError {
     }
 }
 
+/// What [`describe_missing`] tells the operator to do.
+pub const MISSING_ADVICE: &str = "create it, or set provision = \"create\"";
+
 /// Describes a missing resource, as one of the differences in [`ProvisionError::Differs`].
 #[must_use]
 pub fn describe_missing(kind: &str, name: &str) -> String {
-    format!("{kind} {name} does not exist: create it, or set provision = \"create\"")
+    format!("{kind} {name} does not exist: {MISSING_ADVICE}")
 }
 
 #[cfg(test)]

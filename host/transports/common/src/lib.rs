@@ -5,9 +5,11 @@
 //! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format for those that don't
 //!   fit.
+//! - [`environment`] reads standard variables, and notices rotated credentials.
 //! - [`sqs`], [`pubsub`] and [`rocketmq`] contain the settings of each transport.
 
 pub mod attributes;
+pub mod environment;
 mod error;
 pub mod packed;
 pub mod pubsub;
@@ -18,7 +20,8 @@ use std::fmt;
 use std::time::Duration;
 
 pub use error::{
-    CallError, ErrorKind, ProvisionError, describe_missing, none_if_missing, with_timeout,
+    CallError, ErrorKind, MISSING_ADVICE, ProvisionError, describe_missing, none_if_missing,
+    with_timeout,
 };
 
 /// What to do about queues, topics, subscriptions and consumer groups before using them.

@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use crate::{Provision, Timeouts};
 
+/// The maximum size of a message with its attributes.
+pub const MAX_MESSAGE_BYTES: usize = 10_000_000;
+
 /// How to reach Pub/Sub. Missing settings come from the same places as for Google's tools.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct PubsubSettings {
     /// The project for ids without one. By default, from `PUBSUB_PROJECT_ID`, `GOOGLE_CLOUD_PROJECT` or
-    /// `GCLOUD_PROJECT`, the credentials, the metadata server, or the full name of the source or destination.
+    /// similar variables, the credentials, the metadata server, or the full name of the source or destination.
     pub project: Option<String>,
     /// The URL of Pub/Sub. By default, the emulator in `PUBSUB_EMULATOR_HOST`, or Google's. `http://` URLs are called
     /// without TLS and credentials.
@@ -51,6 +54,8 @@ pub struct NativeDeadLetter {
     pub max_delivery_attempts: u32,
     /// The dead-letter topic's id or full name.
     pub dead_letter: String,
+    /// The IAM member with which Pub/Sub forwards messages. By default, Resource Manager is asked for it (C-16).
+    pub service_agent: Option<String>,
 }
 
 /// A subscription to read from.
@@ -126,4 +131,6 @@ pub struct SubscriptionProperties {
     pub retention: Option<Duration>,
     /// The acknowledgement deadline.
     pub ack_deadline: Duration,
+    /// The full name of its topic.
+    pub topic: Option<String>,
 }

@@ -98,7 +98,7 @@ impl SinkSpec {
     }
 }
 
-/// Settings that are read from SQS, for warnings about the configuration (F-2, F-7).
+/// Settings that are read from SQS, for warnings about the configuration (F-2, F-7) and for monitoring (S-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QueueProperties {
     /// `maxReceiveCount` of the redrive policy, if there is one.
@@ -107,4 +107,53 @@ pub struct QueueProperties {
     pub native_dead_letter: Option<String>,
     /// How long the queue keeps messages.
     pub retention: Option<Duration>,
+    /// `MaximumMessageSize`.
+    pub max_message_bytes: Option<usize>,
+}
+
+/// The name at the end of a URL or an ARN.
+#[must_use]
+pub fn short_name(resource: &str) -> &str {
+    resource.trim_end_matches('/').rsplit(['/', ':']).next().unwrap_or(resource)
+}
+
+/// The region in an ARN, or in a queue URL of AWS. `None` for a name, and for the URLs of other servers.
+#[must_use]
+pub fn region_of(resource: &str) -> Option<&str> {
+    if resource.starts_with("arn:") {
+        return resource.split(':').nth(3).filter(|region| !region.is_empty());
+    }
+
+    let (_, rest) = resource.split_once("://")?;
+    let host = rest.split(['/', ':']).next()?;
+    match *host.split('.').collect::<Vec<_>>() {
+        ["sqs" | "sqs-fips", region, "amazonaws" | "api", ..]
+        | [_, "sqs" | "sqs-fips", region, "vpce", "amazonaws", ..]
+        | [region, "queue", "amazonaws", ..] => Some(region),
+        ["queue", "amazonaws", "com"] => Some("us-east-1"),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arns_and_urls_of_aws_have_a_region() {
+        for resource in [
+            "arn:aws:sqs:us-east-1:1:orders",
+            "https://sqs.us-east-1.amazonaws.com/1/orders",
+            "https://sqs-fips.us-east-1.amazonaws.com:443/1/orders",
+            "https://sqs.us-east-1.api.aws/1/orders",
+            "https://vpce-0a-1b.sqs.us-east-1.vpce.amazonaws.com/1/orders",
+            "https://us-east-1.queue.amazonaws.com/1/orders",
+            "https://queue.amazonaws.com/1/orders",
+        ] {
+            assert_eq!(region_of(resource), Some("us-east-1"), "{resource}");
+        }
+        for resource in ["orders", "arn:aws:sqs::1:orders", "http://sqs.example.com/1/orders"] {
+            assert_eq!(region_of(resource), None, "{resource}");
+        }
+    }
 }

@@ -14,15 +14,21 @@ use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
 use pumphouse_contract::Clock;
 use pumphouse_transport::ErrorKind;
+use pumphouse_transport::environment::{InvalidVariable, check_variables, variable};
 use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
 use crate::calls::{CallError, call_grpc};
+use crate::sink::UnsubscribedTopics;
 use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
 
 const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
 const EMULATOR_VARIABLE: &str = "PUBSUB_EMULATOR_HOST";
+
+/// The variables that Google's library uses without trimming them.
+const UNTRIMMED_VARIABLES: [&str; 3] =
+    [credentials::KEY_FILE, "GOOGLE_CLOUD_QUOTA_PROJECT", "GCE_METADATA_HOST"];
 
 /// Pings detect dead connections.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
@@ -45,6 +51,9 @@ pub enum PubsubError {
     /// There are no credentials, or they are invalid.
     #[error("pubsub has no credentials: {0}")]
     Credentials(String),
+    /// A standard variable can't be used.
+    #[error(transparent)]
+    Variable(#[from] InvalidVariable),
 }
 
 /// The connection to Pub/Sub. Clones share it.
@@ -58,6 +67,7 @@ pub struct Pubsub {
     /// Shared by the startup checks of all subscriptions.
     pub(crate) admin: Arc<OnceCell<(TopicAdmin, SubscriptionAdmin)>>,
     pub(crate) credentials: Credentials,
+    pub(crate) unsubscribed: Arc<UnsubscribedTopics>,
     /// The project for ids without one.
     project: Option<String>,
     /// The URL of Pub/Sub.
@@ -95,7 +105,10 @@ impl Pubsub {
         let credentials = match &settings.credentials {
             _ if is_emulator => credentials::anonymous(),
             Some(json) => credentials::from_json(json).map_err(PubsubError::Credentials)?,
-            None => credentials::from_environment().map_err(PubsubError::Credentials)?,
+            None => {
+                check_variables(&UNTRIMMED_VARIABLES)?;
+                credentials::from_environment().await.map_err(PubsubError::Credentials)?
+            }
         };
         let project = project::find(&settings, is_emulator).await;
         let PubsubSettings { timeouts, resource_manager, .. } = settings;
@@ -105,6 +118,7 @@ impl Pubsub {
             publish_channel: open_channel(&endpoint, &timeouts)?,
             admin: Arc::default(),
             credentials,
+            unsubscribed: Arc::default(),
             project,
             endpoint,
             resource_manager,
@@ -128,6 +142,11 @@ impl Pubsub {
 
     pub(crate) fn topic_name(&self, name: &str) -> String {
         project::full_name(self.project.as_deref().unwrap_or_default(), "topics", name)
+    }
+
+    /// The topic's id if it's in our project, otherwise its full name.
+    pub(crate) fn short_topic_name(&self, full_name: &str) -> String {
+        full_name.strip_prefix(&self.topic_name("")).unwrap_or(full_name).to_owned()
     }
 
     pub(crate) fn settle_client(&self) -> SubscriberClient<Channel> {
@@ -177,7 +196,7 @@ impl Pubsub {
 /// The configured URL, the emulator's or Google's.
 fn resolve_endpoint(settings: &PubsubSettings) -> String {
     let emulator = || {
-        let host = std::env::var(EMULATOR_VARIABLE).ok().filter(|host| !host.is_empty())?;
+        let host = variable(EMULATOR_VARIABLE)?;
         // Google's clients expect a host and a port, but some people add a scheme.
         Some(if host.contains("://") { host } else { format!("http://{host}") })
     };

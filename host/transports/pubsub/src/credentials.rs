@@ -1,16 +1,33 @@
 //! Application Default Credentials, a configured credentials file, or none.
 
+use std::fmt;
+use std::path::PathBuf;
+use std::time::Duration;
+
 use google_cloud_auth::credentials::{
-    Builder, CacheableResource, Credentials, anonymous, external_account, impersonated,
-    service_account, user_account,
+    Builder, CacheableResource, Credentials, CredentialsProvider, anonymous, external_account,
+    impersonated, service_account, user_account,
 };
+use google_cloud_gax::error::CredentialsError;
 use pumphouse_contract::with_causes;
 use pumphouse_transport::ErrorKind;
+use pumphouse_transport::environment::{WatchedFiles, variable};
 use serde_json::Value;
-use tonic::codegen::http::Extensions;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+use tonic::codegen::http::{Extensions, HeaderMap};
 use tonic::metadata::MetadataMap;
 
 use crate::calls::CallError;
+
+pub(crate) const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
+/// Moves the folder of `gcloud`. Google's library for Rust ignores it.
+const GCLOUD_FOLDER: &str = "CLOUDSDK_CONFIG";
+/// Where `gcloud auth application-default login` saves the credentials, in its folder.
+const USER_FILE: &str = "application_default_credentials.json";
+
+/// How soon credentials that were refused are tried again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Google's libraries and our connections need a default crypto provider. rustls can't choose one if several are
 /// linked.
@@ -27,8 +44,92 @@ pub(crate) fn anonymous() -> Credentials {
 }
 
 /// Uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of `gcloud auth`, or the metadata server.
-pub(crate) fn from_environment() -> Result<Credentials, String> {
+pub(crate) async fn from_environment() -> Result<Credentials, String> {
+    let files = WatchedFiles::new(default_file().into_iter().collect()).await;
+    let state = State { files, credentials: load_default()?, loaded_at: Instant::now() };
+    Ok(RotatingCredentials(Mutex::new(state)).into())
+}
+
+/// The credentials file that Google's tools would use. It may not exist.
+pub(crate) fn default_file() -> Option<PathBuf> {
+    if let Some(path) = variable(KEY_FILE) {
+        return Some(path.into());
+    }
+    let folder = match variable(GCLOUD_FOLDER) {
+        Some(folder) => PathBuf::from(folder),
+        None if cfg!(windows) => PathBuf::from(variable("APPDATA")?).join("gcloud"),
+        None => PathBuf::from(variable("HOME")?).join(".config/gcloud"),
+    };
+    Some(folder.join(USER_FILE))
+}
+
+fn load_default() -> Result<Credentials, String> {
+    if variable(KEY_FILE).is_none()
+        && variable(GCLOUD_FOLDER).is_some()
+        && let Some(Ok(text)) = default_file().map(std::fs::read_to_string)
+    {
+        return from_json(&text);
+    }
     Builder::default().build().map_err(describe)
+}
+
+/// Loads the default credentials again when their file changes, and after they were refused. Google's library reads
+/// the file once, and never asks for another token after a refusal.
+struct RotatingCredentials(Mutex<State>);
+
+struct State {
+    files: WatchedFiles,
+    credentials: Credentials,
+    loaded_at: Instant,
+}
+
+impl State {
+    fn reload(&mut self) {
+        self.loaded_at = Instant::now();
+        match load_default() {
+            Ok(credentials) => self.credentials = credentials,
+            Err(error) => {
+                tracing::warn!(error, "Google credentials not reloaded; the old ones stay in use")
+            }
+        }
+    }
+}
+
+impl RotatingCredentials {
+    async fn current(&self) -> Credentials {
+        let mut state = self.0.lock().await;
+        if state.files.have_changed().await {
+            tracing::info!("Google credentials file changed");
+            state.reload();
+        }
+        state.credentials.clone()
+    }
+}
+
+impl CredentialsProvider for RotatingCredentials {
+    async fn headers(
+        &self,
+        extensions: Extensions,
+    ) -> Result<CacheableResource<HeaderMap>, CredentialsError> {
+        let result = self.current().await.headers(extensions).await;
+        if result.as_ref().is_err_and(|error| !error.is_transient()) {
+            let mut state = self.0.lock().await;
+            if state.loaded_at.elapsed() >= RETRY_INTERVAL {
+                state.reload();
+            }
+        }
+        result
+    }
+
+    async fn universe_domain(&self) -> Option<String> {
+        self.current().await.universe_domain().await
+    }
+}
+
+impl fmt::Debug for RotatingCredentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RotatingCredentials").finish_non_exhaustive()
+    }
 }
 
 pub(crate) fn from_json(text: &str) -> Result<Credentials, String> {

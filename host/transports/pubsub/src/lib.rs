@@ -35,6 +35,7 @@ pub use pumphouse_transport::{Provision, ProvisionError, Timeouts};
 
 pub use crate::client::{Pubsub, PubsubError};
 pub use crate::incoming::broker_count;
+use crate::provision::destination::warn_if_expiring;
 use crate::pull::PullSource;
 use crate::settle::{MAX_BATCH, MAX_DELAY, Settler};
 use crate::sink::PubsubSink;
@@ -82,14 +83,44 @@ impl Pubsub {
         // Pub/Sub counts deliveries only if the subscription has a dead-letter policy (C-8).
         let count_advances = properties.native_limit.is_some();
         let capabilities = Capabilities { count_advances, ..capabilities(spec.mode, spec.ordered) };
+        if let Some(native) = &spec.native
+            && spec.provision != Provision::Assume
+        {
+            warn_if_expiring(&pubsub, &native.dead_letter, None).await;
+        }
+
+        let reported_topic = properties.topic.map(|topic| pubsub.short_topic_name(&topic));
+        let topic = spec.topic.clone().or(reported_topic);
         let settler =
             Settler { subscription: pubsub.subscription_name(&spec.subscription), pubsub };
         Ok(match spec.mode {
-            Mode::Pull => {
-                Arc::new(PullSource { settler, lease: properties.ack_deadline, capabilities })
-            }
-            Mode::Stream => Arc::new(StreamSource::new(settler, &spec, capabilities)),
+            Mode::Pull => Arc::new(PullSource {
+                settler,
+                lease: properties.ack_deadline,
+                capabilities,
+                topic,
+            }),
+            Mode::Stream => Arc::new(StreamSource::new(settler, &spec, capabilities, topic)),
         })
+    }
+
+    /// Repeats the checks of [`source`](Self::source). Creates nothing and logs nothing.
+    ///
+    /// # Errors
+    /// The same as [`source`](Self::source).
+    pub async fn validate_source(&self, spec: &SourceSpec) -> Result<(), ProvisionError> {
+        let spec = SourceSpec { provision: Provision::Validate, ..spec.clone() };
+        provision::source(&self.with_project(&spec.subscription)?, &spec).await.map(drop)
+    }
+
+    /// Repeats the checks of [`sink`](Self::sink). Creates nothing and logs nothing. If the topic would drop messages,
+    /// its sinks refuse them until it has a subscription again.
+    ///
+    /// # Errors
+    /// The same as [`sink`](Self::sink).
+    pub async fn validate_sink(&self, spec: &SinkSpec) -> Result<(), ProvisionError> {
+        let spec = SinkSpec { provision: Provision::Validate, ..spec.clone() };
+        provision::sink(&self.with_project(&spec.topic)?, &spec).await
     }
 
     /// Creates or checks a topic as its specification says, and opens it for publishing. Under `Assume` it may be
@@ -100,6 +131,9 @@ impl Pubsub {
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         let pubsub = self.with_project(&spec.topic)?;
         provision::sink(&pubsub, &spec).await?;
+        if spec.provision != Provision::Assume {
+            warn_if_expiring(&pubsub, &spec.topic, spec.subscription.as_deref()).await;
+        }
         Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))
     }
 

@@ -1,20 +1,15 @@
 //! Finds the project for ids without one.
 
-use std::env;
-use std::path::PathBuf;
 use std::time::Duration;
 
+use pumphouse_transport::environment::variable;
 use serde_json::Value;
 
-use crate::PubsubSettings;
+use crate::{PubsubSettings, credentials};
 
-/// The emulator's variable, then those of Google's tools.
-const VARIABLES: [&str; 3] = ["PUBSUB_PROJECT_ID", "GOOGLE_CLOUD_PROJECT", "GCLOUD_PROJECT"];
-
-const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
-
-/// Where `gcloud auth application-default login` saves its file.
-const USER_FILE: &str = "gcloud/application_default_credentials.json";
+/// The emulator's variable, then those of Google's libraries and of `gcloud`.
+const VARIABLES: [&str; 4] =
+    ["PUBSUB_PROJECT_ID", "GOOGLE_CLOUD_PROJECT", "GCLOUD_PROJECT", "CLOUDSDK_CORE_PROJECT"];
 
 /// In a credentials file: a service account's project, or the project that pays for a user's calls.
 const FIELDS: [&str; 2] = ["project_id", "quota_project_id"];
@@ -33,7 +28,7 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 /// Tries the settings, the environment, the credentials and the metadata server, in this order. An emulator needs no
 /// credentials, so the last two are skipped.
 pub(crate) async fn find(settings: &PubsubSettings, is_emulator: bool) -> Option<String> {
-    let from_env = || VARIABLES.iter().find_map(|name| env_var(name));
+    let from_env = || VARIABLES.iter().find_map(|name| variable(name));
     let configured = settings.project.clone().filter(|value| !value.is_empty()).or_else(from_env);
     if configured.is_some() || is_emulator {
         return configured;
@@ -48,10 +43,6 @@ pub(crate) async fn find(settings: &PubsubSettings, is_emulator: bool) -> Option
     }
 }
 
-fn env_var(name: &str) -> Option<String> {
-    env::var(name).ok().filter(|value| !value.is_empty())
-}
-
 fn from_json(text: &str) -> Option<String> {
     let fields: Value = serde_json::from_str(text).ok()?;
     let configured = |name: &&str| fields.get(name)?.as_str().filter(|value| !value.is_empty());
@@ -60,21 +51,13 @@ fn from_json(text: &str) -> Option<String> {
 
 /// Reads the file that Google's tools would use.
 async fn from_credentials_file() -> Option<String> {
-    let path = env_var(KEY_FILE).map(PathBuf::from).or_else(user_file)?;
+    let path = credentials::default_file()?;
     let text = tokio::fs::read_to_string(path).await.ok()?;
     from_json(&text)
 }
 
-fn user_file() -> Option<PathBuf> {
-    let folder = match env_var("APPDATA").filter(|_| cfg!(windows)) {
-        Some(data) => PathBuf::from(data),
-        None => PathBuf::from(env_var("HOME")?).join(".config"),
-    };
-    Some(folder.join(USER_FILE))
-}
-
 async fn from_metadata_server() -> Option<String> {
-    let host = env_var(METADATA_HOST).unwrap_or_else(|| DEFAULT_METADATA_HOST.to_owned());
+    let host = variable(METADATA_HOST).unwrap_or_else(|| DEFAULT_METADATA_HOST.to_owned());
     let client = reqwest::Client::builder().no_proxy().timeout(METADATA_TIMEOUT).build().ok()?;
     let request =
         client.get(format!("http://{host}/{METADATA_PATH}")).header(FLAVOR.0, FLAVOR.1).send();

@@ -28,6 +28,7 @@ pub(crate) struct PullSource {
     /// The subscription's acknowledgement deadline.
     pub(crate) lease: Duration,
     pub(crate) capabilities: Capabilities,
+    pub(crate) topic: Option<String>,
 }
 
 impl PullSource {
@@ -85,6 +86,10 @@ fn is_end_of_wait(error: &CallError) -> bool {
 impl Source for PullSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn topic(&self) -> Option<&str> {
+        self.topic.as_deref()
     }
 
     fn receive(

@@ -1,11 +1,13 @@
 //! Publishes messages to a topic.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::HashSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures_util::FutureExt;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, PubsubMessage};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_transport::pubsub::MAX_MESSAGE_BYTES;
 use pumphouse_transport::{ErrorKind, ProvisionError, with_timeout};
 
 use crate::calls::{CallError, from_status};
@@ -13,22 +15,29 @@ use crate::outgoing::encode;
 use crate::provision::Admin;
 use crate::{Pubsub, SinkSpec};
 
+/// The full names of topics that were last seen missing or without a subscription. Pub/Sub confirms and discards what
+/// is published to a topic without one, so sinks check these topics before they publish.
+#[derive(Default)]
+pub(crate) struct UnsubscribedTopics(Mutex<HashSet<String>>);
+
+impl UnsubscribedTopics {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, HashSet<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 pub(crate) struct PubsubSink {
     /// The name in the configuration.
     name: String,
     /// The full name.
     topic: String,
     pubsub: Pubsub,
-    /// The topic was missing. After someone creates it, it has no subscription for a moment. Pub/Sub would confirm
-    /// and discard messages that are published then.
-    was_missing: AtomicBool,
 }
 
 impl PubsubSink {
     pub(crate) fn new(pubsub: &Pubsub, spec: &SinkSpec) -> Self {
         let topic = pubsub.topic_name(&spec.topic);
-        let was_missing = AtomicBool::new(false);
-        Self { name: spec.topic.clone(), topic, pubsub: pubsub.clone(), was_missing }
+        Self { name: spec.topic.clone(), topic, pubsub: pubsub.clone() }
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
@@ -44,12 +53,12 @@ impl PubsubSink {
         };
         let result = with_timeout(self.pubsub.timeouts.publish, self.call_publish(message)).await;
         if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Missing) {
-            self.was_missing.store(true, Ordering::Relaxed);
+            self.pubsub.unsubscribed.lock().insert(self.topic.clone());
         }
         result.map_err(to_error)
     }
 
-    /// Checks that a topic that was missing now has a subscription. If the credentials don't allow this check,
+    /// Checks that the topic has a subscription again. If the credentials don't allow this check,
     /// publishing continues.
     async fn check_subscribed(&self) -> Result<(), CallError> {
         let check = async {
@@ -57,7 +66,7 @@ impl PubsubSink {
         };
         let problem = match with_timeout(self.pubsub.timeouts.publish / 2, check.map(Ok)).await? {
             Ok(true) | Err(ProvisionError::Denied { .. }) => {
-                self.was_missing.store(false, Ordering::Relaxed);
+                self.pubsub.unsubscribed.lock().remove(&self.topic);
                 return Ok(());
             }
             Ok(false) => "the topic has no subscription and would lose the message".to_owned(),
@@ -70,7 +79,7 @@ impl PubsubSink {
     }
 
     async fn call_publish(&self, message: PubsubMessage) -> Result<String, CallError> {
-        if self.was_missing.load(Ordering::Relaxed) {
+        if self.pubsub.unsubscribed.lock().contains(&self.topic) {
             self.check_subscribed().await?;
         }
         let request = PublishRequest { topic: self.topic.clone(), messages: vec![message] };
@@ -93,5 +102,9 @@ impl Sink for PubsubSink {
     /// Pub/Sub's API doesn't report the depth (S-7).
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(std::future::ready(Ok(Depth::default())))
+    }
+
+    fn max_message_bytes(&self) -> Option<usize> {
+        Some(MAX_MESSAGE_BYTES)
     }
 }

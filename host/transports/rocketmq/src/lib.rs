@@ -46,6 +46,15 @@ impl Rocketmq {
         Ok(Arc::new(PopSource::new(self, &spec)))
     }
 
+    /// Repeats the checks of [`source`](Self::source). Changes nothing and logs nothing.
+    ///
+    /// # Errors
+    /// The same as [`source`](Self::source).
+    pub async fn validate_source(&self, spec: SourceSpec) -> Result<(), ProvisionError> {
+        provision::validate_source(self, &SourceSpec { provision: Provision::Validate, ..spec })
+            .await
+    }
+
     /// Provisions a topic according to `spec`, and returns the sink that publishes to it. With `Assume`, the topic may
     /// be missing.
     ///

@@ -2,19 +2,36 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
+use aws_config::identity::IdentityCache;
 use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
-use aws_config::{BehaviorVersion, Region, SdkConfig};
-use aws_sdk_sqs::config::{Credentials, SharedHttpClient, StalledStreamProtectionConfig};
-use aws_smithy_http_client::proxy::ProxyConfig;
-use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
-use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
-use aws_smithy_http_client::{Builder, Connector};
+use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig};
+use aws_sdk_sqs::config::{Credentials, SharedCredentialsProvider, StalledStreamProtectionConfig};
+use aws_smithy_http_client::tls::TrustStore;
 use pumphouse_contract::Clock;
+use pumphouse_transport::environment::{InvalidVariable, check_variables, variable};
+use pumphouse_transport::sqs::region_of;
 
-use crate::{SqsSettings, StaticCredentials, Timeouts};
+use crate::credentials::RotatingCredentials;
+use crate::{SqsSettings, StaticCredentials, Timeouts, http};
+
+/// The variables that the SDK uses without trimming them. We trim the region and the keys.
+const UNTRIMMED_VARIABLES: [&str; 13] = [
+    "AWS_PROFILE",
+    "AWS_CONFIG_FILE",
+    "AWS_SHARED_CREDENTIALS_FILE",
+    "AWS_ENDPOINT_URL",
+    "AWS_ENDPOINT_URL_SQS",
+    "AWS_ENDPOINT_URL_SNS",
+    "AWS_ENDPOINT_URL_STS",
+    "AWS_ROLE_ARN",
+    "AWS_ROLE_SESSION_NAME",
+    "AWS_WEB_IDENTITY_TOKEN_FILE",
+    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN",
+];
 
 /// Why the connection could not be set up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,12 +42,20 @@ pub enum SqsError {
     /// The endpoint isn't an HTTP URL.
     #[error("invalid sqs endpoint {0}: it must begin with http:// or https://")]
     Endpoint(String),
+    /// A standard variable can't be used.
+    #[error(transparent)]
+    Variable(#[from] InvalidVariable),
+    /// The file with the certificate authorities can't be used.
+    #[error("{path}, from AWS_CA_BUNDLE or the profile's ca_bundle, can't be used: {problem}")]
+    CaBundle {
+        /// The file's path.
+        path: String,
+        /// What is wrong with it.
+        problem: String,
+    },
 }
 
-/// Closes idle connections before a firewall or load balancer silently drops them.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The connection to SQS and SNS in one region or at one endpoint. Clones share it.
+/// The connection to SQS and SNS. Clones share it.
 ///
 /// Receives use separate connections, so that many long polls never delay a settlement.
 #[derive(Clone)]
@@ -54,23 +79,49 @@ impl Sqs {
     /// configured, it asks the instance metadata service, which takes seconds to time out outside EC2.
     ///
     /// # Errors
-    /// No region is configured, or the endpoint isn't an HTTP URL.
+    /// No region is configured, or the endpoint, a variable or the certificates are invalid.
     pub async fn connect(settings: SqsSettings, clock: Arc<dyn Clock>) -> Result<Self, SqsError> {
         if let Some(invalid) = settings.endpoint.as_deref().filter(|url| !is_http_url(url)) {
             return Err(SqsError::Endpoint(invalid.to_owned()));
         }
-        let is_plain_http =
-            settings.endpoint.as_deref().is_some_and(|url| url.starts_with("http://"));
-        let shared = load_config(&settings).await;
+        check_variables(&UNTRIMMED_VARIABLES)?;
+        let trust = http::load_trust_store(legacy_profile()).await?;
+        let shared = load_config(&settings, &trust).await?;
         let region = shared.region().cloned().ok_or(SqsError::NoRegion)?;
+
+        // Plain HTTP needs no certificates, and some machines have none.
+        let endpoint = settings.endpoint.as_deref();
+        let is_plain_http = endpoint.is_some_and(|url| url.starts_with("http://"));
+        let trust = if is_plain_http { TrustStore::empty() } else { trust };
         Ok(Self {
-            receive_client: sqs_client(&shared, &settings, is_plain_http),
-            client: sqs_client(&shared, &settings, is_plain_http),
-            sns: sns_client(&shared, &settings, is_plain_http),
+            receive_client: sqs_client(&shared, endpoint, &trust),
+            client: sqs_client(&shared, endpoint, &trust),
+            sns: sns_client(&shared, endpoint, &trust),
             timeouts: settings.timeouts,
             region,
             clock,
         })
+    }
+
+    /// The connection for a queue or topic. If its URL or ARN has a region, requests go there. The SDK would send them
+    /// to the configured region.
+    pub(crate) fn for_resource(&self, resource: &str) -> Self {
+        let region = match region_of(resource) {
+            Some(region) if region != self.region.as_ref() => Region::new(region.to_owned()),
+            _ => return self.clone(),
+        };
+        let sqs = |client: &aws_sdk_sqs::Client| {
+            let config = client.config().to_builder().region(region.clone());
+            aws_sdk_sqs::Client::from_conf(config.build())
+        };
+        let sns = self.sns.config().to_builder().region(region.clone());
+        Self {
+            receive_client: sqs(&self.receive_client),
+            client: sqs(&self.client),
+            sns: aws_sdk_sns::Client::from_conf(sns.build()),
+            region,
+            ..self.clone()
+        }
     }
 }
 
@@ -80,21 +131,44 @@ fn is_http_url(endpoint: &str) -> bool {
     })
 }
 
-/// Disables the SDK's retries, because the pump retries.
-async fn load_config(settings: &SqsSettings) -> SdkConfig {
-    let timeouts = TimeoutConfig::builder().connect_timeout(settings.timeouts.connect).build();
-    let mut loader = aws_config::defaults(BehaviorVersion::latest())
-        .http_client(http_client(false))
-        .retry_config(RetryConfig::disabled())
-        .timeout_config(timeouts)
-        .stalled_stream_protection(StalledStreamProtectionConfig::disabled());
-    if let Some(region) = &settings.region {
-        loader = loader.region(Region::new(region.clone()));
+/// `AWS_DEFAULT_PROFILE`, which the AWS CLI reads and the SDK doesn't. `AWS_PROFILE` comes first.
+fn legacy_profile() -> Option<String> {
+    match variable("AWS_PROFILE") {
+        Some(_) => None,
+        None => variable("AWS_DEFAULT_PROFILE"),
+    }
+}
+
+async fn load_config(settings: &SqsSettings, trust: &TrustStore) -> Result<SdkConfig, SqsError> {
+    let from_variables = || variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
+    let mut loader = new_loader(settings.timeouts, trust).identity_cache(IdentityCache::no_cache());
+    if let Some(region) = settings.region.clone().or_else(from_variables) {
+        loader = loader.region(Region::new(region));
     }
     if let Some(credentials) = &settings.credentials {
-        loader = loader.credentials_provider(to_sdk_credentials(credentials));
+        return Ok(loader.credentials_provider(to_sdk_credentials(credentials)).load().await);
     }
-    loader.load().await
+
+    let config = loader.load().await;
+    let region = config.region().cloned().ok_or(SqsError::NoRegion)?;
+    let (timeouts, trust) = (settings.timeouts, trust.clone());
+    let credentials =
+        RotatingCredentials::new(move || new_loader(timeouts, &trust).region(region.clone())).await;
+    let credentials = SharedCredentialsProvider::new(credentials);
+    Ok(config.into_builder().credentials_provider(credentials).build())
+}
+
+/// Disables the SDK's retries, because the pump retries.
+fn new_loader(timeouts: Timeouts, trust: &TrustStore) -> ConfigLoader {
+    let loader = aws_config::defaults(BehaviorVersion::latest())
+        .http_client(http::new_client(trust.clone()))
+        .retry_config(RetryConfig::disabled())
+        .timeout_config(TimeoutConfig::builder().connect_timeout(timeouts.connect).build())
+        .stalled_stream_protection(StalledStreamProtectionConfig::disabled());
+    match legacy_profile() {
+        Some(profile) => loader.profile_name(profile),
+        None => loader,
+    }
 }
 
 fn to_sdk_credentials(credentials: &StaticCredentials) -> Credentials {
@@ -109,12 +183,12 @@ fn to_sdk_credentials(credentials: &StaticCredentials) -> Credentials {
 
 fn sqs_client(
     shared: &SdkConfig,
-    settings: &SqsSettings,
-    is_plain_http: bool,
+    endpoint: Option<&str>,
+    trust: &TrustStore,
 ) -> aws_sdk_sqs::Client {
     let mut builder =
-        aws_sdk_sqs::config::Builder::from(shared).http_client(http_client(is_plain_http));
-    if let Some(endpoint) = &settings.endpoint {
+        aws_sdk_sqs::config::Builder::from(shared).http_client(http::new_client(trust.clone()));
+    if let Some(endpoint) = endpoint {
         builder = builder.endpoint_url(endpoint);
     }
     aws_sdk_sqs::Client::from_conf(builder.build())
@@ -122,31 +196,13 @@ fn sqs_client(
 
 fn sns_client(
     shared: &SdkConfig,
-    settings: &SqsSettings,
-    is_plain_http: bool,
+    endpoint: Option<&str>,
+    trust: &TrustStore,
 ) -> aws_sdk_sns::Client {
     let mut builder =
-        aws_sdk_sns::config::Builder::from(shared).http_client(http_client(is_plain_http));
-    if let Some(endpoint) = &settings.endpoint {
+        aws_sdk_sns::config::Builder::from(shared).http_client(http::new_client(trust.clone()));
+    if let Some(endpoint) = endpoint {
         builder = builder.endpoint_url(endpoint);
     }
     aws_sdk_sns::Client::from_conf(builder.build())
-}
-
-/// Each call creates a separate connection pool. Plain HTTP needs no certificates, and some machines have none.
-fn http_client(is_plain_http: bool) -> SharedHttpClient {
-    // The simpler `build_https` ignores `HTTPS_PROXY` and `NO_PROXY`.
-    Builder::new().build_with_connector_fn(move |settings, components| {
-        let mut builder = Connector::builder()
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .proxy_config(ProxyConfig::from_env())
-            .tls_provider(Provider::Rustls(CryptoMode::Ring));
-        builder.set_connector_settings(settings.cloned());
-        builder.set_sleep_impl(components.and_then(|components| components.sleep_impl()));
-        let trust = TlsContext::builder().with_trust_store(TrustStore::empty()).build();
-        if let Some(context) = trust.ok().filter(|_| is_plain_http) {
-            builder = builder.tls_context(context);
-        }
-        builder.build()
-    })
 }

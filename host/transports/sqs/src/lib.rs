@@ -11,8 +11,10 @@
 
 mod calls;
 mod client;
+mod credentials;
 #[doc(hidden)]
 pub mod fuzzing;
+mod http;
 mod name;
 mod provision;
 mod settle;
@@ -55,8 +57,9 @@ impl Sqs {
         &self,
         spec: SourceSpec,
     ) -> Result<(Arc<dyn Source>, QueueProperties), ProvisionError> {
-        let (url, properties) = provision::source(self, &spec).await?;
-        Ok((Arc::new(SqsSource::new(self, &spec, url)), properties))
+        let sqs = self.for_resource(&spec.queue);
+        let (url, properties) = provision::source(&sqs, &spec).await?;
+        Ok((Arc::new(SqsSource::new(&sqs, &spec, url)), properties))
     }
 
     /// Creates or checks a queue as its specification says, and opens it for publishing. Under `Assume` it may be
@@ -65,8 +68,9 @@ impl Sqs {
     /// # Errors
     /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS is unavailable.
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
-        let (url, max_message_bytes) = provision::sink(self, &spec).await?;
-        Ok(Arc::new(SqsSink::new(self, spec.queue, url, max_message_bytes)))
+        let sqs = self.for_resource(&spec.queue);
+        let (url, max_message_bytes) = provision::sink(&sqs, &spec).await?;
+        Ok(Arc::new(SqsSink::new(&sqs, spec.queue, url, max_message_bytes)))
     }
 
     /// Whether SQS's own policy moves the messages of a queue to `dead_letter`. False if the policy can't be read.
@@ -80,6 +84,6 @@ impl Sqs {
     /// # Errors
     /// The queue doesn't exist, or can't be read.
     pub async fn properties(&self, spec: &SourceSpec) -> Result<QueueProperties, ProvisionError> {
-        provision::properties(self, &spec.queue).await
+        provision::properties(&self.for_resource(&spec.queue), &spec.queue).await
     }
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub(crate) use pumphouse_transport::sqs::short_name;
+
 use crate::calls::{CallError, call_aws};
 
 /// The parts of `arn:PARTITION:SERVICE:REGION:ACCOUNT:NAME`.
@@ -18,11 +20,6 @@ impl<'a> Arn<'a> {
             _ => None,
         }
     }
-}
-
-/// The name without the rest of a URL or an ARN.
-pub(crate) fn short_name(queue: &str) -> &str {
-    queue.trim_end_matches('/').rsplit(['/', ':']).next().unwrap_or(queue)
 }
 
 pub(crate) fn is_fifo(queue_or_topic: &str) -> bool {

@@ -1,5 +1,7 @@
 //! Publishes messages to a queue.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
@@ -9,7 +11,7 @@ use tokio::sync::OnceCell;
 use crate::Sqs;
 use crate::calls::{CallError, call_aws};
 use crate::name::{is_fifo, resolve_url};
-use crate::wire::outgoing::{QueueLimits, encode};
+use crate::wire::outgoing::{MAX_MESSAGE_BYTES, QueueLimits, encode};
 
 /// The messages that count towards a destination's depth.
 const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
@@ -22,7 +24,8 @@ pub(crate) struct SqsSink {
     sqs: Sqs,
     /// The name in the configuration.
     queue: String,
-    limits: QueueLimits,
+    /// Updated with each depth, because an operator may raise it while we run.
+    max_message_bytes: AtomicUsize,
     /// Empty until the first publish if the queue was missing at startup.
     url: OnceCell<String>,
 }
@@ -34,8 +37,8 @@ impl SqsSink {
         url: Option<String>,
         max_message_bytes: Option<usize>,
     ) -> Self {
-        let limits = QueueLimits { is_fifo: is_fifo(&queue), max_message_bytes };
-        Self { sqs: sqs.clone(), queue, limits, url: OnceCell::new_with(url) }
+        let max_message_bytes = AtomicUsize::new(max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES));
+        Self { sqs: sqs.clone(), queue, max_message_bytes, url: OnceCell::new_with(url) }
     }
 
     async fn url(&self) -> Result<&String, PublishError> {
@@ -49,7 +52,11 @@ impl SqsSink {
         let to_error = |error: CallError| error.into_publish_error(&self.queue, is_copy);
         let refuse = |text: String| to_error(CallError::new(ErrorKind::Refused, text));
 
-        let wire = encode(message, self.limits).map_err(refuse)?;
+        let limits = QueueLimits {
+            is_fifo: is_fifo(&self.queue),
+            max_message_bytes: self.max_message_bytes(),
+        };
+        let wire = encode(message, limits).map_err(refuse)?;
         let mut request = self
             .sqs
             .client
@@ -71,10 +78,19 @@ impl SqsSink {
 
     async fn read_depth(&self) -> Result<Depth, PublishError> {
         let request = self.sqs.client.get_queue_attributes().queue_url(self.url().await?);
-        let call = request.set_attribute_names(Some(DEPTH_ATTRIBUTES.to_vec())).send();
+        let call = request
+            .set_attribute_names(Some(DEPTH_ATTRIBUTES.to_vec()))
+            .attribute_names(QueueAttributeName::MaximumMessageSize)
+            .send();
         let response = call_aws(self.sqs.timeouts.admin, call).await;
         let response = response.map_err(|error| error.into_publish_error(&self.queue, false))?;
         let attributes = response.attributes.unwrap_or_default();
+
+        let max_bytes = attributes.get(&QueueAttributeName::MaximumMessageSize);
+        if let Some(max_bytes) = max_bytes.and_then(|text| text.parse().ok()) {
+            self.max_message_bytes.store(max_bytes, Ordering::Relaxed);
+        }
+
         let counts =
             DEPTH_ATTRIBUTES.iter().filter_map(|name| attributes.get(name)?.parse::<u64>().ok());
         let messages = counts.reduce(u64::saturating_add);
@@ -94,5 +110,9 @@ impl Sink for SqsSink {
 
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(self.read_depth())
+    }
+
+    fn max_message_bytes(&self) -> Option<usize> {
+        Some(self.max_message_bytes.load(Ordering::Relaxed))
     }
 }

@@ -276,7 +276,11 @@ fn mentions(queue: &str) -> impl Fn(&[u8]) -> bool + Send + Sync + 'static {
 }
 
 fn policy(native: &str, limit: u32) -> NativeDeadLetter {
-    NativeDeadLetter { max_delivery_attempts: limit, dead_letter: native.to_owned() }
+    NativeDeadLetter {
+        max_delivery_attempts: limit,
+        dead_letter: native.to_owned(),
+        service_agent: None,
+    }
 }
 
 async fn connect(shared: &Shared, endpoint: String) -> Result<pumphouse_pubsub::Pubsub> {

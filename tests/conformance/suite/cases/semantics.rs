@@ -6,8 +6,8 @@ use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Action, Depth, Settlement, Source};
 use tokio::time::sleep;
 
-use super::{Case, Holds, NotApplicable, Verdict, ack, case, reject};
-use crate::backends::Role;
+use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, reject};
+use crate::backends::{QueueOptions, Role};
 use crate::fixture::{Fixture, Queues, both, ensure_eq, request, settle, wait_until_within};
 use crate::host::HostOptions;
 
@@ -30,6 +30,12 @@ pub(super) const CASES: &[Case] = &[
         "",
         depth,
         "a destination reports its depth, and the age of its oldest message if the broker knows it"
+    ),
+    case!(
+        "S-7",
+        "native",
+        native_depth,
+        "the destination of a native policy reports the messages that the broker moved there"
     ),
 ];
 
@@ -229,5 +235,23 @@ async fn depth(fixture: Fixture) -> Result<Verdict> {
         fixture.configuration().is_embedded(),
     )?;
     ensure_eq("published copies", host.events.count("CopyPublished"), 3)?;
+    Ok(Holds)
+}
+
+async fn native_depth(fixture: Fixture) -> Result<Verdict> {
+    let configuration = fixture.configuration();
+    if !configuration.has_native_limit() || !configuration.reports_depth() {
+        return Ok(NotApplicable);
+    }
+    let options =
+        QueueOptions { native: Some(configuration.native_limit(1)), ..QueueOptions::default() };
+    let queues = fixture.create_queues_with(options).await?;
+    let host = queues.start_host(HostOptions::budget(10)).await?;
+    queues.send("m", defer()).await?;
+    queues.wait_for_depth(Role::Native, 1).await?;
+    host.stop().await?;
+
+    let depth = queues.sink(Role::Native).await?.depth().await?;
+    ensure_eq("the depth", depth.messages, Some(1))?;
     Ok(Holds)
 }

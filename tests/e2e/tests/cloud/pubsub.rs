@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pumphouse_e2e::script::{done, hang_once, reject};
+use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT};
 use pumphouse_test_brokers::grpc::GrpcProxy;
 use pumphouse_test_brokers::{Network, PubsubEmulator, raw, unique};
@@ -23,6 +23,7 @@ pumphouse_e2e::tests! {
     an_early_redelivery_on_a_stream_is_counted,
     the_example_works,
     d_1_a_redrive_is_not_published_to_other_subscriptions,
+    changes_at_the_broker_become_problems_and_copies_name_their_topic,
 }
 
 static SERVER: LazyLock<PubsubEmulator> =
@@ -246,13 +247,16 @@ fn the_example_works() {
     let (dead_letters, invalid) =
         (pubsub.pull("orders-dead-letter"), pubsub.pull("orders-invalid"));
     for source in sources {
-        let source = format!("orders-{source}");
         let metadata = |copies: &[Value]| {
             let mut all = copies.iter().map(|copy| &copy["attributes"]);
-            all.find(|metadata| metadata["originalTopic"] == source).unwrap().clone()
+            let rejected_by = format!("{source}/");
+            let is_ours = |metadata: &&Value| {
+                metadata["rejectedBy"].as_str().unwrap().starts_with(&rejected_by)
+            };
+            all.find(is_ours).unwrap().clone()
         };
         assert_example_copies(&ids, &metadata(&dead_letters), &metadata(&invalid));
-        pubsub.assert_empty(&source);
+        pubsub.assert_empty(&format!("orders-{source}"));
     }
     // Every subscription has a policy, so there is no warning about uncounted deliveries.
     assert!(!env.lines().iter().any(|line| line.field("rule") == "F-3"));
@@ -261,4 +265,37 @@ fn the_example_works() {
 fn d_1_a_redrive_is_not_published_to_other_subscriptions() {
     let other = r#"source.pubsub = { subscription = "other", topic = "pull" }"#;
     assert_no_redrive_to_other_readers(&Pubsub::new(), other);
+}
+
+/// Neither receiving nor publishing fails if a source's topic is replaced, or a destination loses its subscription.
+fn changes_at_the_broker_become_problems_and_copies_name_their_topic() {
+    let pubsub = Pubsub::new();
+    let mut config = pubsub.section() + &handler("10s");
+    for name in ["one", "two"] {
+        config += &format!(
+            "[subscriptions.{name}]\nhandler = \"acme/work\"\n\
+             source.pubsub = {{ subscription = \"work-{name}\", topic = \"events-{name}\" }}\n\
+             dead_letter.pubsub.topic = \"dead-{name}\"\n"
+        );
+    }
+    let env = new_env("", &config);
+    let host = env.start();
+
+    pubsub.send("events-one", "", &reject_until_redriven(&done()));
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
+    assert_eq!(pubsub.pull("dead-one")[0]["attributes"]["originalTopic"], "events-one");
+    pubsub.end_leases("dead-one");
+
+    pubsub.call("DELETE", "topics/events-one", Value::Null);
+    pubsub.call("PUT", "topics/events-one", Value::Null);
+    pubsub.call("DELETE", "subscriptions/dead-two", Value::Null);
+    let _ = env.command("dead-letters", &["redrive", "--subscription", "one"]).ok();
+    host.wait_until(TIMEOUT, "the redriven message", || host.log.done_ids().len() == 1);
+
+    for (name, cause) in [("one", "its topic was deleted"), ("two", "has no subscription")] {
+        host.wait_until(RECOVERY_TIMEOUT, cause, || {
+            host.status_of("subscriptions", name)["problem"].to_string().contains(cause)
+        });
+    }
+    let _ = host.kill();
 }

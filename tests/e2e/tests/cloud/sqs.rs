@@ -19,7 +19,8 @@ pumphouse_e2e::tests! {
     the_example_works,
     the_status_names_a_missing_permission,
     the_status_shows_how_many_messages_wait,
-    an_enveloped_source_unwraps_sns_notifications,
+    an_sns_notification_is_unwrapped_and_deduplicated_by_its_id,
+    s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported,
     a_redrive_decodes_with_the_corrected_envelope,
     d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy,
     // Runs alone.
@@ -164,10 +165,13 @@ fn the_example_works() {
     assert_eq!(depth("orders"), 0);
 }
 
-fn an_enveloped_source_unwraps_sns_notifications() {
+fn an_sns_notification_is_unwrapped_and_deduplicated_by_its_id() {
     let sqs = Sqs::new();
     let env = sqs.env();
-    env.configure(&sqs.config("10s", "source.sqs.envelope = \"enveloped\""));
+    env.configure(&sqs.config(
+        "10s",
+        "source.sqs.envelope = \"enveloped\"\ndeduplicate.key = \"header:snsMessageId\"",
+    ));
     let host = env.start();
     let notification = json!({
         "Type": "Notification",
@@ -177,6 +181,8 @@ fn an_enveloped_source_unwraps_sns_notifications() {
         "Timestamp": "2026-01-01T00:00:00.000Z",
     });
     host.wait_until_done(TIMEOUT, &sqs.send_to_all("a", &notification));
+    let duplicates = sqs.send_to_all("a", &notification);
+    host.wait_for_metric("pumphouse_dedup_hits_total", &[], duplicates.len());
     sqs.stop_and_assert_empty(host);
 }
 
@@ -301,5 +307,29 @@ fn the_status_shows_how_many_messages_wait() {
         let mut subscriptions = status["subscriptions"].as_array().unwrap().iter();
         subscriptions.any(|entry| entry["deferred"] == 1 && entry["waiting"] == 1)
     });
+    let _ = host.kill();
+}
+
+/// Only SQS knows the policy.
+fn s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported() {
+    let sqs = Sqs::new();
+    let (source, native) = (sqs.queue("standard"), unique("native"));
+    let policy = json!({
+        "deadLetterTargetArn": format!("arn:aws:sqs:us-east-1:000000000000:{native}"),
+        "maxReceiveCount": 5,
+    });
+    for (queue, attributes) in [
+        (&native, json!({})),
+        (&source, json!({ "RedrivePolicy": policy.to_string() })),
+        (&format!("dead-{source}"), json!({ "MaximumMessageSize": "1024" })),
+    ] {
+        call(queue, "CreateQueue", json!({ "QueueName": queue, "Attributes": attributes }));
+    }
+    send(&native, "", &done());
+
+    let env = sqs.env();
+    let host = env.start();
+    host.wait_for_metric("pumphouse_dead_letter_depth", &[("destination", "native")], 1);
+    host.wait_until(TIMEOUT, "the warning", || host.log.text().contains("takes smaller messages"));
     let _ = host.kill();
 }

@@ -72,4 +72,8 @@ impl Sink for SharedSink {
             Ok(depth)
         })
     }
+
+    fn max_message_bytes(&self) -> Option<usize> {
+        self.sink.max_message_bytes()
+    }
 }

@@ -2,8 +2,9 @@
 //!
 //! Its service agent publishes to that topic and acknowledges messages of the source's subscription. Many hosts may
 //! not read or change policies, and emulators have none. Someone else must then grant the roles, and the host only
-//! warns. Any other error stops the start.
+//! warns. So it does if Resource Manager can't be reached. Any other error stops the start.
 
+use std::error::Error as _;
 use std::time::Duration;
 
 use googleapis_tonic_google_cloud_resourcemanager_v3::google::cloud::resourcemanager::v3 as manager;
@@ -15,9 +16,10 @@ use tonic::{Code, Status};
 
 use crate::calls::{CallError, call_grpc, from_status, status_code};
 use crate::client::open_channel;
-use crate::{ProvisionError, Pubsub};
+use crate::{NativeDeadLetter, ProvisionError, Pubsub};
 
 const RESOURCE_MANAGER: &str = "https://cloudresourcemanager.googleapis.com";
+const GET_PROJECT: &str = "GetProject";
 
 /// This version includes conditional bindings. Writing the policy back without them would delete them.
 const POLICY_VERSION: i32 = 3;
@@ -36,41 +38,53 @@ struct GrantError {
     cause: CallError,
 }
 
-/// Lets Pub/Sub forward messages from a subscription to its dead-letter topic. Both names are full names.
+/// Lets Pub/Sub forward messages from a subscription to its dead-letter topic. All names are full names.
 pub(super) async fn grant_roles(
     pubsub: &Pubsub,
     subscription: &str,
-    dead_letter_topic: &str,
+    native: &NativeDeadLetter,
 ) -> Result<(), ProvisionError> {
     let project = crate::project::from_name(subscription).unwrap_or_default();
-    for (role, resource) in
-        [("roles/pubsub.publisher", dead_letter_topic), ("roles/pubsub.subscriber", subscription)]
-    {
-        let result = grant_role(pubsub, project, role, resource).await;
-        let Err(GrantError { call, resource, cause }) = result else { continue };
-        let Some(status) = tolerated_status(&cause) else {
+    for (helper, role, resource) in [
+        ("dead-letter publisher", "roles/pubsub.publisher", native.dead_letter.as_str()),
+        ("source subscriber", "roles/pubsub.subscriber", subscription),
+    ] {
+        let member = native.service_agent.as_deref();
+        let Err(error) = grant_role(pubsub, project, member, role, resource).await else {
+            continue;
+        };
+        let status = tolerated_status(error.call, &error.cause);
+        let GrantError { call, resource, cause } = error;
+        let Some(status) = status else {
             return Err(cause.into_provision_error(&resource, call));
         };
         tracing::warn!(
+            helper,
             role,
             call,
             resource,
             status,
             error = cause.text,
-            "role not granted: the dead-letter policy may not work"
+            "role not granted: native dead-lettering may be inactive"
         );
     }
     Ok(())
 }
 
 /// The status to log, if the host may start without the role.
-fn tolerated_status(error: &CallError) -> Option<String> {
+fn tolerated_status(call: &str, error: &CallError) -> Option<String> {
+    // tonic reports a failed connection as a status, but only such a status has a cause.
+    let has_no_answer = error.status.as_ref().is_none_or(|status| status.source().is_some());
     match status_code(error) {
         Some(code @ (Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated)) => {
             Some(format!("{code:?}"))
         }
         // No call was made, because the client or its token could not be created.
         None if error.kind == ErrorKind::Denied => Some("no client".to_owned()),
+        // Private networks often reach only Pub/Sub.
+        _ if call == GET_PROJECT && error.kind.is_retryable() && has_no_answer => {
+            Some("unreachable".to_owned())
+        }
         _ => None,
     }
 }
@@ -78,13 +92,20 @@ fn tolerated_status(error: &CallError) -> Option<String> {
 async fn grant_role(
     pubsub: &Pubsub,
     project: &str,
+    member: Option<&str>,
     role: &str,
     resource: &str,
 ) -> Result<(), GrantError> {
     let project = format!("projects/{project}");
-    let member = find_service_agent(pubsub, &project).await;
-    let member =
-        member.map_err(|cause| GrantError { call: "GetProject", resource: project, cause })?;
+    let member = match member {
+        Some(member) => member.to_owned(),
+        None => find_service_agent(pubsub, &project).await.map_err(|cause| GrantError {
+            call: GET_PROJECT,
+            resource: project,
+            cause,
+        })?,
+    };
+
     let mut pause = FIRST_RETRY_DELAY;
     for _ in 1..MAX_ATTEMPTS {
         match update_policy(pubsub, resource, role, &member).await {
@@ -226,9 +247,18 @@ mod tests {
         let pubsub = connect(&start_token_server("400 Bad Request").await).await;
         let (subscription, topic) =
             ("projects/works/subscriptions/orders", "projects/works/topics/dead");
-        assert_eq!(grant_roles(&pubsub, subscription, topic).await, Ok(()));
-        let error = grant_role(&pubsub, "works", "role", topic).await.expect_err("no token");
-        assert_eq!(tolerated_status(&error.cause).as_deref(), Some("no client"), "{error:?}");
+        let native = NativeDeadLetter {
+            max_delivery_attempts: 5,
+            dead_letter: topic.into(),
+            service_agent: None,
+        };
+        assert_eq!(grant_roles(&pubsub, subscription, &native).await, Ok(()));
+        let error = grant_role(&pubsub, "works", None, "role", topic).await.expect_err("no token");
+        assert_eq!(
+            tolerated_status(error.call, &error.cause).as_deref(),
+            Some("no client"),
+            "{error:?}"
+        );
         assert_eq!((error.call, error.resource.as_str()), ("GetProject", "projects/works"));
     }
 
@@ -240,9 +270,12 @@ mod tests {
                 code,
                 Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated
             );
-            assert_eq!(tolerated_status(&error).is_some(), expected, "{code:?}");
+            assert_eq!(tolerated_status(GET_PROJECT, &error).is_some(), expected, "{code:?}");
         }
-        assert!(tolerated_status(&CallError::new(ErrorKind::Denied, "no token")).is_some());
-        assert_eq!(tolerated_status(&CallError::unavailable("no answer")), None);
+        assert!(
+            tolerated_status("GetIamPolicy", &CallError::new(ErrorKind::Denied, "no token"))
+                .is_some()
+        );
+        assert_eq!(tolerated_status("GetIamPolicy", &CallError::unavailable("no answer")), None);
     }
 }

@@ -1,17 +1,15 @@
 //! Creates and checks topics and subscriptions before they are used. Existing settings are never changed.
 
 mod admin;
+pub(crate) mod destination;
 mod iam;
 mod subscription;
 
 use pumphouse_transport::describe_missing;
 
 pub(crate) use self::admin::Admin;
-use self::subscription::{compare, from_spec, never_expiring, to_duration};
+use self::subscription::{compare, from_spec};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};
-
-/// Pub/Sub's maximum retention, 31 days. Subscriptions for rejected messages get it.
-const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 
 /// Returns the subscription's facts. Under `Assume`, they come from the specification.
 pub(crate) async fn source(
@@ -31,6 +29,7 @@ pub(crate) async fn source(
             native_limit,
             retention: None,
             ack_deadline: spec.lease,
+            topic: spec.topic,
         });
     }
 
@@ -50,7 +49,7 @@ pub(crate) async fn source(
         }
     }
     if let Some(topic) = dead_letter_topic {
-        let problem = ensure_destination(pubsub, &admin, topic, None, may_create).await?;
+        let problem = destination::ensure(pubsub, &admin, topic, None, may_create).await?;
         differences.extend(problem.map(|problem| format!("dead-letter {problem}")));
     }
     if may_create
@@ -65,8 +64,8 @@ pub(crate) async fn source(
         return Err(ProvisionError::Differs { resource: name.clone(), differences });
     };
     ProvisionError::check_differences(name, differences)?;
-    if may_create && let Some(topic) = dead_letter_topic {
-        iam::grant_roles(pubsub, name, topic).await?;
+    if may_create && let Some(native) = &spec.native {
+        iam::grant_roles(pubsub, name, native).await?;
     }
     Ok(subscription::properties(&actual))
 }
@@ -79,7 +78,7 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     let admin = Admin::new(pubsub, &topic).await?;
     let may_create = spec.provision == Provision::Create;
     let problem =
-        ensure_destination(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
+        destination::ensure(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
             .await?;
     ProvisionError::check_differences(&topic, problem.into_iter().collect())
 }
@@ -101,48 +100,4 @@ fn with_full_names(pubsub: &Pubsub, mut spec: SourceSpec) -> SourceSpec {
         native.dead_letter = pubsub.topic_name(&native.dead_letter);
     }
     spec
-}
-
-/// Returns a problem if the topic is missing, or would lose messages because it has no subscription. A new
-/// subscription gets the given name, or the topic's id.
-async fn ensure_destination(
-    pubsub: &Pubsub,
-    admin: &Admin,
-    topic: &str,
-    subscription: Option<&str>,
-    may_create: bool,
-) -> Result<Option<String>, ProvisionError> {
-    match admin.find_topic(topic).await? {
-        None if may_create => admin.create_topic(topic).await?,
-        None => return Ok(Some(describe_missing("topic", topic))),
-        Some(actual) => {
-            let retention = to_duration(actual.message_retention_duration).unwrap_or_default();
-            if !may_create && !retention.is_zero() {
-                return Ok(None);
-            }
-        }
-    }
-    if admin.has_subscription(topic).await? {
-        return Ok(None);
-    }
-    if !may_create {
-        return Ok(Some(format!(
-            "topic {topic} has no subscription and no retention, so messages would be lost: add one"
-        )));
-    }
-
-    let name = pubsub.subscription_name(subscription.or(topic.rsplit('/').next()).unwrap_or(topic));
-    let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
-    let subscription = never_expiring(&name, topic).set_message_retention_duration(retention);
-    let actual = match admin.create_subscription(subscription).await {
-        // The emulator allows no more than the default of 7 days.
-        Err(ProvisionError::Refused { .. }) => {
-            admin.create_subscription(never_expiring(&name, topic)).await?
-        }
-        result => result?,
-    };
-    let other_topic = actual.map(|actual| actual.topic).filter(|other| other != topic);
-    Ok(other_topic.map(|other| {
-        format!("topic {topic} needs a subscription, but {name} belongs to topic {other}")
-    }))
 }

@@ -85,7 +85,7 @@ fn compare_deadline(actual: &Subscription, spec: &SourceSpec) -> Option<String> 
 }
 
 fn compare_policy(actual: &Subscription, expected: &NativeDeadLetter) -> Option<String> {
-    let NativeDeadLetter { dead_letter: topic, max_delivery_attempts: attempts } = expected;
+    let NativeDeadLetter { dead_letter: topic, max_delivery_attempts: attempts, .. } = expected;
     let Some(policy) = &actual.dead_letter_policy else {
         return Some(format!(
             "it has no dead-letter policy, but the configuration has one: set it to {attempts} attempts and \
@@ -128,7 +128,14 @@ pub(crate) fn properties(actual: &Subscription) -> SubscriptionProperties {
         native_limit: policy.map(max_attempts),
         retention: to_duration(actual.message_retention_duration),
         ack_deadline: Duration::from_secs(deadline_seconds(actual)),
+        topic: Some(actual.topic.clone())
+            .filter(|topic| !topic.is_empty() && topic != DELETED_TOPIC),
     }
+}
+
+/// The time without a reader after which Pub/Sub deletes the subscription. The service also reports its default.
+pub(crate) fn expires_after(actual: &Subscription) -> Option<Duration> {
+    to_duration(actual.expiration_policy.as_ref()?.ttl).filter(|ttl| !ttl.is_zero())
 }
 
 /// 0 means the service's default.

@@ -42,6 +42,7 @@ const LEASE_TOLERANCE: Duration = Duration::from_secs(2);
 pub(crate) struct StreamSource {
     stream: Arc<Stream>,
     capabilities: Capabilities,
+    topic: Option<String>,
     started: AtomicBool,
 }
 
@@ -88,10 +89,16 @@ struct Stream {
 }
 
 impl StreamSource {
-    pub(crate) fn new(settler: Settler, spec: &SourceSpec, capabilities: Capabilities) -> Self {
+    pub(crate) fn new(
+        settler: Settler,
+        spec: &SourceSpec,
+        capabilities: Capabilities,
+        topic: Option<String>,
+    ) -> Self {
         Self {
             stream: Arc::new(Stream::new(settler, spec)),
             capabilities,
+            topic,
             started: AtomicBool::new(false),
         }
     }
@@ -318,6 +325,10 @@ fn aborted_result(settlement: Settlement) -> Result<(), SettleError> {
 impl Source for StreamSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn topic(&self) -> Option<&str> {
+        self.topic.as_deref()
     }
 
     fn receive(

@@ -62,8 +62,11 @@ pub(crate) fn spec(name: &str) -> SourceSpec {
 
 /// Adds a dead-letter policy, so that deliveries are counted. Its limit is never reached.
 pub(crate) fn counting_spec(name: &str) -> SourceSpec {
-    let native =
-        NativeDeadLetter { max_delivery_attempts: 100, dead_letter: format!("{name}-native") };
+    let native = NativeDeadLetter {
+        max_delivery_attempts: 100,
+        dead_letter: format!("{name}-native"),
+        service_agent: None,
+    };
     SourceSpec { native: Some(native), ..spec(name) }
 }
 

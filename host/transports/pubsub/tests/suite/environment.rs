@@ -164,6 +164,7 @@ async fn a_project_is_configured_or_in_a_variable() {
     run_in_child(test, "first", &all).await;
     run_in_child(test, "second", &[emulator, ("PUBSUB_PROJECT_ID", ""), all[2], all[3]]).await;
     run_in_child(test, "third", &[emulator, all[3]]).await;
+    run_in_child(test, "fourth", &[emulator, ("CLOUDSDK_CORE_PROJECT", "fourth\n")]).await;
     run_in_child(test, NONE, &[emulator]).await;
 }
 
@@ -179,10 +180,52 @@ async fn a_project_is_in_the_credentials() {
     file(&folder, ".config/gcloud/application_default_credentials.json", USER);
     let named = file(&folder, "named.json", &USER.replace("payer", "named"));
     run_in_child(test, "payer", &[("HOME", home.as_str())]).await;
+    run_in_child(test, "payer", &[("CLOUDSDK_CONFIG", &format!("{home}/.config/gcloud"))]).await;
     let both = [("HOME", home.as_str()), ("GOOGLE_APPLICATION_CREDENTIALS", named.as_str())];
     run_in_child(test, "named", &both).await;
     run_in_child(test, "given", &both).await;
     std::fs::remove_dir_all(&folder).expect("removed");
+}
+
+/// Writes credentials with their own URL for tokens. The task refuses the first request, and ends.
+async fn write_credentials(path: &str) -> tokio::task::JoinHandle<()> {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let url = format!("http://{}/token", listener.local_addr().expect("an address"));
+    let text = USER.replace('}', &format!(r#","token_uri":"{url}"}}"#));
+    std::fs::write(path, text).expect("a file");
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.expect("a connection");
+        let _ = stream.read(&mut [0; 4_096]).await;
+        let refusal = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
+        stream.write_all(refusal.as_bytes()).await.expect("a response");
+    })
+}
+
+#[tokio::test]
+async fn a_rotated_credentials_file_takes_effect() {
+    let Some(path) = expected() else {
+        let folder = folder("rotated");
+        let path = file(&folder, "key.json", "");
+        let variables = [("GOOGLE_APPLICATION_CREDENTIALS", path.as_str())];
+        run_in_child("a_rotated_credentials_file_takes_effect", &path, &variables).await;
+        return std::fs::remove_dir_all(&folder).expect("removed");
+    };
+
+    let old = write_credentials(&path).await;
+    let settings =
+        PubsubSettings { endpoint: Some("https://127.0.0.1:9".into()), ..from_environment() };
+    let pubsub =
+        Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
+    let sink = pubsub.sink(SinkSpec::new("orders", Provision::Assume)).await.expect("a sink");
+    sink.publish(outgoing("hello")).await.expect_err("no token");
+    old.await.expect("a request with the old credentials");
+
+    let (new, start) = (write_credentials(&path).await, Instant::now());
+    while !new.is_finished() {
+        assert!(start.elapsed() < Duration::from_secs(60), "the old credentials are still in use");
+        sink.publish(outgoing("hello")).await.expect_err("no token");
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
 }
 
 const UNKNOWN: &str = "HTTP/1.1 404 Not Found\r\nmetadata-flavor: Google\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";

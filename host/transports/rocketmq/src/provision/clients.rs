@@ -5,6 +5,7 @@ use pumphouse_transport::rocketmq::split_tags;
 use rocketmq_protocol::RequestCode;
 use serde_json::Value;
 
+use super::Warnings;
 use super::admin::{Admin, Broker, Call};
 
 const GET_CONNECTED: Call =
@@ -20,16 +21,23 @@ pub(super) async fn check(
     topic: &str,
     group: &str,
     tags: &str,
+    warnings: Warnings,
 ) -> Option<String> {
     let differ = |other_tags: &str| split_tags(other_tags) != split_tags(tags);
 
     let (fields, pointer) = ([("consumerGroup", group)], format!("/subscriptionTable/{topic}"));
-    if let Some(other_tags) = find_tags(admin, GET_CONNECTED, broker, &fields, &pointer).await {
-        if differ(&other_tags) {
-            return Some(format!(
-                "another client of group {group} reads the tags {other_tags:?}, not {tags:?}, so each would skip the other's messages: stop it, or use another group"
-            ));
-        }
+    let connected = find_tags(admin, GET_CONNECTED, broker, &fields, &pointer).await;
+    if let Some(other_tags) = &connected
+        && differ(other_tags)
+    {
+        return Some(format!(
+            "another client of group {group} reads the tags {other_tags:?}, not {tags:?}, so each would skip the other's messages: stop it, or use another group"
+        ));
+    }
+    if warnings == Warnings::Skip {
+        return None;
+    }
+    if connected.is_some() {
         tracing::warn!(
             topic,
             group,

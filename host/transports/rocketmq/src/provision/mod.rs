@@ -13,13 +13,20 @@ pub(crate) use self::offsets::backlog;
 use self::topic::Permission;
 use crate::{GroupProperties, Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
 
+/// Whether a check logs what is only suspicious. Repeated checks don't.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Warnings {
+    Log,
+    Skip,
+}
+
 /// Provisions a topic and the group that reads it.
 pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(), ProvisionError> {
     let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
     let admin = Admin::new(rocketmq, &topic);
 
     if spec.provision != Provision::Assume {
-        ensure_source(&admin, spec, &topic, &group).await?;
+        ensure_source(&admin, spec, &topic, &group, Warnings::Log).await?;
         warn_about_unread_topics(rocketmq, spec).await;
     }
     if spec.start == Start::Latest {
@@ -28,12 +35,21 @@ pub(crate) async fn source(rocketmq: &Rocketmq, spec: &SourceSpec) -> Result<(),
     Ok(())
 }
 
+pub(crate) async fn validate_source(
+    rocketmq: &Rocketmq,
+    spec: &SourceSpec,
+) -> Result<(), ProvisionError> {
+    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
+    ensure_source(&Admin::new(rocketmq, &topic), spec, &topic, &group, Warnings::Skip).await
+}
+
 /// The names of the topic and the group include the namespace.
 async fn ensure_source(
     admin: &Admin<'_>,
     spec: &SourceSpec,
     topic: &str,
     group: &str,
+    warnings: Warnings,
 ) -> Result<(), ProvisionError> {
     let SourceSpec { kind, queues, provision, .. } = *spec;
     let tags = spec.tags.as_deref().unwrap_or("*");
@@ -48,7 +64,7 @@ async fn ensure_source(
         }
         let problem = match admin.find_group(broker, group).await? {
             Some(settings) if settings.get("consumeEnable") == Some(&Value::Bool(true)) => {
-                clients::check(admin, broker, topic, group, tags).await
+                clients::check(admin, broker, topic, group, tags, warnings).await
             }
             Some(_) => Some(format!("group {group}: consumeEnable is false: set it to true")),
             None => Some(describe_missing("group", group)),

@@ -208,7 +208,7 @@ fn c_11_every_copy_for_an_ordered_topic_has_a_group() {
     }
 }
 
-/// The broker drops empty properties, but C-11 requires all eight.
+/// The broker drops empty properties, but C-11 requires the type. An empty description is omitted everywhere.
 #[test]
 fn c_11_empty_metadata_is_restored() {
     let rejection = RejectionMetadata {
@@ -220,10 +220,7 @@ fn c_11_empty_metadata_is_restored() {
     let wire = encode_normal(message).expect("it fits");
     check_limits(&wire).expect("within the limits");
     let read = received(&wire).headers;
-    assert_eq!(
-        (read.text("originalMessageType"), read.text("rejectionMessage")),
-        (Some(""), Some(""))
-    );
+    assert_eq!((read.text("originalMessageType"), read.text("rejectionMessage")), (Some(""), None));
 }
 
 /// C-7: only messages with a rejection reason are copies. A sender's own property with our name stays unchanged.

@@ -4,7 +4,6 @@ mod policy;
 mod queue;
 mod topic;
 
-use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_transport::describe_missing;
 
 use self::queue::{Admin, RedrivePolicy};
@@ -15,7 +14,7 @@ pub(crate) async fn source(
     sqs: &Sqs,
     spec: &SourceSpec,
 ) -> Result<(String, QueueProperties), ProvisionError> {
-    let admin = Admin::new(sqs, &spec.queue, spec.provision)?;
+    let admin = Admin::new(sqs, &spec.queue, spec.provision);
     if spec.provision == Provision::Assume {
         let url = admin.find_url(&spec.queue).await?.ok_or_else(|| admin.missing_error())?;
         return Ok((url, QueueProperties::default()));
@@ -51,17 +50,17 @@ pub(crate) async fn sink(
     sqs: &Sqs,
     spec: &SinkSpec,
 ) -> Result<(Option<String>, Option<usize>), ProvisionError> {
-    let admin = Admin::new(sqs, &spec.queue, spec.provision)?;
+    let admin = Admin::new(sqs, &spec.queue, spec.provision);
     if spec.provision == Provision::Assume {
         return Ok((admin.find_url(&spec.queue).await?, None));
     }
     let queue =
         admin.ensure_destination(&spec.queue).await?.ok_or_else(|| admin.missing_error())?;
-    let max_message_bytes = queue.number(&QueueAttributeName::MaximumMessageSize);
+    let max_message_bytes = queue.properties().max_message_bytes;
     Ok((Some(queue.url), max_message_bytes))
 }
 
 pub(crate) async fn properties(sqs: &Sqs, queue: &str) -> Result<QueueProperties, ProvisionError> {
-    let admin = Admin::new(sqs, queue, Provision::Validate)?;
+    let admin = Admin::new(sqs, queue, Provision::Validate);
     Ok(admin.find_queue(queue).await?.ok_or_else(|| admin.missing_error())?.properties())
 }

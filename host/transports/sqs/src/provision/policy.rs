@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+const SNS: &str = "sns.amazonaws.com";
+
 /// A policy that lets only this topic send to the queue.
 pub(crate) fn policy_for(topic: &str, queue: &str) -> String {
     json!({
@@ -9,7 +11,7 @@ pub(crate) fn policy_for(topic: &str, queue: &str) -> String {
         "Statement": [{
             "Sid": "pumphouse-topic",
             "Effect": "Allow",
-            "Principal": { "Service": "sns.amazonaws.com" },
+            "Principal": { "Service": SNS },
             "Action": "sqs:SendMessage",
             "Resource": queue,
             "Condition": { "ArnEquals": { "aws:SourceArn": topic } },
@@ -18,33 +20,62 @@ pub(crate) fn policy_for(topic: &str, queue: &str) -> String {
     .to_string()
 }
 
-/// Whether any statement lets the topic send. Ignores the principals.
+/// Whether any statement may let the topic send. Ignores the principals. Conditions that can't be checked here count
+/// as met.
 pub(crate) fn allows(policy: &str, topic: &str) -> bool {
-    let Ok(policy) = serde_json::from_str::<Value>(policy) else { return false };
-    let statements = policy.get("Statement").map(as_list).unwrap_or_default();
-    statements.into_iter().any(|statement| statement_allows(statement, topic))
-}
-
-fn statement_allows(statement: &Value, topic: &str) -> bool {
-    let actions = statement.get("Action").map(as_list).unwrap_or_default();
-    let allows_sending = actions
+    statements_about_sending(policy, "Allow")
         .iter()
-        .filter_map(|value| value.as_str())
-        .any(|action| matches_glob(&action.to_ascii_lowercase(), "sqs:sendmessage"));
-    let effect = statement.get("Effect").and_then(Value::as_str);
-    effect == Some("Allow") && allows_sending && condition_allows(statement.get("Condition"), topic)
+        .any(|statement| conditions(statement, topic).all(|is_met| is_met != Some(false)))
 }
 
-/// Conditions on `aws:SourceArn` must match the topic. Others can't be checked here and count as met.
-fn condition_allows(condition: Option<&Value>, topic: &str) -> bool {
-    let operators = condition.and_then(Value::as_object).into_iter().flatten();
-    operators.filter_map(|(_, keys)| keys.as_object()).flatten().all(|(key, values)| {
-        !key.eq_ignore_ascii_case("aws:SourceArn")
-            || as_list(values)
-                .iter()
-                .filter_map(|value| value.as_str())
-                .any(|value| matches_glob(value, topic))
+/// Whether any statement certainly keeps the topic from sending. It overrides all that allow it.
+pub(crate) fn denies(policy: &str, topic: &str) -> bool {
+    statements_about_sending(policy, "Deny").iter().any(|statement| {
+        includes_sns(statement) && conditions(statement, topic).all(|is_met| is_met == Some(true))
     })
+}
+
+fn statements_about_sending(policy: &str, effect: &str) -> Vec<Value> {
+    let policy: Value = serde_json::from_str(policy).unwrap_or_default();
+    let statements = policy.get("Statement").map(as_list).unwrap_or_default();
+    let has_effect = |statement: &Value| statement.get("Effect").is_some_and(|it| it == effect);
+    statements.into_iter().filter(|it| has_effect(it) && includes_sending(it)).cloned().collect()
+}
+
+fn includes_sending(statement: &Value) -> bool {
+    let has_send = |actions| {
+        texts(actions).any(|action| matches_glob(&action.to_ascii_lowercase(), "sqs:sendmessage"))
+    };
+    match statement.get("NotAction") {
+        Some(actions) => !has_send(actions),
+        None => statement.get("Action").is_some_and(has_send),
+    }
+}
+
+fn includes_sns(statement: &Value) -> bool {
+    let Some(principal) = statement.get("Principal") else { return false };
+    let has = |kind, name| principal.get(kind).is_some_and(|it| texts(it).any(|it| it == name));
+    principal == "*" || has("AWS", "*") || has("Service", SNS)
+}
+
+/// Whether the topic meets each condition. `None` for those that can't be checked here.
+fn conditions(statement: &Value, topic: &str) -> impl Iterator<Item = Option<bool>> {
+    let operators = statement.get("Condition").and_then(Value::as_object).into_iter().flatten();
+    operators.flat_map(move |(operator, keys)| {
+        let keys = keys.as_object().into_iter().flatten();
+        keys.map(move |(key, values)| {
+            let compares_texts = operator.contains("Arn") || operator.contains("String");
+            if !compares_texts || !key.eq_ignore_ascii_case("aws:SourceArn") {
+                return None;
+            }
+            let is_listed = texts(values).any(|value| matches_glob(value, topic));
+            Some(is_listed != operator.contains("Not"))
+        })
+    })
+}
+
+fn texts(value: &Value) -> impl Iterator<Item = &str> {
+    as_list(value).into_iter().filter_map(Value::as_str)
 }
 
 /// AWS allows a single value in place of a list.
@@ -78,6 +109,32 @@ mod tests {
         let policy = policy_for(TOPIC, "arn:aws:sqs:eu-west-1:123456789012:orders");
         assert!(allows(&policy, TOPIC));
         assert!(!allows(&policy, "arn:aws:sns:eu-west-1:123456789012:other"));
+    }
+
+    #[test]
+    fn only_a_deny_that_certainly_applies_is_reported() {
+        let condition = |operator: &str, arn: &str| json!({ operator: { "aws:SourceArn": arn } });
+        let table = [
+            (json!({}), true),
+            (json!({ "Principal": { "Service": ["sns.amazonaws.com"] } }), true),
+            (json!({ "Principal": { "AWS": "*" } }), true),
+            (json!({ "Principal": { "AWS": "arn:aws:iam::1:root" } }), false),
+            (json!({ "Action": "sqs:DeleteQueue" }), false),
+            (json!({ "NotAction": "sqs:SendMessage" }), false),
+            (json!({ "Condition": condition("ArnEquals", TOPIC) }), true),
+            (json!({ "Condition": condition("ArnEquals", "other") }), false),
+            (json!({ "Condition": condition("ArnNotEquals", TOPIC) }), false),
+            (json!({ "Condition": condition("ArnNotEquals", "other") }), true),
+            (json!({ "Condition": { "Bool": { "aws:SecureTransport": "false" } } }), false),
+        ];
+        for (changes, expected) in table {
+            let mut statement = json!({ "Effect": "Deny", "Principal": "*", "Action": "sqs:*" });
+            for (key, value) in changes.as_object().expect("an object") {
+                statement[key] = value.clone();
+            }
+            let policy = json!({ "Statement": [statement] }).to_string();
+            assert_eq!(denies(&policy, TOPIC), expected, "{policy}");
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use pumphouse_transport::none_if_missing;
 use serde_json::{Value, json};
 
 use crate::calls::{CallError, call_aws};
-use crate::name::{Arn, is_fifo, resolve_url, short_name};
+use crate::name::{is_fifo, resolve_url, short_name};
 use crate::{Provision, ProvisionError, QueueProperties, Sqs};
 
 /// SQS's maximum retention, 14 days.
@@ -28,19 +28,8 @@ pub(super) struct Admin<'a> {
 }
 
 impl<'a> Admin<'a> {
-    /// Fails for an ARN in another region, because SQS would look for the queue's name in ours.
-    pub(super) fn new(
-        sqs: &'a Sqs,
-        resource: &'a str,
-        provision: Provision,
-    ) -> Result<Self, ProvisionError> {
-        if let Some(Arn { region, .. }) = Arn::parse(resource)
-            && region != sqs.region.as_ref()
-        {
-            let problem = format!("the queue is in region {region}, expected {}", sqs.region);
-            return Err(ProvisionError::invalid(resource, problem));
-        }
-        Ok(Self { sqs, resource, may_create: provision == Provision::Create })
+    pub(super) fn new(sqs: &'a Sqs, resource: &'a str, provision: Provision) -> Self {
+        Self { sqs, resource, may_create: provision == Provision::Create }
     }
 
     /// `None` if the queue doesn't exist. A configured URL isn't checked.
@@ -172,7 +161,7 @@ impl Queue {
         self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
-    pub(super) fn number<T: FromStr>(&self, name: &QueueAttributeName) -> Option<T> {
+    fn number<T: FromStr>(&self, name: &QueueAttributeName) -> Option<T> {
         self.attribute(name)?.parse().ok()
     }
 
@@ -186,6 +175,7 @@ impl Queue {
             native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),
             native_dead_letter: self.redrive_policy().map(|policy| policy.target_arn),
             retention: retention.map(Duration::from_secs),
+            max_message_bytes: self.number(&QueueAttributeName::MaximumMessageSize),
         }
     }
 

@@ -3,7 +3,7 @@
 use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_transport::{describe_missing, none_if_missing};
 
-use super::policy::{allows, policy_for};
+use super::policy::{allows, denies, policy_for};
 use super::queue::{Admin, Queue};
 use crate::name::{Arn, is_fifo};
 use crate::{Envelope, ProvisionError};
@@ -25,13 +25,19 @@ impl Admin<'_> {
             None if self.may_create => self.create_topic(topic).await?,
             None => topic_arn(queue.arn(), topic),
         };
-        let response = self.call(self.sqs.sns.get_topic_attributes().topic_arn(&arn).send()).await;
+        let response =
+            self.call(self.sns(&arn).get_topic_attributes().topic_arn(&arn).send()).await;
         if none_if_missing(response).map_err(self.error_of("GetTopicAttributes"))?.is_none() {
             return Ok(vec![describe_missing("topic", &arn)]);
         }
         let access = self.ensure_access_policy(&arn, queue).await?;
         let subscription = self.ensure_subscription(&arn, queue.arn(), envelope).await?;
         Ok(access.into_iter().chain(subscription).collect())
+    }
+
+    /// A topic can be in another region than its queue.
+    fn sns(&self, arn: &str) -> aws_sdk_sns::Client {
+        self.sqs.for_resource(arn).sns
     }
 
     /// Returns the topic's ARN, also if it already exists.
@@ -52,6 +58,9 @@ impl Admin<'_> {
     ) -> Result<Option<String>, ProvisionError> {
         let required = policy_for(topic, queue.arn());
         match queue.attribute(&QueueAttributeName::Policy) {
+            Some(policy) if denies(policy, topic) => Ok(Some(format!(
+                "a Deny statement in the queue's Policy keeps topic {topic} from sending: exempt the topic from it"
+            ))),
             Some(policy) if allows(policy, topic) => Ok(None),
             None if self.may_create => {
                 self.set_attribute(queue, QueueAttributeName::Policy, required).await.map(|()| None)
@@ -96,7 +105,7 @@ impl Admin<'_> {
     ) -> Result<Option<String>, ProvisionError> {
         let mut token = None;
         for _ in 0..MAX_PAGES {
-            let request = self.sqs.sns.list_subscriptions_by_topic().topic_arn(topic);
+            let request = self.sns(topic).list_subscriptions_by_topic().topic_arn(topic);
             let page = self.call(request.set_next_token(token).send()).await;
             let page = page.map_err(self.error_of("ListSubscriptionsByTopic"))?;
             for subscription in page.subscriptions.unwrap_or_default() {
@@ -114,7 +123,7 @@ impl Admin<'_> {
     }
 
     async fn subscribe(&self, topic: &str, queue: &str, raw: bool) -> Result<(), ProvisionError> {
-        let request = self.sqs.sns.subscribe().topic_arn(topic).protocol("sqs").endpoint(queue);
+        let request = self.sns(topic).subscribe().topic_arn(topic).protocol("sqs").endpoint(queue);
         let request =
             request.attributes(RAW_DELIVERY, raw.to_string()).return_subscription_arn(true);
         self.call(request.send()).await.map_err(self.error_of("Subscribe"))?;
@@ -123,7 +132,8 @@ impl Admin<'_> {
     }
 
     async fn has_raw_delivery(&self, subscription: &str) -> Result<bool, ProvisionError> {
-        let request = self.sqs.sns.get_subscription_attributes().subscription_arn(subscription);
+        let request =
+            self.sns(subscription).get_subscription_attributes().subscription_arn(subscription);
         let response =
             self.call(request.send()).await.map_err(self.error_of("GetSubscriptionAttributes"))?;
         let attributes = response.attributes.unwrap_or_default();

@@ -10,6 +10,10 @@ use crate::wire::attributes::{Attribute, base_type};
 
 /// The header for a notification's subject.
 const SUBJECT: &str = "Subject";
+/// The header for SNS's id. If SNS delivers a message twice, it stays the same, unlike SQS's id.
+pub(crate) const MESSAGE_ID: &str = "snsMessageId";
+/// The header for the time at which SNS accepted the message. It is also in a rejected copy, unlike the message's time.
+pub(crate) const TIMESTAMP: &str = "snsTimestamp";
 
 /// The only type of envelope that contains a message.
 const NOTIFICATION: &str = "Notification";
@@ -20,6 +24,7 @@ struct Notification {
     r#type: String,
     #[serde(rename = "TopicArn")]
     _topic_arn: String,
+    message_id: Option<String>,
     message: String,
     subject: Option<String>,
     timestamp: Option<String>,
@@ -58,6 +63,12 @@ pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, String> {
         attributes.push(parse_attribute(name, attribute)?);
     }
     let published_at = envelope.timestamp.as_deref().and_then(parse_timestamp);
+
+    for (name, value) in [(MESSAGE_ID, envelope.message_id), (TIMESTAMP, envelope.timestamp)] {
+        // A sender's attribute must not pass for SNS's own value.
+        attributes.retain(|other| other.name != name);
+        attributes.extend(value.map(|text| Attribute::new(name, text.into())));
+    }
     Ok(SnsMessage { body: envelope.message, attributes, published_at })
 }
 
@@ -88,7 +99,8 @@ mod tests {
             "SignatureVersion": "1", "MessageAttributes": {
                 "b": {"Type": "Binary", "Value": "AP8="},
                 "l": {"Type": "String.Array", "Value": "[1]"},
-                "n": {"Type": "Number", "Value": "5"}}}"#;
+                "n": {"Type": "Number", "Value": "5"},
+                "snsMessageId": {"Type": "String", "Value": "forged"}}}"#;
         let message = parse(text.as_bytes()).expect("an envelope");
         assert_eq!(
             (message.body.as_str(), message.published_at),
@@ -99,6 +111,8 @@ mod tests {
             ("b", "Binary", HeaderValue::Binary(Bytes::from_static(b"\0\xff"))),
             ("l", "String.Array", HeaderValue::from("[1]")),
             ("n", "Number", HeaderValue::Number("5".into())),
+            ("snsMessageId", "String", HeaderValue::from("m")),
+            ("snsTimestamp", "String", HeaderValue::from("1970-01-01T00:00:01.500Z")),
         ];
         let expected = expected.map(|(name, data_type, value)| Attribute {
             name: name.into(),

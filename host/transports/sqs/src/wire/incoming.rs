@@ -112,7 +112,10 @@ fn decode_body(
         attributes.extend(inner.attributes);
     }
     if let Some(encoding) = take_text(attributes, ENCODING) {
-        message.body = body::decode(&message.body, &encoding)?;
+        // A body that stays encoded keeps its label, so that its rejected copy is complete.
+        let keep_label =
+            |_: &String| attributes.push(Attribute::new(ENCODING, encoding.as_str().into()));
+        message.body = body::decode(&message.body, &encoding).inspect_err(keep_label)?;
     }
     Ok(())
 }

@@ -231,3 +231,32 @@ fn an_x_ray_header_becomes_a_traceparent() {
         assert_eq!(xray_to_traceparent(wrong), None, "{wrong}");
     }
 }
+
+/// The copy of a message, with all metadata or with none.
+fn copy_of(message: &Message, has_metadata: bool) -> Outgoing {
+    let mut copy = Outgoing { rejection: Some(sample_metadata()), ..message.clone().into() };
+    while !has_metadata && copy.reduce_metadata() {}
+    copy
+}
+
+#[test]
+fn c_11_the_copy_of_an_undecodable_message_keeps_its_encoding() {
+    let label = MessageAttributeValue::builder().data_type("String").string_value("gzip");
+    let original = text("%").message_attributes(ENCODING, label.build().expect("ok")).build();
+    let original = to_delivery(original, lease(), RAW).message;
+    for has_metadata in [true, false] {
+        let copy = to_delivery(round_trip(copy_of(&original, has_metadata), false), lease(), RAW);
+        assert_eq!(copy.message.headers.text(ENCODING), Some("gzip"), "{has_metadata}");
+        assert_eq!(copy.message.body, "%");
+    }
+}
+
+#[test]
+fn c_11_a_copy_without_metadata_keeps_its_ordering_key() {
+    let original = text("b").attributes(MessageSystemAttributeName::MessageGroupId, "key").build();
+    let original = read(original, RAW);
+    for is_fifo in [false, true] {
+        let copy = read(round_trip(copy_of(&original, false), is_fifo), RAW);
+        assert_eq!(copy.ordering_key.as_deref(), Some("key"), "{is_fifo}");
+    }
+}

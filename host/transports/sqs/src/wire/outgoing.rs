@@ -5,8 +5,8 @@ use pumphouse_contract::{HeaderValue, Outgoing};
 use pumphouse_transport::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
-use crate::wire::body;
 use crate::wire::packed::{Packed, entry_length};
+use crate::wire::{body, envelope};
 
 /// The message group for messages without an ordering key. FIFO queues require a group.
 const DEFAULT_GROUP: &str = "pumphouse";
@@ -19,7 +19,7 @@ pub(crate) const UNORDERED_GROUP: &str = "pumphouse-unordered-";
 const MAX_ID_LENGTH: usize = 128;
 
 /// The maximum message size that SQS allows for a queue.
-const MAX_MESSAGE_BYTES: usize = 1_048_576;
+pub(crate) const MAX_MESSAGE_BYTES: usize = 1_048_576;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueueLimits {
@@ -63,6 +63,8 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         .collect();
     let mut wire = WireMessage { body: text, attributes, group_id, deduplication_id };
     if is_bare_copy {
+        // There is no JSON to hold the key. Standard queues accept a group too, and it doesn't count towards the size.
+        wire.group_id = wire.group_id.or(message.ordering_key.as_deref().map(to_fifo_id));
         return encode_bare_copy(wire, headers, limits);
     }
     let Some(rejection) = message.rejection else {
@@ -86,7 +88,9 @@ fn encode_bare_copy(
 ) -> Result<WireMessage, String> {
     encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
         // The `traceparent` may come from the original's X-Ray header, which didn't count towards its size.
-        headers.retain(|header| header.name != TRACEPARENT);
+        // SNS's id and time weren't among its ten attributes.
+        let added = [TRACEPARENT, envelope::MESSAGE_ID, envelope::TIMESTAMP];
+        headers.retain(|header| !added.contains(&header.name.as_str()));
         encode_plain(wire, headers, limits, true)
     })
 }
@@ -100,7 +104,11 @@ fn encode_plain(
 ) -> Result<WireMessage, String> {
     for (index, header) in headers.iter().enumerate() {
         let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
-        let may_use_reserved_name = is_bare_copy && !is_duplicate && header.name == PACKED;
+        // The original may be a copy, or have a body that couldn't be decoded.
+        let is_ours = [PACKED, ENCODING].contains(&header.name.as_str());
+        let is_taken =
+            is_duplicate || wire.attributes.iter().any(|other| other.name == header.name);
+        let may_use_reserved_name = is_bare_copy && is_ours && !is_taken;
         if let Some(problem) =
             header_problem(header, is_duplicate).filter(|_| !may_use_reserved_name)
         {

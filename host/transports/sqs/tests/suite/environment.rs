@@ -5,11 +5,17 @@
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{
     Provision, SinkSpec, SourceSpec, Sqs, SqsError, SqsSettings, StaticCredentials,
 };
+use pumphouse_test_brokers::Certificate;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::TcpListener;
 
 use crate::common::{self, LEASE, ack, outgoing, receive_one, settings, unique};
 
@@ -150,6 +156,155 @@ echo "{{\"Version\": 1, \"AccessKeyId\": \"a\", \"SecretAccessKey\": \"s\", \"Se
         format!("[default]\nregion = eu-west-1\ncredential_process = sh {}\n", program.display());
     std::fs::write(&path, text).expect("a profile");
     path.display().to_string()
+}
+
+/// A connection with settings from the environment, and the port that gets its requests.
+struct Recorded {
+    sqs: Sqs,
+    listener: TcpListener,
+}
+
+impl Recorded {
+    async fn connect() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let endpoint = Some(format!("http://{}", listener.local_addr().expect("an address")));
+        let settings = SqsSettings { endpoint, ..from_environment() };
+        let sqs = Sqs::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
+        Self { sqs, listener }
+    }
+
+    /// The key id and the region with which a request about this queue is signed.
+    async fn signer(&self, queue: &str) -> [String; 2] {
+        let read = async {
+            let (stream, _) = self.listener.accept().await.expect("a connection");
+            let mut lines = BufReader::new(stream).lines();
+            loop {
+                let line = lines.next_line().await.expect("a line").expect("a signature");
+                if let Some((_, scope)) = line.split_once("Credential=") {
+                    let parts: Vec<_> = scope.split('/').collect();
+                    return [parts[0].to_owned(), parts[2].to_owned()];
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            signer = read => signer,
+            result = self.sqs.source(SourceSpec::new(queue, Provision::Validate)) => {
+                panic!("no request: {:?}", result.err())
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn keys_and_region_are_trimmed_and_a_queue_can_name_its_own_region() {
+    if std::env::var_os(CHILD).is_some() {
+        let recorded = Recorded::connect().await;
+        assert_eq!(recorded.signer("orders").await, ["key", "eu-west-1"]);
+        for queue in
+            ["https://sqs.us-east-1.amazonaws.com/1/orders", "arn:aws:sqs:us-east-1:1:orders"]
+        {
+            assert_eq!(recorded.signer(queue).await, ["key", "us-east-1"]);
+        }
+        return;
+    }
+    let variables = [
+        ("AWS_REGION", "eu-west-1\n"),
+        ("AWS_ACCESS_KEY_ID", "key\r\n"),
+        ("AWS_SECRET_ACCESS_KEY", "secret\n"),
+        ("AWS_SESSION_TOKEN", "token\n"),
+    ];
+    run_in_child("keys_and_region_are_trimmed_and_a_queue_can_name_its_own_region", &variables);
+}
+
+#[tokio::test]
+async fn an_unusable_variable_is_refused_by_its_name() {
+    if let Ok(name) = std::env::var("PUMPHOUSE_TEST_VARIABLE") {
+        let result = Sqs::connect(from_environment(), Arc::new(SystemClock::new())).await;
+        let error = result.expect_err("refused").to_string();
+        return assert!(error.contains(&name), "{error}");
+    }
+    for variable in [("AWS_ENDPOINT_URL", "http://127.0.0.1:9\n"), ("AWS_CA_BUNDLE", "/dev/null")] {
+        let variables = [variable, ("PUMPHOUSE_TEST_VARIABLE", variable.0)];
+        run_in_child("an_unusable_variable_is_refused_by_its_name", &variables);
+    }
+}
+
+#[tokio::test]
+async fn a_rotated_credentials_file_takes_effect() {
+    if let Ok(path) = std::env::var("PUMPHOUSE_TEST_FILE") {
+        let write = |key: &str| {
+            let text = format!("[work]\naws_access_key_id = {key}\naws_secret_access_key = s\n");
+            std::fs::write(&path, text).expect("a file");
+        };
+        write("old");
+        let recorded = Recorded::connect().await;
+        assert_eq!(recorded.signer("orders").await[0], "old");
+
+        write("new");
+        let start = Instant::now();
+        while recorded.signer("orders").await[0] != "new" {
+            assert!(start.elapsed() < Duration::from_secs(60), "the old key is still in use");
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("credentials").display().to_string();
+    let variables = [
+        ("AWS_REGION", "eu-west-1"),
+        ("AWS_DEFAULT_PROFILE", "work"),
+        ("AWS_SHARED_CREDENTIALS_FILE", &path),
+        ("PUMPHOUSE_TEST_FILE", &path),
+    ];
+    run_in_child("a_rotated_credentials_file_takes_effect", &variables);
+}
+
+/// Whether a client with settings from the environment completes a handshake with a server that has this certificate.
+async fn trusts(certificate: &str, key: &str) -> bool {
+    let certificate = CertificateDer::from_pem_file(certificate).expect("a certificate");
+    let key = PrivateKeyDer::from_pem_file(key).expect("a key");
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = rustls::ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .and_then(|config| config.with_no_client_auth().with_single_cert(vec![certificate], key))
+        .expect("a configuration");
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let mut settings = settings(&format!("https://{}", listener.local_addr().expect("an address")));
+    settings.timeouts.connect = Duration::from_secs(60);
+    settings.timeouts.admin = Duration::from_secs(60);
+    let server = std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().expect("a connection");
+        let mut connection = rustls::ServerConnection::new(Arc::new(config)).expect("a session");
+        connection.complete_io(&mut stream).is_ok()
+    });
+
+    let sqs = Sqs::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
+    assert!(sqs.source(SourceSpec::new("orders", Provision::Assume)).await.is_err());
+    server.join().expect("a handshake")
+}
+
+#[tokio::test]
+async fn only_the_certificates_in_the_ca_bundle_are_trusted() {
+    if let Ok(folder) = std::env::var("PUMPHOUSE_TEST_FOLDER") {
+        for (name, expected) in [("own", true), ("other", false)] {
+            let (certificate, key) =
+                (format!("{folder}/{name}.pem"), format!("{folder}/{name}.key"));
+            assert_eq!(trusts(&certificate, &key).await, expected, "{name}");
+        }
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let [own, _] =
+        ["own", "other"].map(|name| Certificate::make(folder.path(), name).expect("made"));
+    let folder = folder.path().display().to_string();
+    let profile = format!("{folder}/config");
+    std::fs::write(&profile, format!("[default]\nca_bundle = {}\n", own.certificate))
+        .expect("a file");
+    for variable in [("AWS_CA_BUNDLE", own.certificate.as_str()), ("AWS_CONFIG_FILE", &profile)] {
+        let variables = [variable, ("PUMPHOUSE_TEST_FOLDER", &folder)];
+        run_in_child("only_the_certificates_in_the_ca_bundle_are_trusted", &variables);
+    }
 }
 
 #[test]

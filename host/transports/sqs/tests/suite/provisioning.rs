@@ -155,13 +155,25 @@ async fn an_unavailable_broker_is_retryable_and_an_invalid_configuration_is_not(
         assert!(error.is_retryable(), "{error}");
     }
     assert!(start.elapsed() < Duration::from_secs(10));
-    let wrong = SourceSpec::new("arn:aws:sqs:eu-west-1:1:orders", Provision::Create);
-    let error = sqs.source(wrong).await.err().expect("another region");
-    assert!(matches!(error, ProvisionError::Invalid { .. }), "{error}");
     let mut settings = settings(unreachable);
     settings.endpoint = Some("localhost:9324".into());
     assert_eq!(
         Sqs::connect(settings, Arc::new(SystemClock::new())).await.err(),
         Some(SqsError::Endpoint("localhost:9324".into()))
     );
+}
+
+#[tokio::test]
+async fn a_sink_notices_a_raised_size_limit() {
+    let endpoint = common::fauxqs().await;
+    let (sqs, queue) = (connect(&endpoint).await, unique("raised"));
+    sink(&sqs, &queue).await;
+    set(&endpoint, &queue, "MaximumMessageSize", "1024".into()).await;
+    let sink = sink(&sqs, &queue).await;
+    let large = || outgoing(&"x".repeat(2_000));
+    sink.publish(large()).await.expect_err("too large");
+
+    set(&endpoint, &queue, "MaximumMessageSize", "4096".into()).await;
+    sink.depth().await.expect("a depth");
+    sink.publish(large()).await.expect("published");
 }

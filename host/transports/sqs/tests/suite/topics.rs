@@ -57,6 +57,8 @@ async fn raw_and_enveloped_deliveries_are_decoded_alike() {
         let bytes = Some(&HeaderValue::Binary((&b"\0\xff"[..]).into()));
         assert_eq!(got.message.headers.get("bytes"), bytes, "{envelope:?}");
         assert!(got.message.published_at.is_some());
+        let has_sns_id = got.message.headers.text("snsMessageId").is_some();
+        assert_eq!(has_sns_id, envelope == Envelope::Enveloped);
         ack(source.as_ref(), &got).await;
         assert!(is_empty(source.as_ref()).await);
     }
@@ -138,4 +140,20 @@ async fn every_difference_of_topic_and_subscription_is_named() {
         );
     }
     open(&sqs, &validate).await;
+}
+
+#[tokio::test]
+async fn a_policy_that_denies_the_topic_is_reported() {
+    let endpoint = common::fauxqs().await;
+    let (sqs, spec) = (connect(&endpoint).await, topic_spec("denied", Envelope::Raw));
+    open(&sqs, &spec).await;
+
+    let statement = |effect| json!({ "Effect": effect, "Principal": "*", "Action": "sqs:*" });
+    let policy = json!({ "Statement": [statement("Allow"), statement("Deny")] }).to_string();
+    let url = common::url(&endpoint, &spec.queue).await;
+    let input = json!({ "QueueUrl": url, "Attributes": { "Policy": policy } });
+    common::call_raw(&endpoint, "SetQueueAttributes", input).await;
+
+    let found = differences(&sqs, spec).await;
+    assert!(matches!(found.as_slice(), [one] if one.contains("Deny")), "{found:?}");
 }

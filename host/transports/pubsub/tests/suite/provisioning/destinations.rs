@@ -1,9 +1,12 @@
 //! Topics to publish to. Without a subscription, published messages are lost.
 
-use google_cloud_pubsub::model::Subscription;
-use pumphouse_pubsub::{Provision, ProvisionError, SinkSpec};
+use google_cloud_pubsub::model::{ExpirationPolicy, Subscription};
+use pumphouse_contract::ports::PublishError;
+use pumphouse_pubsub::{Provision, ProvisionError, SinkSpec, SourceSpec};
 
 use super::{clients, seconds, subscription, topic, unique};
+use crate::common::outgoing;
+use crate::logs;
 
 fn assert_differs(response: Result<(), ProvisionError>, text: &str) {
     let error = response.expect_err("it differs");
@@ -61,4 +64,68 @@ async fn a_subscription_name_that_another_topic_uses_is_an_error() {
     raw.create_subscription(existing).await;
     let response = pubsub.sink(SinkSpec::new(&id, Provision::Create)).await;
     assert_differs(response.map(drop), "belongs to topic");
+}
+
+#[tokio::test]
+async fn a_configured_subscription_must_exist_even_if_the_topic_has_another() {
+    let (pubsub, raw) = clients().await;
+    let (id, named) = (unique("rejected"), unique("named"));
+    pubsub.sink(SinkSpec::new(&id, Provision::Create)).await.expect("a sink");
+    let spec =
+        SinkSpec { subscription: Some(named.clone()), ..SinkSpec::new(&id, Provision::Create) };
+    assert_differs(pubsub.validate_sink(&spec).await, "does not exist");
+    pubsub.sink(spec).await.expect("a sink");
+    assert!(raw.read(&named).await.is_some());
+}
+
+#[tokio::test]
+async fn a_sink_refuses_messages_while_its_subscription_is_known_to_be_gone() {
+    let (pubsub, raw) = clients().await;
+    let id = unique("rejected");
+    let spec = SinkSpec::new(&id, Provision::Create);
+    let sink = pubsub.sink(spec.clone()).await.expect("a sink");
+    let delete = raw.subscriptions.delete_subscription().set_subscription(subscription(&id));
+    delete.send().await.expect("deleted");
+
+    assert_differs(pubsub.validate_sink(&spec).await, "would be lost");
+    let error = sink.publish(outgoing("kept")).await.expect_err("it would be lost");
+    assert!(matches!(error, PublishError::Missing(..)), "{error}");
+
+    raw.create_subscription(Subscription::new().set_name(subscription(&id)).set_topic(topic(&id)))
+        .await;
+    sink.publish(outgoing("kept")).await.expect("published");
+}
+
+#[tokio::test]
+async fn a_subscription_that_expires_causes_a_warning_at_the_start() {
+    let (pubsub, raw) = clients().await;
+    pubsub.sink(SinkSpec::new(unique("ours"), Provision::Create)).await.expect("a sink");
+    assert_eq!(logs::take(), vec![]);
+
+    let (id, name) = (unique("rejected"), subscription(&unique("theirs")));
+    raw.create_topic(&id).await;
+    let month = ExpirationPolicy::new().set_ttl(google_cloud_wkt::Duration::clamp(31 * 86_400, 0));
+    let expiring = Subscription::new().set_name(&name).set_topic(topic(&id));
+    raw.create_subscription(expiring.set_expiration_policy(month)).await;
+    let spec = SinkSpec::new(&id, Provision::Validate);
+    pubsub.sink(spec.clone()).await.expect("a sink");
+    pubsub.validate_sink(&spec).await.expect("valid");
+
+    let warnings = logs::take();
+    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    assert_eq!((&warning["pubsub_subscription"], warning["idle_days"].as_str()), (&name, "31"));
+}
+
+#[tokio::test]
+async fn c_11_a_source_knows_its_topic_if_it_is_configured_or_reported() {
+    let (pubsub, _) = clients().await;
+    let (name, id) = (unique("work"), unique("events"));
+    for (topic, provision, expected) in [
+        (Some(id.clone()), Provision::Create, Some(id.as_str())),
+        (None, Provision::Validate, Some(id.as_str())),
+        (None, Provision::Assume, None),
+    ] {
+        let spec = SourceSpec { topic, ..SourceSpec::new(&name, provision) };
+        assert_eq!(pubsub.source(spec).await.expect("a source").topic(), expected);
+    }
 }

@@ -75,7 +75,8 @@ fn assert_warning(warning: &Warning, role: Role, call: Call, resource: &str, sta
     assert_eq!(part("call"), Some(call_name(call)));
     assert_eq!(part("resource"), Some(resource));
     assert_eq!(part("status"), Some(status));
-    assert_eq!(part("message"), Some("role not granted: the dead-letter policy may not work"));
+    assert_eq!(part("message"), Some("role not granted: native dead-lettering may be inactive"));
+    assert!(part("helper").is_some());
 }
 
 fn members(policy: Option<&Policy>, role: &str) -> Vec<String> {
@@ -244,7 +245,7 @@ async fn c_16_a_dead_letter_policy_can_be_created_on_the_emulator() {
 }
 
 #[tokio::test]
-async fn c_16_a_client_that_cannot_be_built_is_tolerated_and_one_that_is_unreachable_is_not() {
+async fn c_16_a_resource_manager_without_a_client_or_a_connection_is_tolerated() {
     let endpoint = emulator().await;
     let with = |address: &str| {
         let resource_manager = Some(address.to_owned());
@@ -253,17 +254,26 @@ async fn c_16_a_client_that_cannot_be_built_is_tolerated_and_one_that_is_unreach
             Arc::new(SystemClock::new()),
         )
     };
-    let pubsub = with("no address").await.expect("a connection");
-    pubsub.source(Names::new().spec()).await.expect("a source");
-    let warnings = logs::take();
-    assert_eq!(warnings.len(), 2, "{warnings:?}");
-    for (warning, role) in warnings.iter().zip(ROLES) {
-        assert_warning(warning, role, Call::Project, "projects/works", "no client");
+    for (address, status) in [("no address", "no client"), (UNREACHABLE, "unreachable")] {
+        let pubsub = with(address).await.expect("a connection");
+        pubsub.source(Names::new().spec()).await.expect("a source");
+        let warnings = logs::take();
+        assert_eq!(warnings.len(), 2, "{warnings:?}");
+        for (warning, role) in warnings.iter().zip(ROLES) {
+            assert_warning(warning, role, Call::Project, "projects/works", status);
+        }
     }
-    let pubsub = with(UNREACHABLE).await.expect("a connection");
-    let error = pubsub.source(Names::new().spec()).await.err().expect("unavailable");
-    assert!(error.is_retryable(), "{error}");
-    assert_eq!(logs::take(), vec![]);
+}
+
+#[tokio::test]
+async fn c_16_a_configured_member_needs_no_resource_manager() {
+    let server = IamServer::start(&emulator().await).await;
+    let (names, member) = (Names::new(), "serviceAccount:own@example.com".to_owned());
+    let mut spec = names.spec();
+    spec.native.as_mut().expect("a policy").service_agent = Some(member.clone());
+    connect_to(&server).await.source(spec).await.expect("a source");
+    assert_eq!(grants(&server, &names), (vec![member.clone()], vec![member]));
+    assert_eq!(server.script().count(Call::Project), 0);
 }
 
 #[tokio::test]

@@ -26,7 +26,11 @@ pub(crate) fn spec(name: &str, provision: Provision) -> SourceSpec {
 }
 
 pub(crate) fn native(attempts: u32, dead_letter: &str) -> Option<NativeDeadLetter> {
-    Some(NativeDeadLetter { max_delivery_attempts: attempts, dead_letter: dead_letter.into() })
+    Some(NativeDeadLetter {
+        max_delivery_attempts: attempts,
+        dead_letter: dead_letter.into(),
+        service_agent: None,
+    })
 }
 
 /// Expects differences.

@@ -1,0 +1,55 @@
+//! Repeats the start's checks of a subscription's source and destinations while it runs. Someone else can delete or
+//! change them, and receiving and publishing don't always fail then.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_config::Subscription;
+use tokio::time::sleep;
+
+use crate::host::active::ActiveConfig;
+use crate::host::subscription::SubscriptionState;
+use crate::host::transports::{Transports, Validity};
+
+const MIN_INTERVAL: Duration = Duration::from_secs(15);
+/// Many subscriptions are checked less often, because brokers limit the rate of these requests.
+const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
+
+/// Shows the result of each check as the subscription's problem, until the subscription stops.
+pub(crate) fn spawn(
+    subscription: &Subscription,
+    state: &Arc<SubscriptionState>,
+    active: &ActiveConfig,
+) {
+    let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
+    let interval = INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions).max(MIN_INTERVAL);
+    let checks = repeat(subscription.clone(), state.clone(), active.transports.clone(), interval);
+    tokio::spawn(state.stopping.clone().run_until_cancelled_owned(checks));
+}
+
+async fn repeat(
+    subscription: Subscription,
+    state: Arc<SubscriptionState>,
+    transports: Transports,
+    interval: Duration,
+) {
+    let name = subscription.name.as_str();
+    loop {
+        // The jitter spreads the requests of subscriptions that started together.
+        sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
+
+        match Box::pin(transports.validate(&subscription, interval)).await {
+            Validity::Invalid(problem) => {
+                if state.set_broker_problem(Some(problem.clone())) {
+                    tracing::warn!(subscription = name, problem, "source or destination changed");
+                }
+            }
+            Validity::Valid => {
+                if state.set_broker_problem(None) {
+                    tracing::info!(subscription = name, "source and destinations are valid again");
+                }
+            }
+            Validity::Unknown => {}
+        }
+    }
+}
