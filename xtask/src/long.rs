@@ -1,6 +1,8 @@
 //! Commands that take minutes: measuring the hostile guests, the soak test, and fuzzing with coverage.
 
+use std::panic::resume_unwind;
 use std::process::Command;
+use std::thread;
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -18,19 +20,37 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     run(suite.env("PUMPHOUSE_WRITE_HOSTILE", "figures"))
 }
 
-/// `[--minutes N] [--seed N]`
+/// `[--minutes N] [--seed N] [--only embedded]`
 pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
-    let mut soak = cargo(&["test", "-p", "pumphouse-e2e", "--no-default-features"]);
-    soak.args(["--test", "embedded", "--", "soak::"]).env("PUMPHOUSE_SOAK_MINUTES", MINUTES);
+    let mut variables = vec![("PUMPHOUSE_SOAK_MINUTES", MINUTES)];
+    let mut test = vec!["test", "-p", "pumphouse-e2e"];
+    let mut suites: &[&str] = &["embedded", "cloud"];
     for option in arguments.chunks(2) {
         match option {
-            ["--minutes", minutes] => soak.env("PUMPHOUSE_SOAK_MINUTES", minutes),
-            ["--seed", seed] => soak.env("PUMPHOUSE_SOAK_SEED", seed),
-            _ => bail!("usage: cargo xtask soak [--minutes N] [--seed N]"),
-        };
+            ["--minutes", minutes] => variables.push(("PUMPHOUSE_SOAK_MINUTES", minutes)),
+            ["--seed", seed] => variables.push(("PUMPHOUSE_SOAK_SEED", seed)),
+            ["--only", "embedded"] => {
+                test.push("--no-default-features");
+                suites = &["embedded"];
+            }
+            _ => bail!("usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded]"),
+        }
     }
     guests::build()?;
-    run(&mut soak)
+    run(cargo(&test).arg("--no-run"))?;
+
+    // The suites mostly wait, so they run concurrently.
+    thread::scope(|scope| {
+        let mut running = Vec::new();
+        for suite in suites {
+            let mut soak = cargo(&test);
+            soak.args(["--test", suite, "--", "soak::"]).envs(variables.iter().copied());
+            running.push(scope.spawn(move || run(&mut soak)));
+        }
+        running
+            .into_iter()
+            .try_for_each(|soak| soak.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
 }
 
 /// `[TARGET] [--seconds N]`

@@ -24,8 +24,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   conformance              run the conformance suite and write docs/conformance.md
   bench [NAME]             run the benchmarks and print their ratios
   hostile [NAME]           measure the hostile guests, or those with such a name, and write docs/hostile.md
-  soak [--minutes N] [--seed N]
-                           check that no message is lost, with random settings, messages and restarts
+  soak [--minutes N] [--seed N] [--only embedded]
+                           check that no message is lost, with random settings, restarts and an operator
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";

@@ -20,6 +20,7 @@ mod host;
 mod log;
 mod port;
 pub mod script;
+pub mod soak;
 mod suite;
 mod test_env;
 mod wait;

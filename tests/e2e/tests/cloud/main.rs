@@ -14,6 +14,7 @@ mod common;
 mod lifecycle;
 mod pubsub;
 mod rocketmq;
+mod soak;
 mod sqs;
 mod tls;
 
@@ -27,6 +28,7 @@ fn main() -> std::process::ExitCode {
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
+            soak::TESTS,
             rocketmq::TESTS,
             pubsub::TESTS,
             sqs::TESTS,

@@ -27,7 +27,7 @@ pumphouse_e2e::tests! {
     [a_shared_dead_letter_queue_is_checked_once],
 }
 
-static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());
+pub(crate) static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());
 
 pub(crate) struct Sqs {
     prefix: String,
@@ -78,7 +78,7 @@ impl Broker for Sqs {
     }
 }
 
-fn call(queue: &str, operation: &str, mut input: Value) -> Value {
+pub(crate) fn call(queue: &str, operation: &str, mut input: Value) -> Value {
     let endpoint = SERVER.endpoint();
     input["QueueUrl"] = format!("{endpoint}/000000000000/{queue}").into();
     let response = block_on(raw::sqs(&endpoint, operation, &input)).unwrap();
@@ -95,7 +95,7 @@ fn send(queue: &str, key: &str, body: &Value) -> String {
     call(queue, "SendMessage", input)["MessageId"].as_str().unwrap().to_owned()
 }
 
-fn depth(queue: &str) -> u64 {
+pub(crate) fn depth(queue: &str) -> u64 {
     block_on(raw::sqs_depth(&SERVER.endpoint(), queue)).unwrap()
 }
 

@@ -7,48 +7,41 @@
 
 mod evidence;
 mod leaks;
+mod operator;
 mod plan;
 
 use std::collections::BTreeMap;
-use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, get};
+use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, get, soak};
 use serde_json::Value;
 
 use evidence::Evidence;
 use leaks::a_busy_host_leaks_neither_memory_nor_files;
+use operator::an_operator_loses_nothing_and_stalls_nobody;
 use plan::{Event, Message, Plan};
 
 pumphouse_e2e::tests! {
     every_message_reaches_its_handler,
+    an_operator_loses_nothing_and_stalls_nobody,
     a_busy_host_leaks_neither_memory_nor_files,
 }
 
-/// How many minutes the soak takes. `cargo xtask soak` sets it.
-const MINUTES_VARIABLE: &str = "PUMPHOUSE_SOAK_MINUTES";
 /// A round takes about fifteen seconds, and one that has begun is finished.
 const SHORT_RUN_MINUTES: f64 = 0.2;
 /// Much longer than a round's messages need, even on a busy machine.
 const MAX_DRAIN: Duration = Duration::from_secs(180);
 
 fn every_message_reaches_its_handler() {
-    let minutes = variable(MINUTES_VARIABLE).unwrap_or(SHORT_RUN_MINUTES);
-    let end = Instant::now() + Duration::from_secs_f64(minutes * 60.0);
-    let first = variable("PUMPHOUSE_SOAK_SEED").unwrap_or_else(rand::random::<u32>);
-    for seed in first.. {
+    let end = soak::end(SHORT_RUN_MINUTES);
+    for seed in soak::first_seed().. {
         println!("soak: repeat this round with `cargo xtask soak --seed {seed}`");
         println!("soak: {}", Round::new(seed).run());
         if Instant::now() > end {
             break;
         }
     }
-}
-
-fn variable<T: FromStr>(name: &str) -> Option<T> {
-    let text = std::env::var(name).ok()?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{name} is not a valid number: {text}")))
 }
 
 /// One seed's configuration and messages.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use pumphouse_e2e::soak::MINUTES_VARIABLE;
 use pumphouse_e2e::{Host, TestEnv, resident_bytes};
 use serde_json::{Value, json};
 
 use crate::common::work;
-use crate::soak::{MINUTES_VARIABLE, peek};
+use crate::soak::peek;
 
 /// Messages of each kind between two measurements. A long run finds smaller leaks.
 const MESSAGES: usize = 20;
