@@ -245,7 +245,8 @@ impl Inner {
                     drop(batch);
                     drop(probe);
                     self.capacity.yield_to_others().await;
-                    self.drain.run_until_cancelled(self.receives.wait_until_needed()).await;
+                    let needed = self.receives.wait_until_needed();
+                    self.stop_receiving.run_until_cancelled(needed).await;
                 }
                 Ok(deliveries) => {
                     failures = 0;

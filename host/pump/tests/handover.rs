@@ -11,7 +11,7 @@ use common::{CAPABILITIES, FakeHandler, Setup, counting_concurrency, eventually,
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Capabilities;
 use pumphouse_pump::Pump;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 fn replace(old: &Pump, setup: &Setup, concurrency: usize) -> Pump {
     let mut subscription = setup.subscription.clone();
@@ -61,4 +61,15 @@ async fn both_pumps_together_stay_within_the_concurrency() {
         eventually("all handled", || setup.source.left() == 0).await;
         assert_eq!(max.load(Ordering::SeqCst) as usize, concurrency);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_pump_finishes_when_its_open_receive_ends() {
+    let (handler, _) = counting_concurrency(Duration::ZERO);
+    let setup = setup(CAPABILITIES, 100, handler);
+    let pump = setup.start();
+    sleep(Duration::from_mins(1)).await;
+
+    pump.retire();
+    assert!(timeout(Duration::from_secs(20), pump.wait_until_finished()).await.is_ok());
 }
