@@ -9,8 +9,8 @@ use serde_json::Value;
 use tracing::Level;
 
 use super::{
-    Case, Holds, NotApplicable, Verdict, ack, case, defer, defer_then_ack, ensure_increasing,
-    reject, steps, user_headers,
+    Case, Holds, NotApplicable, SNS_HEADERS, Verdict, ack, case, defer, defer_then_ack,
+    ensure_increasing, reject, steps, user_headers,
 };
 use crate::allocations;
 use crate::backends::Role;
@@ -68,6 +68,7 @@ async fn counter_attribute(fixture: Fixture) -> Result<Verdict> {
     ensure_increasing(&host.calls.counts("m"))?;
     let actual = calls.first().map(|call| {
         let mut names: Vec<_> = call.message.headers.iter().map(|(n, _)| n.to_owned()).collect();
+        names.retain(|name| !SNS_HEADERS.contains(&name.as_str()));
         names.sort();
         names
     });

@@ -154,14 +154,15 @@ fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {
     copy.message.headers.text(name).unwrap_or_default()
 }
 
+/// The headers that come from an SNS envelope.
+const SNS_HEADERS: [&str; 2] = ["snsMessageId", "snsTimestamp"];
+
 /// The headers of a message without a copy's metadata and SNS's, sorted by name.
 fn user_headers(message: &Message) -> Headers {
     let mut pairs: Vec<_> = message
         .headers
         .iter()
-        .filter(|(name, _)| {
-            !RESERVED.contains(name) && !["snsMessageId", "snsTimestamp"].contains(name)
-        })
+        .filter(|(name, _)| !RESERVED.contains(name) && !SNS_HEADERS.contains(name))
         .map(|(name, value)| (name.to_owned(), value.clone()))
         .collect();
     pairs.sort_by(|first, other| first.0.cmp(&other.0));
