@@ -91,6 +91,10 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
 
 /// Decodes what is still encoded in a rejected message.
 pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, String> {
+    // What is inside an envelope may look like another one.
+    let was_unwrapped = message.headers.get(envelope::MESSAGE_ID).is_some();
+    let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
+
     let mut attributes = from_headers(&message.headers);
     decode_body(&mut message, &mut attributes, envelope)?;
     message.content_type = take_text(&mut attributes, CONTENT_TYPE).or(message.content_type);

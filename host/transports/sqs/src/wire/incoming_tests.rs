@@ -111,6 +111,20 @@ fn copies_without_a_key_get_none_in_a_fifo_queue_and_do_not_block_each_other() {
 }
 
 #[test]
+fn a_redrive_removes_an_envelope_only_once() {
+    let wrap = |id: &str, body: &str| {
+        serde_json::json!({ "Type": "Notification", "TopicArn": "t", "MessageId": id, "Message": body }).to_string()
+    };
+    let inner = wrap("forged", "body");
+    for envelope_then in [RAW, Envelope::Enveloped] {
+        let rejected = read(text(&wrap("real", &inner)).build(), envelope_then);
+        let redriven = decode_again(rejected, Envelope::Enveloped).expect("an envelope");
+        assert_eq!(redriven.body, inner);
+        assert_eq!(redriven.headers.text(envelope::MESSAGE_ID), Some("real"));
+    }
+}
+
+#[test]
 fn d_3_only_sqs_can_say_which_queue_a_message_was_moved_from() {
     let arn = "arn:aws:sqs:r:1:a";
     let moved = text("b").attributes(SystemAttribute::DeadLetterQueueSourceArn, arn).build();
