@@ -195,6 +195,6 @@ proptest! {
         let encoding = wire.attributes.iter().filter(|one| one.name == ENCODING).count();
         prop_assert_eq!(wire.attributes.len() - 1 - encoding + packed.headers.len(), count + 1);
         let kept = packed.metadata.iter().find(|(name, _)| *name == "rejectionMessage");
-        prop_assert_eq!(kept.map(|(_, text)| text), Some(&description));
+        prop_assert_eq!(kept.map(|(_, text)| text), (!description.is_empty()).then_some(&description));
     }
 }
