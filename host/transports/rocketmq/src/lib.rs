@@ -8,6 +8,9 @@
 //! - A lease is the pop's invisible time. It's never extended, because RocketMQ counts an extension as a delivery.
 //! - A deferral changes the invisible time.
 
+// Checking that the deeply nested types of the client are `Send` exceeds the default limit.
+#![recursion_limit = "256"]
+
 mod calls;
 mod capabilities;
 mod client;
