@@ -70,7 +70,8 @@ fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
         secrets.iter().map(|(name, value)| (join("grants.secrets", name), value.resolve()));
     for (key, value) in settings.chain(secrets) {
         if let Err(error) = value {
-            let message = format!("{error}; the host won't start without it");
+            let message =
+                format!("{error}; the handler's subscriptions wait until it is available");
             report.warn(&handler.key_path(&key), Problem::new(Code::Grant, message));
         }
     }

@@ -2,6 +2,12 @@
 //!
 //! The old pump finishes the messages that it has, however long that takes. The new one starts
 //! immediately, with the slots that the old one doesn't use.
+//!
+//! There are three ways to end a pump. Each does more than the one before:
+//!
+//! - [`Pump::retire`] starts no more receives, but handles the messages that it has received.
+//! - [`Pump::drain`] also releases the messages that wait for a call. Running calls continue.
+//! - [`Pump::stop`] also aborts the calls that exceed its timeout, and closes the source.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,18 +24,19 @@ use crate::shared_limit::SharedLimit;
 /// How often the new pump takes over the slots that the old one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What a pump passes on to its replacement, because both run for a while.
+/// State that the old and the new pump share while they overlap.
 #[derive(Clone)]
-pub(crate) struct Inherited {
+pub(crate) struct SharedState {
     /// The subscription's `concurrency`.
     pub(crate) calls: Arc<SharedLimit>,
     pub(crate) locked_keys: Arc<LockedKeys>,
     pub(crate) activity: Arc<ActivityRecorder>,
 }
 
-impl Default for Inherited {
+impl Default for SharedState {
     fn default() -> Self {
         Self {
+            // `Capacity::new` sets the real limit.
             calls: Arc::new(SharedLimit::new(1)),
             locked_keys: Arc::default(),
             activity: Arc::default(),
@@ -38,8 +45,8 @@ impl Default for Inherited {
 }
 
 impl Pump {
-    /// Starts no more receives. Unlike [`Pump::drain`], it still handles the messages that wait or
-    /// that an open receive returns, because releasing them would cost each a delivery.
+    /// Starts no more receives. Still handles the messages that wait or that an open receive
+    /// returns, because releasing them would cost each a delivery.
     pub fn retire(&self) {
         self.inner.health.set_condition(Condition::Draining);
         self.inner.stop_receiving.cancel();
@@ -55,16 +62,17 @@ impl Pump {
 
     /// Starts the pump that replaces this retired one. It receives nothing until [`Pump::resume`].
     ///
-    /// Together, the two stay within the new `concurrency`, and don't handle duplicates
-    /// concurrently. The counts in the status continue.
+    /// Together, the two stay within the new `concurrency`, and never handle two messages with
+    /// the same deduplication key at once. The counts in the status continue.
     #[must_use]
     pub fn start_replacement(&self, subscription: Subscription) -> Self {
-        let new = Self::start_with(subscription, self.inner.inherited.clone());
+        let new = Self::start_with(subscription, self.inner.shared_state.clone());
         let old = self.inner.clone();
         let mut withheld = new.inner.capacity.withhold(old.progress.in_flight());
         tokio::spawn(async move {
             while !withheld.is_empty() {
                 sleep(TAKEOVER_INTERVAL).await;
+                // Dropping a withheld permit gives its slot to the new pump.
                 withheld.truncate(old.progress.in_flight());
             }
         });

@@ -18,20 +18,21 @@ pub(crate) struct Pause {
 #[derive(Clone, Copy)]
 struct Hold {
     until: Instant,
-    /// When the first of the holds began between which no message was handled.
+    /// Start of the current run of holds. A handled message ends the run.
     since: Instant,
     /// The number of handled messages at that time.
     handled: u64,
 }
 
 impl Hold {
-    fn is_continued(&self, handled: u64) -> bool {
+    /// Whether this hold's run goes on. A minute without a hold ends it too.
+    fn is_same_run(&self, handled: u64) -> bool {
         self.handled == handled && self.until.elapsed() < STALLED_AFTER
     }
 }
 
 impl Pause {
-    /// Starts paused.
+    /// Starts paused, so that a subscription that must stay paused receives nothing at its start.
     pub(crate) fn new() -> Self {
         Self { is_paused: watch::Sender::new(true), hold: watch::Sender::new(None) }
     }
@@ -66,7 +67,7 @@ impl Pause {
         self.hold.send_modify(|hold| {
             let until = hold.map_or(now, |hold| hold.until).max(now + time);
             let since = match hold {
-                Some(hold) if hold.is_continued(handled) => hold.since,
+                Some(hold) if hold.is_same_run(handled) => hold.since,
                 Some(_) | None => now,
             };
             *hold = Some(Hold { until, since, handled });
@@ -92,12 +93,12 @@ impl Pause {
     /// Describes holds that keep the subscription from making progress.
     pub(crate) fn problem(&self, handled: u64) -> Option<String> {
         let hold = (*self.hold.borrow())?;
-        let stalled = hold.until.min(Instant::now()).saturating_duration_since(hold.since);
+        let held_for = hold.until.min(Instant::now()).saturating_duration_since(hold.since);
 
-        (hold.is_continued(handled) && stalled >= STALLED_AFTER).then(|| {
+        (hold.is_same_run(handled) && held_for >= STALLED_AFTER).then(|| {
             format!(
                 "the handler has held the subscription for {} s without handling a message; `pumphouse resume` ends a hold",
-                stalled.as_secs()
+                held_for.as_secs()
             )
         })
     }

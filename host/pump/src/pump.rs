@@ -19,7 +19,7 @@ use crate::activity::ActivityRecorder;
 use crate::breaker::Breaker;
 use crate::capacity::{Batch, Capacity, Slot};
 use crate::deduplicate::Deduplicator;
-use crate::handover::Inherited;
+use crate::handover::SharedState;
 use crate::health::{Health, receive_backoff};
 use crate::lanes::{Lanes, Requeued};
 use crate::pause::Pause;
@@ -54,7 +54,7 @@ pub(crate) struct Inner {
     pub(crate) progress: Arc<Progress>,
     pub(crate) health: Arc<Health>,
     pub(crate) activity: Arc<ActivityRecorder>,
-    pub(crate) inherited: Inherited,
+    pub(crate) shared_state: SharedState,
     pub(crate) stalls: StallDetector,
     pub(crate) breaker: Breaker,
     pub(crate) pause: Pause,
@@ -105,13 +105,13 @@ impl Pump {
     /// Starts a pump that receives nothing until [`Pump::resume`].
     #[must_use]
     pub fn start_paused(subscription: Subscription) -> Self {
-        Self::start_with(subscription, Inherited::default())
+        Self::start_with(subscription, SharedState::default())
     }
 
-    pub(crate) fn start_with(subscription: Subscription, inherited: Inherited) -> Self {
+    pub(crate) fn start_with(subscription: Subscription, shared_state: SharedState) -> Self {
         let progress = Arc::new(Progress::default());
         let (settle_queue, settler) = Settler::new(&subscription, progress.clone());
-        let inner = Arc::new(Inner::new(subscription, settle_queue, progress, inherited));
+        let inner = Arc::new(Inner::new(subscription, settle_queue, progress, shared_state));
         for _ in 0..inner.polls() {
             inner.tasks.spawn(inner.clone().run());
         }
@@ -145,7 +145,7 @@ impl Pump {
         self.inner.health.is_source_missing()
     }
 
-    /// Stops receiving. Calls in progress continue.
+    /// Stops receiving, and releases the messages that wait for a call. Calls in progress continue.
     pub fn drain(&self) {
         self.inner.drain.cancel();
         self.retire();
@@ -193,7 +193,7 @@ impl Inner {
         subscription: Subscription,
         settle_queue: SettleQueue,
         progress: Arc<Progress>,
-        inherited: Inherited,
+        shared_state: SharedState,
     ) -> Self {
         let health = Arc::new(Health::default());
         let drain = CancellationToken::new();
@@ -202,15 +202,15 @@ impl Inner {
                 &subscription,
                 progress.clone(),
                 health.clone(),
-                inherited.calls.clone(),
+                shared_state.calls.clone(),
             ),
             lanes: Lanes::default(),
-            deduplicator: Deduplicator::new(&subscription, inherited.locked_keys.clone()),
+            deduplicator: Deduplicator::new(&subscription, shared_state.locked_keys.clone()),
             settle_queue,
             progress,
             health,
-            activity: inherited.activity.clone(),
-            inherited,
+            activity: shared_state.activity.clone(),
+            shared_state,
             stalls: StallDetector::default(),
             breaker: Breaker::new(subscription.name.clone(), subscription.settings.circuit_breaker),
             pause: Pause::new(),

@@ -11,12 +11,14 @@ use pumphouse_contract::Mono;
 
 /// A subscription is stalled if it has had only setbacks for this long.
 const STALLED_AFTER: Duration = Duration::from_mins(1);
-/// A setback is forgotten if its message is overdue by this much. Another host has it then.
+/// Forget a setback if the message hasn't come back this long after it was due; another host
+/// probably took it.
 const FORGET_AFTER: Duration = Duration::from_mins(1);
-/// After this many failed removals in a row, the pump slows down. Each call would be repeated.
+/// After this many failed removals in a row, the pump slows down. Otherwise it would keep
+/// handling messages that will be delivered again.
 const MAX_FAILED_REMOVALS: u32 = 5;
 /// While the pump is slowed down, it receives nothing for this long after a failed removal.
-const PAUSE_AFTER_FAILED_REMOVAL: Duration = Duration::from_secs(5);
+const DELAY_AFTER_FAILED_REMOVAL: Duration = Duration::from_secs(5);
 
 /// A message that goes back to its source.
 #[derive(Debug)]
@@ -26,18 +28,18 @@ pub(crate) struct Setback {
     /// When that happened.
     pub(crate) at: Mono,
     /// The time until its next delivery.
-    pub(crate) returns_in: Duration,
+    pub(crate) redelivery_in: Duration,
 }
 
 impl Setback {
     fn expires_at(&self) -> Mono {
-        self.at.plus(self.returns_in).plus(FORGET_AFTER)
+        self.at.plus(self.redelivery_in).plus(FORGET_AFTER)
     }
 }
 
 /// The setbacks since the last removal.
 #[derive(Debug)]
-struct Series {
+struct Streak {
     first_at: Mono,
     last: Setback,
     expires_at: Mono,
@@ -52,7 +54,7 @@ struct Stuck {
 
 #[derive(Debug, Default)]
 struct State {
-    series: Option<Series>,
+    streak: Option<Streak>,
     stuck: Option<Stuck>,
     failed_removals: u32,
     last_failed_removal: Option<Mono>,
@@ -83,6 +85,8 @@ impl StallDetector {
         }
 
         let mut state = self.state();
+        // A removal resets everything except a stuck message. `take_if` forgets that too if it is
+        // the removed message, or if it hasn't come back in time.
         let mut stuck = state.stuck.take();
         stuck.take_if(|stuck| stuck.message_id == message_id || stuck.setback.expires_at() < now);
         self.has_setbacks.store(stuck.is_some(), Ordering::Relaxed);
@@ -92,14 +96,14 @@ impl StallDetector {
     pub(crate) fn record_setback(&self, setback: Setback) {
         let mut state = self.state();
         let (mut first_at, mut expires_at) = (setback.at, setback.expires_at());
-        if let Some(series) = state.series.take()
-            && setback.at <= series.expires_at
+        if let Some(streak) = state.streak.take()
+            && setback.at <= streak.expires_at
         {
-            first_at = series.first_at;
-            expires_at = expires_at.max(series.expires_at);
+            first_at = streak.first_at;
+            expires_at = expires_at.max(streak.expires_at);
         }
 
-        state.series = Some(Series { first_at, last: setback, expires_at });
+        state.streak = Some(Streak { first_at, last: setback, expires_at });
         self.has_setbacks.store(true, Ordering::Relaxed);
     }
 
@@ -127,13 +131,13 @@ impl StallDetector {
         if state.failed_removals < MAX_FAILED_REMOVALS {
             return None;
         }
-        Some(state.last_failed_removal?.plus(PAUSE_AFTER_FAILED_REMOVAL).since(now))
+        Some(state.last_failed_removal?.plus(DELAY_AFTER_FAILED_REMOVAL).since(now))
     }
 
     /// Why no messages are removed. `None` unless the subscription is stalled.
-    pub(crate) fn stall(&self, now: Mono) -> Option<String> {
+    pub(crate) fn stall_reason(&self, now: Mono) -> Option<String> {
         let state = self.state();
-        let Series { first_at, last, expires_at } = state.series.as_ref()?;
+        let Streak { first_at, last, expires_at } = state.streak.as_ref()?;
         let is_stalled = last.at.since(*first_at) >= STALLED_AFTER
             || state.failed_removals >= MAX_FAILED_REMOVALS;
         if !is_stalled || *expires_at < now {

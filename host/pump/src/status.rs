@@ -11,7 +11,7 @@ use crate::process::Job;
 use crate::pump::Inner;
 use crate::stall::Setback;
 
-/// A pump is stalled if it waits this much longer than a call may take.
+/// A pump is stalled if nothing moves for the handler's deadline plus this.
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
 impl Inner {
@@ -19,7 +19,7 @@ impl Inner {
         let (condition, problem) = match self.health.status() {
             stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
             _ if self.is_paused() => (Condition::Paused, None),
-            (Condition::Running, _) => self.judge_progress(),
+            (Condition::Running, _) => self.condition_while_running(),
             other => other,
         };
         let version = self.subscription.handler.version();
@@ -35,7 +35,7 @@ impl Inner {
     }
 
     /// The condition and the problem of a pump whose broker answers.
-    fn judge_progress(&self) -> (Condition, Option<String>) {
+    fn condition_while_running(&self) -> (Condition, Option<String>) {
         if self.breaker.is_open() {
             let problem = "the handler fails for nearly every message";
             return (Condition::Probing, Some(problem.to_owned()));
@@ -47,14 +47,16 @@ impl Inner {
         }
 
         let stuck = self.stalls.stuck_message(self.now());
-        match long_hold.or_else(|| self.stalls.stall(self.now())).or_else(|| self.endless_wait()) {
+        let stall = long_hold.or_else(|| self.stalls.stall_reason(self.now()));
+        match stall.or_else(|| self.blocked_reason()) {
+            // A stuck message is the more specific cause.
             Some(stall) => (Condition::Stalled, stuck.or(Some(stall))),
             None => (Condition::Running, stuck),
         }
     }
 
-    /// Describes a wait that keeps messages from being settled or received at all.
-    fn endless_wait(&self) -> Option<String> {
+    /// Why the pump settles or receives nothing at all, if it is blocked.
+    fn blocked_reason(&self) -> Option<String> {
         let max_wait = self.subscription.settings.lease.deadline.saturating_add(MAX_EXTRA_WAIT);
         if self.now().since(self.stalls.last_removal()) <= max_wait {
             return None;
@@ -69,7 +71,7 @@ impl Inner {
         let idle = self.now().since(self.health.last_receive());
         (idle > max_wait).then(|| {
             let seconds = idle.as_secs();
-            format!("nothing was received for {seconds} s, because the tenant's limits are used up")
+            format!("nothing was received for {seconds} s, probably because the tenant's limits are used up")
         })
     }
 
@@ -84,9 +86,9 @@ impl Inner {
     }
 
     /// Records that a message can't be removed until an operator acts.
-    pub(crate) fn record_stuck(&self, delivery: &Delivery, cause: &str, returns_in: Duration) {
+    pub(crate) fn record_stuck(&self, delivery: &Delivery, cause: &str, redelivery_in: Duration) {
         let cause = format!("message {} is stuck: {cause}", short_id(delivery));
-        self.stalls.record_stuck(&delivery.message.id, self.setback(&cause, returns_in));
+        self.stalls.record_stuck(&delivery.message.id, self.setback(&cause, redelivery_in));
     }
 
     pub(crate) fn record_failed_settlement(
@@ -96,21 +98,21 @@ impl Inner {
         failure: SettleFailure,
         text: &str,
     ) {
-        let returns_in = delivery.lease.left(self.now());
+        let redelivery_in = delivery.lease.left(self.now());
         let verb = if action == Action::Ack { "remove" } else { "release" };
         let cause = format!("the broker didn't {verb} a message: {text}");
-        self.stalls.record_setback(self.setback(&cause, returns_in));
+        self.stalls.record_setback(self.setback(&cause, redelivery_in));
 
         if action == Action::Ack && failure != SettleFailure::Gone {
             self.stalls.record_failed_removal(self.now());
         }
         if failure == SettleFailure::Refused {
             let cause = format!("the broker refuses to {verb} it: {text}");
-            self.record_stuck(delivery, &cause, returns_in);
+            self.record_stuck(delivery, &cause, redelivery_in);
         }
     }
 
-    fn setback(&self, cause: &str, returns_in: Duration) -> Setback {
-        Setback { cause: shorten(cause, MAX_TEXT_BYTES), at: self.now(), returns_in }
+    fn setback(&self, cause: &str, redelivery_in: Duration) -> Setback {
+        Setback { cause: shorten(cause, MAX_TEXT_BYTES), at: self.now(), redelivery_in }
     }
 }

@@ -232,8 +232,8 @@ pub(crate) struct Status {
     /// Only check whether the host, its configuration and all subscriptions work; if not, say why and exit with 1
     #[arg(long)]
     pub(crate) ready: bool,
-    /// With --ready, check only this subscription and its handler
-    #[arg(long, value_name = "NAME", requires = "ready")]
+    /// Show or check only this subscription and its handler
+    #[arg(long, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
     /// Print JSON
     #[arg(long)]

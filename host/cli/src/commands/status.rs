@@ -42,6 +42,9 @@ const QUEUES: &[(Column, &str)] = &[
     (Left("NOTE"), "is_destination"),
 ];
 
+/// The condition of a handler that isn't ready.
+const HAS_PROBLEM: &str = "problem";
+
 const WAITING_UNKNOWN: &str = "
 WAITING is - if the broker didn't report it. These brokers show their backlog elsewhere:
   Pub/Sub   subscription/num_undelivered_messages in Cloud Monitoring
@@ -49,16 +52,19 @@ WAITING is - if the broker didn't report it. These brokers show their backlog el
 
 pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     let client = Client::find(&arguments.host);
+    let select = |status: Value| match &arguments.subscription {
+        Some(name) => only_subscription(&status, name),
+        None => Ok(status),
+    };
+
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        let mut status = client.get("/status")?;
-        if let Some(name) = &arguments.subscription {
-            status = only_subscription(&status, name)?;
-        }
+        let status = select(client.get("/status")?)?;
         return Ok(show_readiness(&not_ready(&client.readiness()?, &status), arguments.json));
     }
-    let response: Value = client?.get("/status?waiting=true")?;
+
+    let response = select(client?.get("/status?waiting=true")?)?;
     if arguments.json {
         print(&response);
         return Ok(Exit::Done);
@@ -81,12 +87,19 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
+fn find<'a>(status: &'a Value, key: &str, name: &str) -> Option<&'a Value> {
+    list(status, key).iter().find(|entry| text(entry, "name") == name)
+}
+
+pub(super) fn find_subscription<'a>(status: &'a Value, name: &str) -> Result<&'a Value> {
+    find(status, "subscriptions", name)
+        .ok_or_else(|| anyhow!("unknown subscription {name:?}; `pumphouse status` lists them"))
+}
+
 /// The part of the status that is about one subscription and its handler.
 fn only_subscription(status: &Value, name: &str) -> Result<Value> {
-    let find = |key, name: &str| list(status, key).iter().find(|entry| text(entry, "name") == name);
-    let subscription = find("subscriptions", name)
-        .ok_or_else(|| anyhow!("unknown subscription {name:?}; `pumphouse status` lists them"))?;
-    let handlers = Vec::from_iter(find("handlers", &text(subscription, "handler")));
+    let subscription = find_subscription(status, name)?;
+    let handlers = Vec::from_iter(find(status, "handlers", &text(subscription, "handler")));
     Ok(json!({ "subscriptions": [subscription], "handlers": handlers }))
 }
 
@@ -112,7 +125,7 @@ fn not_ready(readiness: &Value, status: &Value) -> Vec<Value> {
     }
     for handler in list(status, "handlers") {
         if let Some(problem) = handler.get("problem").filter(|it| it.is_string()) {
-            entries.push(entry(&text(handler, "name"), "rejected", Some(problem)));
+            entries.push(entry(&text(handler, "name"), HAS_PROBLEM, Some(problem)));
         }
     }
     entries
@@ -125,7 +138,11 @@ fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
     } else {
         print(if is_ready { "ready" } else { "not ready" });
         for entry in not_ready {
-            print(format!("  {} is {}", text(entry, "name"), text(entry, "condition")));
+            let name = text(entry, "name");
+            print(match &*text(entry, "condition") {
+                HAS_PROBLEM | "running" => format!("  {name} has a problem"),
+                condition => format!("  {name} is {condition}"),
+            });
             let problem = entry.get("problem").and_then(Value::as_str).unwrap_or_default();
             problem.lines().for_each(|line| print(format!("    {}", Escaped(line))));
         }
@@ -164,8 +181,8 @@ mod tests {
         let status = json!({
             "configuration_problem": "unknown key",
             "subscriptions": [
-                { "name": "good", "condition": "running", "problem": null },
-                { "name": "paused", "condition": "paused", "problem": null },
+                { "name": "good", "healthy": true, "condition": "running", "problem": null },
+                { "name": "paused", "healthy": true, "condition": "paused", "problem": null },
                 { "name": "new", "condition": "starting", "problem": null },
                 { "name": "stuck", "condition": "running", "problem": "can't delete" },
             ],

@@ -1,15 +1,19 @@
 //! Finds the address and the token of the host that a command talks to.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::path::Path;
 
 use anyhow::{Context, Result};
 use pumphouse_config::{Config, Secret};
 
 use crate::args::HostOptions;
+use crate::exit::InvalidConfig;
 use crate::host;
 use crate::host::token::{FoundToken, link_path};
 
 pub(super) const TOKEN_VARIABLE: &str = "PUMPHOUSE_ADMIN_TOKEN";
+const USE_ADMIN: &str = "a running host keeps its earlier configuration; reach it with --admin ADDRESS, by default \
+     --admin 127.0.0.1:9180";
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Target {
@@ -22,7 +26,7 @@ impl Target {
     pub(super) fn find(options: &HostOptions) -> Result<Self> {
         let mut target = match &options.admin {
             Some(address) => Self::at_address(address, options)?,
-            None => Self::from_config(&host::load(options.config.path())?.config)?,
+            None => Self::from_config(&load_config(options.config.path())?)?,
         };
 
         if std::env::var_os(TOKEN_VARIABLE).is_some_and(|value| !value.is_empty()) {
@@ -36,7 +40,7 @@ impl Target {
             "can't reach the host, because the configuration has admin.listen = \"off\"",
         )?;
         let address = local_address(listen);
-        Ok(Self::choose(&address.to_string(), &[address], FoundToken::of_host(&config.host)))
+        Ok(Self::choose(&address.to_string(), &[address], FoundToken::from_config(&config.host)))
     }
 
     /// Works without a valid configuration, so that a host with a rejected file can be reached.
@@ -46,9 +50,9 @@ impl Target {
         let resolved: Vec<_> = resolved.map(local_address).collect();
 
         let link = resolved.first().and_then(|address| link_path(address.port()));
-        let linked = link.and_then(|state| FoundToken::in_state(&state));
+        let linked = link.and_then(|state| FoundToken::from_state_directory(&state));
         let loaded = host::load(options.config.path()).ok();
-        let configured = loaded.and_then(|loaded| FoundToken::of_host(&loaded.config.host));
+        let configured = loaded.and_then(|loaded| FoundToken::from_config(&loaded.config.host));
         Ok(Self::choose(address, &resolved, linked.into_iter().chain(configured)))
     }
 
@@ -70,6 +74,17 @@ impl Target {
             }
         }
         Self { address: name.to_owned(), token: None }
+    }
+}
+
+/// If the file has errors, also says how to reach the host without it.
+fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
+    match host::load(path) {
+        Ok(loaded) => Ok(loaded.config),
+        Err(InvalidConfig(errors)) if path.is_file() => {
+            Err(InvalidConfig(format!("{}\n{USE_ADMIN}", errors.trim_end())))
+        }
+        Err(error) => Err(error),
     }
 }
 

@@ -65,6 +65,7 @@ impl Registry {
             let is_paused = pauses.starts_paused(name, *paused);
             let old = subscriptions.remove(name);
             if let Some(old) = &old {
+                // A retired pump would still call the handler for the messages that it has received.
                 if is_paused {
                     old.set_paused(true);
                 }
@@ -82,6 +83,7 @@ impl Registry {
     pub(crate) fn remove(&self, name: &str, services: &Services) {
         let mut subscriptions = lock(&self.subscriptions);
         if let Some(old) = subscriptions.remove(name) {
+            // The drain wins over `retire`: waiting messages are released, not handled.
             old.drain();
             self.retire(&old, services);
         }

@@ -14,8 +14,8 @@ use crate::host::registry::Registry;
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs until the host stops. Reads the content instead of watching the metadata, because
-/// Kubernetes rotates a secret by replacing a link to its folder.
-pub(crate) async fn watch(registry: Arc<Registry>) {
+/// Kubernetes rotates a secret by swapping a symlink.
+pub(crate) async fn poll_files(registry: Arc<Registry>) {
     while registry.closing.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
         let active = registry.active();
         let _ = spawn_blocking(move || update_handlers(&active)).await;

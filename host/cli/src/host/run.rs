@@ -62,7 +62,7 @@ pub(crate) async fn run(watch: Watch, loaded: Loaded, is_paused: bool) -> Result
         tokio::spawn(serve_admin(listener, ports, stop.clone()))
     });
     let usage = tokio::spawn(usage::log(services.sandbox.clone(), stop.clone()));
-    tokio::spawn(rotation::watch(registry.clone()));
+    tokio::spawn(rotation::poll_files(registry.clone()));
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
         subscriptions = registry.list().len(),

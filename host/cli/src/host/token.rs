@@ -1,8 +1,8 @@
 //! The admin token: how a host gets it, and how the commands of the same user find it.
 //!
 //! Without `host.admin.token`, a host generates a token at each start and writes it to its state
-//! directory, next to its address. For commands that know only the address, it also links that
-//! directory in the user's home. See ADR 30.
+//! directory, next to its address. It also creates a symlink to that directory in the user's home,
+//! so that a command can find the token from the port alone. See ADR 30.
 
 use std::fs;
 use std::io::{self, Write};
@@ -28,7 +28,8 @@ pub(super) struct AdminToken {
 }
 
 impl AdminToken {
-    /// Reads or generates the token. The caller must hold the state directory and the address.
+    /// Reads or generates the token. The caller must have locked the state directory and bound the
+    /// port.
     pub(super) fn open(host: &Host, address: SocketAddr) -> Result<Self> {
         let secret = match &host.admin_token {
             Some(secret) => {
@@ -40,7 +41,7 @@ impl AdminToken {
         };
 
         let (sender, current) = watch::channel(secret.resolve_token().context("host.admin.token")?);
-        tokio::spawn(follow(secret, sender));
+        tokio::spawn(poll_token(secret, sender));
         Ok(Self { current, link: create_link(&host.state, address.port()) })
     }
 
@@ -60,8 +61,8 @@ impl Drop for AdminToken {
 fn generate(state: &Path, address: SocketAddr) -> Result<Secret> {
     let file = state.join(TOKEN_FILE);
     let token = format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>());
-    let written = replace(&file, &token)
-        .and_then(|()| replace(&state.join(ADDRESS_FILE), &address.to_string()));
+    let written = write_atomically(&file, &token)
+        .and_then(|()| write_atomically(&state.join(ADDRESS_FILE), &address.to_string()));
 
     match written {
         Ok(()) => {}
@@ -75,7 +76,7 @@ fn generate(state: &Path, address: SocketAddr) -> Result<Secret> {
 }
 
 /// Replaces a file with a private one. Readers see the old or the new line.
-fn replace(path: &Path, line: &str) -> io::Result<()> {
+fn write_atomically(path: &Path, line: &str) -> io::Result<()> {
     let temporary = path.with_extension("new");
     let _ = fs::remove_file(&temporary);
 
@@ -85,7 +86,7 @@ fn replace(path: &Path, line: &str) -> io::Result<()> {
 }
 
 /// Publishes each new value of the secret. Keeps the token while its file is missing or invalid.
-async fn follow(secret: Secret, token: watch::Sender<String>) {
+async fn poll_token(secret: Secret, token: watch::Sender<String>) {
     let mut has_warned = false;
     while !token.is_closed() {
         tokio::time::sleep(READ_INTERVAL).await;
@@ -109,7 +110,7 @@ async fn follow(secret: Secret, token: watch::Sender<String>) {
     }
 }
 
-/// `None` without a writable home. The commands then need the configuration file.
+/// Returns `None` if the user has no writable home directory. The commands then need the configuration file.
 fn create_link(state: &Path, port: u16) -> Option<PathBuf> {
     let link = link_path(port)?;
     fs::create_dir_all(link.parent()?).ok()?;
@@ -118,7 +119,7 @@ fn create_link(state: &Path, port: u16) -> Option<PathBuf> {
     Some(link)
 }
 
-/// The link to the state directory of the user's host with this port.
+/// Where this user's host on this port puts the symlink to its state directory.
 pub(crate) fn link_path(port: u16) -> Option<PathBuf> {
     let configured = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from);
     let directory = configured
@@ -136,15 +137,17 @@ pub(crate) struct FoundToken {
 
 impl FoundToken {
     /// The token that the last host with this state directory generated.
-    pub(crate) fn in_state(state: &Path) -> Option<Self> {
+    pub(crate) fn from_state_directory(state: &Path) -> Option<Self> {
         let listen = fs::read_to_string(state.join(ADDRESS_FILE)).ok()?.trim().parse().ok()?;
         let token = Secret::File(state.join(TOKEN_FILE)).resolve_token().ok()?;
         Some(Self { listen, token })
     }
 
     /// The token of the host with this configuration.
-    pub(crate) fn of_host(host: &Host) -> Option<Self> {
-        let Some(secret) = &host.admin_token else { return Self::in_state(&host.state) };
+    pub(crate) fn from_config(host: &Host) -> Option<Self> {
+        let Some(secret) = &host.admin_token else {
+            return Self::from_state_directory(&host.state);
+        };
         Some(Self { listen: host.admin_listen?, token: secret.resolve_token().ok()? })
     }
 }

@@ -1,5 +1,4 @@
-//! Repeats the start's checks of a subscription's source and destinations while it runs. Someone else can delete or
-//! change them, and receiving and publishing don't always fail then.
+//! Repeats the startup checks, because a deleted or changed queue doesn't always cause an error.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +37,7 @@ async fn repeat(
         // The jitter spreads the requests of subscriptions that started together.
         sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
 
+        // Subscriptions share destinations. `validate` reuses a destination's result if it is newer than `interval`.
         match Box::pin(transports.validate(&subscription, interval)).await {
             Validity::Invalid(problem) => {
                 if state.set_broker_problem(Some(problem.clone())) {

@@ -20,6 +20,8 @@ use crate::RateLimiter;
 const ABANDON_AFTER: Duration = Duration::from_secs(30);
 const MAX_RESULTS_PER_STATUS: usize = 1_000;
 const AUDIT: &str = "pumphouse::audit";
+const UNKNOWN_ID: &str = "no dead letter with this id was found; it may already have been redriven or discarded, or \
+     another reader may hold it";
 
 pub(super) struct Job {
     pub(super) id: String,
@@ -124,6 +126,13 @@ impl Job {
         self.stopping.run_until_cancelled(wait).await.filter(|_| !self.stopping.is_cancelled())
     }
 
+    /// Spaces entries evenly. [`Job::wait_to_begin`] allows several at a time, slightly before they are due.
+    pub(super) async fn wait_for_rate(&self) {
+        if let Some(rate_limiter) = &self.rate_limiter {
+            rate_limiter.wait_to_call().await.start_call();
+        }
+    }
+
     pub(super) async fn wait(&self, skip: usize, wait: Duration) -> JobStatus {
         self.waiters.send_modify(|waiters| *waiters += 1);
         let _waiter = Waiter(&self.waiters);
@@ -209,8 +218,7 @@ impl Job {
         let unknown =
             lock(&self.ids_without_result).take().filter(|_| has_read_all && !self.is_scan());
         for id in unknown.into_iter().flatten() {
-            let detail =
-                "no dead letter with this id was found; another reader may hold it".to_owned();
+            let detail = UNKNOWN_ID.to_owned();
             self.add_result(EntryReport { id, result: EntryResult::NotFound, detail });
         }
         self.ended.cancel();

@@ -326,6 +326,8 @@ impl<'a> Pass<'a> {
         {
             return Err(format!("{} has the same ordering key and must succeed first", first.id));
         }
+
+        self.job.wait_for_rate().await;
         // Another host may have received it meanwhile.
         if reader.is_some_and(|it| it.has_lost(&entry.id)) {
             return Err("its lease ended before its turn; repeat the command".to_owned());

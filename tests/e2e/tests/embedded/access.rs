@@ -159,6 +159,10 @@ fn errors_in_the_configuration_quote_no_lines_of_it() {
 
     let readiness = get_with_token(&(env.admin() + "/readyz"), "").unwrap();
     assert_eq!((readiness.status, readiness.json()), (200, json!({ "status": "ready" })));
+    for command in [&["status"][..], &["pause", "work"], &["dead-letters"]] {
+        let output = run(&mut env.pumphouse(command), "");
+        assert!(output.code == 78 && output.stderr.contains("--admin ADDRESS"), "{output:#?}");
+    }
     let status = run(&mut env.pumphouse(&["status", "--admin", &env.admin()]), "").ok().stdout;
     for text in [status, host.log.text(), env.command("run", &[]).stderr] {
         assert!(text.contains("key_0") && !text.contains("hunter2"), "{text}");

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{Write, stderr};
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use pumphouse_e2e::script::{done, done_after, reject, reject_until_redriven};
 use pumphouse_e2e::{
@@ -19,6 +19,8 @@ use crate::common::{set, work};
 pumphouse_e2e::tests! {
     d_8_the_description_the_documentation_and_the_api_agree,
     ctrl_c_stops_a_redrive_and_a_repeat_finishes_it,
+    a_rate_allows_no_burst_at_the_start,
+    an_unknown_subscription_is_an_error_unless_it_has_dead_letters,
     a_body_can_be_corrected_and_a_discard_needs_confirmation,
     a_full_disk_fails_each_entry_and_loses_none,
     a_pause_lasts_across_reloads_and_restarts,
@@ -95,6 +97,35 @@ fn ctrl_c_stops_a_redrive_and_a_repeat_finishes_it() {
     assert_eq!((env.done_ids().len(), set(&env.done_ids()).len()), (60, 60));
 }
 
+fn a_rate_allows_no_burst_at_the_start() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    poison(&env, &host, &vec![reject_until_redriven(&done()); 5]);
+
+    let start = Instant::now();
+    let _ = post(&(env.admin() + "/v1/dead-letters/redrive"), &json!({ "all": true, "rate": 20 }));
+    host.wait_until(TIMEOUT, "five calls", || env.done_ids().len() == 5);
+    assert!(start.elapsed() >= Duration::from_millis(200), "{:?}", start.elapsed());
+}
+
+fn an_unknown_subscription_is_an_error_unless_it_has_dead_letters() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    let _ = env.dead_letters(&["list", "--subscription", "work"]).ok();
+    let ids = poison(&env, &host, &[reject()]);
+    for command in [&[][..], &["list"], &["show"], &["export"], &["redrive"], &["discard", "-y"]] {
+        let output = env.dead_letters(&[command, &["--subscription", "wrok"]].concat());
+        assert!(output.code == 1 && output.stderr.contains("unknown subscription"), "{output:#?}");
+    }
+
+    env.configure(&work(DEAD_LETTER).replace("subscriptions.work", "subscriptions.renamed"));
+    host.wait_until(TIMEOUT, "the reload", || {
+        env.command("status", &["--subscription", "work"]).code == 1
+    });
+    let exported = env.dead_letters(&["export", "--subscription", "work"]).ok().stdout;
+    assert!(exported.contains(&ids[0]), "{exported}");
+}
+
 fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
     let mut env = TestEnv::with_host("log.level = \"error\"", &work(DEAD_LETTER));
     env.set_var("SUDO_USER", "alice");
@@ -103,6 +134,8 @@ fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
     fs::write(env.path("body"), "{}").unwrap();
     assert_eq!(env.dead_letters(&["redrive", "--all", "--with-body", "body"]).code, 1);
     let _ = env.dead_letters(&["redrive", &ids[0], "--with-body", "body"]).ok();
+    let repeated = env.dead_letters(&["redrive", &ids[0]]);
+    assert!(repeated.stdout.contains("already have been redriven or discarded"), "{repeated:#?}");
     let audit = host.wait_for_line("dead-letter job started");
     assert_eq!(audit.field("operator"), "alice from 127.0.0.1");
     assert!(audit.text.contains(r#""replaces_body":true"#), "{audit:?}");

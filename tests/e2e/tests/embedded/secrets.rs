@@ -44,6 +44,9 @@ fn wait_for_lengths(env: &TestEnv, host: &Host, expected: &[&str]) {
 
 fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     let env = TestEnv::new(&(work("") + BETA));
+    let checked = env.command("check", &["--json"]).ok().stdout;
+    assert!(checked.contains("the handler's subscriptions wait until"), "{checked}");
+
     let host = env.spawn();
     host.wait_until(3 * TIMEOUT, "the problem", || {
         let problem = &host.status_of("subscriptions", "beta")["problem"];
@@ -54,6 +57,8 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     assert_eq!(host.readiness(), 200);
     let exit_code = |name| env.command("status", &["--ready", "--subscription", name]).code;
     assert_eq!(["work", "beta", "unknown"].map(exit_code), [0, 1, 1]);
+    let tables = env.command("status", &["--subscription", "work"]).ok().stdout;
+    assert!(tables.contains("acme/work") && !tables.contains("beta"), "{tables}");
 
     rotate(&env, "ten bytes.");
     wait_for_lengths(&env, &host, &["10"]);
@@ -70,6 +75,8 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     host.wait_until(TIMEOUT, "the problem", || {
         host.status_of("handlers", "beta/length")["problem"].is_string()
     });
+    let readiness = env.command("status", &["--ready"]).stdout;
+    assert!(readiness.contains("beta/length has a problem"), "{readiness}");
     env.publish("beta", &json!("length"));
     wait_for_lengths(&env, &host, &["10", "12", "12"]);
     assert_eq!(host.stop(), 0);

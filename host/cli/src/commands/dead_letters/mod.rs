@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use self::job::{Ending, Results};
 use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, RedriveOptions};
 use crate::commands::client::{Client, encode};
+use crate::commands::status::find_subscription;
 use crate::exit::{Exit, note, print, try_print};
 
 const PAGE_SIZE: usize = 1_000;
@@ -36,6 +37,8 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
 
     let client = Client::find(&arguments.host)?;
     let selected = Selected { client: &client, filter, all, as_json: arguments.json };
+    selected.check_subscription()?;
+
     let must_scan = match &arguments.command {
         Some(Redrive(options)) => return selected.redrive(options),
         Some(Discard(options)) => return selected.discard(options),
@@ -83,6 +86,16 @@ impl Selected<'_> {
     /// Whether messages that the host doesn't know can't change the selection.
     fn is_exact(&self) -> bool {
         self.filter.ids.is_some() || self.filter.missing
+    }
+
+    /// Fails if the filter names an unknown subscription and matches nothing. A removed subscription may still have dead
+    /// letters.
+    fn check_subscription(&self) -> Result<()> {
+        let Some(name) = &self.filter.subscription else { return Ok(()) };
+        match find_subscription(&self.client.get("/status")?, name) {
+            Err(error) if self.entries(1)?.entries.is_empty() => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     fn scan(&self) -> Result<Ending> {
