@@ -1,6 +1,6 @@
 //! Replaces a pump when its subscription's settings change.
 //!
-//! The old pump finishes the messages that it has, however long that takes. The new one starts
+//! The old pump finishes its calls, however long that takes. The new one starts
 //! immediately, with the slots that the old one doesn't use.
 //!
 //! There are three ways to end a pump. Each does more than the one before:
@@ -13,14 +13,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::Condition;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::activity::ActivityRecorder;
 use crate::deduplicate::LockedKeys;
+use crate::pause::SharedHold;
 use crate::pump::Pump;
 use crate::settings::Subscription;
 use crate::shared_limit::SharedLimit;
+use crate::stall::StallDetector;
 
+/// How long a retired pump may start calls, with its old settings and secrets. Longer than an open
+/// receive waits.
+const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often the new pump takes over the slots that the old one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -31,6 +36,8 @@ pub(crate) struct SharedState {
     pub(crate) calls: Arc<SharedLimit>,
     pub(crate) locked_keys: Arc<LockedKeys>,
     pub(crate) activity: Arc<ActivityRecorder>,
+    pub(crate) stalls: Arc<StallDetector>,
+    pub(crate) hold: SharedHold,
 }
 
 impl Default for SharedState {
@@ -40,6 +47,8 @@ impl Default for SharedState {
             calls: Arc::new(SharedLimit::new(1)),
             locked_keys: Arc::default(),
             activity: Arc::default(),
+            stalls: Arc::default(),
+            hold: SharedHold::default(),
         }
     }
 }
@@ -53,19 +62,24 @@ impl Pump {
         self.inner.subscription.source.interrupt();
     }
 
-    /// Waits until a retired or draining pump has settled all its messages. Aborts no call. Call
-    /// [`Pump::stop`] afterwards, to close the source. Cancel-safe.
+    /// Waits until a retired or draining pump has settled all its messages. Aborts no call, but
+    /// releases the messages that still wait after 30 seconds. Call [`Pump::stop`] afterwards, to
+    /// close the source.
     pub async fn wait_until_finished(&self) {
         self.inner.tasks.close();
-        self.inner.tasks.wait().await;
+        if timeout(RETIREMENT_GRACE, self.inner.tasks.wait()).await.is_err() {
+            self.drain();
+            self.inner.tasks.wait().await;
+        }
     }
 
-    /// Starts the pump that replaces this retired one. It receives nothing until [`Pump::resume`].
+    /// Starts the pump that replaces this retired one.
     ///
     /// Together, the two stay within the new `concurrency`, and never handle two messages with
-    /// the same deduplication key at once. The counts in the status continue.
+    /// the same deduplication key at once. A hold continues, and so do the counts and the
+    /// problems in the status.
     #[must_use]
-    pub fn start_replacement(&self, subscription: Subscription) -> Self {
+    pub fn start_replacement(&self, subscription: Subscription, is_paused: bool) -> Self {
         let new = Self::start_with(subscription, self.inner.shared_state.clone());
         let old = self.inner.clone();
         let mut withheld = new.inner.capacity.withhold(old.progress.in_flight());
@@ -76,6 +90,10 @@ impl Pump {
                 withheld.truncate(old.progress.in_flight());
             }
         });
+
+        if !is_paused {
+            new.inner.pause.unpause();
+        }
         new
     }
 }

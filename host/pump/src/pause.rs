@@ -11,12 +11,15 @@ const STALLED_AFTER: Duration = Duration::from_mins(1);
 /// Whether a subscription is paused or held.
 pub(crate) struct Pause {
     is_paused: watch::Sender<bool>,
-    hold: watch::Sender<Option<Hold>>,
+    hold: SharedHold,
 }
+
+/// The hold of a subscription. It outlasts a reload.
+pub(crate) type SharedHold = watch::Sender<Option<Hold>>;
 
 /// The latest hold. It may be over.
 #[derive(Clone, Copy)]
-struct Hold {
+pub(crate) struct Hold {
     until: Instant,
     /// Start of the current run of holds. A handled message ends the run.
     since: Instant,
@@ -33,8 +36,8 @@ impl Hold {
 
 impl Pause {
     /// Starts paused, so that a subscription that must stay paused receives nothing at its start.
-    pub(crate) fn new() -> Self {
-        Self { is_paused: watch::Sender::new(true), hold: watch::Sender::new(None) }
+    pub(crate) fn new(hold: SharedHold) -> Self {
+        Self { is_paused: watch::Sender::new(true), hold }
     }
 
     pub(crate) fn is_paused(&self) -> bool {
@@ -45,9 +48,14 @@ impl Pause {
         self.is_paused.send_replace(true);
     }
 
+    /// Ends a pause, but not a hold.
+    pub(crate) fn unpause(&self) {
+        self.is_paused.send_replace(false);
+    }
+
     /// Ends a pause and a hold.
     pub(crate) fn resume(&self) {
-        self.is_paused.send_replace(false);
+        self.unpause();
         self.hold.send_replace(None);
     }
 

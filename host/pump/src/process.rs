@@ -99,8 +99,7 @@ impl Inner {
             }
             key_lock = None;
             self.prepare_retry(&mut job);
-            // After a reload, holds must not keep a message with the old settings forever.
-            if self.is_releasing() || self.stop_receiving.is_cancelled() {
+            if self.is_releasing() {
                 break Err(MustRelease);
             }
         };
@@ -137,13 +136,12 @@ impl Inner {
         disposition
     }
 
-    /// Forgets a call that the handler ended with a hold. The message may reach a newer version afterwards.
+    /// Forgets a call that the handler ended with a hold.
     fn prepare_retry(&self, job: &mut Job<'_>) {
         self.show_in_tail(job, Outcome::Defer(None));
         self.capacity.add_received(1);
         job.call = None;
         job.retries_after_hold = false;
-        job.version = self.subscription.handler.version();
     }
 
     /// Records what happens to a message, for `status` and `tail`.

@@ -29,6 +29,8 @@ pub(crate) struct Setback {
     pub(crate) at: Mono,
     /// The time until its next delivery.
     pub(crate) redelivery_in: Duration,
+    /// Whether the handler chose to defer it.
+    pub(crate) is_deferral: bool,
 }
 
 impl Setback {
@@ -42,6 +44,8 @@ impl Setback {
 struct Streak {
     first_at: Mono,
     last: Setback,
+    /// Until when a failed message certainly waits for its retry.
+    failing_until: Mono,
     expires_at: Mono,
 }
 
@@ -96,14 +100,17 @@ impl StallDetector {
     pub(crate) fn record_setback(&self, setback: Setback) {
         let mut state = self.state();
         let (mut first_at, mut expires_at) = (setback.at, setback.expires_at());
+        let mut failing_until =
+            if setback.is_deferral { setback.at } else { setback.at.plus(setback.redelivery_in) };
         if let Some(streak) = state.streak.take()
             && setback.at <= streak.expires_at
         {
             first_at = streak.first_at;
+            failing_until = failing_until.max(streak.failing_until);
             expires_at = expires_at.max(streak.expires_at);
         }
 
-        state.streak = Some(Streak { first_at, last: setback, expires_at });
+        state.streak = Some(Streak { first_at, last: setback, failing_until, expires_at });
         self.has_setbacks.store(true, Ordering::Relaxed);
     }
 
@@ -137,8 +144,8 @@ impl StallDetector {
     /// Why no messages are removed. `None` unless the subscription is stalled.
     pub(crate) fn stall_reason(&self, now: Mono) -> Option<String> {
         let state = self.state();
-        let Streak { first_at, last, expires_at } = state.streak.as_ref()?;
-        let is_stalled = last.at.since(*first_at) >= STALLED_AFTER
+        let Streak { first_at, last, failing_until, expires_at } = state.streak.as_ref()?;
+        let is_stalled = now.min(*failing_until).since(*first_at) >= STALLED_AFTER
             || state.failed_removals >= MAX_FAILED_REMOVALS;
         if !is_stalled || *expires_at < now {
             return None;

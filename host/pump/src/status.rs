@@ -20,6 +20,8 @@ impl Inner {
             stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
             _ if self.is_paused() => (Condition::Paused, None),
             (Condition::Running, _) => self.condition_while_running(),
+            // After a reload, a hold may delay the first receive.
+            (Condition::Starting, _) if self.pause.is_held() => self.condition_while_running(),
             other => other,
         };
         let version = self.subscription.handler.version();
@@ -82,7 +84,8 @@ impl Inner {
             Some(None) => "the handler deferred a message".to_owned(),
             None => "a message was released without an answer from the handler".to_owned(),
         };
-        self.stalls.record_setback(self.setback(&cause, delay));
+        let is_deferral = job.call.as_ref().is_some_and(|call| call.fault.is_none());
+        self.stalls.record_setback(Setback { is_deferral, ..self.setback(&cause, delay) });
     }
 
     /// Records that a message can't be removed until an operator acts.
@@ -113,6 +116,11 @@ impl Inner {
     }
 
     fn setback(&self, cause: &str, redelivery_in: Duration) -> Setback {
-        Setback { cause: shorten(cause, MAX_TEXT_BYTES), at: self.now(), redelivery_in }
+        Setback {
+            cause: shorten(cause, MAX_TEXT_BYTES),
+            at: self.now(),
+            redelivery_in,
+            is_deferral: false,
+        }
     }
 }

@@ -35,6 +35,8 @@ impl Inner {
         let Job { delivery, slot, version, is_redriven, .. } = job;
         let mut ready = pin!(async {
             let permits = self.wait_for_limits(slot, *is_redriven).await;
+            // The handler or its secrets may have been replaced during the wait.
+            *version = self.subscription.handler.version();
             let call = version.ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
             call

@@ -7,9 +7,11 @@ mod common;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use common::{CAPABILITIES, FakeHandler, Setup, counting_concurrency, eventually, setup, stop};
-use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Capabilities;
+use common::{
+    CAPABILITIES, FakeHandler, Setup, always, counting_concurrency, eventually, setup, stop,
+};
+use pumphouse_contract::ports::{Capabilities, Condition};
+use pumphouse_contract::{Fault, FaultKind, Outcome};
 use pumphouse_pump::Pump;
 use tokio::time::{sleep, timeout};
 
@@ -17,9 +19,7 @@ fn replace(old: &Pump, setup: &Setup, concurrency: usize) -> Pump {
     let mut subscription = setup.subscription.clone();
     subscription.settings.concurrency = concurrency;
     old.retire();
-    let new = old.start_replacement(subscription);
-    new.resume();
-    new
+    old.start_replacement(subscription, false)
 }
 
 #[tokio::test(start_paused = true)]
@@ -72,4 +72,37 @@ async fn an_idle_pump_finishes_when_its_open_receive_ends() {
 
     pump.retire();
     assert!(timeout(Duration::from_secs(20), pump.wait_until_finished()).await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hold_continues_and_its_messages_move_to_the_new_pump() {
+    let hold = Some(Duration::from_mins(5));
+    let mut setup = setup(CAPABILITIES, 4, FakeHandler { hold, ..always(Outcome::Defer(None)) });
+    setup.source.publish("held", None);
+    let old = setup.start();
+    sleep(Duration::from_secs(20)).await;
+
+    let fixed = always(Outcome::Ack);
+    setup.subscription.handler = std::sync::Arc::new(fixed.clone());
+    let new = replace(&old, &setup, 8);
+    timeout(Duration::from_mins(1), old.wait_until_finished()).await.unwrap();
+    setup.source.publish("later", None);
+    sleep(Duration::from_mins(3)).await;
+    assert_eq!((new.status().condition, fixed.calls().len()), (Condition::Held, 0));
+
+    eventually("both handled", || setup.source.left() == 0).await;
+    assert_eq!((setup.handler.calls().len(), fixed.calls().len()), (1, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_subscription_stays_stalled() {
+    let handler = FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Trap, "boom")) });
+    let setup = setup(CAPABILITIES, 4, handler);
+    setup.source.publish("bad", None);
+    let old = setup.start();
+    sleep(Duration::from_secs(70)).await;
+
+    let new = replace(&old, &setup, 8);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(new.status().condition, Condition::Stalled);
 }

@@ -130,3 +130,15 @@ async fn a_subscription_that_never_gets_a_slot_is_stalled() {
     assert_problem(&greedy_pump, Condition::Stalled, "in progress");
     assert_problem(&starved_pump, Condition::Stalled, "nothing was received");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_message_with_a_long_backoff_is_a_stall_before_its_retry() {
+    let mut setup =
+        with_handler(FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Trap, "boom")) }));
+    let backoff = &mut setup.subscription.settings.policy.backoff;
+    (backoff.base, backoff.max) = (Duration::from_mins(10), Duration::from_mins(10));
+    let pump = setup.start();
+    setup.source.publish("bad", None);
+    sleep(Duration::from_secs(70)).await;
+    assert_problem(&pump, Condition::Stalled, "boom");
+}

@@ -79,8 +79,7 @@ pub(crate) async fn load(
             timeout: timeout.saturating_sub(started.elapsed()),
             version: previous.and_then(|handler| handler.current()),
         };
-        let is_working =
-            previous.is_some_and(|old| old.current().is_some() && old.grants_problem().is_none());
+        let is_working = previous.is_some_and(|old| old.is_callable());
         let loaded = load_one(sandbox, handler, fallback, is_working).await;
         loaded
             .map(|loaded| (handler.name.clone(), loaded))

@@ -89,7 +89,7 @@ impl Starter {
     async fn wait_for_handler(&self) -> Option<()> {
         let name = &self.subscription.handler;
         let handler = self.active.handlers.get(name)?;
-        while handler.current().is_none() || handler.grants_problem().is_some() {
+        while !handler.is_callable() {
             let problem = handler.status().problem;
             let problem = problem.as_deref().unwrap_or("its component is still being loaded");
             self.state.set_problem(format!("handler {name} can't be called: {problem}"));

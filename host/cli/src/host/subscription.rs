@@ -73,13 +73,12 @@ impl SubscriptionState {
         let mut phase = self.phase();
         if matches!(*phase, Phase::Waiting(_)) && !self.stopping.is_cancelled() {
             let source = subscription.source.clone();
+            let is_paused = self.is_paused.load(Ordering::Relaxed);
             let pump = match self.take_predecessor() {
-                Some(predecessor) => predecessor.start_replacement(subscription),
-                None => Pump::start_paused(subscription),
+                Some(predecessor) => predecessor.start_replacement(subscription, is_paused),
+                None if is_paused => Pump::start_paused(subscription),
+                None => Pump::start(subscription),
             };
-            if !self.is_paused.load(Ordering::Relaxed) {
-                pump.resume();
-            }
             *phase = Phase::Running(Arc::new(pump), source);
         }
     }

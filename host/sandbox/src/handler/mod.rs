@@ -182,9 +182,15 @@ impl LoadedHandler {
         }
     }
 
-    /// The problem from [`LoadedHandler::set_grants_problem`], until the next [`LoadedHandler::set_grants`].
+    /// Whether the handler has a component, and has had the values of its secrets at least once.
     #[must_use]
-    pub fn grants_problem(&self) -> Option<String> {
+    pub fn is_callable(&self) -> bool {
+        let GrantsState { spec, problem } = &*lock(&self.grants);
+        let has_values = !spec.grants.secrets.is_empty() || spec.grants.config.is_some();
+        self.current().is_some() && (has_values || problem.is_none())
+    }
+
+    fn grants_problem(&self) -> Option<String> {
         lock(&self.grants).problem.clone()
     }
 

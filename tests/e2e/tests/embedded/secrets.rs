@@ -70,13 +70,15 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     env.publish("beta", &json!("length"));
     wait_for_lengths(&env, &host, &["10", "12"]);
 
-    // A file that disappears is a problem, but the handler keeps its value.
+    // A file that disappears is a problem, but the handler keeps its value, also over a reload.
     fs::remove_file(env.path("secret")).unwrap();
     host.wait_until(TIMEOUT, "the problem", || {
         host.status_of("handlers", "beta/length")["problem"].is_string()
     });
     let readiness = env.command("status", &["--ready"]).stdout;
     assert!(readiness.contains("beta/length has a problem"), "{readiness}");
+    env.configure(&(work("") + BETA + "concurrency = 3"));
+    host.wait_for_line("configuration reloaded");
     env.publish("beta", &json!("length"));
     wait_for_lengths(&env, &host, &["10", "12", "12"]);
     assert_eq!(host.stop(), 0);
