@@ -32,6 +32,12 @@ pub(crate) enum InjectError {
 }
 
 const STOPPING: InjectError = InjectError::Host("the subscription is stopping; try again");
+const ABORTED: InjectError = InjectError::Host(
+    "the subscription stopped after the handler had started; it may have done its work, and another redrive calls it again",
+);
+const TIMED_OUT: InjectError = InjectError::Host(
+    "the handler or the state store is busy; the handler may have done its work, and another redrive calls it again",
+);
 const BUSY: InjectError = InjectError::Host("the handler or the state store is busy; try again");
 const DUPLICATE: InjectError = InjectError::Host(
     "a message with the same `deduplicate.key` has been handled; discard this one",
@@ -50,7 +56,7 @@ impl Inner {
         if let Some(key) = key {
             self.lanes.leave(&key, &None);
         }
-        result.unwrap_or(Err(BUSY))
+        result.unwrap_or(Err(TIMED_OUT))
     }
 
     /// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
@@ -98,7 +104,8 @@ impl Inner {
             }
             None => self.handle(&mut job).await,
         };
-        let decision = decision.map_err(|MustRelease| STOPPING)?;
+        let stopped = if job.call.is_some() { ABORTED } else { STOPPING };
+        let decision = decision.map_err(|MustRelease| stopped)?;
 
         let result = self.to_result(decision.clone(), &job);
         if result.is_ok() {
@@ -124,6 +131,7 @@ impl Inner {
                 // An earlier attempt of the same redrive has handled it.
                 (Decision::Ack, Some(DeduplicationKey::Id)) => Ok(()),
                 (Decision::Ack, _) => Err(DUPLICATE),
+                (Decision::Release { .. }, _) => Err(ABORTED),
                 _ => Err(STOPPING),
             };
         };

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Index, IndexResult};
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Index, IndexResult, Stored};
 use pumphouse_contract::ports::{BoxFuture, StateError};
 use pumphouse_contract::{Message, Timestamp};
 use rusqlite::types::Type;
@@ -13,10 +13,11 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::database::{StateOpenError, describe};
+use crate::space::Space;
 use crate::store::to_sql;
 
 const FILE: &str = "dead-letters.db";
-/// Limits the messages that the host records when it rejects them, so that they don't fill the disk. Jobs can add more.
+/// Limits the messages that the host records when it rejects them, even on a large disk. Jobs can add more.
 const MAX_RECORDED_BYTES: i64 = 1 << 30;
 /// What a message needs in addition to its headers and body: its entry, the padding and a partly used page.
 const OVERHEAD_BYTES: usize = 3 << 10;
@@ -45,6 +46,16 @@ const TRUNCATE_LOG: &str = "PRAGMA wal_checkpoint(TRUNCATE)";
 /// The bytes of one tenant, and of all.
 const SELECT_SHARES: &str =
     "SELECT coalesce(sum(iif(tenant = ?, size, 0)), 0), coalesce(sum(size), 0) FROM shares";
+
+/// The bytes that belong to no tenant's share.
+const SELECT_ADDED_BYTES: &str = "
+    SELECT max(0, page_count * page_size - (SELECT coalesce(sum(size), 0) FROM shares))
+    FROM pragma_page_count, pragma_page_size";
+
+const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
+
+const SELECT_HAS_MESSAGE: &str =
+    "SELECT sequence IN (SELECT sequence FROM messages) FROM entries WHERE id = ?";
 
 const INSERT_ENTRY: &str = "
     INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
@@ -105,7 +116,14 @@ impl SqliteIndex {
     pub fn with_limit(directory: Option<&Path>, max_bytes: i64) -> Result<Self, StateOpenError> {
         // For an empty path, SQLite creates a temporary database.
         let path = directory.map(|directory| directory.join(FILE)).unwrap_or_default();
-        let mut database = Database { path: path.clone(), max_bytes, ..Database::default() };
+        let mut database = Database {
+            path: path.clone(),
+            connection: None,
+            space: Space::new(directory),
+            max_bytes,
+            purged_at: None,
+            warned_not_recorded: HashSet::new(),
+        };
         let (requests, mut receiver) = mpsc::channel::<Request>(MAX_QUEUED_REQUESTS);
         let answer_requests = move || {
             while let Some(request) = receiver.blocking_recv() {
@@ -144,7 +162,7 @@ impl SqliteIndex {
         &self,
         work: impl FnOnce(&mut Database) -> Result<T> + Send + 'static,
     ) -> IndexResult<'_, T> {
-        let response = self.send(work);
+        let response = self.send(|database| database.with_reserve(work));
         Box::pin(async {
             let text = match timeout(REQUEST_TIMEOUT, response).await {
                 Ok(Some(Ok(value))) => return Ok(value),
@@ -163,9 +181,11 @@ impl Index for SqliteIndex {
     }
 
     fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>> {
-        self.transaction(move |sql| {
-            letters.iter().map(|letter| insert(sql, letter, None)).collect()
-        })
+        self.request(move |database| database.add(&letters))
+    }
+
+    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
+        self.transaction(move |sql| ids.iter().map(|id| read_stored(sql, id)).collect())
     }
 
     fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>> {
@@ -217,10 +237,10 @@ impl Index for SqliteIndex {
     }
 }
 
-#[derive(Default)]
 struct Database {
     path: PathBuf,
     connection: Option<Connection>,
+    space: Space,
     max_bytes: i64,
     purged_at: Option<Instant>,
     /// The tenants whose last message wasn't recorded.
@@ -228,6 +248,19 @@ struct Database {
 }
 
 impl Database {
+    /// Lets `work` use the reserve if the disk is full.
+    fn with_reserve<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let borrowed = self.space.borrow_reserve();
+        let result = work(self);
+        if let Some(bytes) = borrowed {
+            // The file shrinks only when the log is written into it. If that fails, the next request tries again.
+            let _ = self.connection.as_ref().map(truncate_log);
+            self.space.return_reserve(bytes);
+        }
+        self.space.fill_reserve();
+        result
+    }
+
     /// Runs `work` in a transaction. Closes the file after an error, because an operator may delete or repair it.
     fn transaction<T>(&mut self, work: impl FnOnce(&Connection) -> Result<T>) -> Result<T> {
         let mut connection = self.connection.take().map_or_else(|| self.connect(), Ok)?;
@@ -266,17 +299,40 @@ impl Database {
         Ok(connection)
     }
 
+    /// All messages that jobs add have one share of the disk, because their metadata doesn't prove a tenant.
+    fn add(&mut self, letters: &[DeadLetter]) -> Result<Vec<Entry>> {
+        let space = self.space.clone();
+        self.transaction(|sql| {
+            if !space.has_room_for_entries() {
+                return letters.iter().map(|letter| read_known(sql, &letter.entry)).collect();
+            }
+            let used = sql.prepare_cached(SELECT_ADDED_BYTES)?.query_row([], |row| row.get(0))?;
+            let mut room = space.room_for_messages(used);
+            let mut entries = Vec::new();
+            for letter in letters {
+                entries.push(insert_entry(sql, &letter.entry)?);
+                if size(&letter.message) <= room && insert_message(sql, letter, None)? {
+                    room -= size(&letter.message);
+                }
+            }
+            Ok(entries)
+        })
+    }
+
     /// A tenant may use as much as it leaves free. So one tenant gets half of the limit, and some room always remains for
-    /// a tenant that has used less.
+    /// a tenant that has used less. Its share must also fit on the disk.
     fn record(&mut self, letter: &DeadLetter) {
         let handler = letter.entry.handler.as_deref().unwrap_or_default();
         let tenant = handler.split('/').next().unwrap_or_default();
-        let max_bytes = self.max_bytes;
+        let (max_bytes, space) = (self.max_bytes, self.space.clone());
         let inserted = self.transaction(|sql| {
             let (own, all): (i64, i64) =
                 sql.prepare_cached(SELECT_SHARES)?.query_row([tenant], |row| row.try_into())?;
-            let has_room = own + size(&letter.message) <= max_bytes - all;
-            has_room.then(|| insert(sql, letter, Some(tenant))).transpose()
+            if size(&letter.message) > space.room_for_messages(own).min(max_bytes - all - own) {
+                return Ok(None);
+            }
+            insert_entry(sql, &letter.entry)?;
+            insert_message(sql, letter, Some(tenant)).map(Some)
         });
 
         let problem = match inserted {
@@ -311,8 +367,7 @@ fn size(message: &Message) -> i64 {
     (OVERHEAD_BYTES + headers + message.body.len()).try_into().unwrap_or(i64::MAX)
 }
 
-fn insert(sql: &Connection, letter: &DeadLetter, tenant: Option<&str>) -> Result<Entry> {
-    let DeadLetter { entry, message, .. } = letter;
+fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
     let fields = params![
         entry.id,
         entry.destination,
@@ -329,14 +384,37 @@ fn insert(sql: &Connection, letter: &DeadLetter, tenant: Option<&str>) -> Result
         entry.first_error,
         entry.moved_from,
     ];
-    let stored = sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)?;
+    sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)
+}
+
+/// Returns false if the entry has its message already, or needs none.
+fn insert_message(sql: &Connection, letter: &DeadLetter, tenant: Option<&str>) -> Result<bool> {
+    let DeadLetter { entry, message, .. } = letter;
     let Message { id, headers, content_type, published_at, body, .. } = message;
     let headers = serde_json::to_string(headers)
         .map_err(|error| Error::ToSqlConversionFailure(error.into()))?;
     let (size, published_at) = (size(message), published_at.map(to_sql));
     let fields = params![tenant, size, id, headers, content_type, published_at, &**body, entry.id];
-    sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)?;
-    Ok(stored)
+    Ok(sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)? > 0)
+}
+
+/// What [`insert_entry`] would return, without writing.
+fn read_known(sql: &Connection, entry: &Entry) -> Result<Entry> {
+    let known = sql.prepare_cached(SELECT_ENTRY)?.query_row([&entry.id], read_entry).optional()?;
+    let mut entry = known.unwrap_or_else(|| entry.clone());
+    if entry.state == EntryState::Missing {
+        entry.state = EntryState::Waiting;
+    }
+    Ok(entry)
+}
+
+fn read_stored(sql: &Connection, id: &str) -> Result<Stored> {
+    let has_message = sql.prepare_cached(SELECT_HAS_MESSAGE)?.query_row([id], |row| row.get(0));
+    Ok(match has_message.optional()? {
+        None => Stored::Nothing,
+        Some(false) => Stored::Entry,
+        Some(true) => Stored::Message,
+    })
 }
 
 /// Reads columns by position, because names would make long lists slow.

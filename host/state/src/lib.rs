@@ -8,6 +8,7 @@
 mod database;
 mod dead_letters;
 mod memory;
+mod space;
 mod sqlite;
 mod store;
 mod writer;

@@ -100,7 +100,10 @@ async fn a_tenant_can_fill_only_its_own_share() {
 fn read_all_files(folder: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     for file in std::fs::read_dir(folder)? {
-        bytes.extend(std::fs::read(file?.path())?);
+        let path = file?.path();
+        if !path.ends_with("dead-letters.reserve") {
+            bytes.extend(std::fs::read(path)?);
+        }
     }
     Ok(bytes)
 }

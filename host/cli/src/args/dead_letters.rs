@@ -68,7 +68,7 @@ pub(crate) struct DiscardOptions {
     #[command(flatten)]
     pub(crate) selection: Selection,
     /// Append each dead letter to this file before it is removed, like `export`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = file_for_saving)]
     pub(crate) save: Option<PathBuf>,
     /// Only show what would be removed
     #[arg(long)]
@@ -142,6 +142,13 @@ impl FilterOptions {
         let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
         Filter { ids, group, subscription, handler, reason, text, since, until, missing }
     }
+}
+
+fn file_for_saving(text: &str) -> Result<PathBuf, &'static str> {
+    if text == "-" {
+        return Err("expected a file, because each message must be on a disk before it is removed");
+    }
+    Ok(text.into())
 }
 
 fn time(text: &str) -> Result<Timestamp, &'static str> {

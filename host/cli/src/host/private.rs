@@ -15,13 +15,14 @@ const OTHERS: u32 = 0o077;
 const OTHERS_READ: u32 = 0o055;
 
 /// What a host keeps in its state directory, except the cache.
-const ENTRIES: [&str; 12] = [
+const ENTRIES: [&str; 13] = [
     TOKEN_FILE,
     ADDRESS_FILE,
     "broker",
     "dead-letters.db",
     "dead-letters.db-shm",
     "dead-letters.db-wal",
+    "dead-letters.reserve",
     "host.lock",
     "paused",
     "state.db",

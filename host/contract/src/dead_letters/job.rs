@@ -70,7 +70,7 @@ pub enum EntryResult {
     Removed,
     /// A dry run selected the entry.
     Planned,
-    /// The entry was redriven or discarded, but is still in its destination.
+    /// The entry was redriven or discarded, but its removal failed or wasn't confirmed.
     NotRemoved,
     /// The entry wasn't in its destination.
     NotFound,

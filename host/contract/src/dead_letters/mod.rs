@@ -8,6 +8,7 @@ mod entry;
 mod group;
 mod job;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use entry::{DeadLetter, Entry, EntryState, Filter};
@@ -21,14 +22,29 @@ use crate::ports::{BoxFuture, StateError};
 /// The result of a request to the [`Index`].
 pub type IndexResult<'a, T> = BoxFuture<'a, Result<T, StateError>>;
 
+/// What the [`Index`] has of a dead letter. That depends on the room on its disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stored {
+    /// Not even its entry.
+    Nothing,
+    /// Only its entry.
+    Entry,
+    /// Its entry and its message.
+    Message,
+}
+
 /// The dead letters that a host has seen. If the index is lost, a scan of the destinations fills it again.
 pub trait Index: Send + Sync {
     /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the message if the index
     /// fails or its tenant's share is full.
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
 
-    /// Adds messages that were read from a destination, unless the index has them. Returns their entries, in order.
+    /// Adds messages that were read from a destination, unless the index has them or has no room. Returns the entries
+    /// of all, in order.
     fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Returns what the index has for each id, in order.
+    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>>;
 
     /// Returns the next `limit` entries after the one with the id `after`, oldest first. Omits those that are
     /// [`EntryState::Removed`].
@@ -111,4 +127,7 @@ pub struct Page {
     pub entries: Vec<Entry>,
     /// The value of `after` for the next page. Null on the last page.
     pub next: Option<String>,
+    /// The entries that must not be exported with this filter, by id, and why: the host has no room for the message, or
+    /// its sender may have forged the subscription or handler that the filter selects.
+    pub withheld: BTreeMap<String, String>,
 }

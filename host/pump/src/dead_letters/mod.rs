@@ -5,13 +5,15 @@
 mod catalog;
 mod coverage;
 mod job;
+mod overflow;
+mod owner;
 mod pass;
 mod reader;
 mod redrive;
 mod run;
 mod sink;
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,7 +21,7 @@ use futures_util::{StreamExt, stream};
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, DestinationCount, Entry, EntryState, Filter, Groups, Index,
-    IndexResult, JobRequest, JobStatus, Page, Summary,
+    IndexResult, JobRequest, JobStatus, Page, Stored, Summary,
 };
 use pumphouse_contract::ports::{BoxFuture, StateError};
 use tokio::time::sleep;
@@ -27,6 +29,8 @@ use tokio_util::task::TaskTracker;
 
 pub use self::catalog::{Catalog, DestinationInfo, Publishing, Target};
 use self::job::Job;
+use self::overflow::Overflow;
+use self::owner::OwnerCheck;
 pub use self::sink::IndexingSink;
 
 /// The maximum number of jobs. A new job replaces the oldest one that has ended.
@@ -39,6 +43,9 @@ const DEPTH_TIMEOUT: Duration = Duration::from_millis(500);
 const RECORD_DELAY: Duration = Duration::from_millis(200);
 const MAX_CONCURRENT_DESTINATIONS: usize = 16;
 
+const NO_ROOM: &str = "the host has no room for its message; select fewer dead letters and add --scan, or free \
+     space in host.state";
+
 /// The dead letters of a host.
 pub struct DeadLetterService {
     shared: Arc<Shared>,
@@ -49,6 +56,7 @@ pub struct DeadLetterService {
 /// What all jobs use.
 struct Shared {
     index: Arc<dyn Index>,
+    overflow: Mutex<Overflow>,
     catalog: Arc<dyn Catalog>,
     clock: Arc<dyn Clock>,
     /// By destination. Two jobs in one destination would hide messages from each other.
@@ -60,6 +68,36 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Shared {
+    /// The dead letter with this entry id, if the host has its message.
+    async fn letter(&self, id: &str) -> Result<Option<DeadLetter>, StateError> {
+        let indexed = self.index.get(id.to_owned()).await?.filter(|letter| letter.entry.id == id);
+        Ok(indexed.or_else(|| lock(&self.overflow).get(id).cloned()))
+    }
+
+    /// The entries that must not be exported with this filter, and why.
+    async fn withheld(
+        &self,
+        filter: &Filter,
+        entries: &[Entry],
+    ) -> Result<BTreeMap<String, String>, StateError> {
+        let stored = self.index.stored(entries.iter().map(|it| it.id.clone()).collect()).await?;
+        let mut withheld = BTreeMap::new();
+        for destination in self.catalog.destinations() {
+            let owners = OwnerCheck::new(self, &destination);
+            for (entry, stored) in entries.iter().zip(&stored) {
+                if entry.destination != destination.name {
+                    continue;
+                }
+                if *stored != Stored::Message && lock(&self.overflow).get(&entry.id).is_none() {
+                    withheld.insert(entry.id.clone(), NO_ROOM.to_owned());
+                } else if let Err(why) = owners.check_selection(filter, entry).await {
+                    withheld.insert(entry.id.clone(), why);
+                }
+            }
+        }
+        Ok(withheld)
+    }
+
     /// The destinations that may have matching entries. The index has some in those that `with_matches` names.
     fn destinations_for(
         &self,
@@ -101,7 +139,13 @@ impl DeadLetterService {
     /// Creates the service. It does nothing until it's called.
     #[must_use]
     pub fn new(index: Arc<dyn Index>, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
-        let shared = Arc::new(Shared { index, catalog, clock, locks: Mutex::default() });
+        let shared = Arc::new(Shared {
+            index,
+            overflow: Mutex::default(),
+            catalog,
+            clock,
+            locks: Mutex::default(),
+        });
         Self { shared, jobs: Mutex::default(), tasks: TaskTracker::new() }
     }
 
@@ -142,10 +186,12 @@ impl DeadLetterService {
         };
         let mut counts: HashMap<_, _> = self.destination_names().map(new_count).collect();
         let mut groups = Groups::default();
+        let mut resolved = Vec::new();
         let visit = |entry: Entry| {
             let Some(count) = counts.get_mut(&entry.destination) else { return true };
             match entry.state {
                 EntryState::Missing => count.missing += 1,
+                EntryState::Resolved => resolved.push(entry.destination.clone()),
                 _ => count.indexed += 1,
             }
             if is_listed(&entry, filter) {
@@ -154,6 +200,12 @@ impl DeadLetterService {
             true
         };
         self.shared.visit_entries(None, visit).await?;
+        // A removal that wasn't confirmed may have succeeded. The broker's count shows that.
+        for destination in resolved {
+            if let Some(count) = counts.get_mut(&destination) {
+                count.indexed += u64::from(count.depth.is_none() || count.has_unknown());
+            }
+        }
 
         let groups = groups.into_sorted();
         let total = groups.iter().map(|group| group.count).sum();
@@ -196,12 +248,16 @@ impl DeadLetters for DeadLetterService {
             let has_more = entries.len() > limit;
             entries.truncate(limit);
             let next = entries.last().filter(|_| has_more).map(|last| last.id.clone());
-            Ok(Page { entries, next })
+            let withheld = self.shared.withheld(&filter, &entries).await?;
+            Ok(Page { entries, next, withheld })
         })
     }
 
     fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
-        self.shared.index.get(id)
+        Box::pin(async {
+            let in_memory = lock(&self.shared.overflow).get(&id).cloned();
+            if in_memory.is_some() { Ok(in_memory) } else { self.shared.index.get(id).await }
+        })
     }
 
     fn start(&self, request: JobRequest) -> Option<String> {

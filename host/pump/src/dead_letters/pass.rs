@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::{Entry, EntryResult, EntryState};
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryResult, EntryState, Stored};
 use pumphouse_contract::ports::Event;
 use tokio::time::{Instant, timeout};
 
@@ -18,6 +18,7 @@ use super::catalog::DestinationInfo;
 use super::coverage::Coverage;
 use super::job::Job;
 use super::lock;
+use super::owner::OwnerCheck;
 use super::reader::Reader;
 use super::redrive::{Attempt, Redriver};
 
@@ -35,6 +36,7 @@ const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or a
      leased it; this host keeps a copy, which --missing selects";
 const BLOCKED: &str = "it delivers only the first of each ordering key until that is removed";
 const LEASED: &str = "another host or program has leased or just removed some; repeat the command";
+const DISK_FULL: &str = "the disk of host.state is too full to list them all";
 
 /// Why a pass ended early.
 pub(super) type PassResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
@@ -44,6 +46,9 @@ pub(super) struct Pass<'a> {
     destination: &'a DestinationInfo,
     /// `None` unless the job redrives.
     redriver: Option<Redriver<'a>>,
+    owners: OwnerCheck<'a>,
+    /// Whether the index had no room for a matching entry.
+    has_unindexed: bool,
     /// The entries that the pass isn't done with, by id. Their numbers order entries with the same time.
     pending: HashMap<String, (usize, Entry)>,
     coverage: Coverage,
@@ -66,6 +71,8 @@ impl<'a> Pass<'a> {
             job,
             destination,
             redriver: job.redrive().map(|options| Redriver::new(job, options, destination)),
+            owners: OwnerCheck::new(&job.shared, destination),
+            has_unindexed: false,
             pending: HashMap::new(),
             coverage: Coverage::default(),
             depth: None,
@@ -147,7 +154,7 @@ impl<'a> Pass<'a> {
             if letters.is_empty() && self.destination.is_embedded {
                 break;
             }
-            let mut entries = self.job.shared.index.add(letters).await?;
+            let mut entries = self.add_to_index(letters).await?;
             entries.retain(|entry| self.coverage.add_received(entry));
             self.job.status().read += entries.len() as u64;
             // Later rejections don't prolong the pass, because they may never stop.
@@ -161,6 +168,21 @@ impl<'a> Pass<'a> {
         }
         self.job.status().waiting_for = None;
         self.process_rest(reader).await
+    }
+
+    /// Returns the entries. Keeps matching messages in memory if the index has no room for them.
+    async fn add_to_index(&mut self, letters: Vec<DeadLetter>) -> PassResult<Vec<Entry>> {
+        let Job { id, shared, request, .. } = self.job;
+        let entries = shared.index.add(letters.clone()).await?;
+        let stored = shared.index.stored(entries.iter().map(|it| it.id.clone()).collect()).await?;
+        for ((letter, entry), stored) in letters.into_iter().zip(&entries).zip(stored) {
+            let is_wanted = entry.state == EntryState::Waiting && request.filter.matches(entry);
+            if is_wanted && stored != Stored::Message {
+                self.has_unindexed |= stored == Stored::Nothing;
+                lock(&shared.overflow).insert(id, DeadLetter { entry: entry.clone(), ..letter });
+            }
+        }
+        Ok(entries)
     }
 
     /// Cloud brokers don't say that a queue is empty, so this depends on how long nothing new has arrived.
@@ -237,6 +259,9 @@ impl<'a> Pass<'a> {
     /// Why the destination may have selected messages that the pass hasn't processed, if it may.
     async fn why_incomplete(&self, reader: &Reader, has_missing: bool) -> Option<&'static str> {
         let filter = &self.job.request.filter;
+        if self.has_unindexed && self.job.is_scan() {
+            return Some(DISK_FULL);
+        }
         if filter.ids.is_some() {
             return None; // each id gets a result
         }
@@ -332,6 +357,9 @@ impl<'a> Pass<'a> {
         if reader.is_some_and(|it| it.has_lost(&entry.id)) {
             return Err("its lease ended before its turn; repeat the command".to_owned());
         }
+        if self.redriver.is_none() && entry.state != EntryState::Resolved {
+            self.owners.check_selection(&self.job.request.filter, entry).await?;
+        }
         self.job.audit(entry, "started");
         let (result, detail) = match (&self.redriver, entry.state) {
             (Some(redriver), EntryState::Waiting | EntryState::Missing) => {
@@ -367,9 +395,13 @@ impl<'a> Pass<'a> {
             None => HashMap::new(),
         };
         for (entry, result, detail) in resolved {
-            let why = match errors.get(&entry.id) {
-                Some(error) if reader.is_some_and(|it| it.holds(&entry.id)) => error,
-                Some(_) => "an earlier dead letter has the same ordering key and must go first",
+            let (is_unknown, why) = match errors.get(&entry.id) {
+                Some(error) if reader.is_some_and(|it| it.holds(&entry.id)) => {
+                    (error.is_outcome_unknown, &*error.text)
+                }
+                Some(_) => {
+                    (false, "an earlier dead letter has the same ordering key and must go first")
+                }
                 None => {
                     if let Some(reader) = reader {
                         self.coverage.add_removed(reader, &entry);
@@ -378,8 +410,13 @@ impl<'a> Pass<'a> {
                     continue;
                 }
             };
+            let outcome = if is_unknown {
+                "it is unknown whether the broker has removed it"
+            } else {
+                "still in its destination"
+            };
             let text = format!(
-                "{} {detail}, but still in its destination: {why}; don't redrive it, discard it later",
+                "{} {detail}, but {outcome}: {why}; don't redrive it, discard it later",
                 result.label()
             );
             self.report(&entry, EntryResult::NotRemoved, text);
@@ -411,6 +448,7 @@ impl<'a> Pass<'a> {
     /// Finishes an entry. Reports its result if the job selects it.
     fn report(&mut self, entry: &Entry, result: EntryResult, detail: String) {
         self.pending.remove(&entry.id);
+        lock(&self.job.shared.overflow).remove(&entry.id);
         if !self.job.selects(entry) {
             return;
         }

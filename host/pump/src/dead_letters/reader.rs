@@ -41,6 +41,13 @@ struct Leased {
     has_ordering_key: bool,
 }
 
+/// Why a removal failed.
+pub(super) struct RemovalError {
+    pub(super) text: String,
+    /// Whether the message may be gone anyway, for example because only the broker's answer was lost.
+    pub(super) is_outcome_unknown: bool,
+}
+
 impl Reader {
     pub(super) fn new(destination: String, source: Arc<dyn Source>, clock: Arc<dyn Clock>) -> Self {
         Self { destination, source, clock, leased: Mutex::default() }
@@ -132,18 +139,23 @@ impl Reader {
     }
 
     /// Removes entries from the destination. Returns the errors by id.
-    pub(super) async fn remove(&self, ids: &[String]) -> HashMap<String, String> {
+    pub(super) async fn remove(&self, ids: &[String]) -> HashMap<String, RemovalError> {
         let (mut errors, mut ids_by_receipt) = (HashMap::new(), HashMap::new());
         for id in ids {
             // Some brokers confirm a removal after the lease has ended, but keep the message.
-            match lock(&self.leased).get(id).filter(|it| it.lease.until > self.clock.mono()) {
-                Some(leased) => ids_by_receipt.insert(leased.receipt.clone(), id.clone()),
-                None => errors.insert(id.clone(), "its lease has ended".to_owned()),
-            };
+            if let Some(leased) =
+                lock(&self.leased).get(id).filter(|it| it.lease.until > self.clock.mono())
+            {
+                ids_by_receipt.insert(leased.receipt.clone(), id.clone());
+            } else {
+                let text = "its lease has ended".to_owned();
+                errors.insert(id.clone(), RemovalError { text, is_outcome_unknown: false });
+            }
         }
         for error in self.settle(ids_by_receipt.keys().cloned().collect(), Action::Ack).await {
             let id = ids_by_receipt.remove(&error.settlement.receipt);
-            errors.extend(id.map(|id| (id, error.text)));
+            let is_outcome_unknown = error.failure != SettleFailure::Refused;
+            errors.extend(id.map(|id| (id, RemovalError { text: error.text, is_outcome_unknown })));
         }
         ids_by_receipt.values().for_each(|id| _ = lock(&self.leased).remove(id));
         errors
@@ -178,6 +190,9 @@ impl Reader {
             for error in results.into_iter().filter_map(Result::err) {
                 if error.failure == SettleFailure::Retry && attempt < SETTLE_ATTEMPTS {
                     batch.push(error.settlement);
+                } else if error.failure == SettleFailure::Refused && attempt > 1 {
+                    // An earlier attempt may have succeeded.
+                    errors.push(SettleError { failure: SettleFailure::Retry, ..error });
                 } else {
                     errors.push(error);
                 }

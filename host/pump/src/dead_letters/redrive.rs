@@ -7,11 +7,13 @@ use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryResult, Redrive, Via};
 use pumphouse_contract::ports::{PublishError, Sink};
 use pumphouse_contract::{Message, Outgoing, Reason};
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::NO_ROOM;
 use super::catalog::{DestinationInfo, Publishing, Target};
 use super::job::Job;
+use super::owner::OwnerCheck;
 use crate::Pump;
 use crate::inject::{InjectError, MIN_TIME_LIMIT};
 use crate::log::MAX_TEXT_BYTES;
@@ -28,8 +30,7 @@ pub(super) struct Redriver<'a> {
     job: &'a Job,
     options: &'a Redrive,
     destination: &'a DestinationInfo,
-    /// Whether a broker moves messages to the destination.
-    is_native: OnceCell<bool>,
+    owners: OwnerCheck<'a>,
     /// By subscription.
     sources: Mutex<HashMap<String, Publisher>>,
 }
@@ -40,7 +41,8 @@ impl<'a> Redriver<'a> {
         options: &'a Redrive,
         destination: &'a DestinationInfo,
     ) -> Self {
-        Self { job, options, destination, is_native: OnceCell::new(), sources: Mutex::default() }
+        let owners = OwnerCheck::new(&job.shared, destination);
+        Self { job, options, destination, owners, sources: Mutex::default() }
     }
 
     /// The subscription that gets an entry, if it exists.
@@ -50,10 +52,8 @@ impl<'a> Redriver<'a> {
 
     /// Returns after the handler or the source has confirmed the message.
     pub(super) async fn redrive(&self, entry: &Entry) -> Attempt {
-        let letter = self.job.shared.index.get(entry.id.clone()).await;
-        let letter = letter.map_err(|error| error.to_string())?;
-        let letter = letter.filter(|letter| letter.entry.id == entry.id);
-        let letter = letter.ok_or("the index has lost the message; try again")?;
+        let letter = self.job.shared.letter(&entry.id).await;
+        let letter = letter.map_err(|error| error.to_string())?.ok_or(NO_ROOM)?;
         let (subscription, target) = self.check_target(&letter).await?;
         let Target { handler, source, pump, .. } = &target;
         let pump = pump.as_ref();
@@ -106,7 +106,7 @@ impl<'a> Redriver<'a> {
             return Err(format!("it comes from {queue}, which subscription {name} doesn't read"));
         }
         let is_confirmed = to == Some(name) && self.job.request.filter.ids.is_some();
-        if !is_confirmed && self.is_owner_unknown(letter).await {
+        if !is_confirmed && self.owners.is_unknown(letter).await {
             return Err(format!(
                 "it may belong to another tenant; if not, redrive it by its id with --to {name}"
             ));
@@ -125,17 +125,6 @@ impl<'a> Redriver<'a> {
             }
         }
         Ok((name.clone(), target))
-    }
-
-    /// Whether the message may belong to another tenant than its metadata says.
-    async fn is_owner_unknown(&self, letter: &DeadLetter) -> bool {
-        if !self.destination.has_several_tenants || letter.is_own {
-            return false;
-        }
-        let ask_broker = || self.job.shared.catalog.is_native(&self.destination.name);
-        letter.entry.subscription.is_none()
-            || letter.has_pubsub_attributes()
-            || *self.is_native.get_or_init(ask_broker).await
     }
 
     /// Decodes the message with the subscription's current settings, which may have been wrong when it was rejected.

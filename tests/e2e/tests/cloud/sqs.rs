@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use pumphouse_e2e::script::{done, handler, hang_once, reject, reject_until_redriven};
-use pumphouse_e2e::{Host, TIMEOUT};
+use pumphouse_e2e::{Host, SmallDisk, TIMEOUT};
 use pumphouse_test_brokers::proxy::Proxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
 use serde_json::{Value, json};
@@ -23,6 +23,8 @@ pumphouse_e2e::tests! {
     s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported,
     a_redrive_decodes_with_the_corrected_envelope,
     d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy,
+    the_index_of_dead_letters_leaves_room_on_a_small_disk,
+    a_removal_without_an_answer_is_reported_as_unknown,
     // Runs alone.
     [a_shared_dead_letter_queue_is_checked_once],
 }
@@ -253,6 +255,57 @@ fn d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy() {
     let output = env.dead_letters(&["redrive", "--subscription", "b"]);
     assert!(output.stdout.contains("may belong to another tenant"), "{output:?}");
     assert!(output.stdout.ends_with("1 handled, 1 failed\n"), "{output:?}");
+
+    for command in [
+        "export --subscription b",
+        "discard --handler b/work --yes",
+        "discard --subscription b --save saved.json",
+    ] {
+        let output = env.dead_letters(&Vec::from_iter(command.split(' ')));
+        let text = format!("{}{}", output.stdout, output.stderr);
+        assert!(output.code == 1 && text.contains("may belong to another tenant"), "{output:?}");
+        assert!(!text.contains("defer"), "{output:?}");
+    }
+    assert_eq!(depth(&dead), 1);
+}
+
+fn the_index_of_dead_letters_leaves_room_on_a_small_disk() {
+    const COUNT: usize = 60;
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    env.configure(&sqs.config("10s", ""));
+    let disk = SmallDisk::mount(&env.path("state"), "24m");
+    let compiled = std::fs::read_link(env.path("state/cache")).unwrap();
+    std::os::unix::fs::symlink(compiled, disk.path().join("cache")).unwrap();
+    let mut host = env.spawn_through(&disk.nsenter());
+    host.wait_ready();
+    let mut body = reject();
+    body["padding"] = "x".repeat(200_000).into();
+    for _ in 0..COUNT {
+        sqs.send("standard", "", &body);
+    }
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], COUNT);
+
+    assert_eq!(env.dead_letters(&["export", "--all"]).ok().stdout.lines().count(), COUNT);
+    let index = std::fs::metadata(disk.path().join("dead-letters.db")).unwrap();
+    assert!(index.len() < 8 << 20, "{index:?}");
+    let output = env.dead_letters(&["discard", "--all", "--save", "saved.json"]).ok();
+    assert!(output.stdout.ends_with(&format!("{COUNT} discarded\n")), "{output:?}");
+}
+
+fn a_removal_without_an_answer_is_reported_as_unknown() {
+    let sqs = Sqs::new();
+    let env = sqs.env();
+    env.configure(&sqs.config("10s", ""));
+    let host = env.start();
+    let id = sqs.send("standard", "", &reject());
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
+    host.wait_until_settled(TIMEOUT);
+    let _rule = sqs.proxy.on("DeleteMessageBatch").drop_after();
+    let output = env.dead_letters(&["discard", &id, "--yes"]);
+    assert!(output.code == 1 && output.stdout.contains("it is unknown whether"), "{output:?}");
+    let output = env.dead_letters(&[]);
+    assert!(!output.stderr.contains("but this host knows"), "{output:?}");
 }
 
 /// The number of requests grows linearly with the number of queues. The host is ready only if all subscriptions receive.

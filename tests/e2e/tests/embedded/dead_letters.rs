@@ -22,7 +22,9 @@ pumphouse_e2e::tests! {
     a_rate_allows_no_burst_at_the_start,
     an_unknown_subscription_is_an_error_unless_it_has_dead_letters,
     a_body_can_be_corrected_and_a_discard_needs_confirmation,
-    a_full_disk_fails_each_entry_and_loses_none,
+    dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk,
+    a_discard_repairs_and_locks_its_file,
+    a_stop_says_that_a_redriven_message_may_have_been_handled,
     a_pause_lasts_across_reloads_and_restarts,
     the_configuration_pauses_a_subscription_without_costing_a_delivery,
     an_export_fails_if_dead_letters_are_hidden_behind_others,
@@ -151,20 +153,56 @@ fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
     assert!(env.peek("dead").is_empty());
 }
 
-fn a_full_disk_fails_each_entry_and_loses_none() {
+fn dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk() {
     let env = TestEnv::new(&work(DEAD_LETTER));
     let disk = SmallDisk::mount(&env.path("state"), "40m");
     let compiled = fs::read_link(env.path("state/cache")).unwrap();
     std::os::unix::fs::symlink(compiled, disk.path().join("cache")).unwrap();
     let mut host = env.spawn_through(&disk.nsenter());
     host.wait_ready();
-    poison(&env, &host, &vec![reject_until_redriven(&done()); 3]);
-    assert_eq!(env.dead_letters(&["list", "--json"]).ok().stdout.lines().count(), 3);
-    disk.fill();
-    let output = env.dead_letters(&["redrive", "--all"]);
-    assert_eq!((output.code, output.stdout.matches("disk is full").count()), (1, 3), "{output:?}");
-    disk.free();
-    assert!(env.dead_letters(&["redrive", "--all"]).ok().stdout.ends_with("3 handled\n"));
+    let mut body = reject_until_redriven(&done());
+    body["padding"] = "x".repeat(200_000).into();
+    let ids = poison(&env, &host, &vec![body; 3]);
+    // The index doesn't know these.
+    let unknown = [(); 2].map(|()| publish_to(&env.admin(), "dead", &done()));
+    for command in [
+        &["export", "--all"][..],
+        &["discard", &ids[0], &unknown[0], "--save", "saved.json"],
+        &["redrive", &ids[1], &unknown[1], "--to", "work"],
+        &["discard", "--all", "--yes"],
+    ] {
+        disk.fill();
+        let _ = env.dead_letters(command).ok();
+    }
+    assert_eq!((saved(&env).len(), env.done_ids().len(), env.peek("dead").len()), (2, 2, 0));
+}
+
+fn a_discard_repairs_and_locks_its_file() {
+    let env = TestEnv::new(&work(DEAD_LETTER));
+    let host = env.start();
+    poison(&env, &host, &vec![reject(); 20]);
+    assert_eq!(env.dead_letters(&["discard", "--all", "--save", "-"]).code, 64);
+    fs::write(env.path("saved.json"), "{\"body\":\"whole\"}\n{\"body\":\"cu").unwrap();
+    let commands = [(); 2].map(|()| {
+        let mut command = env.pumphouse(&["dead-letters", "discard", "--all"]);
+        command.args(["--save", "saved.json"]).stdout(Stdio::null()).stderr(Stdio::null());
+        command.spawn().unwrap()
+    });
+    assert_eq!(commands.map(|mut command| command.wait().unwrap().code()), [Some(0); 2]);
+    assert_eq!(saved(&env).len(), 21);
+}
+
+fn a_stop_says_that_a_redriven_message_may_have_been_handled() {
+    let config = work(DEAD_LETTER).replace(r#"deadline = "2s""#, r#"deadline = "10m""#);
+    let env = TestEnv::with_host("shutdown_timeout = \"4s\"", &config);
+    let host = env.start();
+    poison(&env, &host, &[reject_until_redriven(&done_after(600_000))]);
+    let mut command = env.pumphouse(&["dead-letters", "redrive", "--all"]);
+    let command = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    host.wait_until(TIMEOUT, "the second call", || env.calls().len() == 2);
+    let _ = host.stop();
+    let stdout = String::from_utf8(command.wait_with_output().unwrap().stdout).unwrap();
+    assert!(stdout.contains("it may have done its work"), "{stdout}");
 }
 
 fn an_export_fails_if_dead_letters_are_hidden_behind_others() {

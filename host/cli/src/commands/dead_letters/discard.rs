@@ -2,19 +2,19 @@
 //! never removes any others.
 
 use std::collections::{BTreeSet, HashSet};
-use std::fs::File;
-use std::io::{self, IsTerminal, Write, stdin};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::fs::{File, TryLockError};
+use std::io::{self, BufRead, BufReader, IsTerminal, Write, stdin};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{Entry, EntryResult, Filter};
+use pumphouse_contract::dead_letters::{Entry, EntryResult, Filter, Page};
 use pumphouse_pump::SystemClock;
 use serde_json::{Value, json};
 
 use super::job::{self, Results};
-use super::{Selected, show};
+use super::{Selected, check_withheld, show};
 use crate::args::dead_letters::DiscardOptions;
 use crate::exit::{Exit, note};
 
@@ -71,7 +71,8 @@ impl Selected<'_> {
         Ok(if planned == Exit::Done { discarded } else { planned })
     }
 
-    /// Works in rounds, because an ordered destination shows a message only after the one before it is gone.
+    /// Works in rounds, because an ordered destination shows a message only after the one before it is gone, and
+    /// because the host may not have room for all messages.
     fn save_and_discard(&self, path: &Path) -> Result<Exit> {
         let cannot_save = || format!("can't save dead letters in {}", path.display());
         let mut file = open_for_saving(path).with_context(cannot_save)?;
@@ -79,12 +80,14 @@ impl Selected<'_> {
         let (mut results, mut saved) = (Results::new(self.as_json), HashSet::new());
         let mut exit = Exit::Done;
 
-        let last_scan = 'rounds: loop {
+        let (last_scan, withheld) = 'rounds: loop {
             let scan = round.scan()?;
             ensure!(!scan.was_interrupted, "interrupted; it is safe to repeat the command");
-            let mut entries = round.entries(usize::MAX)?.entries;
-            self.check_ids(&entries)?;
-            entries.retain(|entry| saved.insert(entry.id.clone()));
+            let Page { mut entries, withheld, .. } = round.entries(usize::MAX)?;
+            if saved.is_empty() {
+                self.check_ids(&entries)?;
+            }
+            entries.retain(|it| !withheld.contains_key(&it.id) && saved.insert(it.id.clone()));
             // Later rounds ignore new rejections, which may never stop.
             round.filter.until.get_or_insert_with(|| SystemClock::new().wall());
 
@@ -94,18 +97,20 @@ impl Selected<'_> {
                 let job = job::run(self.client, "discard", &request, |it| results.print(&it))?;
                 if job.report() != Exit::Done || job.was_interrupted {
                     exit = Exit::Failed;
-                    break 'rounds scan;
+                    break 'rounds (scan, withheld);
                 }
             }
-            if scan.is_success() || entries.is_empty() || self.is_exact() {
-                break scan;
+            let is_complete = withheld.is_empty() && (scan.is_success() || self.is_exact());
+            if is_complete || entries.is_empty() {
+                break (scan, withheld);
             }
         };
 
-        if last_scan.report() != Exit::Done {
+        if last_scan.report() != Exit::Done || !withheld.is_empty() {
             exit = Exit::Failed;
         }
         self.print_totals(&results, exit);
+        check_withheld(&withheld)?;
         Ok(exit)
     }
 
@@ -122,23 +127,37 @@ impl Selected<'_> {
 /// Appends, so that repeating the command keeps the messages that it has already discarded.
 fn open_for_saving(path: &Path) -> io::Result<File> {
     let mut file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
-    let metadata = file.metadata()?;
-    if !metadata.is_file() {
+    if !file.metadata()?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
 
-    // An earlier command may have ended in the middle of a line.
-    if let Some(last) = metadata.len().checked_sub(1) {
-        let mut byte = [0];
-        file.read_exact_at(&mut byte, last)?;
-        if byte != *b"\n" {
-            file.write_all(b"\n")?;
+    match file.try_lock() {
+        Err(TryLockError::WouldBlock) => {
+            note(format!("waiting for another command that saves in {}", path.display()));
+            file.lock()?;
         }
+        result => result?,
     }
+    end_last_line(&mut file)?;
 
     // The file's name must survive a power failure, too.
     if let Some(directory) = path.canonicalize()?.parent() {
         File::open(directory)?.sync_all()?;
     }
     Ok(file)
+}
+
+/// An earlier command may have ended in the middle of a message. It hasn't discarded that one, so the part can go.
+fn end_last_line(file: &mut File) -> io::Result<()> {
+    let (mut reader, mut line, mut start) = (BufReader::new(&*file), Vec::new(), 0);
+    while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+        start += line.len() as u64;
+        line.clear();
+    }
+    let is_cut = serde_json::from_slice::<Value>(&line).is_err_and(|error| error.is_eof());
+    match line.first() {
+        None => Ok(()),
+        Some(b'{') if is_cut => file.set_len(start),
+        Some(_) => file.write_all(b"\n"),
+    }
 }

@@ -4,12 +4,15 @@ mod discard;
 mod job;
 mod show;
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use indicatif::ProgressBar;
 use pumphouse_admin::JsonDeadLetter;
 use pumphouse_contract::dead_letters::{DestinationCount, Entry, Filter, Page, Summary};
+use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
 
 use self::job::{Ending, Results};
@@ -73,6 +76,15 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     Ok(if is_complete { Exit::Done } else { Exit::Failed })
 }
 
+/// Fails if the host has withheld messages, and says why.
+fn check_withheld(withheld: &BTreeMap<String, String>) -> Result<()> {
+    for (id, why) in withheld {
+        note(format!("{}  skipped: {}", Escaped(id), Escaped(why)));
+    }
+    ensure!(withheld.is_empty(), "skipped {}", show::count(withheld.len() as u64));
+    Ok(())
+}
+
 /// The dead letters that the command line selects.
 struct Selected<'a> {
     client: &'a Client,
@@ -134,7 +146,7 @@ impl Selected<'_> {
     }
 
     fn list(&self, max: usize, is_certain: bool) -> Result<()> {
-        let Page { entries, next } = self.entries(max)?;
+        let Page { entries, next, .. } = self.entries(max)?;
         if self.as_json {
             entries.iter().for_each(|entry| print(json!(entry)));
         } else if entries.is_empty() {
@@ -164,11 +176,12 @@ impl Selected<'_> {
         Ok(())
     }
 
-    /// Fetches each message and prints it. Fails at the end if an id is unknown.
+    /// Fetches each message and prints it. Fails at the end if an id is unknown, or a message is withheld.
     fn print_each(&self, format: impl Fn(JsonDeadLetter) -> Result<String>) -> Result<()> {
-        let entries = self.entries(usize::MAX)?.entries;
+        let Page { entries, withheld, .. } = self.entries(usize::MAX)?;
         let progress = ProgressBar::new(entries.len() as u64);
-        for entry in progress.wrap_iter(entries.iter()) {
+        for entry in progress.wrap_iter(entries.iter()).filter(|it| !withheld.contains_key(&it.id))
+        {
             let text = format(self.letter(&entry.id)?)?;
             if !progress.suspend(|| try_print(text)) {
                 return Ok(());
@@ -178,7 +191,7 @@ impl Selected<'_> {
         if entries.is_empty() {
             note(show::NO_MATCH);
         }
-        Ok(())
+        check_withheld(&withheld)
     }
 
     fn redrive(&self, options: &RedriveOptions) -> Result<Exit> {
@@ -211,12 +224,14 @@ impl Selected<'_> {
 
     /// Reads pages until it has `max` entries, or all.
     fn entries(&self, max: usize) -> Result<Page> {
-        let mut all = Page { entries: Vec::new(), next: Some(String::new()) };
+        let mut all =
+            Page { entries: Vec::new(), next: Some(String::new()), withheld: BTreeMap::new() };
         while let Some(after) = all.next.as_ref().filter(|_| all.entries.len() < max) {
             let limit = PAGE_SIZE.min(max - all.entries.len());
             let path = format!("/v1/dead-letters?{}limit={limit}&after={after}", self.query());
             let page: Page = self.client.get(&path)?;
             all.entries.extend(page.entries);
+            all.withheld.extend(page.withheld);
             all.next = page.next;
         }
         Ok(all)

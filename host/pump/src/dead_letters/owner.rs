@@ -1,0 +1,53 @@
+//! Checks whether a dead letter belongs to the tenant that its metadata names (D-3).
+
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter};
+use tokio::sync::OnceCell;
+
+use super::catalog::DestinationInfo;
+use super::{NO_ROOM, Shared};
+
+const UNKNOWN_OWNER: &str = "it may belong to another tenant; if not, select it by its id";
+
+/// Checks the dead letters of one destination.
+pub(super) struct OwnerCheck<'a> {
+    shared: &'a Shared,
+    destination: &'a DestinationInfo,
+    /// Whether a broker moves messages to the destination.
+    is_native: OnceCell<bool>,
+}
+
+impl<'a> OwnerCheck<'a> {
+    pub(super) fn new(shared: &'a Shared, destination: &'a DestinationInfo) -> Self {
+        Self { shared, destination, is_native: OnceCell::new() }
+    }
+
+    /// Whether the message may belong to another tenant than its metadata says.
+    pub(super) async fn is_unknown(&self, letter: &DeadLetter) -> bool {
+        if !self.destination.has_several_tenants || letter.is_own {
+            return false;
+        }
+        let ask_broker = || self.shared.catalog.is_native(&self.destination.name);
+        letter.entry.subscription.is_none()
+            || letter.has_pubsub_attributes()
+            || *self.is_native.get_or_init(ask_broker).await
+    }
+
+    /// Fails if the filter selects the entry by an owner that its sender may have forged.
+    pub(super) async fn check_selection(
+        &self,
+        filter: &Filter,
+        entry: &Entry,
+    ) -> Result<(), String> {
+        // A group belongs to one handler.
+        let owners = [&filter.subscription, &filter.handler, &filter.group];
+        let is_by_owner = filter.ids.is_none() && owners.into_iter().any(Option::is_some);
+        if !is_by_owner || entry.subscription.is_none() || !self.destination.has_several_tenants {
+            return Ok(());
+        }
+        let letter = self.shared.letter(&entry.id).await.map_err(|error| error.to_string())?;
+        if self.is_unknown(&letter.ok_or(NO_ROOM)?).await {
+            return Err(UNKNOWN_OWNER.to_owned());
+        }
+        Ok(())
+    }
+}
