@@ -72,9 +72,11 @@ async fn c_11_metadata_is_readable_by_other_programs() {
     let id = destination.publish(reject(&original, "ü")).await.expect("published");
     ack(source.as_ref(), &original).await;
     let got = read_with_java_client(server, &dead, 1).await.pop().expect("one");
+    let published_at = original.message.published_at.expect("a time").rfc3339();
     let expected: BTreeMap<&str, &str> = [
         ("own", "x"),
         ("TAGS", "t"),
+        ("originalTimestamp", &published_at),
         ("originalTopic", "orders"),
         ("rejectionReason", "Unacceptable"),
         ("rejectionMessage", "ü"),
@@ -186,6 +188,6 @@ async fn c_11_the_copy_of_a_delayed_message_is_not_delayed() {
     assert!(start.elapsed().as_secs() < 20, "{:?}", start.elapsed());
     let shown = ["DELAY", "TIMER_DELAY_SEC"].map(|name| copy.message.headers.text(name));
     assert_eq!(shown, [Some("9"), Some("3600")]);
-    assert_eq!(copy.message.headers.len(), 8 + 2, "{:?}", copy.message.headers);
+    assert_eq!(copy.message.headers.len(), 9 + 2, "{:?}", copy.message.headers);
     rocketmq.close().await;
 }

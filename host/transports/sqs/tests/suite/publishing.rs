@@ -47,8 +47,8 @@ async fn a_copy_keeps_up_to_ten_typed_attributes(endpoint: &str) {
         for (name, value) in original.message.headers.iter() {
             assert_eq!(copy.message.headers.get(name), Some(value), "{number}: {name}");
         }
-        // Only the eight metadata headers are new.
-        assert_eq!(copy.message.headers.len(), original.message.headers.len() + 8, "{number}");
+        // Only the nine metadata headers are new.
+        assert_eq!(copy.message.headers.len(), original.message.headers.len() + 9, "{number}");
         assert_eq!(copy.message.body, "body");
         assert_eq!(copy.message.headers.text("originalMessageId"), Some(&*original.message.id));
     }
