@@ -23,7 +23,7 @@ async fn c_11_a_copy_keeps_all_hundred_attributes() {
     let source = open(&pubsub, spec(&name)).await;
     let (sink, copies) = (sink(&pubsub, &dead).await, open(&pubsub, spec(&dead)).await);
     let mut raw = RawClient::connect(&endpoint).await;
-    for (count, size) in [(92, 10), (100, 10), (100, 1_000)] {
+    for (count, size) in [(91, 10), (92, 10), (100, 10), (100, 1_000)] {
         let attributes: HashMap<_, _> =
             (0..count).map(|at| (format!("own-{at}"), "v".repeat(size))).collect();
         let message = api::PubsubMessage {
@@ -41,8 +41,8 @@ async fn c_11_a_copy_keeps_all_hundred_attributes() {
         for (name, value) in original.message.headers.iter() {
             assert_eq!(copy.message.headers.get(name), Some(value), "{count}: {name}");
         }
-        // Only the eight metadata headers are new.
-        assert_eq!(copy.message.headers.len(), count + 8);
+        // Only the nine metadata headers are new.
+        assert_eq!(copy.message.headers.len(), count + 9);
         assert_eq!(copy.message.body, original.message.body);
         assert_eq!(copy.message.ordering_key.as_deref(), Some("a key"));
         ack(copies.as_ref(), &copy).await;
@@ -84,8 +84,10 @@ async fn c_11_metadata_is_readable_by_other_programs() {
     sink(&pubsub, &dead).await.publish(reject(&original, "\0 ü")).await.expect("published");
     let copy = raw.pull(&dead).await;
     let id = original.message.id.clone();
+    let published_at = original.message.published_at.expect("a time").rfc3339();
     let expected = [
         ("own", "x"),
+        ("originalTimestamp", published_at.as_str()),
         ("originalTopic", "orders"),
         ("originalMessageType", ""),
         ("rejectionReason", "Unacceptable"),
