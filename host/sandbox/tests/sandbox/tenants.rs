@@ -138,7 +138,9 @@ async fn a_tenants_usage_is_the_sum_of_its_handlers() {
     for _ in 0..7 {
         call(&ack, "").await;
     }
-    let aborted = tokio::time::timeout(Duration::from_millis(50), call(&any, r#"{"do":"loop"}"#));
+    // A computing guest notices an abort only when it yields. On a busy machine, its deadline may come first.
+    let sleeping = call(&any, r#"{"do":"sleep","ms":60000,"then":{"do":"ack"}}"#);
+    let aborted = tokio::time::timeout(Duration::from_millis(50), sleeping);
     assert!(aborted.await.is_err());
     let is_recorded = || tenant(&sandbox, "acme").usage.dropped == 1;
     common::eventually("the dropped call is recorded", is_recorded).await;
