@@ -1,7 +1,7 @@
 //! Checks that a hostile guest doesn't starve the neighbour.
 //!
 //! No check compares times, because a busy machine would fail it. Instead the guest attacks without a deadline until
-//! the neighbour has handled its messages. A neighbour that must wait for the guest then waits in vain.
+//! the neighbour has handled its messages. A neighbour that must wait for the guest then never finishes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -394,7 +394,7 @@ impl WriterThread {
         }
         self.last_found_full = Some(now);
 
-        // Don't give space back in vain. Another program could take it, and settling needs it.
+        // Give space back only if that helps. Another program could take it, and settling needs it.
         let space = self.store.space()?;
         if space.free.saturating_add(space.unused + space.wal) < reserve::BYTES + MIN_FREE_BYTES {
             return Ok(());
