@@ -66,9 +66,12 @@ fn exit_code(result: Result<()>) -> ExitCode {
     }
 }
 
-/// Initializes the same logging as a host, because the span of each message is part of the cost.
+/// Logs like a host, because the span of each message is part of the cost. Shows only warnings and
+/// errors: a line for each loaded handler would bury the table.
 fn run(options: &Options) -> Result<Report> {
-    init_logs(&LogSettings { format: LogFormat::Json, ..LogSettings::default() })?;
+    let filter = "warn".to_owned();
+    init_logs(&LogSettings { format: LogFormat::Json, filter, ..LogSettings::default() })?;
+
     let mut report = Report::new(Machine::now());
     if !options.json {
         println!("{}\n{}", report.machine(), Line::heading());
