@@ -43,6 +43,14 @@ pub(crate) struct TimeSlicer<'a> {
     is_in_host_call: bool,
     /// Whether the call waited so long that its tenant was throttled.
     pub(crate) is_late: bool,
+    failure: Option<Failure>,
+}
+
+/// The poll in which a call failed. It is charged together with the cleanup that follows.
+struct Failure {
+    used: Duration,
+    /// The thread's processor time when the poll ended.
+    cpu_at_end: Duration,
 }
 
 impl<'a> TimeSlicer<'a> {
@@ -54,7 +62,15 @@ impl<'a> TimeSlicer<'a> {
         waited: Duration,
     ) -> Self {
         let meter = Meter { waited, ..Meter::default() };
-        Self { permit, concurrency, limits, meter, is_in_host_call: false, is_late: false }
+        Self {
+            permit,
+            concurrency,
+            limits,
+            meter,
+            is_in_host_call: false,
+            is_late: false,
+            failure: None,
+        }
     }
 
     /// Waits until the call may compute for the first time.
@@ -65,7 +81,10 @@ impl<'a> TimeSlicer<'a> {
     }
 
     /// Runs the future until it ends or exceeds its processor time. Can be dropped at any time.
-    pub(crate) async fn run<F: Future>(
+    ///
+    /// A call that fails keeps its permit until the slicer is dropped. Explaining a fault can take
+    /// as long as the call, and other tenants must not pay for that. Don't wait in between.
+    pub(crate) async fn run<T, E, F: Future<Output = Result<T, E>>>(
         &mut self,
         mut future: Pin<&mut F>,
     ) -> Result<F::Output, CpuLimitExceeded> {
@@ -75,7 +94,11 @@ impl<'a> TimeSlicer<'a> {
             let PollResult { output, used, yielded } = self.meter.poll(future.as_mut(), cx);
             self.throttle_if_late();
             if let Poll::Ready(output) = output {
-                self.permit.release(used);
+                if output.is_ok() {
+                    self.permit.release(used);
+                } else {
+                    self.failure = Some(Failure { used, cpu_at_end: thread_cpu_time() });
+                }
                 return Poll::Ready(Ok(output));
             }
             if self.limits.cpu.is_some_and(|limit| self.meter.cpu > limit) {
@@ -125,6 +148,11 @@ impl<'a> TimeSlicer<'a> {
 impl Drop for TimeSlicer<'_> {
     fn drop(&mut self) {
         self.leave_host_call();
+
+        if let Some(Failure { used, cpu_at_end }) = self.failure {
+            let cleanup = thread_cpu_time().saturating_sub(cpu_at_end);
+            self.permit.release(used + cleanup);
+        }
     }
 }
 
@@ -200,11 +228,29 @@ impl Meter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::TenantLimits;
     use std::pin::pin;
 
     async fn run<F: Future>(meter: &mut Meter, future: F) -> F::Output {
         let mut future = pin!(future);
         poll_fn(|cx| meter.poll(future.as_mut(), cx).output).await
+    }
+
+    #[tokio::test]
+    async fn only_a_failed_call_keeps_its_permit_until_the_slicer_is_dropped() {
+        let semaphore = FairSemaphore::for_cpu(1);
+        semaphore.set_tenant(0, &TenantLimits::default());
+        let (concurrency, limits) = (ConcurrencyLimiter::new(1), Limits::default());
+
+        for (result, holding) in [(Ok(()), 0), (Err(()), 1)] {
+            let permit = Permit::new(&semaphore, 0);
+            let mut slicer = TimeSlicer::new(permit, &concurrency, &limits, Duration::ZERO);
+            assert!(slicer.run(pin!(async { result })).await.is_ok());
+            assert_eq!(semaphore.calls(0).holding, holding, "after {result:?}");
+
+            drop(slicer);
+            assert_eq!(semaphore.calls(0).holding, 0);
+        }
     }
 
     #[tokio::test]
