@@ -33,6 +33,7 @@ pub(crate) fn servers() -> Vec<Missing> {
         tools::SQS.install(|| install("fauxqs").and_then(|()| install("elasticmq"))),
         tools::PUBSUB.install(|| install("pubsub")),
         tools::ROCKETMQ.install(|| install("rocketmq")),
+        tools::MOTO.install(|| install("moto")),
     ];
     missing.into_iter().flatten().collect()
 }

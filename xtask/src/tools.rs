@@ -52,11 +52,23 @@ pub(crate) fn are_required() -> bool {
     std::env::var("CI").is_ok_and(|value| value == "true")
 }
 
-pub(crate) const ALL: [&Tool; 10] =
-    [&SQS, &PUBSUB, &ROCKETMQ, &PROMTOOL, &OPENAPI, &NAMESPACES, &C, &GO, &JAVASCRIPT, &PYTHON];
+pub(crate) const ALL: [&Tool; 11] = [
+    &SQS,
+    &PUBSUB,
+    &ROCKETMQ,
+    &MOTO,
+    &PROMTOOL,
+    &OPENAPI,
+    &NAMESPACES,
+    &C,
+    &GO,
+    &JAVASCRIPT,
+    &PYTHON,
+];
 
 const CLOUD: &str = "pumphouse-e2e/cloud";
 const EMBEDDED: &str = "pumphouse-e2e/embedded";
+const LIBRARIES: &str = "pumphouse-e2e/libraries";
 const LANGUAGES: &str = "pumphouse-sandbox/reuse";
 const EVERY_TEST: &str = "";
 
@@ -95,6 +107,13 @@ pub(crate) const ROCKETMQ: Tool = Tool {
         Tests { program: "pumphouse-rocketmq/sending", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "rocketmq::" },
     ],
+};
+
+pub(crate) const MOTO: Tool = Tool {
+    name: "moto",
+    advice: PYTHON_ADVICE,
+    broker: None,
+    tests: &[Tests { program: LIBRARIES, filter: EVERY_TEST }],
 };
 
 pub(crate) const PROMTOOL: Tool = Tool {

@@ -26,6 +26,10 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 /// with the new settings.
 const NEW_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The pools for interpreters and for async handlers must fit into the address space that the
+/// largest pool of small handlers leaves.
+const MAX_HEAVY_INSTANCES: usize = 1_500;
+
 /// Loaded handlers by full name.
 pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
 
@@ -36,7 +40,7 @@ pub(crate) fn sandbox_settings(config: &Config, compile_mode: CompileMode) -> Sa
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
         admin_address: config.host.admin_listen,
         max_instances: config.host.max_instances,
-        max_heavy_instances: (config.host.max_instances / 8).max(1),
+        max_heavy_instances: config.host.max_instances.min(MAX_HEAVY_INSTANCES),
         max_memory: config.max_memory(),
         ..SandboxSettings::default()
     }
@@ -138,6 +142,6 @@ fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec {
         watch: true,
         instances: handler
             .reuse_instances
-            .map(|reuse| if reuse { InstancePolicy::REUSED } else { InstancePolicy::Fresh }),
+            .map(|reuse| if reuse { InstancePolicy::Reused } else { InstancePolicy::Fresh }),
     }
 }

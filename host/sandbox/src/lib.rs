@@ -46,22 +46,28 @@
 //! | `resources` | Holds the threads, pools and caches that all handlers share. |
 //! | `pool` | Limits the number of instances, and keeps idle ones. |
 //! | `worlds` | Checks, links and calls the interfaces that components export. |
-//! | `guest` | Implements the interfaces that components import. |
+//! | `capabilities` | Implements the interfaces that components import. |
+//! | `guest` | Holds the state, the limits and the log of one instance. |
 //! | `tenant` | Tracks the limits and the usage of tenants. |
 //! | `schedule` | Shares processors and instances fairly among tenants. |
 //! | `compile` | Compiles components in a separate process. |
 //! | `cache` | Keeps compiled components on disk and in memory. |
 //! | `engine`, `file` | Configures wasmtime; reads and watches files. |
+//! | `files` | Holds the files that a guest sees: bundled and temporary ones. |
+//! | `memory` | Counts the memory of one instance. |
 //! | `settings`, `errors`, `util` | Types and helpers for all of these. |
 //! | `os` | Holds the differences between Linux and other systems. |
 
 mod cache;
+mod capabilities;
 mod compile;
 mod engine;
 mod errors;
 mod file;
+mod files;
 mod guest;
 mod handler;
+mod memory;
 mod os;
 mod pool;
 mod resources;
@@ -79,6 +85,7 @@ use pumphouse_features as _;
 pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use file::{Fingerprint, RepeatCounter};
+pub use files::FILES_SECTION;
 pub use handler::{Fallback, LoadedHandler, LoadedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use sandbox::Sandbox;

@@ -2,16 +2,20 @@
 //!
 //! An instance belongs to one version of one handler. It may be kept if the handler returned an
 //! outcome or an error. Any other fault, or a cancellation, drops it. An idle instance keeps its
-//! slot in the pool until another call needs the slot. See docs/adr/0014.
+//! slot in the pool until another call needs the slot. Starting an interpreter is expensive, so a
+//! slot only moves to another handler if that is fairer. See docs/adr/0014.
 
 use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
+use tokio::sync::oneshot;
 use wasmtime::{Engine, Store};
 
 use crate::engine::{self, Profile, Ticker};
@@ -22,6 +26,9 @@ use crate::settings::{InstancePolicy, SandboxSettings};
 use crate::tenant::{Owner, TenantRegistry};
 use crate::worlds::{Exports, LinkedComponent};
 
+/// An instance's memory may grow during this many messages without counting as a leak.
+const WARM_UP_MESSAGES: u32 = 10;
+
 /// The instances of one kind of guest (a `Profile`), for all handlers.
 pub(crate) struct Pool {
     pub(crate) profile: Profile,
@@ -31,20 +38,40 @@ pub(crate) struct Pool {
     pub(crate) size: usize,
     /// Has `size` permits, so a call with a permit never finds the engine's pool exhausted.
     semaphore: Arc<FairSemaphore>,
+    idle_timeout: Duration,
     /// The most recently used comes last. Release the lock before dropping an instance, because
     /// clearing its memory takes the kernel some microseconds.
     idle: Mutex<Vec<IdleInstance>>,
+    /// The calls that wait for a slot, in the order of their arrival.
+    waiting: Mutex<Vec<WaitingCall>>,
 }
 
 struct IdleInstance {
     instance: Instance,
-    warm_pool_id: u64,
-    max_age: Duration,
+    since: Instant,
 }
 
-impl IdleInstance {
-    fn is_expired(&self) -> bool {
-        self.instance.guest().created.elapsed() >= self.max_age
+struct WaitingCall {
+    group: Arc<Group>,
+    /// Takes an instance that has finished its call. Closed if the call no longer waits.
+    instance: oneshot::Sender<Instance>,
+}
+
+/// The instances of one version.
+struct Group {
+    owner: Arc<Owner>,
+    count: AtomicUsize,
+}
+
+impl Group {
+    fn tenant(&self) -> usize {
+        self.owner.tenant.id
+    }
+
+    /// Whether `other` belongs to the same tenant, and has no instance or clearly fewer.
+    fn owes_slot_to(&self, other: &Self) -> bool {
+        let theirs = other.count.load(Relaxed);
+        self.tenant() == other.tenant() && (theirs == 0 || theirs + 1 < self.count.load(Relaxed))
     }
 }
 
@@ -59,24 +86,82 @@ impl Pool {
         let ticker = Ticker::start(&engine)?;
         let size = profile.pool_size(settings);
         let semaphore = tenants.add_pool(size);
-        Ok(Arc::new(Self { profile, engine, ticker, size, semaphore, idle: Mutex::default() }))
+        Ok(Arc::new(Self {
+            profile,
+            engine,
+            ticker,
+            size,
+            semaphore,
+            idle_timeout: settings.idle_timeout,
+            idle: Mutex::default(),
+            waiting: Mutex::default(),
+        }))
     }
 
-    /// Waits until the tenant may create an instance. Drops idle instances if that helps.
-    async fn acquire(&self, owner: &Arc<Owner>) -> InstancePermit {
-        let mut permit = Permit::new(self.semaphore.clone(), owner.tenant.id);
-        poll_fn(|cx| {
+    /// Waits until the tenant may create an instance, or another call of the group hands over its
+    /// instance. Drops idle instances if that helps.
+    async fn acquire(&self, group: &Arc<Group>) -> Slot {
+        let mut permit = Permit::new(self.semaphore.clone(), group.tenant());
+        let mut handed_over = None;
+        let instance = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict idle instances. While we wait, `WarmPool::release` drops any instance whose
-            // slot we could use.
-            while acquired.is_pending() && self.evict_for(owner.tenant.id).is_some() {
+            // Evict idle instances. While we wait, `release` keeps none whose slot we could use.
+            while acquired.is_pending() && self.evict_for(group.tenant()).is_some() {
                 acquired = permit.poll_acquire(cx);
             }
-            acquired
-        })
-        .await;
-        owner.record(|usage| usage.add_instance());
-        InstancePermit { _permit: permit, owner: owner.clone() }
+            if acquired.is_pending() && handed_over.is_none() {
+                handed_over = Some(self.wait_for_instance(group));
+            }
+
+            match handed_over.as_mut().map(|receiver| Pin::new(receiver).poll(cx)) {
+                Some(Poll::Ready(Ok(instance))) => Poll::Ready(Some(instance)),
+                _ => acquired.map(|()| None),
+            }
+        });
+
+        match instance.await {
+            Some(instance) => Slot::Warm(instance),
+            None => Slot::Empty(InstancePermit::new(permit, group.clone())),
+        }
+    }
+
+    fn wait_for_instance(&self, group: &Arc<Group>) -> oneshot::Receiver<Instance> {
+        let (instance, receiver) = oneshot::channel();
+        let mut waiting = self.waiting.lock();
+        waiting.retain(|call| !call.instance.is_closed());
+        waiting.push(WaitingCall { group: group.clone(), instance });
+        receiver
+    }
+
+    /// Keeps an instance, passes it to the next call of its group, or drops it to free its slot.
+    fn release(&self, instance: Instance) {
+        // Check for waiting calls under the lock, so that a call that starts waiting later finds
+        // the instance.
+        let mut idle = self.idle.lock();
+        if !self.semaphore.is_contended(instance.tenant()) {
+            idle.push(IdleInstance { instance, since: Instant::now() });
+            return;
+        }
+
+        drop(idle);
+        if let Some(call) = self.next_call(&instance.permit.group) {
+            // If the call has just stopped waiting, this drops the instance.
+            drop(call.instance.send(instance));
+        }
+    }
+
+    /// Takes the group's call that has waited longest, unless others need the slot more.
+    fn next_call(&self, group: &Arc<Group>) -> Option<WaitingCall> {
+        let mut waiting = self.waiting.lock();
+        waiting.retain(|call| !call.instance.is_closed());
+        if self.semaphore.owes_slot(group.tenant())
+            || waiting.iter().any(|call| group.owes_slot_to(&call.group))
+        {
+            return None;
+        }
+
+        let index = waiting.iter().position(|call| Arc::ptr_eq(&call.group, group))?;
+        Some(waiting.remove(index))
     }
 
     /// Removes the instance that was idle longest. If the tenant has reached its own limit, only
@@ -90,7 +175,7 @@ impl Pool {
     }
 
     pub(crate) fn drop_expired(&self) {
-        self.drop_idle_if(IdleInstance::is_expired);
+        self.drop_idle_if(|entry| entry.since.elapsed() >= self.idle_timeout);
     }
 
     pub(crate) fn drop_all_idle(&self) {
@@ -106,12 +191,21 @@ impl Pool {
 /// Allows one instance in the pool, and counts it until dropped.
 pub(crate) struct InstancePermit {
     _permit: Permit<Arc<FairSemaphore>>,
-    owner: Arc<Owner>,
+    group: Arc<Group>,
+}
+
+impl InstancePermit {
+    fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<Group>) -> Self {
+        group.count.fetch_add(1, Relaxed);
+        group.owner.record(|usage| usage.add_instance());
+        Self { _permit: permit, group }
+    }
 }
 
 impl Drop for InstancePermit {
     fn drop(&mut self) {
-        self.owner.record(|usage| usage.remove_instance());
+        self.group.count.fetch_sub(1, Relaxed);
+        self.group.owner.record(|usage| usage.remove_instance());
     }
 }
 
@@ -127,27 +221,27 @@ pub(crate) enum Slot {
 pub(crate) struct WarmPool {
     pub(crate) pool: Arc<Pool>,
     services: Arc<Services>,
-    id: u64,
+    group: Arc<Group>,
     policy: InstancePolicy,
 }
 
 impl WarmPool {
     pub(crate) fn new(pool: Arc<Pool>, services: Arc<Services>) -> Self {
-        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         let policy = services.spec.instances.unwrap_or(match pool.profile {
             // An async guest may leave tasks behind, which would go on during the next message.
             Profile::Lean | Profile::Async => InstancePolicy::Fresh,
-            Profile::Heavy => InstancePolicy::REUSED,
+            Profile::Heavy => InstancePolicy::Reused,
         });
-        Self { pool, services, id: NEXT_ID.fetch_add(1, Relaxed), policy }
+        let group = Arc::new(Group { owner: services.owner.clone(), count: AtomicUsize::new(0) });
+        Self { pool, services, group, policy }
     }
 
-    /// Returns an idle instance, or waits for an empty slot. The future can be dropped at any time.
+    /// Returns an idle instance, or waits for a slot. The future can be dropped at any time.
     pub(crate) async fn acquire(&self) -> Slot {
         if let Some(instance) = self.take_idle() {
             return Slot::Warm(instance);
         }
-        Slot::Empty(self.pool.acquire(&self.services.owner).await)
+        self.pool.acquire(&self.group).await
     }
 
     /// Takes the most recently used instance, so that the others can expire.
@@ -156,8 +250,7 @@ impl WarmPool {
             return None;
         }
         let mut idle = self.pool.idle.lock();
-        let is_usable = |entry: &IdleInstance| entry.warm_pool_id == self.id && !entry.is_expired();
-        let index = idle.iter().rposition(is_usable)?;
+        let index = idle.iter().rposition(|entry| entry.instance.belongs_to(&self.group))?;
         Some(idle.remove(index).instance)
     }
 
@@ -182,31 +275,19 @@ impl WarmPool {
         }
     }
 
-    /// Keeps an instance after its call has returned, if the policy allows it and no other call
-    /// needs its slot.
+    /// Reuses an instance after its call has returned, if the policy allows it. An instance that
+    /// leaks is dropped before it fails a message.
     pub(crate) fn release(&self, instance: Instance) {
-        let InstancePolicy::Reused { max_messages, max_age, max_idle } = self.policy else {
-            return;
-        };
-
-        let entry = IdleInstance { instance, warm_pool_id: self.id, max_age };
-        if entry.instance.messages >= max_messages || entry.is_expired() {
-            return;
-        }
-
-        // Check for waiting calls under the lock, so that a call that starts waiting later finds
-        // the instance.
-        let mut idle = self.pool.idle.lock();
-        let count = idle.iter().filter(|other| other.warm_pool_id == self.id).count();
-        if count < max_idle && !self.pool.semaphore.is_contended(entry.instance.tenant()) {
-            idle.push(entry);
+        let is_leaking = instance.messages > WARM_UP_MESSAGES && instance.guest().is_running_out();
+        if self.policy == InstancePolicy::Reused && !is_leaking {
+            self.pool.release(instance);
         }
     }
 }
 
 impl Drop for WarmPool {
     fn drop(&mut self) {
-        self.pool.drop_idle_if(|entry| entry.warm_pool_id == self.id);
+        self.pool.drop_idle_if(|entry| entry.instance.belongs_to(&self.group));
     }
 }
 
@@ -248,6 +329,10 @@ impl Instance {
     }
 
     fn tenant(&self) -> usize {
-        self.permit.owner.tenant.id
+        self.permit.group.tenant()
+    }
+
+    fn belongs_to(&self, group: &Arc<Group>) -> bool {
+        Arc::ptr_eq(&self.permit.group, group)
     }
 }

@@ -35,6 +35,8 @@ pub struct SandboxSettings {
     /// The same for handlers that include an interpreter, and for async handlers. Each of the two
     /// pools is reserved when its first handler is deployed.
     pub max_heavy_instances: usize,
+    /// How long an instance that is reused waits for its next message.
+    pub idle_timeout: Duration,
     /// Maximum linear memory of one instance, in bytes. [`Limits::memory`] can't exceed it.
     pub max_memory: u64,
     /// Maximum size of a component's file, in bytes.
@@ -56,7 +58,8 @@ impl Default for SandboxSettings {
             max_loaded: 2_048,
             guest_threads: None,
             max_instances: 512,
-            max_heavy_instances: 64,
+            max_heavy_instances: 512,
+            idle_timeout: Duration::from_secs(300),
             max_memory: 64 * MIB,
             max_component_bytes: 128 * MIB,
             scan_interval: Duration::from_secs(1),
@@ -142,28 +145,14 @@ impl HandlerSpec {
     }
 }
 
-/// Whether an instance handles several messages, and for how long. It never changes its handler or
-/// version.
+/// Whether an instance handles several messages. It never changes its handler or version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InstancePolicy {
     /// A new instance for every message, so no state is left from the previous one.
     Fresh,
-    /// An instance is reused after it returned an outcome or an error, until it reaches one of
-    /// these limits. It is dropped after any other fault.
-    Reused {
-        /// Maximum number of messages.
-        max_messages: u32,
-        /// Maximum time since the instance was created.
-        max_age: Duration,
-        /// Maximum number of idle instances of the handler.
-        max_idle: usize,
-    },
-}
-
-impl InstancePolicy {
-    /// The default for reuse: 1,000 messages or 60 seconds, and at most 8 idle instances.
-    pub const REUSED: Self =
-        Self::Reused { max_messages: 1_000, max_age: Duration::from_secs(60), max_idle: 8 };
+    /// An instance is reused after it returned an outcome or an error. It is dropped after any
+    /// other fault, and after [`SandboxSettings::idle_timeout`] without a message.
+    Reused,
 }
 
 /// What a handler can access in addition to its message. By default only the log.

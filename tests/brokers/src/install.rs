@@ -103,6 +103,34 @@ const ROCKETMQ: Recipe = Recipe {
     steps: &[MAVEN, JAVAC],
 };
 
+const MOTO: Recipe = Recipe {
+    server: "moto",
+    files: &[
+        ("requirements.txt", include_str!("../moto/requirements.txt")),
+        ("start.py", include_str!("../moto/start.py")),
+    ],
+    steps: &[
+        Step { program: "python3", package: "python3-venv", arguments: &["-m", "venv", "venv"] },
+        Step {
+            program: "sh",
+            package: "a shell",
+            // Compiling all modules in advance takes longer than the tests.
+            arguments: &[
+                "-c",
+                "venv/bin/pip install -q --no-compile --no-deps -r requirements.txt",
+            ],
+        },
+    ],
+};
+
+/// Installs moto and httpbin if necessary, and returns their folder.
+///
+/// # Errors
+/// Python is missing, pip fails, or the folder can't be written.
+pub async fn moto() -> Result<PathBuf, Error> {
+    install_once(&MOTO).await
+}
+
 /// Installs fauxqs and Node.js if necessary, and returns their folder.
 ///
 /// # Errors

@@ -22,6 +22,7 @@
 //! - [`ElasticMq`]: SQS, in memory.
 //! - [`PubsubEmulator`]: Google Pub/Sub, in memory.
 //! - [`RocketMq`]: Apache RocketMQ, on disk.
+//! - [`Moto`]: other services of AWS and httpbin, for handlers to call.
 //! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
 //! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections and changes
 //!   answers.
@@ -38,6 +39,7 @@ mod fauxqs;
 pub mod grpc;
 pub mod install;
 mod java;
+mod moto;
 mod names;
 mod port;
 mod process;
@@ -55,6 +57,7 @@ pub use error::Error;
 pub use faults::{Applied, Network};
 pub use fauxqs::Fauxqs;
 pub use java::{JavaClient, JavaMessage, Received, Sent};
+pub use moto::Moto;
 pub use names::unique;
 pub use pubsub::PubsubEmulator;
 pub use rocketmq::{RocketMq, Setup, TopicKind};

@@ -8,7 +8,7 @@ use std::time::Instant;
 use pumphouse_test_brokers::{ElasticMq, Fauxqs, PubsubEmulator, RocketMq, Setup, install};
 use tokio::signal::unix::{SignalKind, signal};
 
-const USAGE: &str = "usage: pumphouse-test-brokers install [fauxqs|elasticmq|pubsub|rocketmq]
+const USAGE: &str = "usage: pumphouse-test-brokers install [fauxqs|elasticmq|pubsub|rocketmq|moto]
        pumphouse-test-brokers start fauxqs|elasticmq|pubsub|rocketmq";
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -38,7 +38,8 @@ async fn install_all() -> Outcome {
     install_one("fauxqs").await?;
     install_one("elasticmq").await?;
     install_one("pubsub").await?;
-    install_one("rocketmq").await
+    install_one("rocketmq").await?;
+    install_one("moto").await
 }
 
 async fn install_one(server: &str) -> Outcome {
@@ -49,6 +50,7 @@ async fn install_one(server: &str) -> Outcome {
         "elasticmq" => install::elasticmq().await?,
         "pubsub" => install::pubsub().await?,
         "rocketmq" => install::rocketmq().await?,
+        "moto" => install::moto().await?,
         _ => return Err(USAGE.into()),
     };
     Ok(writeln!(stderr(), "{server} is in {} ({:.0?})", folder.display(), start.elapsed())?)

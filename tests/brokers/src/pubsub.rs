@@ -42,7 +42,7 @@ impl PubsubEmulator {
     async fn start_with(jvm: &'static [&'static str]) -> Result<Self, Error> {
         let script = install::pubsub().await?;
         let java = install::java(NAME)?;
-        let mut server = Server::prepare(NAME, Probe::Root, |folder, port| {
+        let mut server = Server::prepare(NAME, Probe::Path("/"), |folder, port| {
             Ok(launch(script, java, jvm, folder, port))
         })?;
         server.start().await?;

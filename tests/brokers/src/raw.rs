@@ -127,9 +127,9 @@ pub async fn sns(
     Ok(XmlAnswer { status, body: String::from_utf8_lossy(&body).into_owned() })
 }
 
-/// The status of the path `/`. Shows whether a server answers that has no better request for this.
-pub(crate) async fn root(endpoint: &str) -> Result<u16, Error> {
-    let request = Request::get(format!("{endpoint}/")).body(Full::default());
+/// The status of a path. Shows whether a server answers that has no better request for this.
+pub(crate) async fn status(endpoint: &str, path: &str) -> Result<u16, Error> {
+    let request = Request::get(format!("{endpoint}{path}")).body(Full::default());
     let (status, _) = call(endpoint, request.map_err(failed(endpoint))?).await?;
     Ok(status)
 }

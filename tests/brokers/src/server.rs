@@ -20,7 +20,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Probe {
     ListQueues,
-    Root,
+    Path(&'static str),
 }
 
 #[derive(Debug)]
@@ -92,7 +92,7 @@ impl Server {
                 let nothing = serde_json::json!({});
                 Ok(raw::sqs(&endpoint, "ListQueues", &nothing).await?.status)
             }
-            Probe::Root => raw::root(&endpoint).await,
+            Probe::Path(path) => raw::status(&endpoint, path).await,
         }
     }
 

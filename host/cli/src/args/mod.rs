@@ -42,7 +42,9 @@ pub(crate) enum Command {
     Tenants(Tenants),
     /// Create a handler project
     New(New),
-    /// Turn a WebAssembly module, as C and Go compilers write it, into a handler component
+    /// Build a handler project, with its dependencies, into one .wasm file
+    Build(Build),
+    /// Turn a WebAssembly module from another toolchain into a handler component
     Wrap(Wrap),
     /// Print the version
     Version(Version),
@@ -290,6 +292,20 @@ pub(crate) enum Language {
     Python,
     C,
     Go,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Build {
+    /// The project's folder
+    #[arg(default_value = ".")]
+    pub(crate) folder: PathBuf,
+    /// The function to call in Python or JavaScript, written as for Lambda: `index.handler`
+    /// [default: the only one with a usual name]
+    #[arg(long, value_name = "MODULE.FUNCTION")]
+    pub(crate) entry: Option<String>,
+    /// Where to write the component [default: the folder's name with `.wasm`, inside it]
+    #[arg(long, short, value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]

@@ -1,7 +1,6 @@
 //! `pumphouse invoke`: calls a handler without a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -188,19 +187,14 @@ fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, Sandb
         ..SandboxSettings::default()
     };
 
-    match Sandbox::new(SandboxSettings { cache: user_cache(), ..settings.clone() }) {
+    let cache = super::cache_home().map(|folder| folder.join("pumphouse"));
+    match Sandbox::new(SandboxSettings { cache, ..settings.clone() }) {
         Err(error @ SandboxError::Cache(..)) => {
             tracing::warn!(%error, "compiled component not cached");
             Sandbox::new(settings)
         }
         result => result,
     }
-}
-
-fn user_cache() -> Option<PathBuf> {
-    let configured =
-        std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(configured.or_else(|| Some(std::env::home_dir()?.join(".cache")))?.join("pumphouse"))
 }
 
 /// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.

@@ -1,5 +1,6 @@
 //! The commands, one per file.
 
+mod build;
 mod check;
 mod client;
 mod dead_letters;
@@ -18,6 +19,7 @@ mod target;
 mod tenants;
 mod wrap;
 
+pub(crate) use build::build;
 pub(crate) use check::check;
 pub(crate) use dead_letters::dead_letters;
 pub(crate) use invoke::invoke;
@@ -78,6 +80,14 @@ fn split_pair(text: &str) -> Result<(String, String)> {
     let (name, value) =
         text.split_once('=').with_context(|| format!("{text:?} is not NAME=VALUE"))?;
     Ok((name.to_owned(), value.to_owned()))
+}
+
+/// The user's folder for caches.
+fn cache_home() -> Option<std::path::PathBuf> {
+    let configured = std::env::var_os("XDG_CACHE_HOME").map(std::path::PathBuf::from);
+    configured
+        .filter(|path| path.is_absolute())
+        .or_else(|| Some(std::env::home_dir()?.join(".cache")))
 }
 
 /// Reads a file, or standard input for `-`.

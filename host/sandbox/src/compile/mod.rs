@@ -20,10 +20,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cache::{DiskCache, artifact_key};
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
-use crate::file;
 use crate::os::lower_thread_priority;
 use crate::settings::{CompileMode, CompileWorker, SandboxSettings};
 use crate::util::{sha256, spawn_thread};
+use crate::{file, files};
 use queue::{MAX_RUNNING_PER_TENANT, RoundRobin};
 
 pub use worker::compile_worker;
@@ -51,7 +51,7 @@ struct Shared {
 struct Job {
     tenant: Arc<str>,
     path: PathBuf,
-    /// The digest of the expected component. The file may have changed when it is read.
+    /// The digest of the expected code. The file may have changed when it is read.
     digest: String,
     /// The artifact's key in the cache.
     key: Arc<str>,
@@ -182,14 +182,15 @@ impl Shared {
             return Ok(CompileOutput { artifact: None, is_cached: true });
         }
 
-        let (component, _) = file::read(&job.path, self.max_component_bytes)?;
-        if sha256(&component) != job.digest {
+        let (bytes, _) = file::read(&job.path, self.max_component_bytes)?;
+        let (component, _) = files::split(&bytes);
+        if sha256(component) != job.digest {
             return Err(ComponentError::FileChanged);
         }
 
         let artifact = match &self.mode {
-            CompileMode::InProcess => self.compile_in_process(&component)?,
-            CompileMode::Worker(worker) => self.compile_in_worker(worker, job, &component).await?,
+            CompileMode::InProcess => self.compile_in_process(component)?,
+            CompileMode::Worker(worker) => self.compile_in_worker(worker, job, component).await?,
         };
         let is_cached = self.cache.as_ref().is_some_and(|cache| cache.insert(&job.key, &artifact));
         Ok(CompileOutput { artifact: Some(artifact), is_cached })

@@ -23,6 +23,9 @@ pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 /// Stack that host functions need in addition to the guest's.
 const HOST_STACK_BYTES: usize = 1024 * 1024;
+/// Memory that stays resident for the next instance: three to four times what a typical compiled
+/// guest touches.
+const KEEP_RESIDENT_BYTES: usize = 2 * 1024 * 1024;
 /// Each memory reserves 4 GiB of address space. Many more than these don't fit into a process.
 const MAX_MEMORIES: u32 = 20_000;
 
@@ -103,7 +106,7 @@ fn pool_config(
     }
 
     // Without pagemap scan, keeping much memory resident is slower than keeping none.
-    let resident = if can_scan { limits.keep_resident_bytes } else { 0 };
+    let resident = if can_scan { KEEP_RESIDENT_BYTES } else { 0 };
     let memories = size.saturating_mul(limits.memories);
 
     // The heap for exceptions and garbage-collected types takes the place of one more memory.

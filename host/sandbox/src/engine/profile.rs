@@ -16,7 +16,7 @@ const MAX_LEAN_BYTES: usize = MIB;
 pub(crate) enum Profile {
     /// Compiled guests: many small instances.
     Lean,
-    /// Guests that include an interpreter: few large instances.
+    /// Guests that include an interpreter: large instances that live long.
     Heavy,
     /// Guests of any size that use async functions or WASI 0.3. Supporting those slows down every
     /// call of an engine.
@@ -32,19 +32,10 @@ pub(crate) struct ProfileLimits {
     pub(crate) core_instances: u32,
     /// Maximum number of elements in one table.
     pub(crate) table_elements: u64,
-    /// Memory that stays resident for the next instance: three to four times what a typical guest
-    /// touches.
-    pub(crate) keep_resident_bytes: usize,
 }
 
-const LEAN: ProfileLimits = ProfileLimits {
-    memories: 2,
-    tables: 8,
-    stacks: 1,
-    core_instances: 16,
-    table_elements: 20_000,
-    keep_resident_bytes: 2 * MIB,
-};
+const LEAN: ProfileLimits =
+    ProfileLimits { memories: 2, tables: 8, stacks: 1, core_instances: 16, table_elements: 20_000 };
 
 /// A guest that consists of many linked libraries, such as Python, has a core instance for each.
 pub(crate) const HEAVY: ProfileLimits = ProfileLimits {
@@ -53,7 +44,6 @@ pub(crate) const HEAVY: ProfileLimits = ProfileLimits {
     stacks: 1,
     core_instances: 64,
     table_elements: 100_000,
-    keep_resident_bytes: 32 * MIB,
 };
 
 /// In a composed component, each part that blocks needs a stack.

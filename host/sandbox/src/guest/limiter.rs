@@ -1,8 +1,11 @@
 //! Limits the memory and tables of one instance, and records which limit it exceeded.
 
+use std::sync::Arc;
+
 use wasmtime::ResourceLimiter;
 
 use crate::engine::HEAVY;
+use crate::memory::MemoryBudget;
 
 /// A request that exceeded a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,27 +16,31 @@ pub(crate) enum DeniedGrowth {
 
 /// Denies growth beyond the limits and records it, because the guest then fails with an unrelated
 /// error.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Limiter {
-    max_memory: u64,
+    pub(crate) memory: Arc<MemoryBudget>,
     max_table_elements: u64,
-    used: u64,
     last_growth: u64,
-    /// Maximum total size of the instance's memories during the call, in bytes.
-    pub(super) peak: u64,
-    pub(crate) denied: Option<DeniedGrowth>,
+    /// The size of a table that was denied in this call.
+    denied_table: Option<u64>,
 }
 
 impl Limiter {
     pub(super) fn new(max_memory: u64, max_table_elements: u64) -> Self {
-        Self { max_memory, max_table_elements, ..Self::default() }
+        let memory = Arc::new(MemoryBudget::new(max_memory));
+        Self { memory, max_table_elements, last_growth: 0, denied_table: None }
     }
 
-    /// Starts the accounting of the next call. The memory limit applies to the instance's whole
-    /// life.
+    /// Starts the accounting of the next call.
     pub(super) fn reset(&mut self) {
-        self.denied = None;
-        self.peak = self.used;
+        self.denied_table = None;
+        self.memory.start_call();
+    }
+
+    /// The limit that the guest tried to exceed in this call.
+    pub(crate) fn denied(&self) -> Option<DeniedGrowth> {
+        let table = self.denied_table.map(|requested| DeniedGrowth::Table { requested });
+        table.or_else(|| Some(DeniedGrowth::Memory { requested: self.memory.denied()? }))
     }
 }
 
@@ -44,22 +51,14 @@ impl ResourceLimiter for Limiter {
         desired: usize,
         _maximum: Option<usize>,
     ) -> wasmtime::Result<bool> {
-        self.last_growth = (desired as u64).saturating_sub(current as u64);
-        let requested = self.used.saturating_add(self.last_growth);
-        if requested > self.max_memory {
-            self.last_growth = 0;
-            self.denied = Some(DeniedGrowth::Memory { requested });
-            return Ok(false);
-        }
-
-        self.used = requested;
-        self.peak = self.peak.max(requested);
-        Ok(true)
+        let growth = (desired as u64).saturating_sub(current as u64);
+        let is_allowed = self.memory.reserve(growth);
+        self.last_growth = if is_allowed { growth } else { 0 };
+        Ok(is_allowed)
     }
 
     fn memory_grow_failed(&mut self, _error: wasmtime::Error) -> wasmtime::Result<()> {
-        self.used = self.used.saturating_sub(self.last_growth);
-        self.last_growth = 0;
+        self.memory.release(std::mem::take(&mut self.last_growth));
         Ok(())
     }
 
@@ -71,7 +70,7 @@ impl ResourceLimiter for Limiter {
     ) -> wasmtime::Result<bool> {
         let requested = desired as u64;
         if requested > self.max_table_elements {
-            self.denied = Some(DeniedGrowth::Table { requested });
+            self.denied_table = Some(requested);
             return Ok(false);
         }
         Ok(true)
@@ -102,8 +101,8 @@ mod tests {
         assert!(limiter.memory_growing(0, 60, None).unwrap());
         assert!(limiter.memory_growing(0, 40, None).unwrap());
         assert!(!limiter.memory_growing(40, 41, None).unwrap());
-        assert_eq!(limiter.denied, Some(DeniedGrowth::Memory { requested: 101 }));
-        assert_eq!(limiter.peak, 100);
+        assert_eq!(limiter.denied(), Some(DeniedGrowth::Memory { requested: 101 }));
+        assert_eq!(limiter.memory.peak(), 100);
     }
 
     #[test]
@@ -112,7 +111,7 @@ mod tests {
         assert!(limiter.memory_growing(0, 60, None).unwrap());
         limiter.memory_grow_failed(wasmtime::Error::msg("no memory")).unwrap();
         assert!(limiter.memory_growing(0, 90, None).unwrap());
-        assert_eq!(limiter.denied, None);
+        assert_eq!(limiter.denied(), None);
     }
 
     #[test]
@@ -120,6 +119,6 @@ mod tests {
         let mut limiter = Limiter::new(100, 10);
         assert!(limiter.table_growing(0, 10, None).unwrap());
         assert!(!limiter.table_growing(10, 11, None).unwrap());
-        assert_eq!(limiter.denied, Some(DeniedGrowth::Table { requested: 11 }));
+        assert_eq!(limiter.denied(), Some(DeniedGrowth::Table { requested: 11 }));
     }
 }

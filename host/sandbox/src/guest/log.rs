@@ -33,15 +33,16 @@ pub(crate) enum Stream {
 
 /// The message that log lines belong to.
 #[derive(Clone)]
-pub(super) struct LogContext {
+pub(crate) struct LogContext {
     subscription: Arc<str>,
-    pub(super) message: Arc<Message>,
-    count: Count,
+    pub(crate) message: Arc<Message>,
+    pub(crate) source: Arc<str>,
+    pub(crate) count: Count,
 }
 
 impl LogContext {
     /// Creates the span for everything logged about the message.
-    pub(super) fn span(&self) -> tracing::Span {
+    pub(crate) fn span(&self) -> tracing::Span {
         let trace = TraceContext::of(&self.message.headers);
         tracing::error_span!(
             target: TARGET,
@@ -56,7 +57,7 @@ impl LogContext {
 }
 
 pub(crate) struct GuestLog {
-    pub(super) services: Arc<Services>,
+    pub(crate) services: Arc<Services>,
     state: Mutex<State>,
 }
 
@@ -80,7 +81,7 @@ impl GuestLog {
     }
 
     /// Handles a line that the guest logs.
-    pub(super) fn log(&self, level: Level, context: &str, text: &str) {
+    pub(crate) fn log(&self, level: Level, context: &str, text: &str) {
         let mut state = self.state.lock();
         state.usage.written_bytes += (context.len() + text.len()) as u64;
         let context = escape(&self.services.redactor.redact(context), MAX_TAIL_LINE_BYTES);
@@ -135,7 +136,7 @@ impl GuestLog {
         self.state.lock().usage
     }
 
-    pub(super) fn context(&self) -> LogContext {
+    pub(crate) fn context(&self) -> LogContext {
         self.state.lock().context.clone()
     }
 
@@ -214,11 +215,12 @@ impl GuestLog {
 }
 
 impl State {
-    fn new(Invocation { subscription, message, count, .. }: &Invocation) -> Self {
+    fn new(Invocation { subscription, source, message, count }: &Invocation) -> Self {
         let subscription = subscription.clone();
+        let source = source.clone();
         let message = message.clone();
         Self {
-            context: LogContext { subscription, message, count: *count },
+            context: LogContext { subscription, message, source, count: *count },
             last_lines: VecDeque::new(),
             last_lines_bytes: 0,
             partial_lines: Default::default(),

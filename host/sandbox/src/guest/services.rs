@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::{Fault, Outcome};
 use pumphouse_http::{HttpClient, HttpClients};
 
+use crate::files::Bundle;
 use crate::settings::{Grants, HandlerSpec, SecretText};
 use crate::tenant::Owner;
 use crate::util::escape;
@@ -24,8 +25,9 @@ const MAX_WARNING_BYTES: usize = 600;
 pub(crate) struct Services {
     pub(crate) spec: Arc<HandlerSpec>,
     pub(crate) digest: Arc<str>,
+    pub(crate) bundle: Arc<Bundle>,
     pub(crate) owner: Arc<Owner>,
-    pub(super) http: Arc<HttpClient>,
+    pub(crate) http: Arc<HttpClient>,
     pub(crate) redactor: Redactor,
     warnings: Mutex<Vec<String>>,
 }
@@ -36,6 +38,7 @@ impl Services {
     pub(crate) fn new(
         spec: Arc<HandlerSpec>,
         digest: Arc<str>,
+        bundle: Arc<Bundle>,
         owner: Arc<Owner>,
         clients: &HttpClients,
     ) -> Result<Self, String> {
@@ -50,11 +53,11 @@ impl Services {
             );
         }
 
-        Ok(Self { spec, digest, owner, http, redactor, warnings: Mutex::default() })
+        Ok(Self { spec, digest, bundle, owner, http, redactor, warnings: Mutex::default() })
     }
 
     /// Logs each problem once. Otherwise, the operator might never learn about it.
-    pub(super) fn warn_missing_grant(&self, problem: &str) {
+    pub(crate) fn warn_missing_grant(&self, problem: &str) {
         let problem = escape(&self.redactor.redact(problem), MAX_WARNING_BYTES);
         let mut warnings = self.warnings.lock();
         if warnings.len() < MAX_WARNINGS && !warnings.contains(&problem) {

@@ -14,6 +14,7 @@ use super::limiter::Limiter;
 use super::log::GuestLog;
 use super::services::Services;
 use crate::engine::Profile;
+use crate::files::FileSystem;
 use crate::schedule::record_yield;
 
 /// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
@@ -32,19 +33,21 @@ pub(crate) struct DeadlinePassed;
 
 pub(crate) struct Guest {
     /// Created at the first use, because many handlers never need it.
-    pub(super) wasi: Option<Box<WasiCtx>>,
+    pub(crate) wasi: Option<Box<WasiCtx>>,
     /// Created at the first request of each call.
-    pub(super) http: Option<Box<HttpState>>,
+    pub(crate) http: Option<Box<HttpState>>,
+    /// Created at the first use. The temporary files stay for the next message.
+    pub(crate) files: Option<Box<FileSystem>>,
     pub(crate) table: ResourceTable,
     /// The total size of the `wasi:messaging` messages that the guest holds.
     pub(crate) message_bytes: usize,
     pub(crate) created: Instant,
-    pub(super) deadline: Instant,
+    pub(crate) deadline: Instant,
     pub(crate) limiter: Limiter,
     pub(crate) log: Arc<GuestLog>,
     host_calls: u64,
     /// The size of the settings and secrets that the guest read in this call.
-    pub(super) bytes_read: usize,
+    pub(crate) bytes_read: usize,
     /// The longest hold that the guest asked for in this call.
     pub(crate) hold: Option<Duration>,
 }
@@ -61,6 +64,7 @@ impl Guest {
         Self {
             wasi: None,
             http: None,
+            files: None,
             table,
             message_bytes: 0,
             created: Instant::now(),
@@ -90,7 +94,7 @@ impl Guest {
         self
     }
 
-    pub(super) fn services(&self) -> &Services {
+    pub(crate) fn services(&self) -> &Services {
         &self.log.services
     }
 
@@ -100,12 +104,18 @@ impl Guest {
         let received = self.http.as_ref().map_or(0, |http| http.bytes_received());
 
         CallUsage {
-            memory_peak: self.limiter.peak,
+            memory_peak: self.limiter.memory.peak(),
             host_calls: self.host_calls,
             bytes_in: self.bytes_read as u64 + received,
             bytes_out: self.log.usage().written_bytes + sent,
             ..CallUsage::default()
         }
+    }
+
+    /// Whether the guest seems to leak memory or files, and will soon reach a limit.
+    pub(crate) fn is_running_out(&self) -> bool {
+        let has_many_files = self.files.as_ref().is_some_and(|files| files.is_nearly_full());
+        has_many_files || self.limiter.memory.is_running_out()
     }
 
     /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.

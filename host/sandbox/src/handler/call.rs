@@ -90,7 +90,7 @@ impl Call {
         let context = || FaultContext {
             is_instantiated: instantiation_time.is_some(),
             limits: &spec.limits,
-            denied: guest.limiter.denied,
+            denied: guest.limiter.denied(),
             meter: &slicer.meter,
             redactor: &services.redactor,
             last_logs: guest.log.last_lines(),

@@ -13,6 +13,7 @@ use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
 use crate::compile::CompileOutput;
 use crate::errors::ComponentError;
 use crate::file::Fingerprint;
+use crate::files::Bundle;
 use crate::pool::Pool;
 use crate::resources::{LoadedComponent, Resources};
 use crate::settings::HandlerSpec;
@@ -41,10 +42,21 @@ pub(super) struct HandlerContext {
     pub(super) compiling: parking_lot::Mutex<Option<String>>,
 }
 
+/// What a version keeps of its file.
+pub(super) struct Parts {
+    pub(super) digest: Arc<str>,
+    pub(super) code_digest: Arc<str>,
+    pub(super) bundle: Arc<Bundle>,
+}
+
 /// Loads a version's component when it is needed.
 pub(super) struct LazyComponent {
     pub(super) handler: Arc<HandlerContext>,
+    /// The digest of the whole file.
     pub(super) digest: Arc<str>,
+    /// The digest without the bundled files. Versions with the same code share an artifact.
+    code_digest: Arc<str>,
+    pub(super) bundle: Arc<Bundle>,
     /// The artifact's key in the disk cache.
     pub(super) key: Arc<str>,
     pub(super) pool: Arc<Pool>,
@@ -56,17 +68,28 @@ pub(super) struct LazyComponent {
 }
 
 impl LazyComponent {
-    pub(super) fn new(handler: &Arc<HandlerContext>, digest: &str, pool: Arc<Pool>) -> Arc<Self> {
-        let key = artifact_key(&handler.owner.tenant.name, digest);
+    pub(super) fn new(handler: &Arc<HandlerContext>, parts: Parts, pool: Arc<Pool>) -> Arc<Self> {
+        let Parts { digest, code_digest, bundle } = parts;
+        let key = artifact_key(&handler.owner.tenant.name, &code_digest);
         Arc::new(Self {
             handler: handler.clone(),
-            digest: digest.into(),
+            digest,
+            code_digest,
+            bundle,
             pool,
             entry: CacheEntry::empty(),
             last_failure: Arc::default(),
             _pin: handler.resources.disk_cache.as_ref().map(|cache| cache.pin(&key)),
             key,
         })
+    }
+
+    pub(super) fn parts(&self) -> Parts {
+        Parts {
+            digest: self.digest.clone(),
+            code_digest: self.code_digest.clone(),
+            bundle: self.bundle.clone(),
+        }
     }
 
     /// Returns the component, and loads it first if necessary. Concurrent callers wait for the same
@@ -130,7 +153,8 @@ impl LazyComponent {
         let tenant = &owner.tenant.name;
         // After a reload, the previous handler may have started this compilation.
         let is_logged = resources.compiler.is_compiling(&self.key);
-        let mut compiling = pin!(resources.compiler.compile(tenant, &spec.component, &self.digest));
+        let mut compiling =
+            pin!(resources.compiler.compile(tenant, &spec.component, &self.code_digest));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,

@@ -4,11 +4,12 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
-use super::component::{HandlerContext, LazyComponent};
+use super::component::{HandlerContext, LazyComponent, Parts};
 use super::version::LoadedVersion;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
 use crate::file::{self, Fingerprint, RepeatCounter};
+use crate::files::{self, Bundle};
 use crate::os::lower_thread_priority;
 use crate::resources::LoadedComponent;
 use crate::util::sha256;
@@ -95,7 +96,7 @@ pub(super) async fn from_previous(
     let previous = previous.component();
     compat::check_profile(previous.pool.profile, &handler.spec.grants)?;
     let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
-    let component = LazyComponent::new(handler, &previous.digest, previous.pool.clone());
+    let component = LazyComponent::new(handler, previous.parts(), previous.pool.clone());
     let link = move || {
         component.link(loaded.component.clone(), loaded.is_cached)?;
         Ok(component)
@@ -126,10 +127,20 @@ fn inspect(
     }
 
     precheck::check_header(&bytes).map_err(ComponentError::NotAComponent)?;
-    let profile = Profile::choose(&bytes);
+    let (code, archive) = files::split(&bytes);
+    let profile = Profile::choose(code);
     compat::check_profile(profile, &spec.grants)?;
     let pool = resources.pool(profile).map_err(ComponentError::NoPool)?;
-    let component = LazyComponent::new(handler, &digest, pool);
+
+    let digest = Arc::<str>::from(digest);
+    let (code_digest, bundle) = match archive {
+        Some(archive) => {
+            let bundle = Bundle::read(archive, resources.settings.cache.as_deref());
+            (sha256(code).into(), Arc::new(bundle.map_err(ComponentError::Invalid)?))
+        }
+        None => (digest.clone(), Bundle::empty()),
+    };
+    let component = LazyComponent::new(handler, Parts { digest, code_digest, bundle }, pool);
 
     // If the memory cache is full, leave loading to the first call. Otherwise load now, because the
     // file may have changed by the time of that call.
@@ -143,7 +154,7 @@ fn inspect(
     if let Some(loaded) = component.load_cached().transpose()? {
         record_compatibility(&component, &loaded);
     } else {
-        precheck::check_interfaces(&bytes)?;
+        precheck::check_interfaces(code)?;
         return Ok((Content::NotCompiled(component), fingerprint));
     }
 

@@ -47,8 +47,8 @@ impl FaultContext<'_> {
 
         let backtrace = backtrace(error);
         let fault = match error.downcast_ref::<Trap>() {
-            Some(trap) => self.explain_trap(*trap, error),
-            None => self.explain_error(error),
+            Some(trap) => self.explain_trap(*trap, error, &backtrace),
+            None => self.explain_error(error, &backtrace),
         };
         Fault { backtrace, last_logs: self.last_logs, ..fault }
     }
@@ -88,9 +88,9 @@ impl FaultContext<'_> {
         Fault { kind: FaultKind::Cpu, detail, backtrace: Vec::new(), last_logs: self.last_logs }
     }
 
-    fn explain_trap(&self, trap: Trap, error: &Error) -> Fault {
+    fn explain_trap(&self, trap: Trap, error: &Error, backtrace: &[String]) -> Fault {
         match trap {
-            _ if matches!(&backtrace(error)[..], [name, ..] if name == "__stack_chk_fail") => {
+            _ if matches!(backtrace, [name, ..] if name == "__stack_chk_fail") => {
                 let detail = "buffer overflow: the handler wrote past the end of a local array";
                 Fault::new(FaultKind::Trap, detail)
             }
@@ -115,7 +115,9 @@ impl FaultContext<'_> {
                     Fault::new(FaultKind::Trap, format!("the handler panicked: {text}"))
                 }
                 (None, Some(denied)) => self.explain_denied_growth(denied),
-                (None, None) if trap == Trap::MemoryOutOfBounds => explain_invalid_access(error),
+                (None, None) if trap == Trap::MemoryOutOfBounds => {
+                    explain_invalid_access(error, backtrace)
+                }
                 (None, None) => {
                     let text = trap.to_string().replace("wasm trap: ", "");
                     let cause =
@@ -131,7 +133,7 @@ impl FaultContext<'_> {
 
     /// Explains errors other than traps: errors from host functions, and invalid values from the
     /// guest.
-    fn explain_error(&self, error: &Error) -> Fault {
+    fn explain_error(&self, error: &Error, backtrace: &[String]) -> Fault {
         use FieldMapError::{TooManyFields, TotalSizeTooBig};
         let text = escape(&error.root_cause().to_string(), MAX_DETAIL_BYTES);
         if error.is::<DeadlinePassed>() {
@@ -147,9 +149,9 @@ impl FaultContext<'_> {
             let detail = "a request has too many headers, or they are larger than 32KiB";
             Fault::new(FaultKind::ResultSize, detail)
         } else if error.is::<ThrownException>() {
-            self.explain_trap(Trap::UncaughtException, error)
+            self.explain_trap(Trap::UncaughtException, error, backtrace)
         } else if error.is::<GcHeapOutOfMemory<()>>() {
-            self.explain_trap(Trap::AllocationTooLarge, error)
+            self.explain_trap(Trap::AllocationTooLarge, error, backtrace)
         } else if error.is::<PoolConcurrencyLimitError>() && self.is_instantiated {
             Fault::new(
                 FaultKind::Stack,
@@ -250,7 +252,7 @@ fn is_system_error(error: &Error) -> bool {
     is_from_system && !error.is::<WasmBacktrace>()
 }
 
-fn explain_invalid_access(error: &Error) -> Fault {
+fn explain_invalid_access(error: &Error, backtrace: &[String]) -> Fault {
     // The engine reports the address only as text, and not for every instruction.
     let address = error.chain().find_map(|cause| {
         let text = cause.to_string();
@@ -258,8 +260,7 @@ fn explain_invalid_access(error: &Error) -> Fault {
         u64::from_str_radix(digits, 16).ok()
     });
 
-    let backtrace = backtrace(error);
-    if is_recursion(&backtrace) || address.is_some_and(|address| address >= MIN_WRAPPED_ADDRESS) {
+    if is_recursion(backtrace) || address.is_some_and(|address| address >= MIN_WRAPPED_ADDRESS) {
         let detail = format!(
             "probable stack overflow in {}: local variables too large or recursion too deep; \
              move large arrays to the heap, or raise the linker's `-z stack-size`",

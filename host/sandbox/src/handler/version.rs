@@ -36,7 +36,9 @@ impl LoadedVersion {
     ) -> Result<Arc<Self>, ComponentError> {
         let HandlerContext { resources, owner, .. } = &*component.handler;
         let digest = component.digest.clone();
-        let services = Services::new(spec.clone(), digest, owner.clone(), &resources.http_clients);
+        let bundle = component.bundle.clone();
+        let services =
+            Services::new(spec.clone(), digest, bundle, owner.clone(), &resources.http_clients);
         let services = Arc::new(services.map_err(ComponentError::Host)?);
         let instances = WarmPool::new(component.pool.clone(), services.clone());
         let context = Arc::new(VersionContext { instances, component, services });

@@ -173,6 +173,16 @@ impl<W> FairQueue<W> {
         self.ready.first().is_some_and(|first| usage.is_some_and(|usage| first.usage < usage))
     }
 
+    /// Whether a waiting tenant has no slot, or would have no more than this tenant after taking
+    /// one of its slots. Moving a slot for a smaller difference would only reverse it.
+    pub(crate) fn owes_slot(&self, tenant: usize) -> bool {
+        let (Some(first), Some(state)) = (self.ready.first(), self.tenants.get(tenant)) else {
+            return false;
+        };
+        let usage_after = state.usage(self.metric).saturating_sub(state.unit_cost.into());
+        first.usage == 0 || first.usage < usage_after
+    }
+
     pub(crate) fn waiting(&self, tenant: usize) -> usize {
         self.tenants.get(tenant).map_or(0, |state| state.waiting.len())
     }

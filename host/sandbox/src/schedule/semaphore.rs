@@ -78,6 +78,11 @@ impl FairSemaphore {
         self.queue.lock().is_contended(tenant)
     }
 
+    /// Whether this tenant should give a slot to another one that has clearly fewer.
+    pub(crate) fn owes_slot(&self, tenant: usize) -> bool {
+        self.queue.lock().owes_slot(tenant)
+    }
+
     /// Applies a change, then wakes the calls that got a slot. Wakes them after releasing the lock,
     /// because that runs code of the runtime.
     fn update<R>(&self, update: impl FnOnce(&mut FairQueue<Waker>) -> R) -> R {

@@ -102,7 +102,7 @@ impl<'a> TimeSlicer<'a> {
                 return Poll::Ready(Ok(output));
             }
             if self.limits.cpu.is_some_and(|limit| self.meter.cpu > limit) {
-                self.permit.release(used);
+                self.failure = Some(Failure { used, cpu_at_end: thread_cpu_time() });
                 return Poll::Ready(Err(CpuLimitExceeded));
             }
             if yielded {

@@ -8,22 +8,13 @@ use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{Component, InstancePre, Lift, Linker, Lower};
 use wasmtime::{Engine, error::Context};
 
+use crate::capabilities::{Capability, Versions, WIT_VERSION};
 use crate::engine::{HEAVY, Profile};
 use crate::errors::ComponentError;
-use crate::guest::{self, Guest};
+use crate::guest::Guest;
 use crate::settings::Grants;
 use crate::util::escape;
 
-/// The supported version of the package `pumphouse:handler`.
-const WIT_VERSION: &str = "1.0.0";
-
-const LOGGING: Interface<'_> = Interface { name: "wasi:logging/logging", version: "0.1.0-draft" };
-const CONFIG: Interface<'_> = Interface { name: "wasi:config/store", version: "0.2.0-rc.1" };
-const SECRETS: Interface<'_> =
-    Interface { name: "pumphouse:handler/secrets", version: WIT_VERSION };
-const FETCH: Interface<'_> = Interface { name: "pumphouse:handler/http", version: WIT_VERSION };
-const SUBSCRIPTION: Interface<'_> =
-    Interface { name: "pumphouse:handler/subscription", version: WIT_VERSION };
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
 
@@ -32,22 +23,9 @@ const MESSAGING_TYPES: Interface<'_> =
 const RESERVED: [(&str, &str); 2] =
     [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
 
-/// Packages that compilers add to most guests. They are always linked, but give access to nothing
-/// without a grant.
-const WASI_PACKAGES: [&str; 7] = [
-    "wasi:cli",
-    "wasi:clocks",
-    "wasi:filesystem",
-    "wasi:http",
-    "wasi:io",
-    "wasi:random",
-    "wasi:sockets",
-];
 /// The newest releases that the engine implements.
 const WASI_0_2: &str = "0.2.12";
 const WASI_0_3: &str = "0.3.0";
-/// Only web servers offer these.
-const HTTP_SERVER: [&str; 2] = ["wasi:http/incoming-handler", "wasi:http/handler"];
 
 const PAGE_BYTES: u64 = 64 * 1024;
 /// Maximum number of exports or incompatibilities that an error lists.
@@ -169,10 +147,10 @@ pub(super) fn add_other_drafts(
 ) -> wasmtime::Result<Arc<Linker<Guest>>> {
     for (name, _) in component.component_type().imports(component.engine()) {
         let import = Interface::parse(name);
-        match import.supported_draft().filter(|supported| *supported != import) {
-            Some(LOGGING) => guest::add_logging_as(Arc::make_mut(&mut linker), name)?,
-            Some(CONFIG) => guest::add_config_as(Arc::make_mut(&mut linker), name)?,
-            _ => {}
+        if let Some(Versions::Draft { link_as, .. }) = import.versions()
+            && import.supported_draft() != Some(import)
+        {
+            link_as(Arc::make_mut(&mut linker), name)?;
         }
     }
     Ok(linker)
@@ -249,20 +227,14 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
 
 fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
-    // Accept any version of a draft here. Linking fails if its functions differ.
-    if import.supported_draft().is_some() {
-        return Ok(());
+    match import.versions() {
+        // Linking fails if the functions of this draft differ.
+        Some(Versions::Draft { .. }) => return Ok(()),
+        Some(Versions::Release(version)) => return import.check_version(version),
+        Some(Versions::Wasi) => return import.check_version(import.closest_wasi()),
+        None => {}
     }
 
-    for supported in [SECRETS, FETCH, SUBSCRIPTION] {
-        if import.name == supported.name {
-            return import.check_version(supported.version);
-        }
-    }
-
-    if let Some(version) = import.supported_wasi() {
-        return import.check_version(version);
-    }
     if import.name == MESSAGING_TYPES.name && world == Some(World::Messaging) {
         return import.check_version(MESSAGING_TYPES.version);
     }
@@ -314,17 +286,25 @@ impl<'a> Interface<'a> {
         self.name.split_once('/').map_or(self.name, |(package, _)| package)
     }
 
+    /// The versions of this interface that the host offers.
+    fn versions(&self) -> Option<&'static Versions> {
+        Capability::find(self.name).map(|capability| &capability.versions)
+    }
+
     /// The draft of this interface that the host implements.
     fn supported_draft(&self) -> Option<Interface<'static>> {
-        // The earlier name of `store`.
-        let name = if self.name == "wasi:config/runtime" { CONFIG.name } else { self.name };
-        [LOGGING, CONFIG].into_iter().find(|draft| draft.name == name)
+        let capability = Capability::find(self.name)?;
+        let Versions::Draft { version, .. } = capability.versions else { return None };
+        Some(Interface { name: capability.names.first()?, version })
     }
 
     /// The closest version that the host implements, if this is a part of WASI.
     fn supported_wasi(&self) -> Option<&'static str> {
-        let is_wasi = WASI_PACKAGES.contains(&self.package()) && !HTTP_SERVER.contains(&self.name);
-        is_wasi.then(|| if self.version.starts_with("0.3.") { WASI_0_3 } else { WASI_0_2 })
+        matches!(self.versions()?, Versions::Wasi).then(|| self.closest_wasi())
+    }
+
+    fn closest_wasi(&self) -> &'static str {
+        if self.version.starts_with("0.3.") { WASI_0_3 } else { WASI_0_2 }
     }
 
     /// Whether the engine links the two versions: they have the same major version, or the same

@@ -16,10 +16,11 @@ use pumphouse_contract::ports::Invocation;
 use wasmtime::component::{Component, HasSelf, InstancePre, Linker};
 use wasmtime::{Engine, Store};
 
+use crate::capabilities;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
+use crate::guest::Guest;
 use crate::guest::bindings::{Handler, HandlerPre};
-use crate::guest::{self, Guest};
 use crate::settings::HandlerSpec;
 use compat::World;
 use messaging::{Messaging, MessagingPre};
@@ -61,9 +62,9 @@ impl Linkers {
 
         let (profile, world) = key;
         let mut linker = Linker::new(engine);
-        guest::add_to_linker(&mut linker)?;
+        capabilities::add_to_linker(&mut linker)?;
         if profile == Profile::Async {
-            guest::add_wasi_0_3(&mut linker)?;
+            capabilities::add_wasi_0_3(&mut linker)?;
         }
         if world == World::Messaging {
             messaging::types::add_to_linker::<_, HasSelf<_>>(&mut linker, Guest::count_host_call)?;

@@ -7,6 +7,7 @@ use std::path::Path;
 use wasmparser::{ComponentAlias, ComponentExternalKind as Kind, Parser, Payload};
 
 use super::compat;
+use crate::capabilities::Capability;
 use crate::engine::Profile;
 use crate::errors::{ComponentError, DeployError};
 use crate::file;
@@ -14,14 +15,6 @@ use crate::settings::{Grants, SandboxSettings};
 
 /// Limits the memory that a hostile component costs the host.
 const MAX_ITEMS: usize = 100_000;
-
-/// Prefixes of the imports that need a grant, and the grant's key.
-const GRANTS: [(&str, &str); 4] = [
-    ("wasi:config/", "config"),
-    ("pumphouse:handler/secrets", "secrets"),
-    ("pumphouse:handler/http", "http"),
-    ("wasi:http/", "http"),
-];
 
 /// Checks a component's file without compiling it. Blocks. Returns the keys of the grants that it
 /// seems to use, such as `http`. Returns none for a component with an interpreter, because those
@@ -39,10 +32,12 @@ pub fn check_component(
         let profile = Profile::choose(&bytes);
         compat::check_profile(profile, &Grants { wasi_async: allow_async, ..Grants::default() })?;
         let imports = check_interfaces(&bytes)?;
-        let is_used = |prefix| {
-            profile == Profile::Lean && imports.iter().any(|name| name.starts_with(prefix))
-        };
-        Ok(GRANTS.into_iter().filter_map(|(prefix, key)| is_used(prefix).then_some(key)).collect())
+        if profile != Profile::Lean {
+            return Ok(BTreeSet::new());
+        }
+
+        let names = imports.into_iter().filter_map(|import| import.split('@').next());
+        Ok(names.filter_map(|name| Capability::find(name)?.grant).collect())
     };
     check().map_err(|error: ComponentError| error.with_path(path))
 }

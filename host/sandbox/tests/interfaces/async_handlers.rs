@@ -38,7 +38,7 @@ async fn an_async_handler_awaits_responses_within_its_grant() {
     let ((allowed, _), (other, requests)) = (server(answer).await, server(answer).await);
     let (large, _) = server(b"HTTP/1.1 200 OK\r\n\r\nmore than five bytes").await;
     let rules = [allowed, large].map(|server| rule("127.0.0.1", server.port()));
-    let mut spec = HandlerSpec { instances: Some(InstancePolicy::REUSED), ..spec() };
+    let mut spec = HandlerSpec { instances: Some(InstancePolicy::Reused), ..spec() };
     spec.grants.http = Some(HttpGrant { max_response_bytes: 5, ..grant(rules.into()) });
     let handler = load(spec).await;
 

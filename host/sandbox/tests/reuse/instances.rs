@@ -53,10 +53,6 @@ fn reused(name: &str, component: &std::path::Path, instances: InstancePolicy) ->
     HandlerSpec { instances: Some(instances), ..common::spec(name, component) }
 }
 
-fn reuse_for(max_messages: u32) -> InstancePolicy {
-    InstancePolicy::Reused { max_messages, max_age: Duration::from_secs(600), max_idle: 8 }
-}
-
 /// Returns the number of messages that the instance handled.
 async fn count(handler: &LoadedHandler) -> u128 {
     match call(handler, "").await.result {
@@ -77,7 +73,7 @@ async fn redeliver(handler: &LoadedHandler, before: u32) -> Result<Outcome, Faul
 async fn a_fault_does_not_affect_the_next_message() {
     let spec = HandlerSpec {
         limits: deadline_ms(1_000),
-        ..reused("reused-turns", &guest("conformance"), InstancePolicy::REUSED)
+        ..reused("reused-turns", &guest("conformance"), InstancePolicy::Reused)
     };
     let handler = common::shared().load(spec).await.unwrap();
     for turn in 0..50 {
@@ -93,7 +89,7 @@ async fn a_fault_does_not_affect_the_next_message() {
 #[tokio::test]
 async fn an_instance_serves_only_one_handler_of_one_tenant() {
     let component = counter_component();
-    let mut spec = reused("reused-one", &component, InstancePolicy::REUSED);
+    let mut spec = reused("reused-one", &component, InstancePolicy::Reused);
     let one = common::shared().load(spec.clone()).await.unwrap();
     spec.name = "test/reused-two".to_owned();
     let sibling = common::shared().load(spec.clone()).await.unwrap();
@@ -107,48 +103,76 @@ async fn an_instance_serves_only_one_handler_of_one_tenant() {
 }
 
 #[tokio::test]
-async fn an_instance_is_dropped_after_max_messages() {
-    let component = counter_component();
-    let spec = reused("reused-three", &component, reuse_for(3));
-    let handler = common::shared().load(spec).await.unwrap();
-    for n in [1, 2, 3, 1, 2, 3, 1] {
-        assert_eq!(count(&handler).await, n);
-    }
-}
+async fn an_idle_instance_is_dropped_after_the_timeout() {
+    let settings = SandboxSettings {
+        max_instances: 2,
+        idle_timeout: Duration::from_millis(100),
+        ..common::settings()
+    };
+    let sandbox = Sandbox::new(settings).unwrap();
+    let spec = reused("reused-while", &counter_component(), InstancePolicy::Reused);
+    let handler = sandbox.load(spec).await.unwrap();
 
-#[tokio::test]
-async fn an_instance_is_dropped_after_max_age() {
-    let max_age = Duration::from_millis(1_500);
-    let policy = InstancePolicy::Reused { max_messages: 1_000, max_age, max_idle: 8 };
-    let handler =
-        common::shared().load(reused("reused-while", &counter_component(), policy)).await.unwrap();
-    assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
-    tokio::time::sleep(max_age).await;
+    assert_eq!(count(&handler).await, 1);
+    eventually("no instance", || sandbox.tenants()[0].usage.instances == 0).await;
     assert_eq!(count(&handler).await, 1);
 }
 
+/// Each call adds 1 MiB, so the 16th would fail.
 #[tokio::test]
-async fn policies_without_reuse_give_every_message_a_fresh_instance() {
-    for policy in [
-        InstancePolicy::Fresh,
-        reuse_for(1),
-        InstancePolicy::Reused { max_messages: 9, max_age: Duration::ZERO, max_idle: 8 },
-        InstancePolicy::Reused { max_messages: 9, max_age: Duration::from_secs(600), max_idle: 0 },
-    ] {
-        let handler = common::shared()
-            .load(reused("never-reused", &counter_component(), policy))
-            .await
-            .unwrap();
-        for _ in 0..3 {
-            assert_eq!(count(&handler).await, 1, "{policy:?}");
+async fn an_instance_that_leaks_is_dropped_before_it_fails() {
+    let limits = Limits { memory: 16 << 20, ..Limits::default() };
+    let component = counter_component();
+    let spec = HandlerSpec { limits, ..reused("reused-leak", &component, InstancePolicy::Reused) };
+    let handler = common::shared().load(spec).await.unwrap();
+
+    for n in (1..=14).chain(1..=14) {
+        let expected = Outcome::Defer(Some(Duration::from_millis(n)));
+        assert_eq!(redeliver(&handler, GROWS).await, Ok(expected));
+    }
+}
+
+/// Two handlers have 100 calls each, and their tenant may have four instances.
+#[tokio::test]
+async fn waiting_calls_take_over_the_instances_of_their_handler() {
+    let sandbox =
+        Sandbox::new(SandboxSettings { max_instances: 16, ..common::settings() }).unwrap();
+    let component = counter_component();
+    let mut handlers = Vec::new();
+    for name in ["first", "second"] {
+        handlers
+            .push(sandbox.load(reused(name, &component, InstancePolicy::Reused)).await.unwrap());
+    }
+
+    // All calls are queued before the first one runs, so the first handler takes all four slots.
+    let mut calls = JoinSet::new();
+    let (start, started) = tokio::sync::watch::channel(false);
+    for (index, handler) in handlers.iter().enumerate() {
+        for _ in 0..100 {
+            let (version, mut started) = (handler.version(), started.clone());
+            calls.spawn(async move {
+                let call = version.ready().await.unwrap();
+                started.wait_for(|is_started| *is_started).await.unwrap();
+                (index, call.run(invocation("m-1", "")).await.result)
+            });
         }
     }
+    eventually("a full queue", || sandbox.tenants()[0].waiting == 196).await;
+    start.send(true).unwrap();
+
+    let results = calls.join_all().await;
+    let first_message = Ok(Outcome::Defer(Some(Duration::from_millis(1))));
+    let starts = results.iter().filter(|(_, result)| *result == first_message).count();
+    assert!(starts <= 12, "{starts} instances were started");
+
+    let second_begins = results.iter().position(|(index, _)| *index == 1).unwrap();
+    assert!(second_begins < 50, "the second handler waited for {second_begins} calls");
 }
 
 #[tokio::test]
 async fn an_instance_that_returned_an_error_is_reused() {
     let component = counter_component();
-    let spec = reused("reused-error", &component, reuse_for(9));
+    let spec = reused("reused-error", &component, InstancePolicy::Reused);
     let sandbox = common::small();
     let handler = sandbox.load(spec).await.unwrap();
     assert_eq!(redeliver(&handler, FAILS).await.unwrap_err().kind, FaultKind::Error);
@@ -161,7 +185,7 @@ async fn an_instance_that_gave_no_answer_is_never_reused() {
     let component = counter_component();
     let spec = HandlerSpec {
         limits: deadline_ms(2_000),
-        ..reused("reused-faults", &component, InstancePolicy::REUSED)
+        ..reused("reused-faults", &component, InstancePolicy::Reused)
     };
     let handler = common::shared().load(spec).await.unwrap();
     assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
@@ -180,7 +204,7 @@ async fn a_new_version_drops_the_instances_of_the_previous_one() {
     let path = folder.path().join("counter.wasm");
     let write = |by| std::fs::write(&path, wat::parse_str(counter(by)).unwrap()).unwrap();
     write(1);
-    let spec = HandlerSpec { watch: true, ..reused("reused-swap", &path, InstancePolicy::REUSED) };
+    let spec = HandlerSpec { watch: true, ..reused("reused-swap", &path, InstancePolicy::Reused) };
     let handler = common::shared().load(spec).await.unwrap();
     assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
     for (by, first) in [(10, 10), (1, 1)] {
@@ -197,7 +221,7 @@ async fn the_deadline_and_the_log_are_reset_for_each_call() {
     let limits = deadline_ms(2_000);
     let spec = HandlerSpec {
         limits,
-        ..reused("reused-limits", &guest("conformance"), InstancePolicy::REUSED)
+        ..reused("reused-limits", &guest("conformance"), InstancePolicy::Reused)
     };
     let handler = common::shared().load(spec).await.unwrap();
     for _ in 0..6 {
@@ -215,7 +239,7 @@ async fn the_memory_limit_applies_to_an_instances_whole_life() {
     let (component, limits) =
         (counter_component(), Limits { memory: 4 << 20, ..deadline_ms(5_000) });
     let spec =
-        HandlerSpec { limits, ..reused("reused-memory", &component, InstancePolicy::REUSED) };
+        HandlerSpec { limits, ..reused("reused-memory", &component, InstancePolicy::Reused) };
     let handler = common::shared().load(spec).await.unwrap();
     for round in 0..3 {
         for n in 0..3 {
@@ -237,7 +261,7 @@ async fn idle_instances_are_dropped_for_waiting_calls() {
     for n in 0..6 {
         let spec = HandlerSpec {
             limits: deadline_ms(20_000),
-            ..reused(&format!("idle-{n}"), &component, InstancePolicy::REUSED)
+            ..reused(&format!("idle-{n}"), &component, InstancePolicy::Reused)
         };
         handlers.push(sandbox.load(spec).await.unwrap());
     }
@@ -254,7 +278,7 @@ async fn idle_instances_are_dropped_for_waiting_calls() {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_calls_have_separate_instances() {
     let handler = common::shared()
-        .load(reused("reused-many", &guest("conformance"), InstancePolicy::REUSED))
+        .load(reused("reused-many", &guest("conformance"), InstancePolicy::Reused))
         .await
         .unwrap();
     let mut calls = JoinSet::new();

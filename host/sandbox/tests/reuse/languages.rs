@@ -95,7 +95,7 @@ fn matches(outcome: &Outcome, expected: &Expected) -> bool {
 /// Runs every vector three times, with new instances and with a reused one.
 async fn a_handler_answers_every_vector(language: &str) {
     let component = orders(language);
-    for instances in [InstancePolicy::Fresh, InstancePolicy::REUSED] {
+    for instances in [InstancePolicy::Fresh, InstancePolicy::Reused] {
         let handler = load(language, &component, instances).await;
         for _ in 0..3 {
             for Vector { name, message, outcome } in vectors() {
@@ -118,7 +118,7 @@ async fn a_handler_in_rust_answers_every_vector() {
 /// Calls a reused instance until its runtime must have collected garbage many times. Go's collector
 /// reads the clock, which traps while the host writes a message into the component.
 async fn a_reused_instance_frees_its_memory(language: &str) {
-    let handler = load(language, &orders(language), InstancePolicy::REUSED).await;
+    let handler = load(language, &orders(language), InstancePolicy::Reused).await;
     let note = "n".repeat(16 * 1_024);
     let body = format!(r#"{{"id":"A-1","quantity":2,"note":"{note}"}}"#);
     for call in 1..=800 {

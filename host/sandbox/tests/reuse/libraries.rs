@@ -66,7 +66,7 @@ impl Probe {
     }
 
     async fn of(language: &'static str) -> Self {
-        Self::load(language, Grants::default(), InstancePolicy::REUSED).await
+        Self::load(language, Grants::default(), InstancePolicy::Reused).await
     }
 
     async fn call(&self, id: &str, body: &str) -> CallReport {
@@ -184,7 +184,7 @@ async fn every_instance_has_other_random_numbers(language: &'static str) {
 
 async fn a_handler_calls_a_service_with_a_secret(language: &'static str) {
     let log = common::log();
-    let probe = Probe::load(language, pricing_service().await, InstancePolicy::REUSED).await;
+    let probe = Probe::load(language, pricing_service().await, InstancePolicy::Reused).await;
     assert_eq!(description(&probe.call("price", "").await), "250");
     let lines = log.lines_with("the pricing service answered");
     let name = format!("probe-{language}");
@@ -203,7 +203,7 @@ async fn the_error_names_a_missing_grant(language: &'static str) {
         (Grants { secrets: Default::default(), ..all.clone() }, "; granted: config.pricing_url"),
         (Grants { http: Default::default(), ..all }, "grants.http"),
     ] {
-        let probe = Probe::load(language, grants, InstancePolicy::REUSED).await;
+        let probe = Probe::load(language, grants, InstancePolicy::Reused).await;
         let fault = probe.fault("price", "").await;
         assert!(fault.detail.contains(advice), "{fault:?}");
     }

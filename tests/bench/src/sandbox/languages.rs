@@ -78,7 +78,7 @@ async fn load(component: &Path) -> Result<Loaded> {
         ..HandlerSpec::new(format!("bench/{name}"), component)
     };
     let fresh = sandbox.load(spec("fresh", InstancePolicy::Fresh)).await?;
-    let reused = sandbox.load(spec("kept", InstancePolicy::REUSED)).await?;
+    let reused = sandbox.load(spec("kept", InstancePolicy::Reused)).await?;
     Ok(Loaded { _sandbox: sandbox, fresh, reused })
 }
 

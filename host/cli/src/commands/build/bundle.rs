@@ -1,0 +1,52 @@
+//! The files that a handler can read.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use ignore::WalkBuilder;
+use pumphouse_sandbox::FILES_SECTION;
+use wasm_encoder::{CustomSection, Section as _};
+
+/// The files on this machine, by the path that the handler sees, without its leading slash.
+#[derive(Debug, Default)]
+pub(super) struct Bundle(BTreeMap<PathBuf, PathBuf>);
+
+impl Bundle {
+    /// Adds files of a folder, by their paths inside it.
+    pub(super) fn add(&mut self, folder: &Path, files: impl IntoIterator<Item = PathBuf>) {
+        self.0.extend(files.into_iter().map(|path| (path.clone(), folder.join(path))));
+    }
+
+    /// Adds everything in a folder that a build has written, including what its links lead to.
+    pub(super) fn add_all(&mut self, folder: &Path) -> Result<()> {
+        for entry in WalkBuilder::new(folder).standard_filters(false).follow_links(true).build() {
+            let entry = entry?;
+            if entry.file_type().is_some_and(|kind| kind.is_file()) {
+                self.add(folder, [entry.path().strip_prefix(folder)?.to_owned()]);
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores the files in a component. The same files always give the same bytes.
+    pub(super) fn append_to(&self, component: &mut Vec<u8>) -> Result<()> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+
+        let mut archive = tar::Builder::new(Vec::new());
+        for (path, source) in &self.0 {
+            let bytes = std::fs::read(source)
+                .with_context(|| format!("can't read {}", source.display()))?;
+            let mut header = tar::Header::new_gnu();
+            header.set_mode(0o444);
+            header.set_size(bytes.len() as u64);
+            archive.append_data(&mut header, path, bytes.as_slice())?;
+        }
+
+        let data = archive.into_inner()?.into();
+        CustomSection { name: FILES_SECTION.into(), data }.append_to(component);
+        Ok(())
+    }
+}

@@ -1,0 +1,57 @@
+//! `pumphouse build`: turns a project into one component, with the language's usual tools.
+//!
+//! Each language has a module that builds the code and chooses the files to bundle. The host
+//! compiles only the code, so a change to the files takes effect without compiling.
+
+mod bundle;
+mod project;
+mod script;
+
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+
+use crate::args::Build;
+use crate::exit::{Exit, print};
+use bundle::Bundle;
+use project::{Language, Project};
+
+/// What a language's tools have made of a project.
+struct Built {
+    component: Vec<u8>,
+    files: Bundle,
+}
+
+pub(crate) fn build(arguments: &Build) -> Result<Exit> {
+    let project = Project::open(&arguments.folder, arguments.entry.clone())?;
+    let Built { mut component, files } = match project.language {
+        Language::Python => script::build(&project, "python3", "build.py", &[]),
+        Language::JavaScript => script::build(&project, "node", "build.js", &[]),
+        Language::Rust => anyhow::bail!("rust"),
+        Language::Go => anyhow::bail!("go"),
+        Language::C => anyhow::bail!("c"),
+    }?;
+    files.append_to(&mut component)?;
+
+    let default_output = arguments.folder.join(format!("{}.wasm", project.name));
+    let output = arguments.output.as_ref().unwrap_or(&default_output);
+    let output = output.strip_prefix(".").unwrap_or(output);
+    replace(output, &component).with_context(|| format!("can't write {}", output.display()))?;
+    print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
+    Ok(Exit::Done)
+}
+
+/// Writes the file in one step, because a running host may be watching it.
+fn replace(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
+    std::fs::create_dir_all(folder)?;
+
+    // The user's umask applies, as for any other new file.
+    let permissions = std::fs::Permissions::from_mode(0o666);
+    let mut file = tempfile::Builder::new().permissions(permissions).tempfile_in(folder)?;
+    file.write_all(bytes)?;
+    file.persist(path)?;
+    Ok(())
+}

@@ -1,0 +1,175 @@
+//! A project's folder: its language, its own files, and the places where a build keeps things.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+use ignore::{DirEntry, WalkBuilder};
+
+use crate::commands::cache_home;
+
+/// The folder in a project where builds keep their intermediate results.
+const WORK_FOLDER: &str = ".pumphouse";
+
+/// Files that show the language, in the order of their importance. A name that starts with a dot is
+/// an ending.
+const SIGNS: [(Language, &[&str]); 7] = [
+    (Language::Rust, &["Cargo.toml"]),
+    (Language::Go, &["go.mod"]),
+    (Language::C, &[".c"]),
+    (Language::Python, &["requirements.txt", "pyproject.toml"]),
+    (Language::JavaScript, &["package.json"]),
+    (Language::Python, &[".py"]),
+    (Language::JavaScript, &[".js", ".mjs", ".cjs", ".ts", ".mts"]),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Language {
+    Rust,
+    Go,
+    C,
+    Python,
+    /// Also TypeScript.
+    JavaScript,
+}
+
+#[derive(Debug)]
+pub(super) struct Project {
+    /// An absolute path.
+    pub(super) folder: PathBuf,
+    /// The name of the folder.
+    pub(super) name: String,
+    pub(super) language: Language,
+    /// `--entry`
+    pub(super) entry: Option<String>,
+}
+
+impl Project {
+    pub(super) fn open(folder: &Path, entry: Option<String>) -> Result<Self> {
+        let cannot_read = || format!("can't read {}", folder.display());
+        let folder = folder.canonicalize().with_context(cannot_read)?;
+        let mut names = Vec::new();
+        for file in fs::read_dir(&folder).with_context(cannot_read)? {
+            names.push(file?.file_name().to_string_lossy().into_owned());
+        }
+
+        let Some(language) = detect_language(&names) else {
+            bail!(
+                "{} has no project in Python, JavaScript, TypeScript, Go, C or Rust; \
+                 create one with `pumphouse new`",
+                folder.display()
+            );
+        };
+        if entry.is_some() && !matches!(language, Language::Python | Language::JavaScript) {
+            bail!("--entry is only for Python and JavaScript, and this project is in {language:?}");
+        }
+
+        let name = folder.file_name().map_or("handler".into(), |name| name.to_string_lossy());
+        Ok(Self { name: name.into_owned(), folder, language, entry })
+    }
+
+    /// Creates the folder for this project's intermediate results. Git ignores it.
+    pub(super) fn work_folder(&self) -> Result<PathBuf> {
+        let folder = self.folder.join(WORK_FOLDER);
+        fs::create_dir_all(&folder)
+            .and_then(|()| fs::write(folder.join(".gitignore"), "*\n"))
+            .with_context(|| format!("can't create {}", folder.display()))?;
+        Ok(folder)
+    }
+
+    /// Creates the folder for downloaded compilers, which all of the user's projects share.
+    pub(super) fn tools_folder(&self) -> Result<PathBuf> {
+        let folder = match cache_home() {
+            Some(cache) => cache.join("pumphouse-tools"),
+            None => self.work_folder()?.join("tools"),
+        };
+        fs::create_dir_all(&folder)
+            .with_context(|| format!("can't create {}", folder.display()))?;
+        Ok(folder)
+    }
+
+    /// Lists the files that the project's authors wrote, relative to its folder.
+    ///
+    /// Leaves out hidden files and those that its `.gitignore` files name, because they often hold
+    /// secrets. Doesn't follow links, which could lead to such files.
+    pub(super) fn own_files(&self) -> Result<Vec<PathBuf>> {
+        let mut walk = WalkBuilder::new(&self.folder);
+        // Only the project's own rules count, so that every machine builds the same component.
+        walk.standard_filters(false).hidden(true).git_ignore(true).require_git(false);
+        walk.filter_entry(is_own);
+
+        let mut files = Vec::new();
+        for entry in walk.build() {
+            let entry = entry?;
+            if entry.file_type().is_some_and(|kind| kind.is_file()) {
+                files.push(entry.path().strip_prefix(&self.folder)?.to_owned());
+            }
+        }
+        Ok(files)
+    }
+}
+
+fn detect_language(names: &[String]) -> Option<Language> {
+    let is_present = |sign: &&str| {
+        names.iter().any(|name| name == sign || (sign.starts_with('.') && name.ends_with(sign)))
+    };
+    SIGNS.iter().find(|(_, signs)| signs.iter().any(is_present)).map(|(language, _)| *language)
+}
+
+/// Whether something in a project is neither installed, nor built, nor the host's.
+fn is_own(entry: &DirEntry) -> bool {
+    let name = entry.file_name().to_string_lossy();
+    let path = entry.path();
+    if path.is_dir() {
+        let is_reserved = entry.depth() == 1 && matches!(&*name, "tmp" | "state");
+        let is_installed = name == "node_modules" || path.join("pyvenv.cfg").exists();
+        return !is_reserved && !is_installed && name != "__pycache__";
+    }
+
+    let is_configuration = name.starts_with("pumphouse") && name.ends_with(".toml");
+    !is_configuration && !name.ends_with(".wasm")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_of_dependencies_says_more_than_a_source_file() {
+        for (names, expected) in [
+            (&["lambda_function.py"][..], Some(Language::Python)),
+            (&["package.json", "deploy.py"], Some(Language::JavaScript)),
+            (&["requirements.txt", "handler.c"], Some(Language::C)),
+            (&["index.mjs"], Some(Language::JavaScript)),
+            (&["README.md"], None),
+        ] {
+            let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+            assert_eq!(detect_language(&names), expected, "{names:?}");
+        }
+    }
+
+    #[test]
+    fn secrets_and_installed_files_are_not_the_projects_own() {
+        let folder = tempfile::tempdir().unwrap();
+        let own = ["handler.py", "mail/state/order.html"];
+        let others = [
+            ".env",
+            "key.pem",
+            "pumphouse.toml",
+            "state/admin.token",
+            "orders.wasm",
+            "venv/pyvenv.cfg",
+            "node_modules/a/index.js",
+        ];
+        for path in own.iter().chain(&others).map(|path| folder.path().join(path)) {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, "").unwrap();
+        }
+        fs::write(folder.path().join(".gitignore"), "*.pem").unwrap();
+        std::os::unix::fs::symlink(".env", folder.path().join("link")).unwrap();
+
+        let mut files = Project::open(folder.path(), None).unwrap().own_files().unwrap();
+        files.sort();
+        assert_eq!(files, own.map(PathBuf::from));
+    }
+}

@@ -1,0 +1,36 @@
+//! Builds projects in Python and JavaScript, with a script in the same language.
+//!
+//! The script gets the folders of the project, of the intermediate results and of the tools, and
+//! `--entry` if there is one. It writes `component.wasm` among the intermediate results, and puts
+//! the files that its runtime needs into `files` next to it. It explains its own errors.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+
+use super::{Built, Bundle, Project};
+
+/// Paths and texts of the files that a script consists of, and that it builds into the component.
+pub(super) type Sdk = [(&'static str, &'static str)];
+
+pub(super) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -> Result<Built> {
+    let work = project.work_folder()?;
+    for (path, text) in sdk {
+        let path = work.join("sdk").join(path);
+        fs::create_dir_all(path.parent().unwrap_or(&work))
+            .and_then(|()| fs::write(&path, text))
+            .with_context(|| format!("can't write {}", path.display()))?;
+    }
+
+    let mut command = Command::new(program);
+    command.arg(work.join("sdk").join(script));
+    command.args([&project.folder, &work, &project.tools_folder()?]).args(&project.entry);
+    let status = command.status().with_context(|| format!("can't start {program}; install it"))?;
+    ensure!(status.success(), "the build failed");
+
+    let mut files = Bundle::default();
+    files.add(&project.folder, project.own_files()?);
+    files.add_all(&work.join("files"))?;
+    Ok(Built { component: fs::read(work.join("component.wasm"))?, files })
+}

@@ -1,0 +1,52 @@
+//! `wasi:config`: the handler's settings.
+
+use std::collections::BTreeMap;
+
+use wasmtime::component::HasSelf;
+
+use super::{Capability, Versions, toml_key};
+use crate::guest::Guest;
+use crate::guest::bindings::wasi::config::store;
+
+pub(super) const CAPABILITY: Capability = Capability {
+    names: &["wasi:config/store", "wasi:config/runtime"],
+    versions: Versions::Draft {
+        version: "0.2.0-rc.1",
+        link_as: |linker, name| {
+            let instance = &mut linker.instance(name)?;
+            store::add_to_linker_instance::<_, HasSelf<_>>(instance, Guest::count_host_call)
+        },
+    },
+    grant: Some("config"),
+    link: |linker| store::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
+};
+
+impl store::Host for Guest {
+    fn get(&mut self, key: String) -> wasmtime::Result<Result<Option<String>, store::Error>> {
+        let value = self.settings(&key).and_then(|config| config.get(&key).cloned());
+        self.bytes_read += value.as_ref().map_or(0, String::len);
+        Ok(Ok(value))
+    }
+
+    fn get_all(&mut self) -> wasmtime::Result<Result<Vec<(String, String)>, store::Error>> {
+        let all = self.settings("NAME").into_iter().flatten();
+        let all: Vec<_> = all.map(|(name, value)| (name.clone(), value.clone())).collect();
+        let bytes = all.iter().map(|(name, value)| name.len() + value.len());
+        self.bytes_read += bytes.sum::<usize>();
+        Ok(Ok(all))
+    }
+}
+
+impl Guest {
+    /// Warns only if the handler has no settings at all, because a single missing one may be
+    /// optional.
+    fn settings(&self, name: &str) -> Option<&BTreeMap<String, String>> {
+        let settings = self.services().spec.grants.config.as_ref();
+        if settings.is_none() {
+            let line = format!("grants.config.{} = \"value\"", toml_key(name));
+            self.services()
+                .warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
+        }
+        settings
+    }
+}

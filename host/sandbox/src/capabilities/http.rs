@@ -1,0 +1,61 @@
+//! Outgoing HTTP: `wasi:http`, and the simpler `fetch`. The crate `pumphouse_http` does the work.
+
+use std::time::Instant;
+
+use pumphouse_http::{FetchRequest, FetchResponse, HttpState};
+use wasmtime::component::HasSelf;
+use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
+
+use super::{Capability, Versions, WIT_VERSION};
+use crate::guest::bindings::pumphouse::handler::http;
+use crate::guest::{Guest, GuestLog};
+
+pub(super) const WASI: Capability = Capability {
+    names: &["wasi:http"],
+    versions: Versions::Wasi,
+    grant: Some("http"),
+    link: pumphouse_http::add_to_linker,
+};
+
+pub(super) const FETCH: Capability = Capability {
+    names: &["pumphouse:handler/http"],
+    versions: Versions::Release(WIT_VERSION),
+    grant: Some("http"),
+    link: |linker| http::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
+};
+
+/// The parts of `wasi:http` that only web servers offer.
+pub(super) const SERVER_INTERFACES: [&str; 2] = ["wasi:http/incoming-handler", "wasi:http/handler"];
+
+impl WasiHttpView for Guest {
+    fn http(&mut self) -> WasiHttpCtxView<'_> {
+        self.count_host_call();
+        let http = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
+        http.view(&mut self.table)
+    }
+}
+
+impl http::Host for Guest {
+    async fn fetch(
+        &mut self,
+        request: http::Request,
+    ) -> wasmtime::Result<Result<http::Response, String>> {
+        let http::Request { method, url, headers, body } = request;
+        let max_memory = self.services().spec.limits.memory;
+        let state = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
+        let response = state.fetch(FetchRequest { method, url, headers, body }, max_memory).await;
+        Ok(response.map(|FetchResponse { status, headers, body }| http::Response {
+            status,
+            headers,
+            body,
+        }))
+    }
+}
+
+fn http_state(log: &GuestLog, deadline: Instant) -> Box<HttpState> {
+    let services = log.services.clone();
+    let context = log.context();
+    let client = services.http.clone();
+    let on_denied = move |problem: &str| services.warn_missing_grant(problem);
+    Box::new(HttpState::new(client, &context.message, context.span(), deadline, on_denied))
+}

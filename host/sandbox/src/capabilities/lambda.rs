@@ -1,0 +1,146 @@
+//! The event and the context of AWS Lambda, for functions that were written for its SQS trigger.
+//!
+//! The format is that of <https://docs.aws.amazon.com/lambda/latest/dg/with-sqs.html>.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use md5::{Digest as _, Md5};
+use pumphouse_contract::{Count, HeaderValue, Message};
+use serde_json::{Value, json};
+use wasmtime::component::HasSelf;
+
+use super::{Capability, Versions, WIT_VERSION, environment};
+use crate::guest::Guest;
+use crate::guest::bindings::pumphouse::handler::lambda;
+
+pub(super) const CAPABILITY: Capability = Capability {
+    names: &["pumphouse:handler/lambda"],
+    versions: Versions::Release(WIT_VERSION),
+    grant: None,
+    link: |linker| lambda::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
+};
+
+impl lambda::Host for Guest {
+    fn sqs_event(&mut self) -> wasmtime::Result<Result<String, String>> {
+        let variables = environment::variables(self.services());
+        let region = variables.iter().find(|(name, _)| *name == "AWS_REGION");
+        let region = region.map_or("", |(_, region)| region);
+
+        let call = self.log.context();
+        let record = record(&call.message, &call.source, call.count, region);
+        Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))
+    }
+
+    fn get_context(&mut self) -> wasmtime::Result<lambda::Context> {
+        let services = self.services();
+        let name = &services.spec.name;
+        let remaining = self.deadline.saturating_duration_since(Instant::now());
+
+        Ok(lambda::Context {
+            function_name: name.split_once('/').map_or(&**name, |(_, name)| name).to_owned(),
+            function_version: services.digest.to_string(),
+            memory_limit: (services.spec.limits.memory >> 20).try_into()?,
+            remaining_milliseconds: remaining.as_millis().try_into()?,
+        })
+    }
+}
+
+fn record(message: &Message, source: &str, count: Count, region: &str) -> Result<Value, String> {
+    let body = str::from_utf8(&message.body)
+        .map_err(|_| "the body isn't UTF-8, and an event of Lambda can only hold text")?;
+
+    let mut attributes = BTreeMap::new();
+    attributes.insert("ApproximateReceiveCount", count.deliveries().to_string());
+    if let Some(time) = message.published_at {
+        attributes.insert("SentTimestamp", time.0.to_string());
+    }
+    if let Some(key) = &message.ordering_key {
+        attributes.insert("MessageGroupId", key.clone());
+    }
+
+    let headers = message.headers.iter().map(|(name, value)| (name, message_attribute(value)));
+    Ok(json!({
+        "messageId": message.id,
+        // Only the host settles messages.
+        "receiptHandle": "",
+        "body": body,
+        "attributes": attributes,
+        "messageAttributes": headers.collect::<BTreeMap<_, _>>(),
+        "md5OfBody": hex::encode(Md5::digest(body)),
+        "eventSource": "aws:sqs",
+        // The source may be on any broker. Functions usually read only the name at the end.
+        "eventSourceARN": format!("arn:pumphouse:sqs:{region}::{source}"),
+        "awsRegion": region,
+    }))
+}
+
+fn message_attribute(value: &HeaderValue) -> Value {
+    let (data_type, key, text) = match value {
+        HeaderValue::Text(text) => ("String", "stringValue", text.to_string()),
+        HeaderValue::Number(digits) => ("Number", "stringValue", digits.to_string()),
+        HeaderValue::Binary(bytes) => ("Binary", "binaryValue", BASE64.encode(bytes)),
+    };
+    json!({ "dataType": data_type, key: text, "stringListValues": [], "binaryListValues": [] })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use pumphouse_contract::Timestamp;
+
+    #[test]
+    fn a_record_has_the_fields_of_lambda() {
+        let headers = [
+            ("count", HeaderValue::Number("7".into())),
+            ("raw", HeaderValue::Binary(Bytes::from_static(b"x"))),
+        ];
+        let message = Message {
+            id: "m-1".into(),
+            headers: headers.into_iter().collect(),
+            ordering_key: Some("customer".into()),
+            published_at: Some(Timestamp(1_500)),
+            body: "test".into(),
+            ..Message::default()
+        };
+
+        let expected = json!({
+            "messageId": "m-1",
+            "receiptHandle": "",
+            "body": "test",
+            "attributes": {
+                "ApproximateReceiveCount": "3",
+                "SentTimestamp": "1500",
+                "MessageGroupId": "customer",
+            },
+            "messageAttributes": {
+                "count": {
+                    "dataType": "Number",
+                    "stringValue": "7",
+                    "stringListValues": [],
+                    "binaryListValues": [],
+                },
+                "raw": {
+                    "dataType": "Binary",
+                    "binaryValue": "eA==",
+                    "stringListValues": [],
+                    "binaryListValues": [],
+                },
+            },
+            "md5OfBody": "098f6bcd4621d373cade4e832627b4f6",
+            "eventSource": "aws:sqs",
+            "eventSourceARN": "arn:pumphouse:sqs:eu-west-1::orders",
+            "awsRegion": "eu-west-1",
+        });
+        assert_eq!(record(&message, "orders", Count(2), "eu-west-1"), Ok(expected));
+    }
+
+    #[test]
+    fn a_binary_body_has_no_record() {
+        let message = Message { body: Bytes::from_static(b"\xff"), ..Message::default() };
+        assert!(record(&message, "orders", Count(0), "").unwrap_err().contains("isn't UTF-8"));
+    }
+}

@@ -1,0 +1,27 @@
+//! `wasi:logging`: lines for the operator's log.
+
+use wasmtime::component::HasSelf;
+
+use super::{Capability, Versions};
+use crate::guest::Guest;
+use crate::guest::bindings::wasi::logging::logging::{self, Level};
+
+pub(super) const CAPABILITY: Capability = Capability {
+    names: &["wasi:logging/logging"],
+    versions: Versions::Draft {
+        version: "0.1.0-draft",
+        link_as: |linker, name| {
+            let instance = &mut linker.instance(name)?;
+            logging::add_to_linker_instance::<_, HasSelf<_>>(instance, Guest::count_host_call)
+        },
+    },
+    grant: None,
+    link: |linker| logging::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
+};
+
+impl logging::Host for Guest {
+    fn log(&mut self, level: Level, context: String, message: String) -> wasmtime::Result<()> {
+        self.log.log(level, &context, &message);
+        Ok(())
+    }
+}

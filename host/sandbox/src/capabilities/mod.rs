@@ -1,0 +1,88 @@
+//! What guests can import. Each module implements one capability, and has a row in [`ALL`].
+//!
+//! Every capability is always linked, because toolchains import many that a handler never calls.
+//! Each call checks its grant.
+
+mod config;
+mod environment;
+mod filesystem;
+mod http;
+mod lambda;
+mod logging;
+mod secrets;
+mod subscription;
+mod wasi;
+
+use wasmtime::component::Linker;
+
+use crate::guest::Guest;
+
+/// The supported version of the package `pumphouse:handler`.
+pub(crate) const WIT_VERSION: &str = "1.0.0";
+
+/// In the order of linking: a later row may replace functions of an earlier one.
+pub(crate) const ALL: &[Capability] = &[
+    wasi::CAPABILITY,
+    filesystem::CAPABILITY,
+    http::WASI,
+    http::FETCH,
+    logging::CAPABILITY,
+    config::CAPABILITY,
+    secrets::CAPABILITY,
+    subscription::CAPABILITY,
+    lambda::CAPABILITY,
+];
+
+/// A group of functions that guests can import.
+pub(crate) struct Capability {
+    /// Its interfaces, as `namespace:package/interface`, or whole packages. The first is the
+    /// current name, if the others are former ones.
+    pub(crate) names: &'static [&'static str],
+    pub(crate) versions: Versions,
+    /// The key in `grants` without which its calls return nothing or fail.
+    pub(crate) grant: Option<&'static str>,
+    link: fn(&mut Linker<Guest>) -> wasmtime::Result<()>,
+}
+
+/// The versions of a capability that components may import.
+pub(crate) enum Versions {
+    /// Those that are compatible with this release.
+    Release(&'static str),
+    /// Any draft whose functions are the same as in this one.
+    Draft {
+        version: &'static str,
+        /// Links the functions under another name and version.
+        link_as: fn(&mut Linker<Guest>, &str) -> wasmtime::Result<()>,
+    },
+    /// The releases of WASI that the engine implements.
+    Wasi,
+}
+
+impl Capability {
+    /// Finds the capability for an interface, by its name without a version.
+    pub(crate) fn find(interface: &str) -> Option<&'static Self> {
+        if http::SERVER_INTERFACES.contains(&interface) {
+            return None;
+        }
+
+        let package = interface.split_once('/').map_or(interface, |(package, _)| package);
+        ALL.iter().find(|it| it.names.contains(&interface) || it.names.contains(&package))
+    }
+}
+
+pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    ALL.iter().try_for_each(|capability| (capability.link)(linker))
+}
+
+/// WASI 0.3 works on the same state as WASI 0.2, so it has the same limits and grants. It has no
+/// files.
+pub(crate) fn add_wasi_0_3(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    wasmtime_wasi::p3::add_to_linker(linker)?;
+    wasmtime_wasi_http::p3::add_to_linker(linker)
+}
+
+/// Quotes a name if the configuration file requires it.
+fn toml_key(name: &str) -> String {
+    let is_bare = name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'_' || c == b'-');
+    if is_bare { name.to_owned() } else { format!("\"{name}\"") }
+}

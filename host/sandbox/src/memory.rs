@@ -1,0 +1,64 @@
+//! Counts the memory of one instance: its linear memories and its temporary files.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// Enforces `limits.memory` for an instance's whole life. All numbers are bytes.
+///
+/// Only the instance's own task uses it. It is shared because open files outlive host calls.
+#[derive(Debug, Default)]
+pub(crate) struct MemoryBudget {
+    max: u64,
+    used: AtomicU64,
+    used_before_call: AtomicU64,
+    peak: AtomicU64,
+    /// The total that the last denied request of this call would have needed, or 0.
+    denied: AtomicU64,
+}
+
+impl MemoryBudget {
+    pub(crate) fn new(max: u64) -> Self {
+        Self { max, ..Self::default() }
+    }
+
+    pub(crate) fn start_call(&self) {
+        let used = self.used.load(Relaxed);
+        self.used_before_call.store(used, Relaxed);
+        self.peak.store(used, Relaxed);
+        self.denied.store(0, Relaxed);
+    }
+
+    /// Returns whether the bytes fit into the limit. If so, they count as used.
+    #[must_use]
+    pub(crate) fn reserve(&self, bytes: u64) -> bool {
+        let requested = self.used.load(Relaxed).saturating_add(bytes);
+        if requested > self.max {
+            self.denied.store(requested, Relaxed);
+            return false;
+        }
+
+        self.used.store(requested, Relaxed);
+        self.peak.fetch_max(requested, Relaxed);
+        true
+    }
+
+    pub(crate) fn release(&self, bytes: u64) {
+        self.used.fetch_sub(bytes, Relaxed);
+    }
+
+    /// The most that the instance used during this call.
+    pub(crate) fn peak(&self) -> u64 {
+        self.peak.load(Relaxed)
+    }
+
+    /// The total that the guest asked for, if that was denied during this call.
+    pub(crate) fn denied(&self) -> Option<u64> {
+        let requested = self.denied.load(Relaxed);
+        (requested > 0).then_some(requested)
+    }
+
+    /// Whether the instance grew during this call, and has less than an eighth of its limit left.
+    pub(crate) fn is_running_out(&self) -> bool {
+        let used = self.used.load(Relaxed);
+        used > self.used_before_call.load(Relaxed) && self.max - used < self.max / 8
+    }
+}

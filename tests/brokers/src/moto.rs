@@ -1,0 +1,99 @@
+use std::path::PathBuf;
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::process::ServerCommand;
+use crate::server::{Probe, Server};
+use crate::{Error, install};
+
+const NAME: &str = "moto";
+
+/// A running moto server: S3, DynamoDB, STS and other services of AWS on one endpoint, in memory.
+/// It checks signatures and policies. Killed when dropped.
+///
+/// It also serves [httpbin](https://httpbin.org) under `/httpbin`.
+#[derive(Debug)]
+pub struct Moto {
+    server: Server,
+    python: PathBuf,
+    folder: PathBuf,
+    /// The content of `server.json`, which the server writes.
+    info: Value,
+}
+
+impl Moto {
+    /// Installs the server if necessary, starts it, and returns when it answers.
+    ///
+    /// # Errors
+    /// Python is missing, or the server doesn't start.
+    pub async fn start() -> Result<Self, Error> {
+        let installed = install::moto().await?;
+        let python = installed.join("venv/bin/python");
+        let mut own_folder = PathBuf::new();
+        let mut server = Server::prepare(NAME, Probe::Path("/httpbin/get"), |folder, port| {
+            own_folder.clone_from(&folder);
+            Ok(ServerCommand {
+                server: NAME,
+                program: python.clone(),
+                arguments: vec![installed.join("start.py").into(), port.to_string().into()],
+                log: folder.join("output.log"),
+                folder,
+            })
+        })?;
+        server.start().await?;
+
+        let path = own_folder.join("server.json");
+        let text = std::fs::read(&path).map_err(Error::path("reading", &path))?;
+        let info = serde_json::from_slice(&text)
+            .map_err(|error| Error::Start { server: NAME, detail: error.to_string() })?;
+        Ok(Self { server, python, folder: own_folder, info })
+    }
+
+    /// `http://127.0.0.1:PORT`
+    #[must_use]
+    pub fn endpoint(&self) -> String {
+        self.server.endpoint()
+    }
+
+    /// `https://127.0.0.1:PORT`, with a certificate from [`Moto::ca_file`].
+    #[must_use]
+    pub fn tls_endpoint(&self) -> String {
+        format!("https://127.0.0.1:{}", self.info.get("https_port").unwrap_or(&Value::Null))
+    }
+
+    /// The certificate authority of the HTTPS endpoint, as PEM.
+    #[must_use]
+    pub fn ca_file(&self) -> PathBuf {
+        self.folder.join("ca.pem")
+    }
+
+    /// The variables with which AWS's SDKs use this server as an administrator, without TLS.
+    #[must_use]
+    pub fn variables(&self) -> [(&'static str, String); 5] {
+        let text = |key| self.info.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
+        [
+            ("AWS_ENDPOINT_URL", self.endpoint()),
+            ("AWS_REGION", "us-east-1".to_owned()),
+            ("AWS_DEFAULT_REGION", "us-east-1".to_owned()),
+            ("AWS_ACCESS_KEY_ID", text("key_id")),
+            ("AWS_SECRET_ACCESS_KEY", text("secret_key")),
+        ]
+    }
+
+    /// Runs Python code that has imported `boto3`, as an administrator. Returns what it prints.
+    /// Blocks.
+    ///
+    /// # Errors
+    /// The code fails. The error has its traceback.
+    pub fn boto3(&self, code: &str) -> Result<String, Error> {
+        let mut python = Command::new(&self.python);
+        python.arg("-c").arg(format!("import boto3\n{code}")).env_clear().envs(self.variables());
+        let output = python.output().map_err(Error::path("running", &self.python))?;
+        if !output.status.success() {
+            let detail = String::from_utf8_lossy(&output.stderr).into_owned();
+            return Err(Error::Call { endpoint: self.endpoint(), detail });
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+    }
+}
