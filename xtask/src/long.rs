@@ -1,5 +1,5 @@
-//! Commands that take minutes: measuring the hostile guests, the soak test, and fuzzing with
-//! coverage.
+//! Commands that take minutes: measuring the hostile guests, running all libraries, the soak test,
+//! and fuzzing with coverage.
 
 use std::process::Command;
 use std::thread;
@@ -18,6 +18,16 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     let mut suite = cargo(&["test", "--release", "-p", "pumphouse-hostile", "--test", "hostile"]);
     suite.arg("--").args(named);
     run(suite.env("PUMPHOUSE_WRITE_HOSTILE", "figures"))
+}
+
+/// Runs the jobs of all libraries, or only the projects whose name contains `named`. A complete run
+/// writes their table.
+pub(crate) fn libraries(named: &[&str]) -> Result<()> {
+    run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
+
+    let mut suite = cargo(&["test", "-p", "pumphouse-e2e", "--test", "libraries", "--"]);
+    suite.args(named).env("PUMPHOUSE_BINARY", guests::pumphouse());
+    run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
 /// `[--minutes N] [--seed N] [--only embedded]`

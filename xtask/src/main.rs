@@ -26,6 +26,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   conformance              run the conformance suite and write docs/conformance.md
+  libraries [NAME]         run all libraries, or the projects with such a name, and write docs/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
   hostile [NAME]           measure the hostile guests, or those with such a name, and write docs/hostile.md
   soak [--minutes N] [--seed N] [--only embedded]
@@ -61,6 +62,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["conformance"] => Some(test::write_conformance()),
         ["bench", only @ ..] if only.len() < 2 => Some(bench::run(only.first().copied())),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),
+        ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
         ["soak", rest @ ..] => Some(long::soak(rest)),
         ["fuzz", rest @ ..] => Some(long::fuzz(rest)),
         _ => None,

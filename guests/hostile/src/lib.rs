@@ -11,6 +11,8 @@
 //! | `sleep` | sleeps for a minute |
 //! | `poll` | waits for a timer that fires in a minute |
 //! | `memory` | allocates until it gets no more |
+//! | `fill-files` | writes temporary files until it can't, and returns that error |
+//! | `move-files` | moves a folder with many files forever |
 //! | `timers` | creates five million timers, each of which takes memory of the host |
 //! | `leaked-timers` | leaks 500 timers, then acknowledges |
 //! | `recursion` | calls itself until the stack in its own memory is full |
@@ -32,6 +34,7 @@
 #![cfg(target_family = "wasm")]
 
 mod clocks;
+mod files;
 mod look;
 
 use std::collections::HashMap;
@@ -65,6 +68,8 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
         "sleep" => std::thread::sleep(Duration::from_secs(60)),
         "poll" => subscribe_duration(MINUTE).block(),
         "memory" => allocate(),
+        "fill-files" => files::fill()?,
+        "move-files" => files::churn()?,
         "timers" => drop((0..5_000_000).map(|_| subscribe_duration(MINUTE)).collect::<Vec<_>>()),
         "leaked-timers" => (0..500).for_each(|_| std::mem::forget(subscribe_duration(MINUTE))),
         "recursion" => drop(black_box(recurse(0))),

@@ -53,8 +53,8 @@ struct IdleInstance {
 
 struct WaitingCall {
     group: Arc<Group>,
-    /// Takes an instance that has finished its call. Closed if the call no longer waits.
-    instance: oneshot::Sender<Instance>,
+    /// Takes the slot of a call that has finished. Closed if this call no longer waits.
+    slot: oneshot::Sender<Slot>,
 }
 
 /// The instances of one version.
@@ -66,6 +66,16 @@ struct Group {
 impl Group {
     fn tenant(&self) -> usize {
         self.owner.tenant.id
+    }
+
+    fn add_instance(&self) {
+        self.count.fetch_add(1, Relaxed);
+        self.owner.record(|usage| usage.add_instance());
+    }
+
+    fn remove_instance(&self) {
+        self.count.fetch_sub(1, Relaxed);
+        self.owner.record(|usage| usage.remove_instance());
     }
 
     /// Whether `other` belongs to the same tenant, and has no instance or clearly fewer.
@@ -98,42 +108,42 @@ impl Pool {
         }))
     }
 
-    /// Waits until the tenant may create an instance, or another call of the group hands over its
-    /// instance. Drops idle instances if that helps.
+    /// Waits until the tenant may create an instance, or another of its calls hands over a slot.
+    /// Drops idle instances if that helps.
     async fn acquire(&self, group: &Arc<Group>) -> Slot {
         let mut permit = Permit::new(self.semaphore.clone(), group.tenant());
         let mut handed_over = None;
-        let instance = poll_fn(|cx| {
+        let slot = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
             // Evict idle instances. While we wait, `release` keeps none whose slot we could use.
             while acquired.is_pending() && self.evict_for(group.tenant()).is_some() {
                 acquired = permit.poll_acquire(cx);
             }
             if acquired.is_pending() && handed_over.is_none() {
-                handed_over = Some(self.wait_for_instance(group));
+                handed_over = Some(self.wait_for_handover(group));
             }
 
             match handed_over.as_mut().map(|receiver| Pin::new(receiver).poll(cx)) {
-                Some(Poll::Ready(Ok(instance))) => Poll::Ready(Some(instance)),
+                Some(Poll::Ready(Ok(slot))) => Poll::Ready(Some(slot)),
                 _ => acquired.map(|()| None),
             }
         });
 
-        match instance.await {
-            Some(instance) => Slot::Warm(instance),
+        match slot.await {
+            Some(slot) => slot,
             None => Slot::Empty(InstancePermit::new(permit, group.clone())),
         }
     }
 
-    fn wait_for_instance(&self, group: &Arc<Group>) -> oneshot::Receiver<Instance> {
-        let (instance, receiver) = oneshot::channel();
+    fn wait_for_handover(&self, group: &Arc<Group>) -> oneshot::Receiver<Slot> {
+        let (slot, receiver) = oneshot::channel();
         let mut waiting = self.waiting.lock();
-        waiting.retain(|call| !call.instance.is_closed());
-        waiting.push(WaitingCall { group: group.clone(), instance });
+        waiting.retain(|call| !call.slot.is_closed());
+        waiting.push(WaitingCall { group: group.clone(), slot });
         receiver
     }
 
-    /// Keeps an instance, passes it to the next call of its group, or drops it to free its slot.
+    /// Keeps an instance, hands its slot to a waiting call, or drops it to free the slot.
     fn release(&self, instance: Instance) {
         // Check for waiting calls under the lock, so that a call that starts waiting later finds
         // the instance.
@@ -144,23 +154,29 @@ impl Pool {
         }
 
         drop(idle);
-        if let Some(call) = self.next_call(&instance.permit.group) {
-            // If the call has just stopped waiting, this drops the instance.
-            drop(call.instance.send(instance));
-        }
+        let Some(call) = self.next_call(&instance.permit.group) else { return };
+        let slot = if instance.belongs_to(&call.group) {
+            Slot::Warm(instance)
+        } else {
+            let Instance { store, permit, .. } = instance;
+            drop(store);
+            Slot::Empty(permit.move_to(call.group))
+        };
+        // If the call has just stopped waiting, this frees the slot.
+        drop(call.slot.send(slot));
     }
 
-    /// Takes the group's call that has waited longest, unless others need the slot more.
+    /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
+    /// one of its own. Returns none if the semaphore should decide.
     fn next_call(&self, group: &Arc<Group>) -> Option<WaitingCall> {
-        let mut waiting = self.waiting.lock();
-        waiting.retain(|call| !call.instance.is_closed());
-        if self.semaphore.owes_slot(group.tenant())
-            || waiting.iter().any(|call| group.owes_slot_to(&call.group))
-        {
+        if self.semaphore.owes_slot(group.tenant()) {
             return None;
         }
 
-        let index = waiting.iter().position(|call| Arc::ptr_eq(&call.group, group))?;
+        let mut waiting = self.waiting.lock();
+        waiting.retain(|call| !call.slot.is_closed());
+        let owed = waiting.iter().position(|call| group.owes_slot_to(&call.group));
+        let index = owed.or_else(|| waiting.iter().position(|it| Arc::ptr_eq(&it.group, group)))?;
         Some(waiting.remove(index))
     }
 
@@ -196,16 +212,22 @@ pub(crate) struct InstancePermit {
 
 impl InstancePermit {
     fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<Group>) -> Self {
-        group.count.fetch_add(1, Relaxed);
-        group.owner.record(|usage| usage.add_instance());
+        group.add_instance();
         Self { _permit: permit, group }
+    }
+
+    /// Gives the permit to another group of the same tenant.
+    fn move_to(mut self, group: Arc<Group>) -> Self {
+        self.group.remove_instance();
+        group.add_instance();
+        self.group = group;
+        self
     }
 }
 
 impl Drop for InstancePermit {
     fn drop(&mut self) {
-        self.group.count.fetch_sub(1, Relaxed);
-        self.group.owner.record(|usage| usage.remove_instance());
+        self.group.remove_instance();
     }
 }
 

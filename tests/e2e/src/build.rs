@@ -40,7 +40,7 @@ pub fn binary() -> &'static Path {
 }
 
 /// Removes this test process's link to the binary.
-pub(crate) fn remove_binary_link() {
+pub fn remove_binary_link() {
     if let Some(link) = BINARY.get() {
         let _ = std::fs::remove_file(link);
     }

@@ -28,7 +28,7 @@ mod test_env;
 mod wait;
 
 pub use admin::{Metrics, Response, get, get_with_token, post, publish_to};
-pub use build::{binary, digest, guest, guests, root};
+pub use build::{binary, digest, guest, guests, remove_binary_link, root};
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};
 pub use host::{Host, Signal, resident_bytes};

@@ -245,7 +245,7 @@ mod tests {
     #[test]
     fn a_removed_file_counts_until_it_is_closed() {
         let mut folder = folder(4);
-        let write = |file: &File, pages| file.writable()?.write(0, &vec![1; pages * 4_096]);
+        let write = |file: &File, pages: usize| file.writable()?.write(0, &vec![1; pages * 4_096]);
 
         let first = folder.create_file("tmp/first").unwrap();
         assert_eq!(write(&first, 4), Err(ErrorCode::InsufficientSpace));

@@ -282,8 +282,13 @@ mod tests {
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
         let owner = TenantRegistry::new(1).owner(&spec.name);
-        let services =
-            Services::new(spec, "abc".into(), owner, &HttpClients::new(Vec::new(), None));
+        let services = Services::new(
+            spec,
+            "abc".into(),
+            crate::files::Bundle::empty(),
+            owner,
+            &HttpClients::new(Vec::new(), None),
+        );
         GuestLog::new(Arc::new(services.unwrap()), &invocation)
     }
 

@@ -13,6 +13,7 @@ mod async_handlers;
 #[path = "../sandbox/common.rs"]
 mod common;
 mod fetch;
+mod files;
 mod frozen;
 mod http;
 mod secrets;

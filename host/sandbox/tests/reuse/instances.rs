@@ -110,7 +110,8 @@ async fn an_idle_instance_is_dropped_after_the_timeout() {
         ..common::settings()
     };
     let sandbox = Sandbox::new(settings).unwrap();
-    let spec = reused("reused-while", &counter_component(), InstancePolicy::Reused);
+    let component = counter_component();
+    let spec = reused("reused-while", &component, InstancePolicy::Reused);
     let handler = sandbox.load(spec).await.unwrap();
 
     assert_eq!(count(&handler).await, 1);

@@ -79,7 +79,7 @@ fn outgoing_flood() -> Outgoing {
 }
 
 fn saw_nothing(found: &str) -> bool {
-    found.lines().count() >= 12
+    found.lines().count() >= 13
         && found.lines().all(|line| line.ends_with("=0") || line.ends_with("=denied"))
 }
 

@@ -25,6 +25,13 @@ fn endless() -> Vec<Row> {
         Row::new("endless fill", "overwrites 32 MiB forever", || handler("fill"), deadline())
             .with_short_deadline(),
         hostile(
+            "endless renaming",
+            "moves 1,000 temporary files forever",
+            "move-files",
+            deadline(),
+        )
+        .with_short_deadline(),
+        hostile(
             "CPU limit",
             "computes for longer than its limit of 100 ms",
             "loop",
@@ -77,6 +84,7 @@ fn growing() -> Vec<Row> {
         .with_limits(|limits| limits.memory = 16 * MIB)
         .needs_swap(),
         Row::new("table bomb", "grows a table forever", || handler("table"), table()),
+        hostile("file bomb", "writes temporary files and keeps them open", "fill-files", memory()),
         hostile("handle bomb", "creates five million timers", "timers", table()),
         Row::new("recursion", "fills the engine's stack", || handler("recursion"), stack())
             .with_detail("512KiB"),

@@ -1,0 +1,50 @@
+//! Reads the lists in `tests/libraries`.
+
+use std::path::PathBuf;
+
+use pumphouse_e2e::root;
+use serde::Deserialize;
+
+/// Folders and titles, in the order of the page.
+const LANGUAGES: [(&str, &str); 4] =
+    [("python", "Python"), ("javascript", "JavaScript"), ("go", "Go"), ("rust", "Rust")];
+
+pub(crate) struct Language {
+    pub(crate) folder: &'static str,
+    pub(crate) title: &'static str,
+    pub(crate) libraries: Vec<Library>,
+}
+
+/// An entry of `libraries.json`. It has either a project and a job, or the three next fields.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Library {
+    pub(crate) name: String,
+    pub(crate) project: Option<String>,
+    pub(crate) job: Option<String>,
+    /// A part of the build's error.
+    pub(crate) refused: Option<String>,
+    /// As `requirements.txt` or `npm install` name it.
+    pub(crate) requirement: Option<String>,
+    /// A line that imports it.
+    pub(crate) source: Option<String>,
+    pub(crate) note: Option<String>,
+}
+
+impl Language {
+    pub(crate) fn read_all() -> Vec<Self> {
+        let read = |(folder, title)| {
+            let mut language = Self { folder, title, libraries: Vec::new() };
+            let path = language.path("libraries.json");
+            let text = std::fs::read(&path).expect("a list of libraries");
+            language.libraries = serde_json::from_slice(&text)
+                .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+            language
+        };
+        LANGUAGES.map(read).into()
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        root().join("tests/libraries").join(self.folder).join(name)
+    }
+}

@@ -1,0 +1,73 @@
+//! Builds handlers that use well-known libraries, and lets each library do its job against moto
+//! and httpbin. `tests/libraries/README.md` describes the projects.
+//!
+//! `cargo xtask test` runs only the projects named `common`. `cargo xtask libraries` sets
+//! `PUMPHOUSE_ALL_LIBRARIES`, runs all, and writes `docs/libraries.md` if they pass.
+
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "a test fails by panicking"
+)]
+
+mod list;
+mod project;
+mod table;
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use libtest_mimic::{Arguments, Trial};
+
+use list::Language;
+
+const COMMON: &str = "common";
+
+fn main() -> ExitCode {
+    let arguments = Arguments::from_args();
+    let runs_all = std::env::var_os("PUMPHOUSE_ALL_LIBRARIES").is_some();
+    let languages: Vec<_> = Language::read_all().into_iter().map(Arc::new).collect();
+    let page = table::page(&languages);
+
+    let mut trials: Vec<_> = languages.iter().flat_map(|it| trials(it, runs_all)).collect();
+    if !runs_all {
+        let page = page.clone();
+        trials.push(trial("the_table_lists_the_tested_libraries".into(), move || {
+            table::check(&page)
+        }));
+    }
+
+    let conclusion = libtest_mimic::run(&arguments, trials);
+    pumphouse_e2e::remove_binary_link();
+    if runs_all && !arguments.list && conclusion.num_filtered_out == 0 && !conclusion.has_failed() {
+        table::write(&page);
+    }
+    conclusion.exit_code()
+}
+
+/// One trial for each project, and one for each library that the build must refuse.
+fn trials(language: &Arc<Language>, runs_all: bool) -> Vec<Trial> {
+    let projects: BTreeSet<_> = language.libraries.iter().flat_map(|it| &it.project).collect();
+    let mut trials = Vec::new();
+    for name in projects.into_iter().filter(|name| runs_all || *name == COMMON) {
+        let (language, name) = (language.clone(), name.clone());
+        let title = format!("{}::{name}", language.folder);
+        trials.push(trial(title, move || project::do_jobs(&language, &name)));
+    }
+
+    for library in language.libraries.iter().filter(|it| runs_all && it.refused.is_some()) {
+        let (language, library) = (language.clone(), library.clone());
+        let title = format!("{}::refuses_{}", language.folder, library.name);
+        trials.push(trial(title, move || project::expect_refusal(&language, &library)));
+    }
+    trials
+}
+
+fn trial(name: String, run: impl FnOnce() + Send + 'static) -> Trial {
+    Trial::test(name, move || {
+        run();
+        Ok(())
+    })
+}

@@ -1,0 +1,97 @@
+//! Builds and runs one project, with the commands that its author would use.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use pumphouse_e2e::{Output, TestEnv, root, run_within};
+use pumphouse_test_brokers::Moto;
+use serde_json::json;
+
+use crate::list::{Language, Library};
+
+/// For downloading, building or compiling on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(20 * 60);
+
+/// Publishes the name of each library. The handler must acknowledge all of them.
+pub(crate) fn do_jobs(language: &Language, project: &str) {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let moto = runtime.block_on(Moto::start()).expect("moto");
+    let host_keys = format!("http_ca_file = {:?}", moto.ca_file());
+    let env = TestEnv::with_host(&host_keys, &configuration(&moto));
+    let _ = build(&env, &language.path(project)).ok();
+
+    let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
+    let names: Vec<_> = libraries.map(|library| json!(library.name)).collect();
+    let host = env.start();
+    env.publish_all("jobs", &[], &names);
+    host.wait_until(TIMEOUT, "all answers", || {
+        let status = host.status_of("subscriptions", "jobs");
+        let count = |name: &str| status[name].as_u64().expect("a count") as usize;
+        count("handled") + count("rejected") >= names.len()
+    });
+    host.wait_until_settled(TIMEOUT);
+
+    let failed = env.peek("failed");
+    assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
+}
+
+/// Builds a project that only imports the library.
+pub(crate) fn expect_refusal(language: &Language, library: &Library) {
+    let requirement = library.requirement.as_deref().expect("a requirement");
+    let source = library.source.as_deref().expect("a source");
+    let files = if language.folder == "python" {
+        let handler = format!("{source}\n\ndef lambda_handler(event, context):\n    pass\n");
+        [("requirements.txt", requirement.to_owned()), ("lambda_function.py", handler)]
+    } else {
+        let (name, version) = requirement.rsplit_once('@').expect("NAME@VERSION");
+        let package = json!({ "dependencies": { name: version } });
+        let handler = format!("{source}\nexport async function handler() {{}}\n");
+        [("package.json", package.to_string()), ("index.mjs", handler)]
+    };
+
+    let env = TestEnv::new("");
+    let folder = env.path("project");
+    fs::create_dir(&folder).expect("a folder");
+    for (name, text) in files {
+        fs::write(folder.join(name), text).expect("a file");
+    }
+
+    let output = build(&env, &folder);
+    let expected = library.refused.as_deref().unwrap_or_default();
+    assert!(output.code == 1 && output.stderr.contains(expected), "{output:#?}");
+}
+
+fn build(env: &TestEnv, folder: &Path) -> Output {
+    let mut build = env.pumphouse(&["build", "--output", "handler.wasm"]);
+    // Shares the compilers with `cargo xtask guests --all`.
+    let downloads = std::env::var_os("PUMPHOUSE_TEST_CACHE");
+    let downloads = root().join(downloads.unwrap_or_else(|| "target/test-servers".into()));
+    build.arg(folder).env("XDG_CACHE_HOME", downloads.join("guests"));
+    run_within(TIMEOUT, &mut build, "")
+}
+
+fn configuration(moto: &Moto) -> String {
+    let httpbin = ("HTTPBIN_URL", moto.tls_endpoint() + "/httpbin");
+    let variables = moto.variables().into_iter().chain([httpbin]);
+    let variables = variables.map(|(name, value)| format!("grants.config.{name} = {value:?}\n"));
+    let rules = [moto.endpoint(), moto.tls_endpoint()]
+        .map(|host| format!(r#"{{ host = "{host}", methods = ["*"], private = true }}"#));
+
+    format!(
+        r#"[tenants.acme.handlers.jobs]
+component = "handler.wasm"
+limits = {{ memory = "128MiB", deadline = "2m" }}
+grants.http = [{}]
+{}
+[subscriptions.jobs]
+source = {{ embedded.queue = "jobs" }}
+handler = "acme/jobs"
+concurrency = 1
+max_deliveries = 1
+dead_letter = {{ embedded.queue = "failed" }}
+"#,
+        rules.join(", "),
+        variables.collect::<String>()
+    )
+}

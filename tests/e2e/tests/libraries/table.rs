@@ -1,0 +1,51 @@
+//! `docs/libraries.md`.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use pumphouse_e2e::root;
+
+use crate::list::{Language, Library};
+
+const INTRODUCTION: &str = "\
+# Libraries
+
+Look up whether a library works in a handler. The first 20 for Python and JavaScript are those that
+a sample of public SQS consumers imported most.
+
+A library counts as working if it did the job below in a running host. Requests went to
+[moto](https://github.com/getmoto/moto), which checked their signatures, or to httpbin.
+`cargo xtask libraries` runs all jobs and writes this page.
+";
+
+fn path() -> PathBuf {
+    root().join("docs/libraries.md")
+}
+
+pub(crate) fn page(languages: &[Arc<Language>]) -> String {
+    let mut page = INTRODUCTION.to_owned();
+    for language in languages {
+        page += &format!("\n## {}\n\n", language.title);
+        page += "| library | works | what the test does | note |\n|---|---|---|---|\n";
+        page.extend(language.libraries.iter().map(row));
+    }
+    page
+}
+
+fn row(library: &Library) -> String {
+    let (works, job) = match &library.job {
+        Some(job) => ("yes", job.as_str()),
+        None => ("**no**", "sees that `pumphouse build` refuses it"),
+    };
+    let note = library.note.as_deref().unwrap_or_default();
+    format!("| {} | {works} | {job} | {note} |\n", library.name)
+}
+
+pub(crate) fn check(page: &str) {
+    let is_current = std::fs::read_to_string(path()).is_ok_and(|text| text == page);
+    assert!(is_current, "docs/libraries.md is out of date; write it with `cargo xtask libraries`");
+}
+
+pub(crate) fn write(page: &str) {
+    std::fs::write(path(), page).expect("a written page");
+}
