@@ -211,3 +211,16 @@ fn a_missing_component_fails_a_check_and_not_a_start() {
     std::fs::write(folder.path().join("orders.wasm"), b"").expect("a file");
     assert!(check(&path, &transports(), |_| Ok([].into())).is_ok());
 }
+
+#[test]
+fn a_secret_is_not_repeated_even_if_its_key_is_unknown() {
+    for text in [
+        "[rocketmq]\nsecret_key = 'hunter2'",
+        "sqs.connections.us = { region = 'r', AWS_SECRET_ACCESS_KEY=\"hunter2\" }",
+        "[host]\nadmin.tokens = \"hunter2\"",
+        "[host]\npassword = \"hunter2",
+    ] {
+        let output = parse_invalid(text).render(false);
+        assert!(output.contains("*******") && !output.contains("hunter2"), "{output}");
+    }
+}

@@ -15,6 +15,9 @@ const MAX_SUGGESTED_SECTIONS: usize = 3;
 /// Limits the search for the end of a password in a URL.
 const MAX_CREDENTIALS_BYTES: usize = 1024;
 
+/// A key with one of these words in its name probably has a secret.
+const SECRET_WORDS: [&str; 3] = ["secret", "password", "token"];
+
 /// The positions of a key and its value, in bytes.
 pub(crate) struct KeySpan {
     pub(crate) key: Range<usize>,
@@ -193,7 +196,9 @@ impl<'a> Report<'a> {
 
     /// Returns everything that was reported, without secrets.
     pub fn finish(self) -> Diagnostics {
-        let secrets = [self.secrets.take(), find_url_credentials(self.text)].concat();
+        let secrets =
+            [self.secrets.take(), find_url_credentials(self.text), find_named_secrets(self.text)]
+                .concat();
         let text = redact(self.text, &secrets);
         let mut diagnostics = self.diagnostics.take();
         for (index, key) in self.unknown_keys.take() {
@@ -258,6 +263,24 @@ fn find_url_credentials(text: &str) -> Vec<Range<usize>> {
         Some(start..start + url.rfind('@')?)
     };
     text.match_indices("://").filter_map(find).collect()
+}
+
+/// The positions of the strings of keys such as `secret_key`. Nothing reads such a key if it's
+/// misspelled or misplaced, or if this build lacks its broker.
+fn find_named_secrets(text: &str) -> Vec<Range<usize>> {
+    let find = |(at, _): (usize, &str)| {
+        let (before, after) = (text.get(..at)?.trim_end(), text.get(at + 1..)?.trim_start());
+        let key = before.rsplit(|c: char| c.is_whitespace() || ".,{=".contains(c)).next()?;
+        let quote = after.chars().next().filter(|c| ['"', '\''].contains(c))?;
+        if !SECRET_WORDS.iter().any(|word| key.to_ascii_lowercase().contains(word)) {
+            return None;
+        }
+
+        let value = after.get(1..)?;
+        let start = text.len() - value.len();
+        Some(start..start + value.find([quote, '\n']).unwrap_or(value.len()))
+    };
+    text.match_indices('=').filter_map(find).collect()
 }
 
 /// The line and column of a byte, both starting at 1.
