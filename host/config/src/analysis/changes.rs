@@ -28,7 +28,8 @@ impl Delta {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Changes {
     /// The subscriptions. One is also restarted if its handler, its tenant's limits or its broker's
-    /// section changed. A new component file isn't a change of the configuration.
+    /// section changed, or the address of a destination. A new component file isn't a change of the
+    /// configuration.
     pub subscriptions: Delta,
     /// The handlers, by full name.
     pub handlers: Delta,
@@ -97,7 +98,19 @@ fn index_handlers(config: &Config) -> BTreeMap<&String, impl PartialEq> {
 }
 
 fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
-    config.subscriptions.iter().map(|it| (&it.name, subscription_inputs(it, config))).collect()
+    // A subscription records its dead letters under these addresses. Another subscription changes
+    // them if it uses the same name in another region, account or project.
+    let mut addresses = BTreeMap::<String, Vec<String>>::new();
+    for (address, destination) in config.rejection_destinations() {
+        for name in destination.subscriptions.into_keys() {
+            addresses.entry(name).or_default().push(address.clone());
+        }
+    }
+
+    let subscriptions = config.subscriptions.iter();
+    subscriptions
+        .map(|it| (&it.name, (subscription_inputs(it, config), addresses.remove(&it.name))))
+        .collect()
 }
 
 /// A handler restarts if one of these changes. An existing concurrency limit of its tenant changes

@@ -69,6 +69,16 @@ fn a_reload_restarts_only_the_subscriptions_of_a_changed_connection() {
     }
 }
 
+#[test]
+fn a_reload_restarts_a_subscription_whose_destination_gets_another_address() {
+    let old = two_accounts();
+    let elsewhere = "sqs.queue = 'arn:aws:sqs:ap-south-1:123456789012:dead'";
+    let new = old.clone() + &subscription("third", "sqs.queue = 'returns'", elsewhere);
+
+    let changes = Config::changes(&parse_valid(&old), &parse_valid(&new));
+    assert_eq!(changes.subscriptions.restarted, ["orders"]);
+}
+
 /// Whether a source on the default connection and a destination on `b` form a loop.
 fn is_loop(broker: &str, sections: [&str; 2], source: &str, dead_letter: &str) -> bool {
     let [default, named] = sections;
