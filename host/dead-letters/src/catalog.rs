@@ -15,7 +15,8 @@ pub trait Catalog: Send + Sync {
     /// Opens a destination for reading. Fails if reading could lose messages (D-5).
     fn open_reader<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Arc<dyn Source>, String>>;
 
-    /// The number of messages in a destination, if its broker reports it.
+    /// The number of messages in a destination, if its broker reports it. Callers may ask for all
+    /// destinations concurrently.
     fn depth<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, Option<u64>>;
 
     /// Whether a broker moves messages to a destination unchanged, so that their senders can forge

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, Index};
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index};
 use pumphouse_contract::ports::StateError;
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
 
-/// How many destinations one job or query uses at a time.
+/// How many destinations one job reads at a time.
 pub(crate) const MAX_CONCURRENT_DESTINATIONS: usize = 16;
 /// How many entries one request reads from the index. Rejections wait meanwhile.
 const PAGE_SIZE: usize = 1_000;
@@ -70,12 +70,32 @@ impl Context {
                 && (filter.handler.is_none() || filter.handler == handler())
         };
 
-        let mut destinations = self.catalog.destinations();
+        let mut destinations = self.destinations_with_former(with_matches);
         destinations.retain(|destination| {
             with_matches.contains(&destination.name)
                 || (!is_located && destination.subscriptions.iter().any(may_match))
         });
         destinations
+    }
+
+    /// The configured destinations, followed by those in `names` that were renamed or removed.
+    pub(crate) fn destinations_with_former(&self, names: &HashSet<String>) -> Vec<DestinationInfo> {
+        let configured = self.destination_names();
+        let mut former = Vec::from_iter(names.difference(&configured));
+        former.sort();
+
+        // Nothing says any more which tenants shared it.
+        let describe = |name: &String| DestinationInfo {
+            name: name.clone(),
+            has_several_tenants: true,
+            ..DestinationInfo::default()
+        };
+        self.catalog.destinations().into_iter().chain(former.into_iter().map(describe)).collect()
+    }
+
+    /// The destinations in the configuration. The index may still have entries of others.
+    pub(crate) fn destination_names(&self) -> HashSet<String> {
+        self.catalog.destinations().into_iter().map(|destination| destination.name).collect()
     }
 
     /// Visits all entries of the index, oldest first.
@@ -92,14 +112,24 @@ impl Context {
 
     /// Visits the entries after the one with the id `after`, oldest first, for as long as `visit`
     /// returns true.
+    ///
+    /// The dead letters of a renamed or removed destination appear as missing, so that an operator
+    /// can still save and erase their copies. They wait again if the name returns.
     pub(crate) async fn visit_entries(
         &self,
         mut after: Option<String>,
         mut visit: impl FnMut(Entry) -> bool,
     ) -> Result<(), StateError> {
+        let configured = self.destination_names();
         loop {
-            let page = self.index.page(after, PAGE_SIZE).await?;
+            let mut page = self.index.page(after, PAGE_SIZE).await?;
             after = page.get(PAGE_SIZE - 1).map(|last| last.id.clone());
+
+            for entry in &mut page {
+                if entry.state == EntryState::Waiting && !configured.contains(&entry.destination) {
+                    entry.state = EntryState::Missing;
+                }
+            }
 
             if !page.into_iter().all(&mut visit) || after.is_none() {
                 return Ok(());

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use pumphouse_contract::dead_letters::{Entry, Filter};
+use pumphouse_contract::dead_letters::{Entry, EntryState, Filter};
 
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult};
@@ -24,7 +24,7 @@ impl<'a> Plan<'a> {
             return Ok(Self { selection: selection(HashSet::new()), destinations: Vec::new() });
         }
 
-        let mut matches = Matches::default();
+        let mut matches = Matches { configured: context.destination_names(), ..Matches::default() };
         if *filter != Filter::default() {
             context.for_each_entry(|entry| matches.add(filter, entry)).await?;
         }
@@ -46,6 +46,8 @@ impl<'a> Plan<'a> {
 /// What the index knows about a filter.
 #[derive(Default)]
 struct Matches {
+    /// The destinations that a job can read. What an earlier job has left in others stays there.
+    configured: HashSet<String>,
     /// The destinations with matching dead letters.
     destinations: HashSet<String>,
     /// The filter's ids that are ids of dead letters.
@@ -57,7 +59,9 @@ struct Matches {
 impl Matches {
     fn add(&mut self, filter: &Filter, entry: Entry) {
         let is_match = filter.matches(&entry);
-        if is_match {
+        if is_match
+            && (entry.state != EntryState::Resolved || self.configured.contains(&entry.destination))
+        {
             self.destinations.insert(entry.destination);
         }
 

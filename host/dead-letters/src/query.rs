@@ -1,16 +1,17 @@
 //! Answers summaries and lists from the index.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use pumphouse_contract::dead_letters::{
     DestinationCount, Entry, EntryState, Filter, Groups, Page, Stored, Summary,
 };
 use pumphouse_contract::ports::StateError;
 use tokio::time::sleep;
 
-use crate::context::{Context, MAX_CONCURRENT_DESTINATIONS, NO_ROOM};
+use crate::context::{Context, NO_ROOM};
 use crate::owner::OwnerCheck;
 
 /// How long a summary waits for the brokers.
@@ -33,26 +34,32 @@ pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summ
     count(context, filter, &depths).await
 }
 
+/// Asks for all at the same time, so that a silent broker can't keep the others from answering.
 async fn read_depths(context: &Context) -> Depths {
-    let requests = stream::iter(destination_names(context)).map(|name| async move {
+    let requests = context.destination_names().into_iter().map(|name| async move {
         let depth = context.catalog.depth(&name).await;
         (name, depth)
     });
-    let answers = requests.buffer_unordered(MAX_CONCURRENT_DESTINATIONS);
+    let answers = FuturesUnordered::from_iter(requests);
     answers.take_until(sleep(DEPTH_TIMEOUT)).collect().await
 }
 
 async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Summary, StateError> {
-    let mut counts = HashMap::new();
-    for name in destination_names(context) {
-        let depth = depths.get(&name).copied().flatten();
-        counts.insert(name.clone(), DestinationCount { name, indexed: 0, missing: 0, depth });
-    }
+    let configured = context.destination_names();
+    let new_count = |name: &String| DestinationCount {
+        name: name.clone(),
+        is_configured: configured.contains(name),
+        indexed: 0,
+        missing: 0,
+        depth: depths.get(name).copied().flatten(),
+    };
+    let mut counts: HashMap<_, _> =
+        configured.iter().map(|name| (name.clone(), new_count(name))).collect();
 
     let mut groups = Groups::default();
     let mut resolved = Vec::new();
     let visit = |entry: Entry| {
-        let Some(count) = counts.get_mut(&entry.destination) else { return };
+        let count = counts.entry(entry.destination.clone()).or_insert_with_key(new_count);
         match entry.state {
             EntryState::Missing => count.missing += 1,
             EntryState::Resolved => resolved.push(entry.destination.clone()),
@@ -75,7 +82,12 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
 
     let groups = groups.into_sorted();
     let total = groups.iter().map(|group| group.count).sum();
-    let with_matches = groups.iter().map(|group| group.destination.clone()).collect();
+    let mut with_matches: HashSet<_> = groups.iter().map(|it| it.destination.clone()).collect();
+    if *filter == Filter::default() {
+        // Also tells the operator about the copies from a renamed or removed destination.
+        let with_missing = counts.values().filter(|count| count.missing > 0);
+        with_matches.extend(with_missing.map(|count| count.name.clone()));
+    }
     let destinations = context.destinations_for(filter, &with_matches);
     let destinations = destinations.iter().filter_map(|it| counts.remove(&it.name)).collect();
     Ok(Summary { total, groups, destinations })
@@ -87,10 +99,9 @@ pub(crate) async fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Page, StateError> {
-    let destinations = destination_names(context);
     let mut entries = Vec::new();
     let collect = |entry: Entry| {
-        if is_listed(&entry, filter) && destinations.contains(&entry.destination) {
+        if is_listed(&entry, filter) {
             entries.push(entry);
         }
         entries.len() <= limit
@@ -116,7 +127,8 @@ async fn find_unknown_owners(
     entries: &[Entry],
 ) -> BTreeMap<String, String> {
     let mut unknown = BTreeMap::new();
-    for destination in context.catalog.destinations() {
+    let names = entries.iter().map(|entry| entry.destination.clone()).collect();
+    for destination in context.destinations_with_former(&names) {
         let owners = OwnerCheck::new(context, &destination);
         for entry in entries {
             if entry.destination == destination.name
@@ -145,11 +157,6 @@ async fn find_without_message(
         }
     }
     Ok(without_message)
-}
-
-/// The destinations in the configuration. The index may still have entries of others.
-fn destination_names(context: &Context) -> Vec<String> {
-    context.catalog.destinations().into_iter().map(|destination| destination.name).collect()
 }
 
 fn is_listed(entry: &Entry, filter: &Filter) -> bool {

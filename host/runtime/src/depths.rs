@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{PublishError, Sink, UnreadQueue};
 use pumphouse_telemetry::Metrics;
@@ -17,7 +18,6 @@ use crate::connections::Endpoints;
 
 /// How long `pumphouse status` waits for the brokers.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
-const MAX_CONCURRENT_REQUESTS: usize = 16;
 
 const INTERVAL: Duration = Duration::from_secs(15);
 /// Maximum duration of one request.
@@ -87,7 +87,7 @@ pub(crate) async fn of_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
         }
     }
 
-    let answers = stream::iter(requests).buffer_unordered(MAX_CONCURRENT_REQUESTS);
+    let answers = FuturesUnordered::from_iter(requests);
     let answers: Vec<_> = answers.take_until(sleep(STATUS_TIMEOUT)).collect().await;
     depths.extend(answers.into_iter().flatten());
     depths

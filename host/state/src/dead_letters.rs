@@ -90,6 +90,8 @@ const CLEAR_ERRORS: &str =
 const DELETE_MESSAGE: &str =
     "DELETE FROM messages WHERE sequence = (SELECT sequence FROM entries WHERE id = ?)";
 
+const DELETE_ENTRY: &str = "DELETE FROM entries WHERE id = ?";
+
 const ADD_FAILURE: &str =
     "UPDATE entries SET redrives = min(redrives + 1, 0xffffffff), redrive_error = ? WHERE id = ?";
 
@@ -219,6 +221,12 @@ impl Index for SqliteIndex {
                 }
             }
             Ok(())
+        })
+    }
+
+    fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()> {
+        self.transaction(move |sql| {
+            ids.iter().try_for_each(|id| sql.prepare_cached(DELETE_ENTRY)?.execute([id]).map(drop))
         })
     }
 

@@ -60,6 +60,9 @@ pub trait Index: Send + Sync {
     /// Changes the state of dead letters. Deletes the messages of resolved and removed ones.
     fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()>;
 
+    /// Deletes entries with their messages. If a job receives one again, it is a new dead letter.
+    fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()>;
+
     /// Erases what is left of deleted messages on the disk.
     fn erase_deleted(&self) -> IndexResult<'_, ()>;
 
@@ -111,6 +114,9 @@ pub struct Summary {
 pub struct DestinationCount {
     /// The broker, and the queue or topic.
     pub name: String,
+    /// Whether the configuration still has a destination with this name. If not, all its dead
+    /// letters count as missing.
+    pub is_configured: bool,
     /// According to the host's index.
     pub indexed: u64,
     /// The dead letters that a job didn't find there, and that only the index may still have.

@@ -65,10 +65,14 @@ impl Coverage {
         self.held.contains(id)
     }
 
+    pub(super) fn was_indexed(&self, id: &str) -> bool {
+        self.indexed.contains_key(id)
+    }
+
     /// Whether a dry run can't have shown this dead letter, because it was hidden until the pass
     /// removed another one.
     pub(super) fn was_hidden(&self, entry: &Entry) -> bool {
-        !self.indexed.contains_key(&entry.id)
+        !self.was_indexed(&entry.id)
             && entry.ordering_key.as_ref().is_some_and(|key| self.unblocked_keys.contains(key))
     }
 

@@ -95,7 +95,7 @@ impl<'a> Pass<'a> {
             destination,
             owners: OwnerCheck::new(context, destination),
             redriver: Redriver::new(context, &job.request, destination),
-            state: PassState::new(selection, ordered_subscriptions),
+            state: PassState::new(selection, ordered_subscriptions, destination.reports_depth),
         }
     }
 
@@ -308,12 +308,18 @@ impl<'a> Pass<'a> {
             _ => self.describe_removal(entry),
         };
 
-        if !self.job.request.dry_run {
+        if !self.job.request.dry_run && !self.discards_copies() {
             // The message is handled, so a failure here must not prevent its removal. `remove`
             // writes the state again.
             let _ = self.set_state(vec![entry.id.clone()], EntryState::Resolved).await;
         }
         Ok(resolution)
+    }
+
+    /// Whether the job discards only the index's copies. It must leave no mark: if the broker
+    /// delivers such a dead letter after all, the next job would remove it unsaved.
+    fn discards_copies(&self) -> bool {
+        self.state.is_index_only() && self.redriver.is_none()
     }
 
     /// The result of a dead letter that is removed without a redrive.
@@ -364,6 +370,9 @@ impl<'a> Pass<'a> {
             }
         }
 
+        if self.discards_copies() {
+            return Ok(self.context.index.forget(removed).await?);
+        }
         self.set_state(left, EntryState::Resolved).await?;
         self.set_state(removed, EntryState::Removed).await
     }

@@ -39,8 +39,14 @@ pub(super) struct PassState<'a> {
     /// Whether a discard has kept dead letters, because they appeared only after others were
     /// removed.
     has_kept_hidden: bool,
+    /// Whether the broker can count the destination's messages.
+    reports_depth: bool,
+    /// Whether a discard has kept dead letters, because the index didn't list them.
+    has_kept_unlisted: bool,
     /// Whether a waiting dead letter wasn't found.
     has_missing: bool,
+    /// The ids of the matching dead letters that earlier jobs didn't find, until they're received.
+    still_missing: HashSet<String>,
     /// Whether the index had no room for a matching dead letter's entry.
     has_unindexed: bool,
 }
@@ -100,6 +106,8 @@ pub(super) enum InitialDepth {
 pub(super) enum Gap {
     DiskFull,
     KeptHidden,
+    KeptUnlisted,
+    Missing,
     NotCounted,
     Blocked,
     Leased,
@@ -111,6 +119,12 @@ impl fmt::Display for Gap {
             Self::DiskFull => "the disk of host.state is too full to list them all",
             Self::KeptHidden => {
                 "some were hidden behind the discarded ones, and were kept; --save discards those too"
+            }
+            Self::KeptUnlisted => {
+                "some were new to this host, and were kept, because an export may lack them; use --save, or repeat the command"
+            }
+            Self::Missing => {
+                "it did not deliver some that this host knows; repeat the command if another reader holds them, or else redrive or discard them with --missing"
             }
             Self::NotCounted => "its broker did not report their number; repeat the command",
             Self::Blocked => {
@@ -124,7 +138,11 @@ impl fmt::Display for Gap {
 }
 
 impl<'a> PassState<'a> {
-    pub(super) fn new(selection: &'a Selection, ordered_subscriptions: HashSet<String>) -> Self {
+    pub(super) fn new(
+        selection: &'a Selection,
+        ordered_subscriptions: HashSet<String>,
+        reports_depth: bool,
+    ) -> Self {
         Self {
             selection,
             ordered_subscriptions,
@@ -134,7 +152,10 @@ impl<'a> PassState<'a> {
             unsuccessful: HashSet::new(),
             first_failures: HashMap::new(),
             has_kept_hidden: false,
+            reports_depth,
+            has_kept_unlisted: false,
             has_missing: false,
+            still_missing: HashSet::new(),
             has_unindexed: false,
         }
     }
@@ -146,7 +167,15 @@ impl<'a> PassState<'a> {
 
     /// Adds an entry that the index has for the destination. Returns whether the job selects it.
     pub(super) fn add_indexed(&mut self, entry: Entry) -> bool {
-        if (entry.state == EntryState::Missing) != self.is_index_only() {
+        let is_missing = entry.state == EntryState::Missing;
+        if is_missing && !self.is_index_only() {
+            let waiting = Entry { state: EntryState::Waiting, ..entry };
+            if self.selection.request.filter.matches(&waiting) {
+                self.still_missing.insert(waiting.id);
+            }
+            return false;
+        }
+        if !is_missing && self.is_index_only() {
             return false;
         }
         self.coverage.add_indexed(&entry);
@@ -171,6 +200,7 @@ impl<'a> PassState<'a> {
             if !self.coverage.add_received(&entry, has_ordering_key) {
                 continue;
             }
+            self.still_missing.remove(&entry.id);
             batch.read += 1;
             batch.is_progress |= !self.selection.is_later(&entry);
 
@@ -180,6 +210,8 @@ impl<'a> PassState<'a> {
                 self.pending.remove(&entry.id);
             } else if self.discards_by_filter() && self.coverage.was_hidden(&entry) {
                 self.has_kept_hidden = true;
+            } else if self.must_keep_unlisted(&entry) {
+                self.has_kept_unlisted = true;
             } else {
                 batch.selected += usize::from(self.add_pending(entry.clone()));
                 // An unordered destination may deliver a later dead letter of a group first.
@@ -289,12 +321,19 @@ impl<'a> PassState<'a> {
         if self.has_kept_hidden {
             return Some(Gap::KeptHidden);
         }
+        if self.has_kept_unlisted {
+            return Some(Gap::KeptUnlisted);
+        }
 
         match depth {
             InitialDepth::Unanswered => Some(Gap::NotCounted),
             InitialDepth::Unsupported if self.may_hide_selected() => Some(Gap::Blocked),
             // Other jobs report each missing dead letter as a result.
-            InitialDepth::Unsupported if self.has_missing && request.is_scan() => Some(Gap::Leased),
+            InitialDepth::Unsupported if self.has_missing && request.is_scan() => {
+                Some(Gap::Missing)
+            }
+            // Without a count, nothing shows that another reader has stopped holding them.
+            InitialDepth::Unsupported if !self.still_missing.is_empty() => Some(Gap::Missing),
             InitialDepth::Unsupported => None,
             InitialDepth::Counted { .. } => {
                 let is_explained = recount.is_some_and(|now| now <= self.coverage.count_now());
@@ -321,6 +360,15 @@ impl<'a> PassState<'a> {
     fn discards_by_filter(&self) -> bool {
         let request = self.selection.request;
         matches!(request.operation, Operation::Discard) && request.filter.ids.is_none()
+    }
+
+    /// Without a count, an export succeeds even if another reader holds dead letters that the index
+    /// doesn't know. A discard that follows it must not remove those.
+    fn must_keep_unlisted(&self, entry: &Entry) -> bool {
+        !self.reports_depth
+            && self.discards_by_filter()
+            && !self.selection.request.dry_run
+            && !self.coverage.was_indexed(&entry.id)
     }
 
     /// `None` if the dead letter needs no order.

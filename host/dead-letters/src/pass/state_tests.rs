@@ -54,6 +54,7 @@ fn request(command: &str) -> JobRequest {
     for word in words {
         match word {
             "--dry-run" => dry_run = true,
+            "--until=1" => filter.until = Some(Timestamp(1)),
             "--missing" => filter.missing = true,
             id => _ = filter.ids.get_or_insert_default().insert(id.to_owned()),
         }
@@ -65,7 +66,7 @@ fn request(command: &str) -> JobRequest {
 fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut PassState<'_>) -> T) -> T {
     let request = request(command);
     let selection = Selection { request: &request, started_at: START, known_ids: HashSet::new() };
-    let mut pass = PassState::new(&selection, ["work".to_owned()].into());
+    let mut pass = PassState::new(&selection, ["work".to_owned()].into(), true);
     for entry in entries(indexed) {
         pass.add_indexed(entry);
     }
@@ -247,6 +248,26 @@ fn a_discard_by_filter_keeps_what_no_dry_run_can_have_shown() {
 }
 
 #[test]
+fn without_a_count_a_discard_by_filter_keeps_what_no_export_can_have_saved() {
+    for (command, indexed, ready, gap) in [
+        ("discard", "1", "1", Some(Gap::KeptUnlisted)),
+        ("discard", "1 2?", "1", Some(Gap::KeptUnlisted)),
+        ("discard", "1 2", "1 2", None),
+        ("discard 1 2", "", "1 2", None),
+        ("discard --dry-run", "", "1 2", None),
+        ("redrive", "", "1 2", None),
+    ] {
+        with_pass(command, indexed, |pass| {
+            pass.reports_depth = false;
+            let batch = receive(pass, "1 2");
+
+            let actual = (&*ids(&batch.ready), pass.gap(InitialDepth::Unsupported, None));
+            assert_eq!(actual, (ready, gap), "{command}: {indexed}");
+        });
+    }
+}
+
+#[test]
 fn d_1_dead_letters_run_concurrently_within_the_limits_of_keys_and_calls() {
     let many = "1 ".repeat(40);
     for (command, queue, max_calls, expected) in [
@@ -317,7 +338,13 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
         ("redrive --dry-run", "", "k1", Unsupported, None, Some(Gap::Blocked)),
         ("redrive", "", "k1", Unsupported, None, None),
         ("redrive", "", "k6", Unsupported, None, None),
-        ("scan", "1", "", Unsupported, None, Some(Gap::Leased)),
+        ("scan", "1", "", Unsupported, None, Some(Gap::Missing)),
+        // What an earlier job didn't find counts until it returns, unless a count settles it.
+        ("scan", "1?", "", Unsupported, None, Some(Gap::Missing)),
+        ("redrive", "1?", "", Unsupported, None, Some(Gap::Missing)),
+        ("scan", "1?", "1", Unsupported, None, None),
+        ("scan --until=1", "2?", "", Unsupported, None, None),
+        ("scan", "1?", "", counted(0), None, None),
         // The result `not-found` already fails the job.
         ("redrive", "1", "", Unsupported, None, None),
     ] {

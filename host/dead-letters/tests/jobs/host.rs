@@ -69,6 +69,7 @@ impl Host {
             broker,
             pump: Arc::new(pump),
             is_shared: false.into(),
+            is_removed: false.into(),
             senders_choose_ids: false.into(),
         });
         let service = DeadLetterService::new(index, catalog.clone(), clock.clone());
@@ -156,12 +157,17 @@ pub(crate) struct TestCatalog {
     pump: Arc<Pump>,
     /// Whether the destination has several tenants, and the broker moves messages to it.
     pub(crate) is_shared: AtomicBool,
+    /// Whether the configuration no longer names the destination.
+    pub(crate) is_removed: AtomicBool,
     /// Whether all messages in the destination have the same id.
     pub(crate) senders_choose_ids: AtomicBool,
 }
 
 impl Catalog for TestCatalog {
     fn destinations(&self) -> Vec<DestinationInfo> {
+        if self.is_removed.load(SeqCst) {
+            return Vec::new();
+        }
         vec![DestinationInfo {
             name: "dead".into(),
             subscriptions: vec!["work".into()],

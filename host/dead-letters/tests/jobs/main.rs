@@ -94,6 +94,29 @@ async fn a_job_fails_while_another_reader_holds_a_dead_letter_and_the_index_keep
 }
 
 #[tokio::test]
+async fn the_copies_from_a_removed_destination_are_missing_and_can_be_erased_without_a_loss() {
+    let host = Host::start().await;
+    let entry = host.reject(None, "a").await;
+    host.catalog.is_removed.store(true, SeqCst);
+    let filter = Filter { missing: true, ..Filter::default() };
+    let for_missing = |operation| JobRequest { filter: filter.clone(), ..job(operation, &[]) };
+
+    let summary = host.service.summary(Filter::default()).await.unwrap();
+    let former = &summary.destinations[0];
+    assert_eq!((summary.total, former.is_configured, former.missing), (0, false, 1));
+    assert_eq!(host.service.list(filter.clone(), None, 9).await.unwrap().entries[0].id, entry.id);
+
+    // The destination may still have it under its new name.
+    assert_eq!(host.results(for_missing(redrive())).await, [Failed]);
+    assert_eq!(host.results(for_missing(Operation::Discard)).await, [Discarded]);
+    assert_eq!(host.service.get(entry.id).await.unwrap(), None);
+
+    host.catalog.is_removed.store(false, SeqCst);
+    assert_eq!(host.results(job(Operation::Scan, &[])).await, []);
+    assert_eq!((host.depth("dead"), host.entries().await.len()), (1, 1));
+}
+
+#[tokio::test]
 async fn two_messages_with_the_same_id_and_body_are_two_dead_letters() {
     let host = Host::start().await;
     host.catalog.senders_choose_ids.store(true, SeqCst);

@@ -102,12 +102,16 @@ impl Connections {
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, OpenError> {
-        match self.slots.iter().find(|slot| is_same(&slot.config, &endpoint.connection)) {
+        match self.slot(endpoint) {
             Some(slot) => slot.connect(&self.context).await,
             None => {
                 Err(OpenError::fatal(format!("the connection of {endpoint} is not configured")))
             }
         }
+    }
+
+    fn slot(&self, endpoint: &Endpoint) -> Option<&Arc<Slot>> {
+        self.slots.iter().find(|slot| is_same(&slot.config, &endpoint.connection))
     }
 
     fn embedded_slot(&self) -> Option<&Arc<Slot>> {
@@ -133,6 +137,7 @@ impl Connections {
 
     /// Asks the broker for the number of messages in a source's queue.
     pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
+        let _permit = self.slot(&source.endpoint)?.depth_requests.acquire().await.ok()?;
         self.publisher(source).await.ok()?.depth().await.ok()?.messages
     }
 

@@ -5,13 +5,17 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_transport::{ConnectContext, Connection, ConnectionConfig, OpenError, Transport};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// How long a failure is reused, so that many subscriptions don't repeat a slow attempt in turn.
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(1);
+const MAX_DEPTH_REQUESTS: usize = 16;
 
 pub(super) struct Slot {
     pub(super) config: Arc<ConnectionConfig>,
+    /// Each connection has its own limit, so that a silent one can't use up that of the others.
+    pub(super) depth_requests: Semaphore,
     transport: Arc<dyn Transport>,
     connection: Mutex<Option<Arc<dyn Connection>>>,
     /// Locked while connecting.
@@ -25,7 +29,13 @@ struct Failure {
 
 impl Slot {
     pub(super) fn new(config: Arc<ConnectionConfig>, transport: Arc<dyn Transport>) -> Self {
-        Self { config, transport, connection: Mutex::default(), last_failure: Default::default() }
+        Self {
+            config,
+            depth_requests: Semaphore::new(MAX_DEPTH_REQUESTS),
+            transport,
+            connection: Mutex::default(),
+            last_failure: Default::default(),
+        }
     }
 
     /// The connection, if it has been created.

@@ -11,6 +11,8 @@ use pumphouse_reader::parser::string;
 use pumphouse_transport::{Section, Transport, TransportInfo, Transports};
 
 use super::*;
+use crate::active::ActiveConfig;
+use crate::depths;
 use crate::open::with_broker_info;
 
 /// Each connection is a separate broker in memory.
@@ -22,7 +24,7 @@ struct Acme {
 
 impl Transport for Acme {
     fn info(&self) -> TransportInfo {
-        TransportInfo::new("acme")
+        TransportInfo { reports_depth: true, ..TransportInfo::new("acme") }
     }
 
     fn read_section(&self, section: &Table<'_>) -> Section {
@@ -46,6 +48,9 @@ impl Transport for Acme {
         Box::pin(async {
             if *self.broken.lock() == config.section.servers {
                 return Err(OpenError::fatal("no secret"));
+            }
+            if config.section.servers == ["silent"] {
+                std::future::pending::<()>().await;
             }
             EmbeddedTransport::default().connect(config, context).await
         })
@@ -129,6 +134,18 @@ async fn equal_names_on_two_connections_are_two_destinations() {
     sinks[1].publish(pumphouse_contract::Message::default().into()).await.unwrap();
     assert_eq!(sinks[0].depth().await.unwrap().messages, Some(0));
     assert_eq!(sinks[1].depth().await.unwrap().messages, Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_connection_does_not_hide_the_depths_of_the_others() {
+    let mut config = config(&Acme::default(), "silent");
+    let connections = Connections::new(&config);
+    connections.open_endpoints(&config.subscriptions[0], &SharedSinks::default()).await.unwrap();
+
+    let silent = config.subscriptions[1].clone();
+    config.subscriptions.splice(..0, vec![silent; 100]);
+    let active = ActiveConfig::new(config, connections, BTreeMap::new(), None);
+    assert_eq!(depths::of_sources(&active).await, [("a".to_owned(), 0)].into());
 }
 
 /// F-3: the open source's report takes precedence over the configuration.

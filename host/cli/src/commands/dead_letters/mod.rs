@@ -60,8 +60,8 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
             selected.is_exact() || !summary.destinations.iter().any(DestinationCount::has_unknown)
         }
     };
-    let is_certain = is_complete
-        && (must_scan || summary.destinations.iter().all(|it| it.depth == Some(it.indexed)));
+    let is_known = |it: &DestinationCount| !it.is_configured || it.depth == Some(it.indexed);
+    let is_certain = is_complete && (must_scan || summary.destinations.iter().all(is_known));
     match &arguments.command {
         None => selected.print_summary(&summary, is_certain)?,
         Some(List { max, .. }) => selected.list(if all { usize::MAX } else { *max }, is_certain)?,

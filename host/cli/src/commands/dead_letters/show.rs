@@ -41,7 +41,14 @@ pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
 /// Says how the host's index differs from a destination. `was_read` means that a job has just
 /// checked that.
 pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<String> {
-    let DestinationCount { name, indexed, missing, depth } = destination;
+    let DestinationCount { name, is_configured, indexed, missing, depth } = destination;
+    if !is_configured {
+        let missing = count(*missing);
+        return vec![format!(
+            "note: this host has copies of {missing} from {name}, which the configuration no longer names; --missing selects them"
+        )];
+    }
+
     let mut hints = Vec::new();
     match depth {
         Some(depth) if !was_read && depth != indexed => {
