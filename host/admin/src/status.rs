@@ -7,7 +7,7 @@ use axum::extract::{Extension, Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::activity::RecentError;
-use pumphouse_contract::ports::{HandlerStatus, SubscriptionStatus};
+use pumphouse_contract::ports::{EffectiveConcurrency, HandlerStatus, SubscriptionStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema};
@@ -70,12 +70,21 @@ struct Subscription {
     rejected: u64,
     waiting: Option<u64>,
     in_flight: usize,
+    /// How many calls can run concurrently. Null after a reload has removed the subscription.
+    concurrency: Option<usize>,
+    /// The key of the limit that is lower than the subscription's own `concurrency`.
+    concurrency_limited_by: Option<String>,
     oldest_in_progress_seconds: Option<f64>,
     handler: String,
 }
 
 impl Subscription {
-    fn new(status: SubscriptionStatus, depths: &BTreeMap<String, u64>) -> Self {
+    fn new(
+        status: SubscriptionStatus,
+        depths: &BTreeMap<String, u64>,
+        concurrency: &BTreeMap<String, EffectiveConcurrency>,
+    ) -> Self {
+        let concurrency = concurrency.get(&status.name);
         Self {
             healthy: status.is_healthy(),
             handled: status.activity.handled,
@@ -89,6 +98,8 @@ impl Subscription {
             condition: status.condition.label(),
             problem: status.problem,
             in_flight: status.in_flight,
+            concurrency: concurrency.map(|it| it.max_calls),
+            concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
             oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
             handler: status.handler,
         }
@@ -132,6 +143,7 @@ pub(crate) async fn status(
 ) -> ApiResult {
     let depths = if query?.waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
     let subscriptions = ports.subscriptions.list();
+    let concurrency = ports.limits.concurrency();
     let mut errors = BTreeMap::<&str, Vec<_>>::new();
     for status in &subscriptions {
         errors.entry(&status.handler).or_default().extend(&status.activity.last_error);
@@ -150,7 +162,7 @@ pub(crate) async fn status(
         handlers: handlers.collect(),
         subscriptions: subscriptions
             .into_iter()
-            .map(|status| Subscription::new(status, &depths))
+            .map(|status| Subscription::new(status, &depths, &concurrency))
             .collect(),
         unread_queues: unread_queues.collect(),
     };

@@ -2,6 +2,7 @@
 //!
 //! Grants appear by name only. Their values may be secret.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// A limit: its key below `limits`, and its value in the configuration's syntax.
@@ -37,6 +38,15 @@ pub struct EffectiveHandler {
     pub grants: Vec<String>,
 }
 
+/// How many calls of a subscription can run concurrently.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EffectiveConcurrency {
+    /// The lowest of its `concurrency` and the limits of its handler, its tenant and the host.
+    pub max_calls: usize,
+    /// The key of that limit, if it is lower than `concurrency`.
+    pub limited_by: Option<String>,
+}
+
 /// The limits of the configuration in use.
 pub trait EffectiveLimits: Send + Sync {
     /// The limits of a tenant, or `None` if the configuration doesn't have it.
@@ -44,6 +54,9 @@ pub trait EffectiveLimits: Send + Sync {
 
     /// The limits of the handler `tenant/name`, or `None` if the configuration doesn't have it.
     fn handler(&self, name: &str) -> Option<EffectiveHandler>;
+
+    /// The concurrency of each subscription, by its name.
+    fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency>;
 }
 
 fn write_row(f: &mut fmt::Formatter<'_>, name: &str, value: impl fmt::Display) -> fmt::Result {

@@ -44,6 +44,9 @@ pub(crate) struct Capacity {
     /// Whether received messages can wait for a slot, because their leases can be extended.
     extends_lease: bool,
     receive_lock: Arc<Mutex<()>>,
+    /// Held by the receive that collects slots. If several did, each would get only a few, and
+    /// the broker would see a request for nearly every message.
+    collect_lock: Mutex<()>,
 }
 
 impl Capacity {
@@ -62,6 +65,7 @@ impl Capacity {
             linger: capabilities.receive_linger,
             extends_lease: capabilities.extends_lease,
             receive_lock: Arc::default(),
+            collect_lock: Mutex::default(),
         }
     }
 
@@ -78,6 +82,9 @@ impl Capacity {
     /// Waits until the handler can start a message. Reserves a slot for it, and for each further
     /// message that one receive can return and the handler can start. Cancel-safe.
     pub(crate) async fn reserve(&self) -> Reservation {
+        let takes_turns = !self.linger.is_zero() && !self.is_connecting();
+        let _collecting = if takes_turns { Some(self.collect_lock.lock().await) } else { None };
+
         let own = acquire(&self.own).await;
         let (room, receive_lock) = self.wait_for_room().await;
         let allowed = self.limits().wait_for_rate().await;

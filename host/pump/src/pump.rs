@@ -30,6 +30,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that the retired one has freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a pump that its tenant's limit holds back checks whether the limit was raised.
+const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Receives until shutdown. Asks only for as many messages as the handler can start now, so that
 /// none has to be released unhandled (C-18).
@@ -54,6 +56,26 @@ async fn run(receiver: Arc<Receiver>, processor: Arc<Processor>) {
                 receiver.back_off(batch, error, failures).await;
                 failures = failures.saturating_add(1);
             }
+        }
+    }
+}
+
+/// Starts as many loops as the limits need. Adds more if a reload raises the tenant's limit, which
+/// doesn't restart the pump.
+async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>, processor: Arc<Processor>) {
+    let mut loops = 0;
+    loop {
+        while loops < receiver.concurrency() {
+            context.tasks.spawn(run(receiver.clone(), processor.clone()));
+            loops += 1;
+        }
+        if loops >= receiver.max_concurrency() {
+            return;
+        }
+
+        let interval = sleep(LIMIT_CHECK_INTERVAL);
+        if context.stop_receiving.run_until_cancelled(interval).await.is_none() {
+            return;
         }
     }
 }
@@ -131,9 +153,7 @@ impl Pump {
         let receiver = Arc::new(Receiver::new(context.clone()));
         let processor = Arc::new(Processor::new(context.clone(), settle_queue));
 
-        for _ in 0..receiver.concurrency() {
-            context.tasks.spawn(run(receiver.clone(), processor.clone()));
-        }
+        context.tasks.spawn(start_loops(context.clone(), receiver.clone(), processor.clone()));
         Self { context, receiver, processor, settler: tokio::spawn(settler.run()) }
     }
 

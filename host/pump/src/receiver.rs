@@ -15,9 +15,13 @@ use crate::context::Context;
 use crate::health::receive_backoff;
 use crate::settings::Subscription;
 
-/// Maximum number of concurrent receives: enough to keep the handlers busy while other receives
-/// wait for messages.
-const MAX_POLLS: usize = 8;
+/// This many concurrent receives usually keep the handlers busy while other receives wait for
+/// messages.
+const USUAL_POLLS: usize = 8;
+/// With many slots or small batches, there are more receives: enough to ask for one in this many
+/// slots. That keeps up with calls that take this many times as long as a receive.
+const SLOTS_PER_REQUESTED_MESSAGE: usize = 10;
+const MAX_POLLS: usize = 64;
 /// A rate limit allows one concurrent receive for each call that may start within this time.
 const TIME_PER_POLL: Duration = Duration::from_millis(100);
 /// Lets the removal of one probe fail before the next probe is received.
@@ -51,12 +55,22 @@ impl Receiver {
         Self { capacity: Capacity::new(context.clone()), context, probe_lock: Mutex::default() }
     }
 
-    /// The number of concurrent receives. A low rate limit needs fewer, because concurrent receives
-    /// can all spend the same allowance.
+    /// The number of concurrent receives that the current limits need.
     pub(crate) fn concurrency(&self) -> usize {
-        let limits = self.context.binding.limits();
-        let max = limits.calls_within(TIME_PER_POLL).min(MAX_POLLS);
-        limits.max_calls().div_ceil(self.capacity.max_batch()).clamp(1, max)
+        self.polls_for(self.context.binding.limits().max_calls())
+    }
+
+    /// The same if a reload raises the tenant's limit far enough.
+    pub(crate) fn max_concurrency(&self) -> usize {
+        self.polls_for(self.context.binding.limits().concurrency())
+    }
+
+    /// A low rate limit needs fewer receives, because concurrent ones can all spend the same
+    /// allowance.
+    fn polls_for(&self, slots: usize) -> usize {
+        let batches = slots.div_ceil(self.capacity.max_batch());
+        let max = (batches / SLOTS_PER_REQUESTED_MESSAGE).clamp(USUAL_POLLS, MAX_POLLS);
+        batches.clamp(1, max.min(self.context.binding.limits().calls_within(TIME_PER_POLL)))
     }
 
     /// Takes up to this many free slots away from receives, until the permits are dropped.

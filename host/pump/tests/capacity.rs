@@ -5,7 +5,7 @@
 mod common;
 
 use std::num::NonZeroUsize;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -327,4 +327,61 @@ async fn c_18_a_low_rate_costs_no_delivery_if_leases_cannot_be_extended() {
     both.iter().for_each(|setup| setup.source.publish("m", None));
     eventually("both handled", || both.iter().all(|setup| setup.source.left() == 0)).await;
     assert!(both.iter().all(|setup| setup.handler.calls() == [("m".to_owned(), 0)]));
+}
+
+/// A backlog for 400 concurrent calls of about 500 ms, which can handle 800 messages per second.
+fn with_400_slow_calls(capabilities: Capabilities, receive_millis: u64) -> Setup {
+    let calls = AtomicU64::new(0);
+    let handler = FakeHandler::new(move |_, _| {
+        // Real calls don't end in the batches in which they started.
+        let millis = 450 + calls.fetch_add(37, Ordering::SeqCst) % 101;
+        async move {
+            sleep(Duration::from_millis(millis)).await;
+            Ok(Outcome::Ack)
+        }
+    });
+
+    let setup = setup(capabilities, 400, handler);
+    *setup.source.receive_delay.lock().unwrap() = Duration::from_millis(receive_millis);
+    (0..4_000).for_each(|n| setup.source.publish(&format!("m{n:04}"), None));
+    setup
+}
+
+/// Counts the calls and the receives that start within a second, after two seconds.
+async fn count_per_second(setup: &Setup) -> (usize, usize) {
+    let count = || (setup.handler.calls().len(), setup.source.receives.lock().unwrap().len());
+    sleep(Duration::from_secs(2)).await;
+    let before = count();
+    sleep(Duration::from_secs(1)).await;
+    let after = count();
+    (after.0 - before.0, after.1 - before.1)
+}
+
+#[tokio::test(start_paused = true)]
+async fn slots_that_become_free_one_by_one_share_a_receive() {
+    let setup = with_400_slow_calls(CAPABILITIES, 2);
+    let _pump = setup.start();
+    let (calls, receives) = count_per_second(&setup).await;
+    assert!(calls >= 720 && receives <= calls / 4, "{calls} calls, {receives} receives");
+}
+
+#[tokio::test(start_paused = true)]
+async fn receives_of_single_messages_keep_400_calls_busy() {
+    let setup = with_400_slow_calls(Capabilities { batch_may_share_key: true, ..CAPABILITIES }, 20);
+    let _pump = setup.start();
+    let (calls, _) = count_per_second(&setup).await;
+    assert!(calls >= 720, "{calls} calls");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_pump_uses_a_raised_limit_of_its_tenant() {
+    let mut setup = with_400_slow_calls(CAPABILITIES, 20);
+    let limit = Arc::new(SharedLimit::new(4));
+    setup.subscription.limits = vec![limit.clone()];
+    let _pump = setup.start();
+    sleep(Duration::from_secs(1)).await;
+
+    limit.set_max(400);
+    let (calls, _) = count_per_second(&setup).await;
+    assert!(calls >= 720, "{calls} calls");
 }

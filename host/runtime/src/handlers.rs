@@ -26,10 +26,6 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 /// with the new settings.
 const NEW_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The pools for interpreters and for async handlers must fit into the address space that the
-/// largest pool of small handlers leaves.
-const MAX_HEAVY_INSTANCES: usize = 1_500;
-
 /// Loaded handlers by full name.
 pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
 
@@ -40,7 +36,7 @@ pub(crate) fn sandbox_settings(config: &Config, compile_mode: CompileMode) -> Sa
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
         admin_address: config.host.admin_listen,
         max_instances: config.host.max_instances,
-        max_heavy_instances: config.host.max_instances.min(MAX_HEAVY_INSTANCES),
+        max_heavy_instances: config.host.max_heavy_instances(),
         max_memory: config.max_memory(),
         ..SandboxSettings::default()
     }
@@ -54,10 +50,10 @@ pub(crate) fn set_tenants<'a>(
     names: impl IntoIterator<Item = &'a String>,
 ) {
     for name in names {
-        sandbox.set_tenant(
-            name,
-            config.tenants.get(name).map(|tenant| tenant.limits).unwrap_or_default(),
-        );
+        let mut limits = config.tenants.get(name).map(|tenant| tenant.limits).unwrap_or_default();
+        // The sandbox's own default differs between its pools, so `status` couldn't show it.
+        limits.instances = Some(config.tenant_concurrency(name));
+        sandbox.set_tenant(name, limits);
     }
 }
 

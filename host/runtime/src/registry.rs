@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 use pumphouse_config::Subscription;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{
-    BoxFuture, EffectiveHandler, EffectiveLimits, EffectiveTenant, PublishError, QueuedMessage,
-    Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
+    BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
+    PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -187,6 +187,10 @@ impl EffectiveLimits for Registry {
 
     fn handler(&self, name: &str) -> Option<EffectiveHandler> {
         self.active().config.effective_handler(name)
+    }
+
+    fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
+        self.active().config.effective_concurrency()
     }
 }
 

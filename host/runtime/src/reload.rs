@@ -28,7 +28,13 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
         tracing::info!("configuration unchanged");
         return Ok(());
     }
-    let (new, attempts) = prepare(loaded.config, &changes, services, registry).await?;
+
+    // The pools keep their size until a restart. The tenants' default limit and the status must
+    // match them.
+    let mut config = loaded.config;
+    config.host.max_instances = old.config.host.max_instances;
+
+    let (new, attempts) = prepare(config, &changes, services, registry).await?;
     if old.config.is_volatile() && !new.config.is_volatile() {
         tracing::warn!(
             "state kept in memory, because the host started with only a broker in memory; restart it to use the disk"

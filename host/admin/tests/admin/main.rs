@@ -17,8 +17,9 @@ use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
 };
 use pumphouse_contract::ports::{
-    BoxFuture, Deliveries, EffectiveHandler, EffectiveLimits, EffectiveTenant, HandlerStatus,
-    Handlers, SubscriptionStatus, Subscriptions, TenantStatus, Tenants, UnreadQueue,
+    BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
+    EffectiveTenant, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
+    Tenants, UnreadQueue,
 };
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
@@ -153,6 +154,11 @@ impl Tenants for FakeHost {
 }
 
 impl EffectiveLimits for FakeHost {
+    fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
+        let limited_by = Some("host.max_instances".to_owned());
+        [("orders".to_owned(), EffectiveConcurrency { max_calls: 8, limited_by })].into()
+    }
+
     fn tenant(&self, name: &str) -> Option<EffectiveTenant> {
         let limits = vec![("messages_rate", "10 a second".to_owned())];
         Some(EffectiveTenant { name: name.into(), handlers: 3, limits })

@@ -122,6 +122,8 @@ async fn the_status_lists_subscriptions_and_handlers() {
             "condition": "waiting",
             "problem": "broker unavailable",
             "in_flight": 2,
+            "concurrency": 8,
+            "concurrency_limited_by": "host.max_instances",
             "oldest_in_progress_seconds": 1.5,
             "handler": "t0000/a",
             "handled": 7, "deferred": 6, "failed": 5, "rejected": 4, "waiting": 10,

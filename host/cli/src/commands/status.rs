@@ -17,6 +17,7 @@ const SUBSCRIPTIONS: &[(Column, &str)] = &[
     (Left("STATE"), "condition"),
     (Right("WAITING"), "waiting"),
     (Right("IN FLIGHT"), "in_flight"),
+    (Right("CONCURRENCY"), "concurrency"),
     (Right("HANDLED"), "handled"),
     (Right("DEFERRED"), "deferred"),
     (Right("FAILED"), "failed"),
@@ -157,8 +158,20 @@ fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
 
 fn subscriptions(entries: &[Value]) -> String {
     let is_unknown = entries.iter().any(|entry| text(entry, "waiting").is_empty());
-    let table = section(SUBSCRIPTIONS, entries);
+    let mut table = section(SUBSCRIPTIONS, entries);
+
+    let notes: Vec<_> = entries.iter().filter_map(concurrency_note).collect();
+    if !notes.is_empty() {
+        table = format!("{table}\n\n{}", notes.join("\n"));
+    }
     if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
+}
+
+/// Names the limit that is lower than the subscription's own `concurrency`, if there is one.
+fn concurrency_note(subscription: &Value) -> Option<String> {
+    let [name, calls, key] =
+        ["name", "concurrency", "concurrency_limited_by"].map(|path| text(subscription, path));
+    (!key.is_empty()).then(|| format!("{key} limits the concurrency of {name} to {calls}"))
 }
 
 fn section(columns: &[(Column, &str)], entries: &[Value]) -> String {

@@ -13,12 +13,11 @@ impl Config {
         let Tenant { limits, messages_rate, .. } = self.tenants.get(name)?;
         let prefix = format!("{name}/");
         let handlers = self.handlers.range(prefix.clone()..);
-        let quarter = (self.host.max_instances / 4).max(1);
         Some(EffectiveTenant {
             name: name.to_owned(),
             handlers: handlers.take_while(|(name, _)| name.starts_with(&prefix)).count(),
             limits: vec![
-                ("concurrency", limits.instances.unwrap_or(quarter).to_string()),
+                ("concurrency", self.tenant_concurrency(name).to_string()),
                 ("weight", limits.weight.to_string()),
                 ("max_running", limits.max_running.to_string()),
                 ("messages_rate", messages_rate.map_or_else(none, |rate| rate.to_string())),

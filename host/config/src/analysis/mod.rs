@@ -2,6 +2,7 @@
 
 mod address;
 pub(crate) mod changes;
+mod concurrency;
 pub(crate) mod destinations;
 pub(crate) mod effective;
 pub(crate) mod findings;

@@ -9,6 +9,7 @@ use pumphouse_reader::{Code, Problem, Report, join, list_names, nearest};
 use pumphouse_transport::SubscriptionView;
 
 use super::address::Addresses;
+use super::concurrency;
 use super::effective::EffectiveSubscription;
 use crate::sections::root::Config;
 use crate::sections::subscription::{Semantics, Subscription, sinks};
@@ -50,6 +51,7 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     for effective in config.effective_subscriptions() {
         check_max_delay(effective, report);
         check_max_lease(effective, report);
+        concurrency::check(config, effective, report);
     }
     for handler in config.handlers.values() {
         check_shutdown_timeout(handler, config.host.shutdown_timeout, report);

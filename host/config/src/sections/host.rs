@@ -12,6 +12,10 @@ use pumphouse_reader::{Parser, Table};
 
 const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
 
+/// The pools for interpreters and for async handlers must fit into the address space that the
+/// largest pool of small handlers leaves.
+const MAX_HEAVY_INSTANCES: usize = 1_500;
+
 /// `[host]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
@@ -47,6 +51,12 @@ impl Host {
             max_instances: table.optional("max_instances", integer(1..=10_000)).unwrap_or(512),
             http_ca_file: table.table("http").optional_file("ca_file"),
         }
+    }
+
+    /// Maximum number of instances that include an interpreter, and also of async ones.
+    #[must_use]
+    pub fn max_heavy_instances(&self) -> usize {
+        self.max_instances.min(MAX_HEAVY_INSTANCES)
     }
 
     /// Each key, and whether `new` changes it. A change takes effect only after a restart.

@@ -8,6 +8,7 @@
 
 mod changes;
 mod common;
+mod concurrency;
 mod documentation;
 mod errors;
 mod keys;

@@ -16,7 +16,9 @@ pub use self::handler::*;
 pub use self::sink::*;
 pub use self::source::*;
 pub use crate::activity::{Activity, Deliveries, UnreadQueue};
-pub use crate::effective_limits::{EffectiveHandler, EffectiveLimits, EffectiveTenant};
+pub use crate::effective_limits::{
+    EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
+};
 pub use crate::future::BoxFuture;
 pub use crate::observe::{Event, Observer};
 pub use crate::state::{Commit, MarkKey, State, StateError};

@@ -52,6 +52,8 @@ pub struct FakeSource {
     pub settled: Mutex<Vec<(String, Action, bool)>>,
     /// The time between a settlement and its confirmation.
     pub settle_delay: Mutex<Duration>,
+    /// The time that a receive needs to reach the source.
+    pub receive_delay: Mutex<Duration>,
     /// The number of receives that will hang.
     pub hang: Mutex<u32>,
     pub receive_errors: Mutex<VecDeque<ReceiveError>>,
@@ -74,6 +76,7 @@ impl FakeSource {
             settle_failures: Mutex::default(),
             settled: Mutex::default(),
             settle_delay: Mutex::default(),
+            receive_delay: Mutex::default(),
             hang: Mutex::default(),
             receive_errors: Mutex::default(),
             receives: Mutex::default(),
@@ -245,6 +248,10 @@ impl Source for FakeSource {
             }
             if let Some(error) = self.receive_errors.lock().unwrap().pop_front() {
                 return Err(error);
+            }
+            let delay = *self.receive_delay.lock().unwrap();
+            if !delay.is_zero() {
+                sleep(delay).await;
             }
             let until = Instant::now() + request.wait;
             loop {

@@ -51,6 +51,8 @@ pub enum Code {
     Lease,
     /// A shutdown may abort the handler's calls long before their deadline.
     Shutdown,
+    /// Another limit is lower than a subscription's `concurrency`.
+    Concurrency,
     /// Messages on an ordered stream lose deliveries without a call.
     OrderedStream,
     /// One of the rules F-1 to F-7.
@@ -79,6 +81,7 @@ impl fmt::Display for Code {
             Self::S2 => "S-2",
             Self::Lease => "lease",
             Self::Shutdown => "shutdown",
+            Self::Concurrency => "concurrency",
             Self::OrderedStream => "ordered-stream",
             Self::Rule(rule) => return rule.fmt(f),
         })

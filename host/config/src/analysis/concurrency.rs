@@ -1,0 +1,80 @@
+//! Finds the limits that keep a subscription from reaching its `concurrency`.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::effective_limits::EffectiveConcurrency;
+use pumphouse_reader::{Code, Problem, Report, join};
+
+use super::effective::EffectiveSubscription;
+use crate::sections::root::Config;
+
+/// A limit on concurrent calls.
+struct CallLimit {
+    key: String,
+    max_calls: usize,
+}
+
+impl Config {
+    /// How many calls of each subscription can run concurrently, by the subscription's name.
+    #[must_use]
+    pub fn effective_concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
+        let all = self.effective_subscriptions().into_iter().map(|effective| {
+            let subscription = effective.subscription;
+            let lowest = lower_limits(self, effective).min_by_key(|limit| limit.max_calls);
+            let concurrency = EffectiveConcurrency {
+                max_calls: lowest.as_ref().map_or(subscription.concurrency, |it| it.max_calls),
+                limited_by: lowest.map(|limit| limit.key),
+            };
+            (subscription.name.clone(), concurrency)
+        });
+        all.collect()
+    }
+
+    /// A tenant's `limits.concurrency`, or its default.
+    #[must_use]
+    pub fn tenant_concurrency(&self, tenant: &str) -> usize {
+        let configured = self.tenants.get(tenant).and_then(|tenant| tenant.limits.instances);
+        configured.unwrap_or((self.host.max_heavy_instances() / 4).max(1))
+    }
+}
+
+/// The limits of the handler, the tenant and the host that are below the subscription's.
+fn lower_limits(
+    config: &Config,
+    EffectiveSubscription { subscription, handler }: EffectiveSubscription<'_>,
+) -> impl Iterator<Item = CallLimit> {
+    let tenant_key = format!("{}.limits.concurrency", join("tenants", &handler.tenant));
+    let limits = [
+        (handler.key_path("limits.concurrency"), handler.limits.concurrency),
+        (tenant_key, Some(config.tenant_concurrency(&handler.tenant))),
+        ("host.max_instances".to_owned(), Some(config.host.max_instances)),
+    ];
+
+    let concurrency = subscription.concurrency;
+    limits.into_iter().filter_map(move |(key, max_calls)| {
+        Some(CallLimit { key, max_calls: max_calls.filter(|max| *max < concurrency)? })
+    })
+}
+
+/// Warns about each limit that is below a `concurrency` in the file. A subscription that doesn't
+/// set the key expects no certain number.
+pub(super) fn check(config: &Config, effective: EffectiveSubscription<'_>, report: &Report<'_>) {
+    let (name, concurrency) = (&effective.subscription.name, effective.subscription.concurrency);
+    let own_key = effective.subscription.key_path("concurrency");
+    if !report.is_set(&own_key) || report.has_error(&own_key) {
+        return;
+    }
+
+    for CallLimit { key, max_calls } in lower_limits(config, effective) {
+        if report.has_error(&key) {
+            continue;
+        }
+
+        let (place, default) =
+            if report.is_set(&key) { (&key, "") } else { (&own_key, " by default") };
+        let message = format!(
+            "subscription `{name}` has concurrency = {concurrency}, but `{key}` is {max_calls}{default}; set it to {concurrency}, or lower the subscription's"
+        );
+        report.warn(place, Problem::new(Code::Concurrency, message));
+    }
+}

@@ -1,0 +1,55 @@
+//! The limits that keep a subscription from reaching its `concurrency`.
+
+use pumphouse_config::Code;
+
+use crate::common::{diagnostics, parse_valid, warnings, with_subscription};
+
+const SUBSCRIPTION: &str = "subscriptions.orders.concurrency";
+const HANDLER: &str = "tenants.acme.handlers.orders.limits.concurrency";
+const TENANT: &str = "tenants.acme.limits.concurrency";
+const HOST: &str = "host.max_instances";
+
+/// A configuration with these values.
+fn with(values: &[(&str, usize)]) -> String {
+    let lines = values.iter().map(|(key, value)| match key.rsplit_once('.') {
+        Some((table, name)) if *key != SUBSCRIPTION => format!("[{table}]\n{name} = {value}\n"),
+        _ => format!("concurrency = {value}\n"),
+    });
+    with_subscription(&lines.collect::<String>())
+}
+
+#[test]
+fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
+    for (values, max_calls, limited_by, warned) in [
+        (&[][..], 16, None, &[][..]),
+        (&[(SUBSCRIPTION, 128)], 128, None, &[]),
+        (&[(SUBSCRIPTION, 400), (TENANT, 400)], 400, None, &[]),
+        (&[(SUBSCRIPTION, 400)], 128, Some(TENANT), &[SUBSCRIPTION]),
+        (&[(SUBSCRIPTION, 400), (HOST, 2_000)], 375, Some(TENANT), &[SUBSCRIPTION]),
+        (&[(SUBSCRIPTION, 400), (TENANT, 50)], 50, Some(TENANT), &[TENANT]),
+        (&[(SUBSCRIPTION, 400), (TENANT, 400), (HOST, 64)], 64, Some(HOST), &[HOST]),
+        (&[(SUBSCRIPTION, 400), (HANDLER, 8), (TENANT, 50)], 8, Some(HANDLER), &[HANDLER, TENANT]),
+        (&[(TENANT, 4)], 4, Some(TENANT), &[]),
+    ] {
+        let text = with(values);
+        let effective = &parse_valid(&text).effective_concurrency()["orders"];
+        assert_eq!(effective.max_calls, max_calls, "{text}");
+        assert_eq!(effective.limited_by.as_deref(), limited_by, "{text}");
+
+        let expected = warned.iter().map(|key| ((*key).to_owned(), Code::Concurrency));
+        assert_eq!(warnings(&text), expected.collect::<Vec<_>>(), "{text}");
+    }
+}
+
+#[test]
+fn the_warning_names_a_key_that_the_file_does_not_have() {
+    let report = diagnostics(&with(&[(SUBSCRIPTION, 400)]));
+    let expected = format!("`{TENANT}` is 128 by default; set it to 400");
+    assert!(report.iter().any(|warning| warning.message.contains(&expected)), "{report}");
+}
+
+#[test]
+fn an_invalid_number_gets_no_warning() {
+    assert_eq!(warnings(&with(&[(SUBSCRIPTION, 400), (TENANT, 0)])), []);
+    assert_eq!(warnings(&with(&[(SUBSCRIPTION, 0), (TENANT, 4)])), []);
+}
