@@ -7,7 +7,38 @@ use anyhow::Result;
 use crate::guests;
 use crate::run;
 
-pub(crate) fn run(only: Option<&str>) -> Result<()> {
+const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
+
+/// Returns `None` if the arguments are invalid.
+pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
+    match *arguments {
+        [] => Some(everyday(&["everyday"]).and(in_process(None))),
+        // The names of single rows replace their group.
+        ["everyday" | "everyday-long", row, ..] if !row.starts_with('-') => {
+            Some(everyday(arguments.get(1..)?))
+        }
+        ["everyday" | "everyday-long", ..] => Some(everyday(arguments)),
+        [group] => Some(in_process(Some(group))),
+        _ => None,
+    }
+}
+
+/// Measures the program in `PUMPHOUSE_BINARY`, or else a release build with only SQS.
+fn everyday(arguments: &[&str]) -> Result<()> {
+    let mut bench = run::cargo(&["run", "-p", "pumphouse-bench-everyday", "--"]);
+    let binary = match std::env::var_os(BINARY_VARIABLE) {
+        Some(binary) => std::path::absolute(binary)?,
+        None => {
+            let mut build = run::cargo(&["build", "--release", "-p", "pumphouse"]);
+            run::run(build.args(["--no-default-features", "--features", "sqs"]))?;
+            run::target().join("release/pumphouse")
+        }
+    };
+    run::run(bench.args(arguments).env(BINARY_VARIABLE, binary))
+}
+
+/// Runs the groups that use the host's crates as libraries.
+fn in_process(only: Option<&str>) -> Result<()> {
     guests::build_some(&["bench", "bare", "hostile", "orders"])?;
     let mut arguments = vec!["run", "--release", "-p", "pumphouse-bench", "--"];
     arguments.extend(only);

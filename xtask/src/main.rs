@@ -28,6 +28,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   conformance              run the conformance suite and write docs/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
+  bench everyday|everyday-long [ROW...] [--quick] [--write]
+                           compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME]           measure the hostile guests, or those with such a name, and write docs/hostile.md
   soak [--minutes N] [--seed N] [--only embedded]
                            check that no message is lost, with random settings, restarts and an operator
@@ -60,7 +62,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
         ["conformance"] => Some(test::write_conformance()),
-        ["bench", only @ ..] if only.len() < 2 => Some(bench::run(only.first().copied())),
+        ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
         ["soak", rest @ ..] => Some(long::soak(rest)),

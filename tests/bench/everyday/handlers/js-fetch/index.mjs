@@ -1,0 +1,17 @@
+const { SERVICE_URL, SERVICE_TOKEN } = process.env;
+
+export const handler = async (event) => {
+  for (const record of event.Records) {
+    const order = JSON.parse(record.body);
+    const cents = order.items.reduce((sum, item) => sum + item.quantity * item.cents, order.shipping);
+
+    const response = await fetch(`${SERVICE_URL}/orders`, {
+      method: "POST",
+      headers: { authorization: `Bearer ${SERVICE_TOKEN}`, "content-type": "application/json" },
+      body: JSON.stringify({ id: order.id, cents }),
+    });
+    if (!response.ok || !(await response.json()).accepted) {
+      throw new Error(`the service refused order ${order.id} with status ${response.status}`);
+    }
+  }
+};

@@ -1,0 +1,20 @@
+import json
+import os
+
+import requests
+
+URL = os.environ["SERVICE_URL"] + "/orders"
+HEADERS = {"authorization": "Bearer " + os.environ["SERVICE_TOKEN"]}
+
+session = requests.Session()
+
+
+def lambda_handler(event, context):
+    for record in event["Records"]:
+        order = json.loads(record["body"])
+        cents = order["shipping"] + sum(item["quantity"] * item["cents"] for item in order["items"])
+
+        response = session.post(URL, headers=HEADERS, json={"id": order["id"], "cents": cents}, timeout=20)
+        response.raise_for_status()
+        if not response.json()["accepted"]:
+            raise RuntimeError(f"the service refused order {order['id']}")

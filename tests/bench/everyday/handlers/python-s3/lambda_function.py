@@ -1,0 +1,20 @@
+import itertools
+import json
+import os
+
+import boto3
+
+BUCKET = os.environ["BUCKET"]
+
+s3 = boto3.client("s3")
+# Lets the service count the instances: each has one first call.
+calls = itertools.count(1)
+
+
+def lambda_handler(event, context):
+    for record in event["Records"]:
+        order = json.loads(record["body"])
+        cents = order["shipping"] + sum(item["quantity"] * item["cents"] for item in order["items"])
+
+        summary = json.dumps({"id": order["id"], "cents": cents, "call": next(calls)})
+        s3.put_object(Bucket=BUCKET, Key=f"{order['id']}.json", Body=summary)

@@ -1,0 +1,70 @@
+// The HTTPS service that the handlers call. It checks each sum, and answers after a delay. It also passes for S3,
+// without checking signatures.
+// Usage: node service.mjs CERTIFICATE KEY
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:https";
+
+import { serve } from "./control.mjs";
+import { expectedCents } from "./order.mjs";
+
+// Not parsed as JSON, because an AWS SDK may frame the body.
+const SUMMARY = /"id": ?(\d+), ?"cents": ?(\d+)(?:, ?"call": ?(\d+))?/;
+
+const open = new Set();
+let delayMs = 0;
+let counts;
+reset(0);
+
+function reset(delay) {
+  delayMs = delay;
+  counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, firstCalls: 0, orders: new Set() };
+}
+
+function answer(request, body, response) {
+  const [, id, cents, call] = SUMMARY.exec(body) ?? [];
+  if (Number(cents) !== expectedCents(Number(id)) || !request.headers.authorization) {
+    counts.invalid++;
+    console.error(`invalid request: ${request.method} ${request.url} ${body.slice(0, 200)}`);
+    return response.writeHead(400).end();
+  }
+
+  const entry = { since: performance.now() };
+  open.add(entry);
+  counts.maxOpen = Math.max(counts.maxOpen, open.size);
+  counts.orders.add(Number(id));
+  if (call === "1") counts.firstCalls++;
+
+  setTimeout(() => {
+    open.delete(entry);
+    counts.answered++;
+    const text = request.method === "PUT" ? "" : '{"accepted":true}';
+    response.writeHead(200, { "content-type": "application/json", "content-length": text.length, etag: '"0"' });
+    response.end(text);
+  }, delayMs);
+}
+
+const [cert, key] = process.argv.slice(2).map((path) => readFileSync(path));
+// Connections stay open while the other contestants have their turns.
+const server = createServer({ cert, key, keepAliveTimeout: 120_000 }, (request, response) => {
+  let body = "";
+  request.setEncoding("latin1");
+  request.on("data", (chunk) => (body += chunk)).on("end", () => answer(request, body, response));
+});
+server.on("secureConnection", () => counts.connections++);
+await once(server.listen({ host: "127.0.0.1", port: 0, backlog: 1024 }), "listening");
+
+await serve({
+  endpoint: () => `https://127.0.0.1:${server.address().port}`,
+
+  reset,
+
+  counts() {
+    // Open requests count in part. Otherwise a rate would depend on whether 400 requests end just before it is
+    // measured or just after.
+    const now = performance.now();
+    let progress = counts.answered;
+    for (const { since } of open) progress += Math.min(1, (now - since) / delayMs);
+    return { ...counts, orders: counts.orders.size, progress, seconds: now / 1000 };
+  },
+});

@@ -1,0 +1,68 @@
+// Runs fauxqs, and puts orders directly into its queues. Sending them by HTTP would take the processors from the
+// contestants, and a queue of a million messages would slow fauxqs down.
+// Usage: node sqs.mjs FOLDER_OF_FAUXQS
+import { serve } from "./control.mjs";
+import { order } from "./order.mjs";
+
+const BACKLOG = 2000;
+const REFILL_MS = 50;
+
+const load = (path) => import(`${process.argv[2]}/node_modules/fauxqs/dist/${path}.js`);
+const { buildApp } = await load("app");
+const { S3Store } = await load("s3/s3Store");
+const { SnsStore } = await load("sns/snsStore");
+const { SqsStore } = await load("sqs/sqsStore");
+
+const sqsStore = new SqsStore();
+// Without a configured host, queue URLs contain the request's address, so they need no DNS.
+sqsStore.host = "";
+const app = buildApp({ logger: false, stores: { sqsStore, snsStore: new SnsStore(), s3Store: new S3Store() } });
+const endpoint = await app.listen({ host: "127.0.0.1", port: 0 });
+
+let nextId = 1;
+// Messages that were sent and not taken back.
+let sent = 0;
+let refill;
+
+function send(queue) {
+  queue.enqueue(SqsStore.createMessage(order(nextId++)));
+  sent++;
+}
+
+function fill(queue) {
+  while (queue.messages.length < BACKLOG) send(queue);
+}
+
+await serve({
+  endpoint: () => endpoint,
+
+  create(name) {
+    sqsStore.createQueue(name, `${endpoint}/000000000000/${name}`, `arn:aws:sqs:us-east-1:000000000000:${name}`);
+  },
+
+  send: (name) => send(sqsStore.getQueueByName(name)),
+
+  // Keeps a backlog in the queue until `drain` or `reset`.
+  supply(name) {
+    const queue = sqsStore.getQueueByName(name);
+    fill(queue);
+    refill = setInterval(fill, REFILL_MS, queue);
+  },
+
+  // Takes back all waiting messages. If none is in flight, returns how many were deleted since `reset`.
+  drain() {
+    clearInterval(refill);
+    let inFlight = 0;
+    for (const queue of sqsStore.allQueues()) {
+      sent -= queue.messages.splice(0).length;
+      inFlight += queue.inflightMessages.size;
+    }
+    return inFlight === 0 ? sent : null;
+  },
+
+  reset() {
+    clearInterval(refill);
+    for (const queue of sqsStore.allQueues()) queue.purge();
+    sent = 0;
+  },
+});

@@ -1,0 +1,88 @@
+//! Benchmarks the everyday job: an order from SQS is parsed and summed, sent to an HTTPS service,
+//! and acknowledged.
+//!
+//! The `pumphouse` program competes with plain workers for Node and Python. Each contestant is a
+//! process, and this program only starts and watches them, so it needs no optimized build. Run it
+//! with `cargo xtask bench everyday`. `docs/benchmarks.md` describes the method and the results.
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
+
+mod contestant;
+mod page;
+mod process;
+mod report;
+mod rows;
+mod servers;
+mod setup;
+mod starting;
+mod tenants;
+mod throughput;
+
+use std::process::ExitCode;
+
+use anyhow::{Result, ensure};
+
+use crate::report::Line;
+use crate::rows::{ROWS, Row, Test};
+use crate::servers::Servers;
+use crate::setup::Setup;
+
+const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [--write]
+
+  PUMPHOUSE_BINARY is the program to measure. It needs the feature `sqs`.
+
+  --quick    measure briefly: shows that it runs, not how fast
+  --write    replace these rows in docs/benchmarks.md
+";
+
+fn main() -> ExitCode {
+    let (flags, names): (Vec<_>, Vec<_>) = std::env::args()
+        .skip(1)
+        .partition(|argument| argument == "--quick" || argument == "--write");
+    let has = |flag: &str| flags.iter().any(|given| given == flag);
+    let Some(rows) = rows::select(&names) else {
+        eprintln!("{USAGE}\n  group           row");
+        ROWS.iter().for_each(|row| eprintln!("  {:<15} {}", row.group(), row.name));
+        return ExitCode::from(64);
+    };
+
+    match run(&rows, has("--quick"), has("--write")) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
+    let setup = Setup::new(is_quick)?;
+    let mut servers = Servers::start(&setup)?;
+
+    let outcomes = throughput::measure(&setup, &mut servers, &rows::entrants(rows));
+    let results = rows.iter().map(|row| {
+        let cells = match row.test {
+            Test::Throughput { ours, theirs, target } => {
+                report::compare(&outcomes, ours, theirs, target)
+            }
+            Test::Starting => starting::measure(&setup, &mut servers),
+            Test::Tenants => tenants::measure(&setup, &mut servers),
+        };
+        Line::new(row.label.to_owned(), cells)
+    });
+    let results: Vec<_> = results.collect();
+    let details: Vec<_> = outcomes.iter().map(report::details).collect();
+
+    for (heading, lines) in [(report::RESULTS, &results), (report::DETAILS, &details)] {
+        if !lines.is_empty() {
+            println!("\n{heading}");
+            lines.iter().for_each(|line| println!("{line}"));
+        }
+    }
+    if writes_page {
+        page::write(results.iter().chain(&details))?;
+    }
+
+    let failed = results.iter().chain(&details).any(Line::has_failed);
+    ensure!(!failed, "some rows failed; the reasons are above the tables");
+    Ok(())
+}

@@ -1,0 +1,178 @@
+//! What is compared with what, and the targets.
+
+use std::fmt;
+
+/// A project in the folder `handlers`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Handler {
+    pub(crate) folder: &'static str,
+    pub(crate) is_python: bool,
+    client: &'static str,
+}
+
+pub(crate) const JS_FETCH: Handler =
+    Handler { folder: "js-fetch", is_python: false, client: "`fetch`" };
+const JS_S3: Handler = Handler { folder: "js-s3", is_python: false, client: "AWS SDK" };
+const PYTHON_FETCH: Handler =
+    Handler { folder: "python-fetch", is_python: true, client: "our `fetch`" };
+const PYTHON_REQUESTS: Handler =
+    Handler { folder: "python-requests", is_python: true, client: "`requests`" };
+pub(crate) const PYTHON_S3: Handler =
+    Handler { folder: "python-s3", is_python: true, client: "boto3" };
+
+/// What calls the handler.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Runner {
+    Pumphouse,
+    /// The program in the folder `workers` for the handler's language.
+    Worker,
+}
+
+/// How slow the service is, and how many messages may be in flight.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Load {
+    pub(crate) delay_millis: u32,
+    pub(crate) concurrency: u32,
+}
+
+pub(crate) const FAST: Load = Load { delay_millis: 20, concurrency: 50 };
+const SLOW: Load = Load { delay_millis: 500, concurrency: 400 };
+
+impl Load {
+    /// The messages per second if nothing but the service took time.
+    pub(crate) fn possible_rate(self) -> f64 {
+        f64::from(self.concurrency) * 1_000.0 / f64::from(self.delay_millis)
+    }
+}
+
+/// Describes a contestant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Entrant {
+    pub(crate) runner: Runner,
+    pub(crate) handler: Handler,
+    pub(crate) load: Load,
+}
+
+impl fmt::Display for Entrant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let runner = match (self.runner, self.handler.is_python) {
+            (Runner::Pumphouse, false) => "Pumphouse, JavaScript",
+            (Runner::Pumphouse, true) => "Pumphouse, Python",
+            (Runner::Worker, false) => "Node worker",
+            (Runner::Worker, true) => "Python worker",
+        };
+        write!(f, "{runner}, {}, {} ms", self.handler.client, self.load.delay_millis)
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Target {
+    None,
+    /// Minimum ratio of the messages per second.
+    Ratio(f64),
+    /// The same, with less processor time for each message than the worker.
+    RatioWithLessCpu(f64),
+    /// Minimum percentage of the possible messages per second.
+    PercentOfPossible(f64),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Test {
+    Throughput { ours: Entrant, theirs: Entrant, target: Target },
+    Starting,
+    Tenants,
+}
+
+/// A row of the table of results.
+#[derive(Debug)]
+pub(crate) struct Row {
+    /// Selects it on the command line.
+    pub(crate) name: &'static str,
+    /// Its first cell.
+    pub(crate) label: &'static str,
+    pub(crate) test: Test,
+}
+
+impl Row {
+    pub(crate) fn group(&self) -> &'static str {
+        match self.test {
+            Test::Throughput { .. } => "everyday",
+            Test::Starting | Test::Tenants => "everyday-long",
+        }
+    }
+}
+
+const fn versus(ours: Handler, theirs: Handler, load: Load, target: Target) -> Test {
+    Test::Throughput {
+        ours: Entrant { runner: Runner::Pumphouse, handler: ours, load },
+        theirs: Entrant { runner: Runner::Worker, handler: theirs, load },
+        target,
+    }
+}
+
+pub(crate) static ROWS: [Row; 9] = [
+    Row {
+        name: "js",
+        label: "JavaScript with `fetch`",
+        test: versus(JS_FETCH, JS_FETCH, FAST, Target::RatioWithLessCpu(1.2)),
+    },
+    Row {
+        name: "python-fetch",
+        label: "Python with our `fetch`",
+        test: versus(PYTHON_FETCH, PYTHON_REQUESTS, FAST, Target::Ratio(2.0)),
+    },
+    Row {
+        name: "python-requests",
+        label: "Python with `requests`",
+        test: versus(PYTHON_REQUESTS, PYTHON_REQUESTS, FAST, Target::Ratio(1.0)),
+    },
+    Row {
+        name: "js-slow",
+        label: "JavaScript with `fetch`, slow service",
+        test: versus(JS_FETCH, JS_FETCH, SLOW, Target::PercentOfPossible(90.0)),
+    },
+    Row {
+        name: "python-slow",
+        label: "Python with our `fetch`, slow service",
+        test: versus(PYTHON_FETCH, PYTHON_REQUESTS, SLOW, Target::PercentOfPossible(90.0)),
+    },
+    Row {
+        name: "js-sdk",
+        label: "JavaScript with the AWS SDK",
+        test: versus(JS_S3, JS_S3, FAST, Target::None),
+    },
+    Row {
+        name: "python-sdk",
+        label: "Python with boto3",
+        test: versus(PYTHON_S3, PYTHON_S3, FAST, Target::None),
+    },
+    Row {
+        name: "starting",
+        label: "Python with boto3 for five minutes: CPU for starting instances",
+        test: Test::Starting,
+    },
+    Row { name: "tenants", label: "memory for 50 tenants with JavaScript", test: Test::Tenants },
+];
+
+/// The rows with these names or in these groups. `None` if there is no name, or one is unknown.
+pub(crate) fn select(names: &[String]) -> Option<Vec<&'static Row>> {
+    let matches = |row: &Row, name: &String| name == row.name || name == row.group();
+    let are_known = names.iter().all(|name| ROWS.iter().any(|row| matches(row, name)));
+
+    let rows = ROWS.iter().filter(|row| names.iter().any(|name| matches(row, name)));
+    (are_known && !names.is_empty()).then(|| rows.collect())
+}
+
+/// The contestants whose throughput these rows need, each once.
+pub(crate) fn entrants(rows: &[&Row]) -> Vec<Entrant> {
+    let mut entrants = Vec::new();
+    for row in rows {
+        let Test::Throughput { ours, theirs, .. } = row.test else { continue };
+        for entrant in [ours, theirs] {
+            if !entrants.contains(&entrant) {
+                entrants.push(entrant);
+            }
+        }
+    }
+    entrants
+}

@@ -1,0 +1,148 @@
+//! Controls the SQS server and the HTTPS service, which are the scripts in the folder `servers`.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use crate::process::Process;
+use crate::rows::Load;
+use crate::setup::{Setup, sources};
+
+/// What the service has seen since the last reset.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Counts {
+    /// The service's clock.
+    pub(crate) seconds: f64,
+    /// Answered requests, plus the part of their delay that open requests have behind them.
+    pub(crate) progress: f64,
+    /// Different orders with the right sum.
+    pub(crate) orders: f64,
+    pub(crate) invalid: f64,
+    pub(crate) connections: f64,
+    /// Maximum number of concurrent requests.
+    pub(crate) max_open: f64,
+    /// Requests that say that they are the first of their instance.
+    pub(crate) first_calls: f64,
+}
+
+pub(crate) struct Servers {
+    sqs: Server,
+    service: Server,
+    queues: usize,
+}
+
+impl Servers {
+    pub(crate) fn start(setup: &Setup) -> Result<Self> {
+        let files = [&setup.certificate.certificate, &setup.certificate.key].map(OsStr::new);
+        Ok(Self {
+            sqs: Server::start(setup, "sqs", &[setup.fauxqs.as_os_str()])?,
+            service: Server::start(setup, "service", &files)?,
+            queues: 0,
+        })
+    }
+
+    pub(crate) fn sqs_endpoint(&self) -> &str {
+        &self.sqs.endpoint
+    }
+
+    pub(crate) fn service_endpoint(&self) -> &str {
+        &self.service.endpoint
+    }
+
+    pub(crate) fn cpu_seconds(&self) -> Result<f64> {
+        Ok(self.sqs.process.cpu_seconds()? + self.service.process.cpu_seconds()?)
+    }
+
+    /// Returns the name of a new queue.
+    pub(crate) fn create_queue(&mut self) -> Result<String> {
+        self.queues += 1;
+        let name = format!("orders-{}", self.queues);
+        self.sqs.call("create", json!(name))?;
+        Ok(name)
+    }
+
+    /// Empties all queues, sets all counts to zero, and sets the service's delay.
+    pub(crate) fn reset(&mut self, load: Load) -> Result<()> {
+        self.sqs.call("reset", Value::Null)?;
+        self.service.call("reset", json!(load.delay_millis)).map(drop)
+    }
+
+    /// Sends one order.
+    pub(crate) fn send(&mut self, queue: &str) -> Result<()> {
+        self.sqs.call("send", json!(queue)).map(drop)
+    }
+
+    /// Keeps a backlog in the queue until the next drain or reset.
+    pub(crate) fn supply(&mut self, queue: &str) -> Result<()> {
+        self.sqs.call("supply", json!(queue)).map(drop)
+    }
+
+    /// Takes back all waiting messages. If none is in flight, returns how many were deleted since
+    /// the last reset.
+    pub(crate) fn drain(&mut self) -> Result<Option<f64>> {
+        Ok(self.sqs.call("drain", Value::Null)?.as_f64())
+    }
+
+    pub(crate) fn counts(&mut self) -> Result<Counts> {
+        let counts = self.service.call("counts", Value::Null)?;
+        let number = |name: &str| {
+            counts
+                .get(name)
+                .and_then(Value::as_f64)
+                .with_context(|| format!("no {name} in {counts}"))
+        };
+        Ok(Counts {
+            seconds: number("seconds")?,
+            progress: number("progress")?,
+            orders: number("orders")?,
+            invalid: number("invalid")?,
+            connections: number("connections")?,
+            max_open: number("maxOpen")?,
+            first_calls: number("firstCalls")?,
+        })
+    }
+
+    /// An error with the end of the service's log.
+    pub(crate) fn service_error(&self, problem: &str) -> anyhow::Error {
+        self.service.process.error(problem)
+    }
+}
+
+/// A script that takes commands on its standard input.
+struct Server {
+    process: Process,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+    endpoint: String,
+}
+
+impl Server {
+    fn start(setup: &Setup, name: &str, arguments: &[&OsStr]) -> Result<Self> {
+        let log = setup.log(name);
+        let mut command = Command::new(&setup.node);
+        command.arg(sources().join(format!("servers/{name}.mjs"))).args(arguments);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(File::create(&log)?);
+        let mut process = Process::spawn(&mut command, &log)?;
+
+        let input = process.child.stdin.take().context("no pipe to the server")?;
+        let output = process.child.stdout.take().context("no pipe from the server")?;
+        let mut server =
+            Self { process, input, output: BufReader::new(output), endpoint: String::new() };
+        server.endpoint = serde_json::from_value(server.call("endpoint", Value::Null)?)?;
+        Ok(server)
+    }
+
+    fn call(&mut self, command: &str, argument: Value) -> Result<Value> {
+        let request = format!("{}\n", Value::from(vec![command.into(), argument]));
+        let mut line = String::new();
+        let written = self.input.write_all(request.as_bytes());
+        let answer = written.and_then(|()| self.output.read_line(&mut line));
+
+        let answer = answer.ok().and_then(|_| serde_json::from_str(&line).ok());
+        answer.ok_or_else(|| self.process.error(&format!("a server didn't answer `{command}`")))
+    }
+}
