@@ -8,6 +8,11 @@
 #define MAX_TEXT (64 * 1024)
 #define MAX_SHORT_TEXT 300
 
+/* The host ends a handler that passes it more than this in one call. */
+#define MAX_REQUEST (1024 * 1024)
+/* What the host counts for a header in addition to its name and value, rounded up. */
+#define HEADER_OVERHEAD 64
+
 ph_outcome ph_ack(void) { return (ph_outcome){.kind = PH_ACK}; }
 
 ph_outcome ph_defer(void) { return (ph_outcome){.kind = PH_DEFER}; }
@@ -145,7 +150,18 @@ const char *ph_secret_at(const char *file, int line, const char *name) {
     ph_crash(file, line, ph_format("no secret \"%s\"; " ADVICE("grants.secrets.%s = { env = \"VARIABLE\" }"), name, name));
 }
 
+static size_t request_size(const ph_request *request) {
+    size_t size = ph_text_of(request->method).len + ph_text_of(request->url).len + request->body.len;
+    for (size_t i = 0; i < PH_MAX_HEADERS && request->headers[i].name != NULL; i++) {
+        size += ph_text_of(request->headers[i].name).len + ph_text_of(request->headers[i].value).len + HEADER_OVERHEAD;
+    }
+    return size;
+}
+
 ph_response ph_fetch(ph_request request) {
     if (request.method == NULL) request.method = request.body.data == NULL ? "GET" : "POST";
+    if (request_size(&request) > MAX_REQUEST) {
+        return (ph_response){.error = "the request is too large for ph_fetch; send up to 1 MiB"};
+    }
     return ph_host_fetch(request);
 }

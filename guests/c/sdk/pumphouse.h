@@ -126,7 +126,7 @@ typedef struct {
     ph_text body; /* any bytes */
 } ph_response;
 
-/* Sends a request and waits for the response. Needs `grants.http`. */
+/* Sends a request of up to 1 MiB and waits for the response. Unpacks gzip. Needs `grants.http`. */
 ph_response ph_fetch(ph_request request);
 /* Returns the first header with this lowercase name. */
 ph_text ph_response_header(const ph_response *response, const char *name);

@@ -39,6 +39,8 @@ struct Request {
     body: usize,
     /// Whether to follow a redirect, as HTTP libraries do.
     follow: bool,
+    /// Whether to keep the response, unread, beyond the end of the call.
+    leak: bool,
     first_byte_ms: Option<u64>,
     between_bytes_ms: Option<u64>,
 }
@@ -53,6 +55,7 @@ impl Default for Request {
             headers: Vec::new(),
             body: 0,
             follow: false,
+            leak: false,
             first_byte_ms: None,
             between_bytes_ms: None,
         }
@@ -181,6 +184,10 @@ fn read(request: &Request, response: IncomingResponse) -> Answer {
         return follow(request, &String::from_utf8_lossy(location));
     }
     let mut answer = Answer { status: Some(status), ..Answer::default() };
+    if request.leak {
+        std::mem::forget(response);
+        return answer;
+    }
     let Ok(body) = response.consume() else { return Answer::error("no body") };
     if let Ok(stream) = body.stream() {
         answer.error = read_all(&stream, &mut answer).err();

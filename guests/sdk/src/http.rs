@@ -17,14 +17,25 @@
 
 use crate::Failure;
 
-/// Sends a request and waits for the whole response. Doesn't follow redirects.
+/// The host ends a handler that passes it more than this in one call.
+const MAX_REQUEST_BYTES: usize = 1024 * 1024;
+/// What the host counts for a header in addition to its name and value, rounded up.
+const HEADER_OVERHEAD: usize = 64;
+
+/// Sends a request and waits for the whole response. Unpacks gzip. Doesn't follow redirects.
 ///
 /// # Errors
 ///
-/// Fails if there is no response, for example because the configuration doesn't grant the request.
-/// A status such as 404 or 500 isn't an error; see [`Response::error_for_status`].
+/// Fails if there is no response, for example because the configuration doesn't grant the request,
+/// or because the request has more than 1 MiB. A status such as 404 or 500 isn't an error; see
+/// [`Response::error_for_status`].
 #[track_caller]
 pub fn fetch(request: Request) -> Result<Response, Failure> {
+    if request.size() > MAX_REQUEST_BYTES {
+        Err(
+            "the request is too large for `fetch`; send up to 1 MiB, or use a client for wasi:http",
+        )?;
+    }
     Ok(imp::fetch(request)?)
 }
 
@@ -67,6 +78,12 @@ impl Request {
     /// Sets the body.
     pub fn body(self, body: impl Into<Vec<u8>>) -> Self {
         Self { body: body.into(), ..self }
+    }
+
+    fn size(&self) -> usize {
+        let headers = self.headers.iter().map(|(name, value)| name.len() + value.len());
+        let headers = headers.sum::<usize>() + self.headers.len() * HEADER_OVERHEAD;
+        self.method.len() + self.url.len() + headers + self.body.len()
     }
 
     /// Sets a JSON body and its `content-type`.

@@ -7,7 +7,9 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 const MAX_HOST_LEN: usize = 253;
 const MAX_LABEL_LEN: usize = 63;
 
-/// Allows requests to one server, or to all servers of a domain.
+const ANY_HOST: &str = "*";
+
+/// Allows requests to one server, to all servers of a domain, or to any public server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRule {
     /// The scheme of the URL.
@@ -18,14 +20,18 @@ pub struct HttpRule {
     pub port: u16,
     /// The allowed methods, in capitals. `CONNECT` is never allowed.
     pub methods: Vec<String>,
-    /// Whether the server may have an address that isn't on the public internet: loopback, a
-    /// private or link-local network, or a cloud's metadata service.
+    /// Whether the server may have an address that isn't on the public internet: loopback, or a
+    /// private network. A cloud's metadata service is never allowed.
     pub private: bool,
 }
 
 impl HttpRule {
     /// The methods of a rule that doesn't list any.
     pub const DEFAULT_METHODS: [&'static str; 2] = ["GET", "HEAD"];
+
+    /// The methods that a rule can list. `*` stands for all of them.
+    pub const ALL_METHODS: [&'static str; 7] =
+        ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
     /// Allows `GET` and `HEAD` with HTTPS on port 443 of public addresses.
     #[must_use]
@@ -67,6 +73,12 @@ impl HttpRule {
         Ok(Self { scheme, port, ..Self::new(HttpHost::parse(host)?) })
     }
 
+    /// Whether the server may have a private address. A rule for any host never allows that.
+    #[must_use]
+    pub fn allows_private(&self) -> bool {
+        self.private && !self.host.is_any()
+    }
+
     /// `https://api.example.com`, with the port if it isn't the scheme's default.
     #[must_use]
     pub fn origin(&self) -> String {
@@ -84,7 +96,7 @@ impl fmt::Display for HttpRule {
     /// `GET, POST https://api.example.com`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.methods.join(", "), self.origin())?;
-        f.write_str(if self.private { " (private addresses too)" } else { "" })
+        f.write_str(if self.allows_private() { " (private addresses too)" } else { "" })
     }
 }
 
@@ -117,10 +129,10 @@ impl fmt::Display for HttpScheme {
     }
 }
 
-/// The host of a rule: a name, an address, or all subdomains of a name.
+/// The host of a rule: a name, an address, all subdomains of a name, or any host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpHost {
-    /// In lower case. Addresses are in their shortest form.
+    /// In lower case. Addresses are in their shortest form. `*` for any host.
     name: String,
     /// Whether the rule is for the subdomains of `name`, at any depth, and not for `name` itself.
     is_wildcard: bool,
@@ -134,7 +146,7 @@ pub enum HttpRuleError {
     Scheme(String),
     /// The host is neither a name, a wildcard nor an address.
     #[error(
-        "invalid host {0:?}; expected a name (`api.example.com`), a wildcard (`*.example.com`) or an address"
+        "invalid host {0:?}; expected a name (`api.example.com`), a wildcard (`*.example.com`), an address, or `*` for any public host"
     )]
     Host(String),
     /// The port isn't a number from 1 to 65535.
@@ -149,12 +161,15 @@ impl HttpHost {
     /// Parses `api.example.com`, `*.example.com`, `192.0.2.1`, `2001:db8::1` or `[2001:db8::1]`.
     ///
     /// `*.example.com` matches all subdomains of `example.com` at any depth, but not `example.com`
-    /// itself.
+    /// itself. `*` matches every name and address.
     ///
     /// # Errors
-    /// The text has another form, or its wildcard would match a whole top-level domain (`*`,
-    /// `*.com`).
+    /// The text has another form, or its wildcard would match a whole top-level domain (`*.com`).
     pub fn parse(text: &str) -> Result<Self, HttpRuleError> {
+        if text == ANY_HOST {
+            return Ok(Self { name: ANY_HOST.to_owned(), is_wildcard: false });
+        }
+
         let error = || HttpRuleError::Host(text.to_owned());
         if let Some(parent) = text.strip_prefix("*.") {
             let name = parse_domain(parent).filter(|name| name.contains('.')).ok_or_else(error)?;
@@ -162,6 +177,12 @@ impl HttpHost {
         }
         let name = normalize(text).ok_or_else(error)?;
         Ok(Self { name, is_wildcard: false })
+    }
+
+    /// Whether this is `*`.
+    #[must_use]
+    pub fn is_any(&self) -> bool {
+        self.name == ANY_HOST
     }
 
     /// Whether the host has a private address for certain, without resolving its name.
@@ -180,7 +201,7 @@ impl HttpHost {
     pub fn matches(&self, host: &str) -> bool {
         let Some(host) = normalize(host) else { return false };
         if !self.is_wildcard {
-            return host == self.name;
+            return self.is_any() || host == self.name;
         }
         let label = host.strip_suffix(&self.name).and_then(|rest| rest.strip_suffix('.'));
         label.is_some_and(|label| !label.is_empty())
@@ -244,6 +265,10 @@ mod tests {
             ("[::1]", "[0:0::1]", true),
             ("::ffff:127.0.0.1", "127.0.0.1", false),
             ("localhost", "localhost", true),
+            ("*", "hooks.example.com", true),
+            ("*", "192.0.2.1", true),
+            ("*", "0x7f000001", false),
+            ("*", "*", false),
         ] {
             assert_eq!(HttpHost::parse(rule).unwrap().matches(host), matches, "{rule} {host}");
         }
@@ -253,7 +278,7 @@ mod tests {
     fn invalid_hosts_are_rejected() {
         for text in [
             "",
-            "*",
+            "**",
             "*.com",
             "*.",
             "a.*.com",
@@ -287,6 +312,8 @@ mod tests {
             ("http://*.internal.example:8080", "http://*.internal.example:8080"),
             ("https://a_b.c-d.e:443", "https://a_b.c-d.e"),
             ("127.0.0.1:9000", "https://127.0.0.1:9000"),
+            ("*", "https://*"),
+            ("http://*:8080", "http://*:8080"),
             ("::1", "https://[::1]"),
             ("[::1]", "https://[::1]"),
             ("http://[2001:db8::1]:81", "http://[2001:db8::1]:81"),

@@ -1,4 +1,4 @@
-//! Decides which addresses belong to the public internet.
+//! Decides which addresses belong to the public internet, and which to a cloud's metadata service.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -50,6 +50,54 @@ const NON_PUBLIC_V6: [Network6; 4] = [
 const MAPPED: Network6 = (Ipv6Addr::new(0, 0, 0, 0, 0, 0xffff, 0, 0), 96);
 const SIX_TO_FOUR: Network6 = v6(0x2002, 0, 0, 16);
 const NAT64: Network6 = v6(0x64, 0xff9b, 0, 96);
+
+/// Networks in which a cloud tells a machine its credentials or its startup data.
+const METADATA_V4: [Network4; 4] = [
+    v4(169, 254, 0, 0, 16),     // most clouds, also for containers
+    v4(100, 100, 100, 200, 32), // Alibaba Cloud
+    v4(168, 63, 129, 16, 32),   // Azure
+    v4(192, 0, 0, 192, 32),     // Oracle Cloud
+];
+const METADATA_V6: [Network6; 4] = [
+    v6(0xfd00, 0xec2, 0, 64),       // AWS, also for containers
+    v6(0xfd20, 0xce, 0, 64),        // Google Cloud
+    v6(0xfd00, 0x42, 0, 64),        // Scaleway
+    v6(0xfd00, 0xa9fe, 0xa9fe, 64), // Linode
+];
+
+/// AWS gives ordinary services these link-local addresses.
+const VPC_LATTICE: Network4 = v4(169, 254, 171, 0, 24);
+/// Oracle Cloud's and OpenStack's IPv6 addresses end with it, and so does its translation by a
+/// NAT64 with an unknown prefix.
+const USUAL_METADATA: Ipv4Addr = Ipv4Addr::new(169, 254, 169, 254);
+
+/// Rarer networks whose addresses end with an IPv4 address: compatible, translated, local NAT64.
+const OTHER_EMBEDDINGS: [Network6; 3] =
+    [v6(0, 0, 0, 96), (Ipv6Addr::new(0, 0, 0, 0, 0xffff, 0, 0, 0), 96), v6(0x64, 0xff9b, 1, 48)];
+
+/// Whether a cloud's metadata service may answer at this address, in any of its notations.
+pub(crate) fn is_metadata(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => is_metadata_v4(address),
+        IpAddr::V6(address) => is_metadata_v6(address),
+    }
+}
+
+fn is_metadata_v4(address: Ipv4Addr) -> bool {
+    METADATA_V4.iter().any(|network| is_in_v4(address, *network)) && !is_in_v4(address, VPC_LATTICE)
+}
+
+fn is_metadata_v6(address: Ipv6Addr) -> bool {
+    let [_, a, b, _, _, _, c, d] = address.segments();
+    let is_in = |network: &Network6| is_in_v6(address, *network);
+    if [MAPPED, NAT64].iter().chain(&OTHER_EMBEDDINGS).any(is_in) {
+        return is_metadata_v4(embedded_v4(c, d));
+    }
+    if is_in(&SIX_TO_FOUR) {
+        return is_metadata_v4(embedded_v4(a, b));
+    }
+    METADATA_V6.iter().any(is_in) || embedded_v4(c, d) == USUAL_METADATA
+}
 
 /// Whether an address belongs to the public internet. If an IPv6 address represents an IPv4
 /// address, that one decides.
@@ -128,6 +176,23 @@ mod tests {
         ] {
             let result = reaches(target.parse().unwrap(), listener.parse().unwrap());
             assert_eq!(result, expected, "{target} and {listener}");
+        }
+    }
+
+    #[test]
+    fn metadata_addresses_are_recognized_in_every_notation() {
+        let metadata = "169.254.169.254 169.254.170.2 169.254.170.23 169.254.0.23 100.100.100.200 \
+            168.63.129.16 192.0.0.192 fd00:ec2::254 fd00:ec2::23 fd20:ce::254 fd00:c1::a9fe:a9fe \
+            ::ffff:169.254.170.2 ::169.254.170.2 ::ffff:0:169.254.170.2 64:ff9b::a9fe:aa02 \
+            64:ff9b:1::6464:64c8 2002:a9fe:a9fe:: 2600:1f18::a9fe:a9fe";
+        for text in metadata.split(' ') {
+            assert!(is_metadata(text.parse().unwrap()), "{text}");
+        }
+
+        let others = "1.1.1.1 10.0.0.1 127.0.0.1 100.100.100.201 169.254.171.1 fd00:ec2:80::1 ::1 \
+            ::ffff:10.0.0.1 64:ff9b::101:101 fd12::1";
+        for text in others.split(' ') {
+            assert!(!is_metadata(text.parse().unwrap()), "{text}");
         }
     }
 

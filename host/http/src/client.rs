@@ -2,30 +2,80 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
+use parking_lot::Mutex;
 use rustls::ClientConfig;
+use rustls::client::Resumption;
 
-use crate::connect;
-use crate::dns::{Resolver, Resolvers};
+use crate::connect::Connector;
+use crate::dns::Resolvers;
 use crate::grant::{HttpGrant, HttpScheme};
+use crate::limit::{Limit, Limits};
+use crate::pool::Pool;
+use crate::proxy::Proxies;
+use crate::reserved::ReservedServers;
+use crate::tls;
+
+/// Maximum number of connections in use, for the host and for one tenant. The same numbers may be
+/// idle.
+const MAX_CONNECTIONS: usize = 8_192;
+const MAX_CONNECTIONS_PER_TENANT: usize = 1_024;
+
+/// TLS sessions that a handler remembers: eight for each server.
+const MAX_TLS_SESSIONS: usize = 64;
+
+/// The host's settings for outgoing HTTP.
+#[derive(Debug, Clone, Default)]
+pub struct HttpSettings {
+    /// PEM files with certificate authorities to trust in addition to the system's.
+    pub ca_files: Vec<PathBuf>,
+    /// The host's admin address. No client connects to it.
+    pub admin_address: Option<SocketAddr>,
+    /// The process's limit on open files, if it has one. Connections use at most half of them.
+    pub max_open_files: Option<u64>,
+}
 
 /// The resources that all handlers share for outgoing HTTP.
 #[derive(Debug)]
 pub struct HttpClients {
-    resolvers: Resolvers,
     ca_files: Vec<PathBuf>,
-    admin_address: Option<SocketAddr>,
+    resolvers: Resolvers,
+    proxies: Arc<Proxies>,
+    reserved: Arc<ReservedServers>,
+    active_limits: Limits,
+    idle_limits: Limits,
+    pools: Mutex<Vec<Weak<Pool>>>,
     /// Created for the first handler that needs it, because reading the system's certificates takes
     /// milliseconds.
-    tls: OnceLock<Arc<ClientConfig>>,
+    tls: OnceLock<ClientConfig>,
+}
+
+impl Default for HttpClients {
+    /// Has the default settings and ignores the environment.
+    fn default() -> Self {
+        Self::new(HttpSettings::default(), |_| None)
+    }
 }
 
 impl HttpClients {
-    /// Trusts the certificates in `ca_files` in addition to the system's. No client connects to
-    /// `admin_address`.
-    pub fn new(ca_files: Vec<PathBuf>, admin_address: Option<SocketAddr>) -> Self {
-        Self { resolvers: Resolvers::default(), ca_files, admin_address, tls: OnceLock::new() }
+    /// `variable` reads one of the host's environment variables. They name its proxy, and the
+    /// servers that have its credentials.
+    pub fn new(settings: HttpSettings, variable: impl Fn(&str) -> Option<String>) -> Self {
+        let files = settings.max_open_files.and_then(|files| usize::try_from(files).ok());
+        let max = files.map_or(MAX_CONNECTIONS, |files| (files / 4).clamp(2, MAX_CONNECTIONS));
+        let limits = || Limits::new(max, MAX_CONNECTIONS_PER_TENANT.min(max / 2));
+
+        Self {
+            ca_files: settings.ca_files,
+            resolvers: Resolvers::default(),
+            proxies: Arc::new(Proxies::from_variables(&variable)),
+            reserved: Arc::new(ReservedServers::new(settings.admin_address, &variable)),
+            active_limits: limits(),
+            idle_limits: limits(),
+            pools: Mutex::default(),
+            tls: OnceLock::new(),
+        }
     }
 
     /// Creates the client for one version of a handler. May read files.
@@ -33,36 +83,58 @@ impl HttpClients {
     /// # Errors
     /// A rule requires TLS, but there is no trusted certificate authority.
     pub fn create(&self, handler: &str, grant: &HttpGrant) -> Result<HttpClient, String> {
-        let needs_tls = grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
-        let tls = needs_tls.then(|| self.tls()).transpose()?;
         let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
-        let resolver = self.resolvers.for_tenant(tenant);
+        let needs_tls = grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
+        let connector = Connector {
+            resolver: self.resolvers.for_tenant(tenant),
+            reserved: self.reserved.clone(),
+            proxies: self.proxies.clone(),
+            tls: needs_tls.then(|| self.new_tls_config()).transpose()?,
+        };
+
+        let pool = Arc::new(Pool::new(self.idle_limits.for_tenant(tenant)));
+        if !grant.rules.is_empty() {
+            self.pools.lock().push(Arc::downgrade(&pool));
+        }
 
         Ok(HttpClient {
             handler: handler.into(),
             grant: grant.clone(),
-            resolver,
-            tls,
-            admin_address: self.admin_address,
+            connector,
+            active_limit: self.active_limits.for_tenant(tenant),
+            pool,
         })
     }
 
+    /// Closes the connections that were idle for too long. Call it every few seconds.
+    pub fn close_expired(&self) {
+        let mut pools = self.pools.lock();
+        pools.retain(|pool| pool.upgrade().inspect(|pool| pool.close_expired()).is_some());
+    }
+
     /// Doesn't store failures, so the next deployment tries again.
-    fn tls(&self) -> Result<Arc<ClientConfig>, String> {
-        if let Some(config) = self.tls.get() {
-            return Ok(config.clone());
-        }
-        let config = Arc::new(connect::tls_config(&self.ca_files)?);
-        Ok(self.tls.get_or_init(|| config).clone())
+    fn new_tls_config(&self) -> Result<Arc<ClientConfig>, String> {
+        let mut config = match self.tls.get() {
+            Some(config) => config.clone(),
+            None => {
+                let config = tls::config(&self.ca_files)?;
+                self.tls.get_or_init(|| config).clone()
+            }
+        };
+
+        // With a shared cache, a handler could tell which servers other tenants call.
+        config.resumption = Resumption::in_memory_sessions(MAX_TLS_SESSIONS);
+        Ok(Arc::new(config))
     }
 }
 
-/// The client of one version of a handler.
+/// The client of one version of a handler. Dropping it closes its connections.
 #[derive(Debug)]
 pub struct HttpClient {
     pub(crate) handler: Arc<str>,
     pub(crate) grant: HttpGrant,
-    pub(crate) resolver: Resolver,
-    pub(crate) admin_address: Option<SocketAddr>,
-    pub(crate) tls: Option<Arc<ClientConfig>>,
+    pub(crate) connector: Connector,
+    /// Limits the connections in use.
+    pub(crate) active_limit: Limit,
+    pub(crate) pool: Arc<Pool>,
 }

@@ -1,46 +1,101 @@
-//! Connects to checked addresses, with or without TLS.
+//! Opens connections, but only to addresses that it has checked.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
-use tokio::io::{AsyncRead, AsyncWrite};
+use rustls::ClientConfig;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
-use tokio_rustls::TlsConnector;
 use wasmtime_wasi_http::Error;
 
-/// A connection with or without TLS.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+use crate::connection::{Connection, Stream};
+use crate::dns::Resolver;
+use crate::errors::{Failure, Refusal};
+use crate::grant::{HttpRule, HttpScheme};
+use crate::proxy::Proxies;
+use crate::reserved::ReservedServers;
+use crate::target::Target;
+use crate::{address, tls};
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+/// Opens the connections of one handler.
+#[derive(Debug)]
+pub(crate) struct Connector {
+    pub(crate) resolver: Resolver,
+    pub(crate) reserved: Arc<ReservedServers>,
+    pub(crate) proxies: Arc<Proxies>,
+    /// `None` if no rule allows HTTPS.
+    pub(crate) tls: Option<Arc<ClientConfig>>,
+}
+
+impl Connector {
+    pub(crate) async fn connect(
+        &self,
+        target: &Target,
+        rule: &HttpRule,
+        deadline: Instant,
+    ) -> Result<Connection, Failure> {
+        let addresses = timeout_at(deadline, self.resolve(target)).await;
+        let addresses = addresses.map_err(|_| Error::DnsTimeout)??;
+        let is_private = has_private(&addresses);
+        if is_private && !rule.allows_private() {
+            return Err(Refusal::Private.into());
+        }
+
+        let stream = try_each(&addresses, deadline, |ip| self.open(target, ip, deadline)).await?;
+        let stream: Box<dyn Stream> = match target.scheme {
+            HttpScheme::Http => Box::new(stream),
+            HttpScheme::Https => {
+                let config = self.tls.clone().ok_or(Error::ConfigurationError)?;
+                let stream = timeout_at(deadline, tls::connect(config, &target.host, stream)).await;
+                stream.map_err(|_| Error::ConnectionTimeout)??
+            }
+        };
+        Ok(Connection::new(stream, target.clone(), is_private).await?)
+    }
+
+    /// Returns the server's addresses, unless one of them is reserved.
+    async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, Failure> {
+        let addresses = self.resolver.resolve(&target.host).await?;
+        self.reserved.check(target, &addresses, &self.resolver).await?;
+        Ok(addresses)
+    }
+
+    async fn open(
+        &self,
+        target: &Target,
+        address: IpAddr,
+        deadline: Instant,
+    ) -> Result<TcpStream, Error> {
+        let server = SocketAddr::new(address, target.port);
+        match self.proxies.find(target, address)? {
+            Some(proxy) => proxy.open_tunnel(server, &self.resolver, deadline).await,
+            None => tcp(server).await,
+        }
+    }
+}
+
+/// One private address makes the whole host private.
+fn has_private(addresses: &[IpAddr]) -> bool {
+    !addresses.iter().all(|ip| address::is_public(*ip))
+}
 
 /// Connects to the first address that answers. Divides the remaining time equally among the
 /// remaining addresses.
-pub(crate) async fn tcp(
+pub(crate) async fn try_each<F: Future<Output = Result<TcpStream, Error>>>(
     addresses: &[IpAddr],
-    port: u16,
     deadline: Instant,
+    open: impl Fn(IpAddr) -> F,
 ) -> Result<TcpStream, Error> {
     let mut last_error = Error::DestinationNotFound;
     for (index, address) in addresses.iter().enumerate() {
         let remaining = u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
-        let attempt_deadline =
-            Instant::now() + deadline.saturating_duration_since(Instant::now()) / remaining;
+        let now = Instant::now();
+        let attempt_deadline = now + deadline.saturating_duration_since(now) / remaining;
 
-        match timeout_at(attempt_deadline, TcpStream::connect(SocketAddr::new(*address, port)))
-            .await
-        {
-            Ok(Ok(stream)) => {
-                // Otherwise a small request may wait for the acknowledgement of the previous one.
-                let _ = stream.set_nodelay(true);
-                return Ok(stream);
-            }
-            Ok(Err(error)) => last_error = connect_error(&error),
+        match timeout_at(attempt_deadline, open(*address)).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => last_error = error,
             Err(_) => last_error = Error::ConnectionTimeout,
         }
     }
@@ -48,7 +103,14 @@ pub(crate) async fn tcp(
     Err(last_error)
 }
 
-fn connect_error(error: &io::Error) -> Error {
+pub(crate) async fn tcp(address: SocketAddr) -> Result<TcpStream, Error> {
+    let stream = TcpStream::connect(address).await.map_err(|error| convert_error(&error))?;
+    // Otherwise a small request may wait for the acknowledgement of the previous one.
+    let _ = stream.set_nodelay(true);
+    Ok(stream)
+}
+
+fn convert_error(error: &io::Error) -> Error {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => Error::ConnectionRefused,
         io::ErrorKind::NetworkUnreachable | io::ErrorKind::HostUnreachable => {
@@ -59,63 +121,14 @@ fn connect_error(error: &io::Error) -> Error {
     }
 }
 
-pub(crate) async fn tls(
-    config: Arc<ClientConfig>,
-    host: &str,
-    stream: TcpStream,
-) -> Result<Box<dyn Stream>, Error> {
-    let name = ServerName::try_from(host.to_owned()).map_err(|_| Error::HttpRequestUriInvalid)?;
-    let stream = TlsConnector::from(config).connect(name, stream).await;
-    Ok(Box::new(stream.map_err(|error| tls_error(&error))?))
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-fn tls_error(error: &io::Error) -> Error {
-    let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
-    match inner {
-        Some(rustls::Error::InvalidCertificate(_)) => Error::TlsCertificateError,
-        Some(rustls::Error::AlertReceived(alert)) => Error::TlsAlertReceived {
-            alert_id: Some(u8::from(*alert)),
-            alert_message: Some(format!("{alert:?}")),
-        },
-        Some(_) => Error::TlsProtocolError,
-        None => Error::ConnectionTerminated,
+    #[test]
+    fn one_private_address_makes_the_host_private() {
+        let addresses = ["1.1.1.1".parse().unwrap(), "10.0.0.1".parse().unwrap()];
+        assert!(has_private(&addresses));
+        assert!(!has_private(&addresses[..1]));
     }
-}
-
-/// Trusts the system's certificate authorities and those in `files`.
-///
-/// # Errors
-/// A file can't be read or contains no certificate, or there is no trusted certificate at all.
-pub(crate) fn tls_config(files: &[PathBuf]) -> Result<ClientConfig, String> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    for path in files {
-        for certificate in read_certificates(path)? {
-            roots.add(certificate).map_err(|error| format!("{}: {error}", path.display()))?;
-        }
-    }
-
-    if roots.is_empty() {
-        return Err("no trusted certificate authorities found; install `ca-certificates`, or set \
-                    `SSL_CERT_FILE`"
-            .to_owned());
-    }
-
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder =
-        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|error| error.to_string())?;
-    let mut config = builder.with_root_certificates(roots).with_no_client_auth();
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(config)
-}
-
-fn read_certificates(path: &PathBuf) -> Result<Vec<CertificateDer<'static>>, String> {
-    let error = |error: rustls::pki_types::pem::Error| format!("{}: {error}", path.display());
-    let certificates = CertificateDer::pem_file_iter(path).map_err(error)?;
-    let certificates = certificates.collect::<Result<Vec<_>, _>>().map_err(error)?;
-    if certificates.is_empty() {
-        return Err(format!("{} contains no certificate", path.display()));
-    }
-    Ok(certificates)
 }

@@ -1,14 +1,13 @@
 //! Looks up the addresses of a host.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
-use std::sync::Arc;
 use std::thread;
 
-use parking_lot::Mutex;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 use wasmtime_wasi_http::Error;
+
+use crate::limit::{Limit, Limits};
 
 /// Maximum number of concurrent lookups, for all handlers and for one tenant.
 const MAX_LOOKUPS: usize = 32;
@@ -24,31 +23,22 @@ const STACK: usize = 256 * 1024;
 /// separate thread and counts until it has really ended. The limit for each tenant keeps slow names
 /// of one tenant from blocking others.
 #[derive(Debug)]
-pub(crate) struct Resolvers {
-    global_limit: Arc<Semaphore>,
-    tenants: Mutex<BTreeMap<String, Arc<Semaphore>>>,
-}
+pub(crate) struct Resolvers(Limits);
 
 impl Default for Resolvers {
     fn default() -> Self {
-        Self { global_limit: Arc::new(Semaphore::new(MAX_LOOKUPS)), tenants: Mutex::default() }
+        Self(Limits::new(MAX_LOOKUPS, MAX_LOOKUPS_PER_TENANT))
     }
 }
 
 impl Resolvers {
     pub(crate) fn for_tenant(&self, tenant: &str) -> Resolver {
-        let mut tenants = self.tenants.lock();
-        let new = || Arc::new(Semaphore::new(MAX_LOOKUPS_PER_TENANT));
-        let tenant_limit = tenants.entry(tenant.to_owned()).or_insert_with(new).clone();
-        Resolver { global_limit: self.global_limit.clone(), tenant_limit }
+        Resolver(self.0.for_tenant(tenant))
     }
 }
 
-#[derive(Debug, Clone)]
-pub(crate) struct Resolver {
-    global_limit: Arc<Semaphore>,
-    tenant_limit: Arc<Semaphore>,
-}
+#[derive(Debug)]
+pub(crate) struct Resolver(Limit);
 
 impl Resolver {
     /// Returns the addresses of a host, at least one. An address is returned unchanged. Has no
@@ -58,15 +48,12 @@ impl Resolver {
             return Ok(vec![address]);
         }
 
-        let tenant_limit =
-            self.tenant_limit.clone().acquire_owned().await.map_err(|_| dns_error("shut down"))?;
-        let global_limit =
-            self.global_limit.clone().acquire_owned().await.map_err(|_| dns_error("shut down"))?;
+        let permit = self.0.acquire().await;
         let (sender, receiver) = oneshot::channel();
         let host = host.to_owned();
         let lookup = move || {
             let addresses = look_up(&host);
-            drop((tenant_limit, global_limit));
+            drop(permit);
             // Fails if the call has ended.
             let _ = sender.send(addresses);
         };
@@ -102,14 +89,5 @@ mod tests {
         assert_eq!(literal, ["2001:db8::1".parse::<IpAddr>().unwrap()]);
         let missing = resolver.resolve("no-such-name.invalid").await;
         assert!(matches!(missing, Err(Error::DnsError { .. })), "{missing:?}");
-    }
-
-    #[tokio::test]
-    async fn each_tenant_has_a_separate_limit() {
-        let resolvers = Resolvers::default();
-        let (greedy, other) = (resolvers.for_tenant("greedy"), resolvers.for_tenant("other"));
-        let _permits = greedy.tenant_limit.clone().acquire_many_owned(8).await.unwrap();
-        assert!(resolvers.for_tenant("greedy").tenant_limit.try_acquire().is_err());
-        assert!(other.resolve("localhost").await.is_ok());
     }
 }

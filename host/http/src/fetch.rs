@@ -1,13 +1,16 @@
 //! Implements `pumphouse:handler/http`: requests and responses without streams.
 
-use http::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
+use std::sync::Arc;
+
+use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Request};
 use http_body_util::{BodyExt as _, Full};
 use wasmtime_wasi_http::{DEFAULT_FORBIDDEN_HEADERS, Error, WasiBody};
 
-use crate::errors::{self, MAX_HEADER_BYTES};
-use crate::exchange::Exchange;
+use crate::call::Call;
+use crate::errors::{Failure, MAX_HEADER_BYTES};
 use crate::target::Target;
+use crate::{exchange, gzip};
 
 /// Doesn't repeat the URL, because it may contain a password.
 const INVALID_URL: &str =
@@ -31,31 +34,47 @@ pub struct FetchResponse {
     pub status: u16,
     /// Pairs of name and value. The names are in lower case.
     pub headers: Vec<(String, String)>,
-    /// The whole body.
+    /// The whole body, unpacked if the server sent it with gzip.
     pub body: Vec<u8>,
 }
 
 pub(crate) async fn fetch(
-    exchange: Exchange,
+    call: &Arc<Call>,
     request: FetchRequest,
     max_memory: u64,
 ) -> Result<FetchResponse, String> {
     let request = parse_request(request)?;
-    let target = Target::parse(&request).map_err(|_| INVALID_URL)?;
+    let target = Target::parse(request.uri()).map_err(|_| INVALID_URL)?;
     let method = request.method().clone();
-    let client = exchange.client.clone();
-    let explain = |error| errors::explain(&error, method.as_str(), &target, &client);
+    let explain = |failure: Failure| failure.explain(method.as_str(), &target, &call.client);
 
-    // Dropping the driver would close the connection.
-    let (response, _driver) = exchange.run(request).await.map_err(explain)?;
-    let (head, mut frames) = response.into_parts();
-    let mut body = Vec::new();
-    while let Some(frame) = frames.frame().await {
-        let data = frame.map_err(explain)?.into_data().unwrap_or_default();
-        if (body.len() + data.len()) as u64 > max_memory {
-            return Err("the response is larger than `limits.memory`".to_owned());
+    let response = exchange::run(call, request, Default::default()).await;
+    let (response, driver) = response.map_err(explain)?;
+    let (mut head, mut frames) = response.into_parts();
+    let read = async {
+        let mut body = Vec::new();
+        while let Some(frame) = frames.frame().await {
+            let frame = frame.map_err(|error| explain(error.into()))?;
+            let data = frame.into_data().unwrap_or_default();
+            if (body.len() + data.len()) as u64 > max_memory {
+                return Err("the response is larger than `limits.memory`".to_owned());
+            }
+            body.extend_from_slice(&data);
         }
-        body.extend_from_slice(&data);
+        Ok(body)
+    };
+    let mut body = tokio::select! {
+        biased;
+        // The connection may finish before its last bytes are read.
+        Err(error) = Box::into_pin(driver) => Err(explain(error.into())),
+        body = read => body,
+    }?;
+
+    // The answer to `HEAD` has the header, but no body.
+    if gzip::is_announced(&head.headers) && !body.is_empty() {
+        body = gzip::unpack(&body, max_memory).await?;
+        head.headers.remove(CONTENT_ENCODING);
+        head.headers.remove(CONTENT_LENGTH);
     }
 
     let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
@@ -69,7 +88,7 @@ fn parse_request(request: FetchRequest) -> Result<Request<WasiBody>, String> {
     let method = method.map_err(|_| "invalid method; expected one like GET or POST")?;
     let mut headers = parse_headers(&headers)?;
 
-    // With a false length, the server would read a part of the body as another request.
+    // The length that counts is the body's.
     headers.remove(CONTENT_LENGTH);
     if !body.is_empty() || matches!(method, Method::POST | Method::PUT | Method::PATCH) {
         headers.insert(CONTENT_LENGTH, body.len().into());

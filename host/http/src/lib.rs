@@ -2,11 +2,12 @@
 //!
 //! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`).
 //!
-//! For each request, the host finds the matching rule (`target`), looks up the server's addresses
-//! (`dns`), checks all of them (`address`) and connects to one of them (`connect`). There is no
-//! second lookup that could return another address. The host doesn't follow redirects: a guest that
-//! follows one sends a new request, which is checked again. Size and time are limited (`body`), and
-//! all requests end with the call.
+//! Start at `exchange`. For each request, the host finds the matching rule (`target`) and takes one
+//! of the handler's idle connections (`pool`). If there is none, it looks up the server's addresses
+//! (`dns`), checks all of them (`address`, `reserved`) and connects to one of them (`connect`),
+//! perhaps through a `proxy`. There is no second lookup that could return another address. The host
+//! doesn't follow redirects: a guest that follows one sends a new request, which is checked again.
+//! All requests end with their `call`.
 //!
 //! # Example
 //!
@@ -20,7 +21,7 @@
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), String> {
-//! let client = HttpClients::new(Vec::new(), None).create("acme/orders", &HttpGrant::default())?;
+//! let client = HttpClients::default().create("acme/orders", &HttpGrant::default())?;
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let span = tracing::Span::none();
 //! let call = HttpState::new(client.into(), &Message::default(), span, deadline, |_| {});
@@ -34,18 +35,28 @@
 //! ```
 
 mod address;
-mod body;
+mod call;
 mod client;
 mod connect;
+mod connection;
 mod dns;
 mod errors;
 mod exchange;
 mod fetch;
 mod grant;
+mod gzip;
+mod limit;
+mod pool;
+mod proxy;
+mod request_body;
+mod reserved;
+mod response_body;
 mod target;
+mod tls;
+mod trace;
 mod wasi;
 
-pub use client::{HttpClient, HttpClients};
+pub use client::{HttpClient, HttpClients, HttpSettings};
 pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use wasi::{HttpState, add_to_linker};

@@ -1,6 +1,6 @@
 //! Parses the destination of a request, and finds the rule that allows it.
 
-use http::Request;
+use http::Uri;
 use http::uri::{Authority, Scheme};
 use wasmtime_wasi_http::Error;
 
@@ -10,14 +10,13 @@ use crate::grant::{HttpGrant, HttpRule, HttpScheme};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) scheme: HttpScheme,
-    /// As in the guest's URL, but without the brackets of an IPv6 address.
+    /// In lower case, and without the brackets of an IPv6 address.
     pub(crate) host: String,
     pub(crate) port: u16,
 }
 
 impl Target {
-    pub(crate) fn parse<B>(request: &Request<B>) -> Result<Self, Error> {
-        let uri = request.uri();
+    pub(crate) fn parse(uri: &Uri) -> Result<Self, Error> {
         let scheme = match uri.scheme() {
             Some(scheme) if *scheme == Scheme::HTTPS => HttpScheme::Https,
             Some(scheme) if *scheme == Scheme::HTTP => HttpScheme::Http,
@@ -25,10 +24,11 @@ impl Target {
         };
         let authority = uri.authority().ok_or(Error::HttpRequestUriInvalid)?;
         let (host, port) = split(authority).ok_or(Error::HttpRequestUriInvalid)?;
-        Ok(Self { scheme, host: host.to_owned(), port: port.unwrap_or(scheme.port()) })
+        Ok(Self { scheme, host: host.to_ascii_lowercase(), port: port.unwrap_or(scheme.port()) })
     }
 
-    /// Returns the rule that allows the request.
+    /// Returns a rule that allows the request. Prefers one that allows private addresses, so that
+    /// the order of the rules doesn't matter.
     pub(crate) fn find_rule<'a>(&self, grant: &'a HttpGrant, method: &str) -> Option<&'a HttpRule> {
         if method == "CONNECT" {
             return None;
@@ -37,7 +37,7 @@ impl Target {
         let matches = |rule: &&HttpRule| {
             self.matches(rule) && rule.methods.iter().any(|allowed| allowed == method)
         };
-        grant.rules.iter().find(matches)
+        grant.rules.iter().filter(matches).max_by_key(|rule| rule.allows_private())
     }
 
     /// Whether the rule is for this server.
@@ -47,11 +47,8 @@ impl Target {
 
     /// The `host` header for the checked destination. It replaces the guest's own header.
     pub(crate) fn host_header(&self) -> String {
-        let host = if self.host.contains(':') {
-            format!("[{}]", self.host)
-        } else {
-            self.host.to_ascii_lowercase()
-        };
+        let host =
+            if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
         if self.port == self.scheme.port() { host } else { format!("{host}:{}", self.port) }
     }
 }
@@ -77,7 +74,7 @@ mod tests {
     use crate::HttpHost;
 
     fn target(uri: &str) -> Result<Target, Error> {
-        Target::parse(&Request::get(uri).body(()).unwrap())
+        Target::parse(&uri.parse().unwrap())
     }
 
     fn grant(rules: &[(HttpScheme, &str, u16, &[&str])]) -> HttpGrant {

@@ -1,14 +1,10 @@
 //! Connects `wasi:http` with the settings and limits of one call.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::time::Instant;
 
-use http::header::{HeaderName, HeaderValue};
 use http::{Request, Response};
 use pumphouse_contract::Message;
-use pumphouse_contract::trace::{TRACEPARENT, TraceContext};
-use tokio::sync::Semaphore;
 use tracing::{Instrument as _, Span};
 use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, Resource, ResourceTable};
@@ -17,16 +13,11 @@ use wasmtime_wasi_http::{
     Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks, WasiHttpView,
 };
 
-use crate::body::Traffic;
+use crate::call::Call;
 use crate::client::HttpClient;
-use crate::errors;
-use crate::exchange::{Driver, Exchange, OnDenied};
+use crate::errors::{self, Failure};
+use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
-
-const TRACESTATE: &str = "tracestate";
-
-/// The specification asks programs to forward at least this many characters.
-const MAX_TRACESTATE_LEN: usize = 512;
 
 /// Maximum size of the headers in one resource, and of the part of a body that waits to be sent. A
 /// guest can hold about a thousand of each.
@@ -36,15 +27,16 @@ const BODY_CHUNK: usize = 64 * 1024;
 /// The interface, with the library's version.
 const TYPES: &str = "wasi:http/types@0.2.12";
 
-/// The state of outgoing HTTP in one call.
+/// The state of outgoing HTTP in one call. Dropping it ends the call's requests, even if the guest
+/// still has their handles.
 pub struct HttpState {
     ctx: WasiHttpCtx,
     hooks: Hooks,
 }
 
 impl HttpState {
-    /// Requests carry the message's trace context, are logged in `span`, and end at `deadline`. If
-    /// the grant doesn't allow a request, `on_denied` gets a text that says what to change.
+    /// Requests carry the message's trace context, and are logged in `span`. `deadline` is the
+    /// call's. If a request isn't allowed, `on_denied` gets a text that says what to change.
     pub fn new(
         client: Arc<HttpClient>,
         message: &Message,
@@ -54,18 +46,8 @@ impl HttpState {
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(MAX_FIELD_BYTES);
-        let max_requests = client.grant.max_concurrent_requests;
-        let hooks = Hooks {
-            client,
-            deadline: deadline.into(),
-            open_requests: Arc::new(Semaphore::new(max_requests.min(Semaphore::MAX_PERMITS))),
-            traffic: Arc::default(),
-            request_count: Arc::default(),
-            trace: trace_headers(message),
-            span,
-            on_denied: Arc::new(on_denied),
-        };
-        Self { ctx, hooks }
+        let call = Call::new(client, message, deadline.into(), Box::new(on_denied));
+        Self { ctx, hooks: Hooks { call: Arc::new(call), span } }
     }
 
     /// Returns the view that the functions of `wasi:http` work on.
@@ -82,45 +64,36 @@ impl HttpState {
         request: FetchRequest,
         max_memory: u64,
     ) -> Result<FetchResponse, String> {
-        let exchange = self.hooks.exchange(RequestOptions::default());
-        fetch::fetch(exchange, request, max_memory).instrument(self.hooks.span.clone()).await
+        let Hooks { call, span } = &self.hooks;
+        fetch::fetch(call, request, max_memory).instrument(span.clone()).await
     }
 
     /// The bytes that this call's requests have sent.
     pub fn bytes_sent(&self) -> u64 {
-        self.hooks.traffic.sent()
+        self.hooks.call.traffic.sent()
     }
 
     /// The bytes that this call's requests have received.
     pub fn bytes_received(&self) -> u64 {
-        self.hooks.traffic.received()
+        self.hooks.call.traffic.received()
+    }
+
+    /// Explains the last request of this call that wasn't allowed. `wasi:http` gives the guest only
+    /// a code.
+    pub fn last_refusal(&self) -> Option<String> {
+        self.hooks.call.last_refusal()
+    }
+}
+
+impl Drop for HttpState {
+    fn drop(&mut self) {
+        self.hooks.call.ended.cancel();
     }
 }
 
 struct Hooks {
-    client: Arc<HttpClient>,
-    deadline: tokio::time::Instant,
-    open_requests: Arc<Semaphore>,
-    traffic: Arc<Traffic>,
-    request_count: Arc<AtomicUsize>,
-    trace: Vec<(HeaderName, HeaderValue)>,
+    call: Arc<Call>,
     span: Span,
-    on_denied: OnDenied,
-}
-
-impl Hooks {
-    fn exchange(&self, options: RequestOptions) -> Exchange {
-        Exchange {
-            client: self.client.clone(),
-            permit: self.open_requests.clone().try_acquire_owned().ok(),
-            traffic: self.traffic.clone(),
-            request_count: self.request_count.clone(),
-            trace: self.trace.clone(),
-            options,
-            deadline: self.deadline,
-            on_denied: self.on_denied.clone(),
-        }
-    }
 }
 
 type SendResult = Result<(Response<WasiBody>, Driver), Error>;
@@ -132,8 +105,12 @@ impl WasiHttpHooks for Hooks {
         options: Option<RequestOptions>,
         _response_read: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = SendResult> + Send> {
-        let exchange = self.exchange(options.unwrap_or_default());
-        Box::new(exchange.run(request).instrument(self.span.clone()))
+        let call = self.call.clone();
+        let send = async move {
+            let result = exchange::run(&call, request, options.unwrap_or_default()).await;
+            result.map_err(Failure::into_error)
+        };
+        Box::new(send.instrument(self.span.clone()))
     }
 
     fn p2_outgoing_body_chunk_size(&mut self) -> usize {
@@ -143,19 +120,6 @@ impl WasiHttpHooks for Hooks {
     fn p3_outgoing_body_chunk_size(&mut self) -> usize {
         BODY_CHUNK
     }
-}
-
-/// Returns the message's trace context as headers.
-fn trace_headers(message: &Message) -> Vec<(HeaderName, HeaderValue)> {
-    let Some(context) = TraceContext::of(&message.headers) else { return Vec::new() };
-    let state = message.headers.text_in_any_case(TRACESTATE);
-    let state = state.filter(|state| !state.is_empty() && state.len() <= MAX_TRACESTATE_LEN);
-    let headers =
-        [(TRACEPARENT, Some(context.to_string())), (TRACESTATE, state.map(str::to_owned))];
-    let valid = headers.into_iter().filter_map(|(name, value)| {
-        Some((HeaderName::from_static(name), HeaderValue::try_from(value?).ok()?))
-    });
-    valid.collect()
 }
 
 /// Links outgoing HTTP. This includes the types for incoming requests, but the host never sends a
@@ -179,38 +143,4 @@ fn error_code<T: WasiHttpView>(
     let error = view.table.get(&error)?;
     let body_error = error.downcast_ref::<Error>().and_then(errors::to_code);
     Ok((body_error.or_else(|| error.downcast_ref::<ErrorCode>().cloned()),))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use pumphouse_contract::HeaderValue as Value;
-
-    const PARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-
-    fn forwarded(headers: &[(&'static str, &str)]) -> Vec<(String, String)> {
-        let headers = headers.iter().map(|(name, value)| (*name, Value::from(*value))).collect();
-        let trace = trace_headers(&Message { headers, ..Message::default() });
-        let text = |value: &HeaderValue| value.to_str().unwrap().to_owned();
-        trace.iter().map(|(name, value)| (name.to_string(), text(value))).collect()
-    }
-
-    #[test]
-    fn only_a_valid_trace_context_is_forwarded() {
-        assert_eq!(forwarded(&[]), []);
-        assert_eq!(forwarded(&[("traceparent", "nonsense"), ("tracestate", "a=1")]), []);
-        assert_eq!(forwarded(&[("tracestate", "a=1")]), []);
-        let parent = ("traceparent".to_owned(), PARENT.to_owned());
-        assert_eq!(forwarded(&[("traceparent", PARENT)]), std::slice::from_ref(&parent));
-        let state = ("tracestate".to_owned(), "a=1".to_owned());
-        assert_eq!(
-            forwarded(&[("tracestate", "a=1"), ("traceparent", PARENT)]),
-            [parent.clone(), state]
-        );
-        assert_eq!(forwarded(&[("Traceparent", PARENT), ("TraceState", "a=1")]).len(), 2);
-        let long = "x".repeat(513);
-        let broken = [("traceparent", PARENT), ("tracestate", "a\r\nx: 1")];
-        assert_eq!(forwarded(&broken), std::slice::from_ref(&parent));
-        assert_eq!(forwarded(&[("traceparent", PARENT), ("tracestate", &long)]), [parent]);
-    }
 }

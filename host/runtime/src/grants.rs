@@ -1,7 +1,6 @@
 //! Resolves the secrets in a handler's grants.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use pumphouse_config::{HandlerConfig, Secret, Setting};
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, SecretText};
@@ -27,7 +26,7 @@ pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
         config: None,
         config_references: list_references(&grants.config),
         secrets: BTreeMap::new(),
-        http: allow_http(&grants.http, handler.limits.deadline),
+        http: allow_http(&grants.http),
         wasi_async: grants.wasi_async,
     }
 }
@@ -73,10 +72,6 @@ pub fn resolve_secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<St
 }
 
 /// `None` if no host is allowed.
-pub fn allow_http(rules: &[HttpRule], timeout: Duration) -> Option<HttpGrant> {
-    (!rules.is_empty()).then(|| HttpGrant {
-        rules: rules.to_vec(),
-        timeout,
-        ..HttpGrant::default()
-    })
+pub fn allow_http(rules: &[HttpRule]) -> Option<HttpGrant> {
+    (!rules.is_empty()).then(|| HttpGrant { rules: rules.to_vec(), ..HttpGrant::default() })
 }

@@ -299,7 +299,8 @@ impl WarmPool {
 
     /// Reuses an instance after its call has returned, if the policy allows it. An instance that
     /// leaks is dropped before it fails a message.
-    pub(crate) fn release(&self, instance: Instance) {
+    pub(crate) fn release(&self, mut instance: Instance) {
+        instance.store.data_mut().end_call();
         let is_leaking = instance.messages > WARM_UP_MESSAGES && instance.guest().is_running_out();
         if self.policy == InstancePolicy::Reused && !is_leaking {
             self.pool.release(instance);

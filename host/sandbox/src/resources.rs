@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::{fmt, fs};
 
 use parking_lot::Mutex;
-use pumphouse_http::HttpClients;
+use pumphouse_http::{HttpClients, HttpSettings};
+use rustix::process::{Resource, getrlimit};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
 use wasmtime::component::Component;
@@ -85,7 +86,7 @@ impl Resources {
             memory_cache: MemoryCache::new(settings.max_loaded),
             drop_queue,
             linkers: Linkers::default(),
-            http_clients: HttpClients::new(settings.http_ca_files.clone(), settings.admin_address),
+            http_clients: http_clients(&settings),
             build_id: build_id(),
             deploy_limit: Semaphore::new(MAX_CONCURRENT_DEPLOYS),
             guest_runtime: runtime.handle().clone(),
@@ -171,6 +172,15 @@ fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
     } else {
         Ok(())
     }
+}
+
+fn http_clients(settings: &SandboxSettings) -> HttpClients {
+    let settings = HttpSettings {
+        ca_files: settings.http_ca_files.clone(),
+        admin_address: settings.admin_address,
+        max_open_files: getrlimit(Resource::Nofile).current,
+    };
+    HttpClients::new(settings, |name| std::env::var(name).ok())
 }
 
 fn build_id() -> String {

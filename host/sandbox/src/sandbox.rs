@@ -144,6 +144,7 @@ impl Shared {
     fn start_scan(&self) -> Vec<Weak<LoadedHandler>> {
         self.resources.tenants.report_dropped_logs();
         self.resources.pools().for_each(|pool| pool.drop_expired());
+        self.resources.http_clients.close_expired();
         let mut handlers = self.handlers.lock();
         handlers.retain(|handler| handler.strong_count() > 0);
         handlers.clone()

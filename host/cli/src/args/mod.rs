@@ -112,7 +112,7 @@ pub(crate) struct Invoke {
     /// `http://127.0.0.1:8080`; can be repeated
     #[arg(long = "http", value_name = "HOST")]
     pub(crate) http: Vec<String>,
-    /// The allowed methods for --http
+    /// The allowed methods for --http, or * for all
     #[arg(
         long = "http-methods",
         value_name = "METHODS",

@@ -216,15 +216,18 @@ fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
 
 /// The hosts that the handler may call. All allow the same methods.
 fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
-    let methods: Vec<String> =
-        arguments.methods.iter().map(|method| method.to_ascii_uppercase()).collect();
+    let methods: Vec<String> = if arguments.methods == ["*"] {
+        HttpRule::ALL_METHODS.map(str::to_owned).to_vec()
+    } else {
+        arguments.methods.iter().map(|method| method.to_ascii_uppercase()).collect()
+    };
     let grant = |host: &String| {
         let rule = HttpRule::parse(host).with_context(|| format!("--http {host}"))?;
         let methods = methods.clone();
         Ok(HttpRule { methods, private: arguments.private, ..rule })
     };
     let grants: Vec<_> = arguments.http.iter().map(grant).collect::<Result<_>>()?;
-    Ok(host::grants::allow_http(&grants, arguments.deadline))
+    Ok(host::grants::allow_http(&grants))
 }
 
 fn describe(report: &CallReport, digest: &str) -> Value {

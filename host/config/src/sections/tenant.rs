@@ -12,7 +12,6 @@ use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
 
-const HTTP_METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 const PLANNED_GRANTS: [&str; 2] = ["publish", "key_value"];
 
 /// `[tenants.<tenant>.limits]`.
@@ -181,17 +180,27 @@ fn read_http_rule(table: &Table<'_>) -> Option<HttpRule> {
     let rule = table.required("host", string("`\"[SCHEME://]HOST[:PORT]\"`", parse));
     let methods = table.optional("methods", http_methods());
     let private = table.optional("private", boolean()).unwrap_or(false);
+    if private && rule.as_ref().is_some_and(|rule| rule.host.is_any()) {
+        let message = "`*` allows only public hosts; name each private host in a separate rule";
+        table.error("private", Problem::new(Code::Contradiction, message));
+    }
     rule.map(|rule| HttpRule { methods: methods.unwrap_or(rule.methods), private, ..rule })
 }
 
 fn http_methods() -> Parser<Vec<String>> {
     Parser::new("list of methods, such as `[\"GET\", \"POST\"]`", |value| {
+        let listed = as_strings(value)?;
+        if listed == ["*"] {
+            return Ok(HttpRule::ALL_METHODS.map(str::to_owned).to_vec());
+        }
+
         let mut methods = Vec::new();
-        for method in as_strings(value)? {
-            if !HTTP_METHODS.contains(&method.as_str()) {
-                let expected = HTTP_METHODS.join(", ");
-                let message = format!("unknown method {method:?}; expected one of {expected}");
-                let nearest = nearest(&method, HTTP_METHODS);
+        for method in listed {
+            if !HttpRule::ALL_METHODS.contains(&method.as_str()) {
+                let expected = HttpRule::ALL_METHODS.join(", ");
+                let message =
+                    format!("unknown method {method:?}; expected one of {expected}, or only \"*\"");
+                let nearest = nearest(&method, HttpRule::ALL_METHODS);
                 return Err(Problem::wrong_value(message).with_nearest(nearest));
             }
             if methods.contains(&method) {

@@ -167,6 +167,17 @@ fn the_same_host_twice_is_a_contradiction() {
     assert!(try_parse(&with_grants(ports)).is_ok());
 }
 
+#[test]
+fn a_star_grants_any_public_host_or_all_methods() {
+    let config = parse_valid(&with_grants(r#"http = [{ host = "*", methods = ["*"] }]"#));
+    let rule = config.handlers["acme/orders"].grants.http[0].to_string();
+    assert_eq!(rule, "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS https://*");
+
+    let error = single_error(&with_grants(r#"http = [{ host = "*", private = true }]"#));
+    assert_eq!(error.code, Code::Contradiction);
+    assert_eq!(error.key, "tenants.acme.handlers.orders.grants.http[0].private");
+}
+
 /// A handler inherits its tenant's `cpu`. The error is shown at the tenant or the handler,
 /// whichever causes it.
 #[test]

@@ -287,7 +287,7 @@ mod tests {
             "abc".into(),
             crate::files::Bundle::empty(),
             owner,
-            &HttpClients::new(Vec::new(), None),
+            &HttpClients::default(),
         );
         GuestLog::new(Arc::new(services.unwrap()), &invocation)
     }

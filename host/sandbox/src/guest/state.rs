@@ -83,9 +83,13 @@ impl Guest {
         self.host_calls = 0;
         self.bytes_read = 0;
         self.hold = None;
-        self.http = None;
         self.limiter.reset();
         self.log.reset(invocation);
+    }
+
+    /// Ends the call's requests, although the guest may keep their handles.
+    pub(crate) fn end_call(&mut self) {
+        self.http = None;
     }
 
     /// Returns `self`, so that the generated bindings can use it to reach the host's state.

@@ -41,6 +41,16 @@ pub(super) fn add_advice(mut fault: Fault, grants: &Grants) -> Fault {
     fault
 }
 
+/// Adds why the host refused a request, unless the fault says so. With `wasi:http`, the guest gets
+/// only a code.
+pub(super) fn add_refusal(mut fault: Fault, refusal: Option<String>) -> Fault {
+    if let Some(refusal) = refusal.filter(|refusal| !fault.detail.contains(refusal)) {
+        fault.detail =
+            format!("{}; before that, the host refused a request: {refusal}", fault.detail);
+    }
+    fault
+}
+
 fn find_advice(text: &str, grants: &Grants) -> Option<String> {
     if text.contains("add `grants.secrets.") || text.contains("add `grants.config.") {
         return granted_names(grants);

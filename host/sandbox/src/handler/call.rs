@@ -12,7 +12,7 @@ use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
-use super::advice::add_advice;
+use super::advice::{add_advice, add_refusal};
 use super::component::{HandlerContext, LazyComponent};
 use super::faults::FaultContext;
 use crate::guest::Services;
@@ -97,9 +97,10 @@ impl Call {
         };
 
         let mut result = match result {
-            Ok(Ok(answer)) => {
-                answer.map_err(|error| add_advice(context().guest_fault(&error), &spec.grants))
-            }
+            Ok(Ok(answer)) => answer.map_err(|error| {
+                let fault = add_advice(context().guest_fault(&error), &spec.grants);
+                add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
+            }),
             Ok(Err(CpuLimitExceeded)) => Err(context().cpu_fault()),
             Err(_timeout) => Err(context().timeout_fault()),
         };

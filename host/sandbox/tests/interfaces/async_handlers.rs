@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{Fallback, HandlerSpec, HttpGrant, InstancePolicy, Limits, LoadedHandler};
+use pumphouse_sandbox::{Fallback, HandlerSpec, InstancePolicy, Limits, LoadedHandler};
 
 use crate::common::{self, call, component, deadline_ms, description, fault, guest};
 use crate::http::{grant, rule, server};
@@ -36,14 +36,18 @@ async fn an_async_component_needs_its_grant() {
 async fn an_async_handler_awaits_responses_within_its_grant() {
     let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhello";
     let ((allowed, _), (other, requests)) = (server(answer).await, server(answer).await);
-    let (large, _) = server(b"HTTP/1.1 200 OK\r\n\r\nmore than five bytes").await;
-    let rules = [allowed, large].map(|server| rule("127.0.0.1", server.port()));
+    let (short, _) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nshort").await;
+    let rules = [allowed, short].map(|server| rule("127.0.0.1", server.port()));
     let mut spec = HandlerSpec { instances: Some(InstancePolicy::Reused), ..spec() };
-    spec.grants.http = Some(HttpGrant { max_response_bytes: 5, ..grant(rules.into()) });
+    spec.grants.http = Some(grant(rules.into()));
     let handler = load(spec).await;
 
     assert_eq!(description(&call(&handler, &format!("get {allowed}")).await), "200 hello");
-    for (server, error) in [(other, "HttpRequestDenied"), (large, "HttpResponseBodySize")] {
+    for (server, error) in [
+        (other, "HttpRequestDenied"),
+        (other, "to `grants.http`"),
+        (short, "HttpResponseIncomplete"),
+    ] {
         let fault = fault(&handler, &format!("get {server}")).await;
         assert!(fault.detail.contains(error), "{fault:?}");
     }

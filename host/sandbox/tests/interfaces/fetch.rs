@@ -1,6 +1,6 @@
 //! `pumphouse:handler/http`. The checks that it shares with `wasi:http` are tested in `http.rs`.
 
-use pumphouse_sandbox::{HttpGrant, HttpRule};
+use pumphouse_sandbox::HttpRule;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -52,7 +52,7 @@ async fn a_refused_request_is_not_sent_and_its_error_says_what_to_change() {
         (json!({ "headers": [["Transfer-Encoding", "chunked"]] }), "can't set the header"),
         (json!({ "headers": [["a", "1\r\nhost: evil"]] }), "line break"),
         (json!({ "headers": [["a", "x".repeat(33_000)]] }), "larger than 32KiB"),
-        (json!({ "method": "POST", "body": 1 << 20 }), "more than 1MiB"),
+        (json!({ "method": "POST", "body": 1 << 20 }), "too large for `fetch`"),
     ] {
         let detail = fault(&handler, &plan(port, request)).await.detail;
         assert!(detail.contains(advice), "{advice} in {detail}");
@@ -61,20 +61,17 @@ async fn a_refused_request_is_not_sent_and_its_error_says_what_to_change() {
     assert_eq!(run(&handler, &plan(port, json!({}))).await, "404 - no");
 }
 
-/// The host holds the whole body, so the handler's memory limit applies in addition to the grant's.
+/// The host holds the whole body.
 #[tokio::test]
-async fn an_endless_response_ends_at_the_smaller_limit() {
+async fn an_endless_response_ends_at_the_memory_limit() {
     let endless = raw_server(async |mut stream: TcpStream, _| {
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await;
         while stream.write_all(&[b'x'; 8192]).await.is_ok() {}
     });
     let port = endless.await.port();
-    for (max_response_bytes, limit) in [(100_000, "100000 bytes"), (8 << 20, "`limits.memory`")] {
-        let grant = HttpGrant { max_response_bytes, ..grant(vec![rule("127.0.0.1", port)]) };
-        let mut spec = spec("fetch-endless", grant);
-        spec.limits.memory = 4 << 20;
-        let handler = common::shared().load(spec).await.unwrap();
-        let detail = fault(&handler, &plan(port, json!({}))).await.detail;
-        assert!(detail.contains(limit), "{detail}");
-    }
+    let mut spec = spec("fetch-endless", grant(vec![rule("127.0.0.1", port)]));
+    spec.limits.memory = 4 << 20;
+    let handler = common::shared().load(spec).await.unwrap();
+    let detail = fault(&handler, &plan(port, json!({}))).await.detail;
+    assert!(detail.contains("`limits.memory`"), "{detail}");
 }

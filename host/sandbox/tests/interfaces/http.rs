@@ -14,7 +14,8 @@ use axum::routing::any;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{CallReport, FaultKind, Message};
 use pumphouse_sandbox::{
-    Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, Limits, LoadedHandler, Sandbox,
+    Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, Limits,
+    LoadedHandler, Sandbox,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -201,7 +202,7 @@ async fn a_redirect_is_not_followed_and_its_target_is_checked() {
     assert_eq!(requests.lock().unwrap().len(), 0);
 }
 
-/// The timeouts of the guest and of the grant apply, and so does the call's deadline.
+/// The guest's timeout applies, and so does the call's deadline.
 #[tokio::test]
 async fn a_request_to_a_slow_server_times_out() {
     let open = Arc::new(AtomicUsize::new(0));
@@ -220,10 +221,6 @@ async fn a_request_to_a_slow_server_times_out() {
     let handler = load("http-slow", grant(rules.clone())).await;
     let answer = run(&handler, &plan(&server.to_string(), r#","first_byte_ms":100"#)).await;
     assert!(answer.contains("ConnectionReadTimeout"), "{answer}");
-    let short_timeout = HttpGrant { timeout: Duration::from_millis(500), ..grant(rules.clone()) };
-    let answer =
-        run(&*load("http-brief", short_timeout).await, &plan(&server.to_string(), "")).await;
-    assert!(answer.contains("HttpResponseTimeout"), "{answer}");
     let limits = Limits { deadline: Duration::from_secs(1), ..Limits::default() };
     let spec = HandlerSpec { limits, ..spec("http-cut", grant(rules)) };
     let handler = common::shared().load(spec).await.unwrap();
@@ -233,15 +230,8 @@ async fn a_request_to_a_slow_server_times_out() {
         .await;
 }
 
-/// The limits on size and time apply whatever the server announces.
 #[tokio::test]
-async fn responses_are_limited_in_size_and_time() {
-    let endless = raw_server(async |mut stream: TcpStream, _| {
-        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await;
-        while stream.write_all(&[b'x'; 8192]).await.is_ok() {}
-    })
-    .await;
-    let (announced, _) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 100001\r\n\r\nxxxx").await;
+async fn a_broken_response_is_an_error() {
     let (short, _) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nxxxx").await;
     let stalling = raw_server(async |mut stream: TcpStream, _| {
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\nx").await;
@@ -258,17 +248,12 @@ async fn responses_are_limited_in_size_and_time() {
     })
     .await;
     let (garbage, _) = server(b"\x16\x03\x01 not HTTP at all\r\n\r\n").await;
-    let servers = [endless, announced, short, stalling, head, garbage];
+    let servers = [short, stalling, head, garbage];
     let rules = servers.iter().map(|server| rule("127.0.0.1", server.port())).collect();
-    let bounded =
-        HttpGrant { max_response_bytes: 100_000, timeout: Duration::from_secs(5), ..grant(rules) };
-    let handler = load("http-bounded", bounded).await;
+    let handler = load("http-broken", grant(rules)).await;
     for (server, options, error) in [
-        (endless, "", "HttpResponseBodySize(Some(100000))"),
-        (announced, "", "HttpResponseBodySize(Some(100001))"),
         (short, "", "HttpResponseIncomplete"),
         (stalling, r#","between_bytes_ms":100"#, "ConnectionReadTimeout"),
-        (stalling, "", "HttpResponseTimeout"),
         (head, "", "HttpResponseHeaderSectionSize"),
         (garbage, "", "HttpProtocolError"),
     ] {
@@ -277,36 +262,48 @@ async fn responses_are_limited_in_size_and_time() {
     }
 }
 
-/// A large request within the limit must arrive completely.
 #[tokio::test]
-async fn request_bodies_are_limited() {
+async fn a_large_request_arrives_unless_its_length_is_false() {
     let server = echo_server().await;
-    let rules = vec![rule("127.0.0.1", server.port())];
-    let handler = load("http-large", grant(rules)).await;
-    let large = r#","method":"POST","body":1000000"#;
-    let answer = run(&handler, &plan(&server.to_string(), large)).await;
-    assert!(answer.contains("1000000 bytes"), "{answer}");
-    let larger = r#","method":"POST","body":70000000"#;
-    let answer = run(&handler, &plan(&server.to_string(), larger)).await;
-    assert!(answer.contains("HttpRequestBodySize(Some(67108864))"), "{answer}");
-    let announced = r#","method":"POST","body":70000000,"headers":[["content-length","70000000"]]"#;
-    let answer = run(&handler, &plan(&server.to_string(), announced)).await;
-    assert!(answer.contains("HttpRequestBodySize(Some(67108864))"), "{answer}");
+    let handler = load("http-large", grant(vec![rule("127.0.0.1", server.port())])).await;
+    for (headers, expected) in [
+        ("", "1000000 bytes"),
+        (r#"["content-length","1000000"]"#, "1000000 bytes"),
+        (r#"["content-length","100000"]"#, "HttpRequestBodySize"),
+    ] {
+        let options = format!(r#","method":"POST","body":1000000,"headers":[{headers}]"#);
+        let answer = run(&handler, &plan(&server.to_string(), &options)).await;
+        assert!(answer.contains(expected), "{answer}");
+    }
 }
 
 #[tokio::test]
-async fn concurrent_requests_are_limited() {
-    let slow = raw_server(async |mut stream: TcpStream, _| {
-        tokio::time::sleep(Duration::from_secs(3)).await;
-        let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
+async fn a_guest_can_start_200_requests_before_it_awaits_one() {
+    let server = echo_server().await;
+    let handler = load("http-many", grant(vec![rule("127.0.0.1", server.port())])).await;
+    let requests = vec![format!(r#"{{"authority":"{server}"}}"#); 200].join(",");
+    let answer = run(&handler, &format!(r#"{{"requests":[{requests}]}}"#)).await;
+    assert_eq!(answer.matches(r#""status":200"#).count(), 200, "{answer}");
+}
+
+#[tokio::test]
+async fn a_request_ends_with_its_call_although_the_instance_keeps_it() {
+    let (closed, mut closings) = tokio::sync::mpsc::unbounded_channel();
+    let unfinished = raw_server(move |mut stream, _| {
+        let closed = closed.clone();
+        async move {
+            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n").await;
+            let _ = closed.send(stream.read_u8().await);
+        }
     })
     .await;
-    let rules = vec![rule("127.0.0.1", slow.port())];
-    let handler = load("http-many", HttpGrant { max_concurrent_requests: 2, ..grant(rules) }).await;
-    let one = format!(r#"{{"authority":"{slow}"}}"#);
-    let answer = run(&handler, &format!(r#"{{"requests":[{one},{one},{one},{one},{one}]}}"#)).await;
-    assert_eq!(answer.matches(r#""status":200"#).count(), 2, "{answer}");
-    assert_eq!(answer.matches("ConnectionLimitReached").count(), 3, "{answer}");
+    let spec = spec("http-kept", grant(vec![rule("127.0.0.1", unfinished.port())]));
+    let spec = HandlerSpec { instances: Some(InstancePolicy::Reused), ..spec };
+    let handler = common::shared().load(spec).await.unwrap();
+
+    let answer = run(&handler, &plan(&unfinished.to_string(), r#","leak":true"#)).await;
+    assert!(answer.contains(r#""status":200"#), "{answer}");
+    common::eventually("the connection closes", || closings.try_recv().is_ok()).await;
 }
 
 async fn with_headers(handler: &LoadedHandler, plan: &str, headers: &[(&str, &str)]) -> CallReport {

@@ -1,0 +1,93 @@
+//! What the requests of one call share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+
+use http::header::{HeaderName, HeaderValue};
+use parking_lot::Mutex;
+use pumphouse_contract::Message;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::client::HttpClient;
+use crate::trace::trace_headers;
+
+/// Maximum number of logged requests for each call, so that a guest can't fill the disk.
+const MAX_LOGGED_REQUESTS: usize = 100;
+
+/// Reports a request that isn't allowed.
+type OnDenied = Box<dyn Fn(&str) + Send + Sync>;
+
+pub(crate) struct Call {
+    pub(crate) client: Arc<HttpClient>,
+    pub(crate) deadline: Instant,
+    pub(crate) ended: CancellationToken,
+    /// Limits the requests that have no response yet.
+    pub(crate) pending_requests: Semaphore,
+    pub(crate) traffic: Traffic,
+    pub(crate) trace: Vec<(HeaderName, HeaderValue)>,
+    logged_requests: AtomicUsize,
+    last_refusal: Mutex<Option<String>>,
+    on_denied: OnDenied,
+}
+
+impl Call {
+    pub(crate) fn new(
+        client: Arc<HttpClient>,
+        message: &Message,
+        deadline: Instant,
+        on_denied: OnDenied,
+    ) -> Self {
+        let max_requests = client.grant.max_concurrent_requests.clamp(1, Semaphore::MAX_PERMITS);
+        Self {
+            client,
+            deadline,
+            ended: CancellationToken::new(),
+            pending_requests: Semaphore::new(max_requests),
+            traffic: Traffic::default(),
+            trace: trace_headers(message),
+            logged_requests: AtomicUsize::new(0),
+            last_refusal: Mutex::default(),
+            on_denied,
+        }
+    }
+
+    pub(crate) fn may_log_request(&self) -> bool {
+        self.logged_requests.fetch_add(1, Ordering::Relaxed) < MAX_LOGGED_REQUESTS
+    }
+
+    pub(crate) fn report_refusal(&self, explanation: String) {
+        (self.on_denied)(&explanation);
+        *self.last_refusal.lock() = Some(explanation);
+    }
+
+    pub(crate) fn last_refusal(&self) -> Option<String> {
+        self.last_refusal.lock().clone()
+    }
+}
+
+/// Counts the bytes that one call sent and received.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    sent: AtomicU64,
+    received: AtomicU64,
+}
+
+impl Traffic {
+    pub(crate) fn add_sent(&self, bytes: usize) {
+        self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn add_received(&self, bytes: usize) {
+        self.received.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn sent(&self) -> u64 {
+        self.sent.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn received(&self) -> u64 {
+        self.received.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,142 @@
+//! Sends requests as the engine does for a guest of `wasi:http`.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http::Request;
+use http_body::{Body, Frame};
+use http_body_util::{BodyExt as _, Full};
+use pumphouse_contract::Message;
+use pumphouse_http::{FetchRequest, HttpClient, HttpClients, HttpGrant, HttpRule, HttpState};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
+use wasmtime::component::ResourceTable;
+use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
+
+use crate::server::Server;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Allows all methods on public addresses.
+pub(crate) fn public(origin: &str) -> HttpRule {
+    let methods = HttpRule::ALL_METHODS.map(str::to_owned).to_vec();
+    HttpRule { methods, ..HttpRule::parse(origin).unwrap() }
+}
+
+pub(crate) fn private(origin: &str) -> HttpRule {
+    HttpRule { private: true, ..public(origin) }
+}
+
+/// One version of a handler.
+pub(crate) struct Handler(pub(crate) Arc<HttpClient>);
+
+impl Handler {
+    pub(crate) fn new(clients: &HttpClients, name: &str, rules: &[HttpRule]) -> Self {
+        let grant = HttpGrant { rules: rules.to_vec(), ..HttpGrant::default() };
+        Self(Arc::new(clients.create(name, &grant).unwrap()))
+    }
+
+    pub(crate) fn of(server: &Server) -> Self {
+        Self::new(&HttpClients::default(), "acme/orders", &[private(&server.url(""))])
+    }
+
+    pub(crate) fn call(&self) -> Call {
+        let (span, deadline) = (tracing::Span::none(), Instant::now() + MINUTE);
+        Call(HttpState::new(self.0.clone(), &Message::default(), span, deadline, |_| {}))
+    }
+
+    /// Sends a request in a call of its own. Returns the response's body, or the error's name.
+    pub(crate) async fn send(&self, request: Request<WasiBody>) -> String {
+        let mut call = self.call();
+        text(call.start(request).await.unwrap()).await
+    }
+
+    pub(crate) async fn get(&self, url: &str) -> String {
+        self.send(request("GET", url, "")).await
+    }
+
+    /// Returns the error of `fetch`.
+    pub(crate) async fn explain(&self, method: &str, url: &str) -> String {
+        self.call().0.fetch(fetch_request(method, url), 1_000).await.err().unwrap()
+    }
+}
+
+pub(crate) struct Call(pub(crate) HttpState);
+
+type PendingResponse = AbortOnDropHandle<Result<Response, Error>>;
+
+impl Call {
+    pub(crate) fn start(&mut self, request: Request<WasiBody>) -> PendingResponse {
+        self.start_with(request, RequestOptions::default())
+    }
+
+    pub(crate) fn start_with(
+        &mut self,
+        request: Request<WasiBody>,
+        options: RequestOptions,
+    ) -> PendingResponse {
+        let mut table = ResourceTable::new();
+        let hooks = self.0.view(&mut table).hooks;
+        let response = hooks.send_request(request, Some(options), Box::new(async { Ok(()) }));
+
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            let (response, driver) = timeout(MINUTE, Box::into_pin(response)).await.unwrap()?;
+            let _driver = AbortOnDropHandle::new(tokio::spawn(Box::into_pin(driver)));
+            Ok(Response { body: response.into_body(), _driver })
+        }))
+    }
+}
+
+pub(crate) struct Response {
+    pub(crate) body: WasiBody,
+    _driver: AbortOnDropHandle<Result<(), Error>>,
+}
+
+/// Returns the response's body, or the error's name.
+pub(crate) async fn text(response: Result<Response, Error>) -> String {
+    let read = async { (&mut response?.body).collect().await };
+    match timeout(MINUTE, read).await.unwrap() {
+        Ok(body) => String::from_utf8_lossy(&body.to_bytes()).into_owned(),
+        Err(error) => format!("{error:?}"),
+    }
+}
+
+pub(crate) fn request(method: &str, url: &str, body: &'static str) -> Request<WasiBody> {
+    let mut request = Request::builder().method(method).uri(url);
+    if !body.is_empty() {
+        request = request.header("content-length", body.len());
+    }
+    request.body(Full::new(body.into()).map_err(Error::from).boxed_unsync()).unwrap()
+}
+
+pub(crate) fn fetch_request(method: &str, url: &str) -> FetchRequest {
+    FetchRequest { method: method.into(), url: url.into(), headers: Vec::new(), body: Vec::new() }
+}
+
+/// A `PUT` whose body ends when the sender is dropped.
+pub(crate) fn upload(url: &str, length: Option<u64>) -> (Request<WasiBody>, mpsc::Sender<Bytes>) {
+    let (sender, receiver) = mpsc::channel(2);
+    let mut request = Request::put(url);
+    if let Some(length) = length {
+        request = request.header("content-length", length);
+    }
+    (request.body(Channel(receiver).boxed_unsync()).unwrap(), sender)
+}
+
+struct Channel(mpsc::Receiver<Bytes>);
+
+impl Body for Channel {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        self.0.poll_recv(cx).map(|data| data.map(Frame::data).map(Ok))
+    }
+}
