@@ -113,7 +113,10 @@ pub(crate) const MOTO: Tool = Tool {
     name: "moto",
     advice: PYTHON_ADVICE,
     broker: None,
-    tests: &[Tests { program: LIBRARIES, filter: EVERY_TEST }],
+    tests: &[
+        Tests { program: LIBRARIES, filter: EVERY_TEST },
+        Tests { program: "pumphouse-sqs/suite", filter: "roles::" },
+    ],
 };
 
 pub(crate) const PROMTOOL: Tool = Tool {

@@ -34,6 +34,7 @@ struct Request {
     scheme: String,
     authority: String,
     path: String,
+    /// A value such as `$NAME` stands for an environment variable.
     headers: Vec<(String, String)>,
     /// Length of the body.
     body: usize,
@@ -114,6 +115,8 @@ fn end(request: &Request, begun: Result<FutureIncomingResponse, String>) -> Answ
 fn begin(request: &Request) -> Result<FutureIncomingResponse, String> {
     let fields = Fields::new();
     for (name, value) in &request.headers {
+        let variable = value.strip_prefix('$').and_then(|name| std::env::var(name).ok());
+        let value = variable.as_ref().unwrap_or(value);
         fields.append(name, value.as_bytes()).map_err(|error| format!("{error:?}"))?;
     }
     if request.body > 0 {

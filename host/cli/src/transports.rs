@@ -1,5 +1,8 @@
 //! The brokers of this program. Each has one entry here, and a feature in `Cargo.toml`.
 
+use std::sync::Arc;
+
+use pumphouse_contract::ports::Sts;
 use pumphouse_runtime::{EmbeddedTransport, Transports};
 
 pub(crate) fn all() -> Transports {
@@ -12,4 +15,12 @@ pub(crate) fn all() -> Transports {
     #[cfg(feature = "rocketmq")]
     transports.add(pumphouse_rocketmq::RocketmqTransport::default());
     transports
+}
+
+/// Assumes the handlers' AWS roles. It comes with the SDK for SQS.
+pub(crate) fn sts() -> Option<Arc<dyn Sts>> {
+    #[cfg(feature = "sqs")]
+    return Some(Arc::new(pumphouse_sqs::StsClient::default()));
+    #[cfg(not(feature = "sqs"))]
+    None
 }

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 
+use crate::aws::AwsEndpoint;
 use crate::connect::Connector;
 use crate::dns::Resolvers;
 use crate::grant::{HttpGrant, HttpScheme};
@@ -103,6 +104,7 @@ impl HttpClients {
             connector,
             active_limit: self.active_limits.for_tenant(tenant),
             pool,
+            aws: None,
         })
     }
 
@@ -137,4 +139,13 @@ pub struct HttpClient {
     /// Limits the connections in use.
     pub(crate) active_limit: Limit,
     pub(crate) pool: Arc<Pool>,
+    pub(crate) aws: Option<Arc<AwsEndpoint>>,
+}
+
+impl HttpClient {
+    /// Lets the handler ask for the keys of its AWS role, if it has one. That needs no rule.
+    #[must_use]
+    pub fn with_aws(self, aws: Option<Arc<AwsEndpoint>>) -> Self {
+        Self { aws, ..self }
+    }
 }

@@ -102,7 +102,7 @@ impl Refusal {
 
         match (self, grant.rules.iter().find(is_for_target)) {
             (Self::Admin, _) => "goes to the host's admin address, which no rule can allow".into(),
-            (Self::Metadata, _) => "goes to a cloud's metadata service, which no rule can allow".into(),
+            (Self::Metadata, _) => "goes to a cloud's metadata service, which no rule can allow; for AWS keys, use `grants.aws_role`".into(),
             (Self::Private, Some(_)) => "goes to a private address; if you want that, add `private = true` to its rule in `grants.http`".into(),
             (Self::Private, None) => format!(
                 "goes to a private address; if you want that, add `{}` to `grants.http`",

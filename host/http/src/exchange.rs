@@ -20,7 +20,7 @@ use crate::grant::HttpRule;
 use crate::limit::Permit;
 use crate::pool;
 use crate::request_body::{Progress, RequestBody};
-use crate::response_body::ResponseBody;
+use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
 use crate::trace::add_trace;
 
@@ -78,6 +78,10 @@ impl Exchange<'_> {
         request: Request<WasiBody>,
     ) -> Result<(Response<WasiBody>, Driver), Failure> {
         let Self { call, target, .. } = self;
+        if let Some(keys) = call.client.aws.as_ref().and_then(|aws| aws.answer(target, &request)) {
+            return Ok((keys, Box::new(ready(Ok(())))));
+        }
+
         let rule = target.find_rule(&call.client.grant, request.method().as_str());
         let rule = rule.ok_or(Refusal::NoRule)?;
 
@@ -93,11 +97,12 @@ impl Exchange<'_> {
         let permit = permit.ok().flatten().ok_or(Error::ConnectionLimitReached)?;
         let (response, connection) = self.send(Request::from_parts(head, body), rule).await?;
 
-        call.traffic.add_received(header_size(response.headers()));
-        let driver = self.finish(connection, permit, pool::idle_timeout(response.headers()));
-        let timeout = self.options.between_bytes_timeout;
-        let response = response.map(|body| ResponseBody::new(body, timeout, call.clone()));
-        Ok((response.map(|body| body.boxed_unsync()), driver))
+        let (head, body) = response.into_parts();
+        call.traffic.add_received(header_size(&head.headers));
+        let (body, driver) =
+            self.finish(body, connection, permit, pool::idle_timeout(&head.headers));
+        let body = ResponseBody::new(body, self.options.between_bytes_timeout, call.clone());
+        Ok((Response::from_parts(head, body.boxed_unsync()), driver))
     }
 
     /// Sets the request's path and headers.
@@ -160,21 +165,33 @@ impl Exchange<'_> {
         }
     }
 
-    /// Returns the connection to the pool when both bodies are complete.
-    fn finish(&self, mut connection: Connection, permit: Permit, idle_timeout: Duration) -> Driver {
+    /// Receives the response's body, and returns the connection to the pool when both bodies are
+    /// complete.
+    fn finish(
+        &self,
+        body: Incoming,
+        mut connection: Connection,
+        permit: Permit,
+        idle_timeout: Duration,
+    ) -> (Source, Driver) {
         // A small response arrives together with its headers.
         if connection.is_finished() {
             self.call.client.pool.put(connection, idle_timeout);
-            return Box::new(ready(Ok(())));
+            return (Source::Complete(body), Box::new(ready(Ok(()))));
         }
 
         let call = self.call.clone();
-        Box::new(async move {
-            call.ended.run_until_cancelled(connection.finish()).await;
-            call.client.pool.put(connection, idle_timeout);
-            drop(permit);
+        let (body, read_ahead) = Source::read_ahead(body);
+        let driver = async move {
+            let run = async {
+                connection.finish().await;
+                call.client.pool.put(connection, idle_timeout);
+                drop(permit);
+            };
+            call.ended.run_until_cancelled(async { tokio::join!(run, read_ahead) }).await;
             Ok(())
-        })
+        };
+        (body, Box::new(driver))
     }
 
     fn connect_deadline(&self) -> Instant {

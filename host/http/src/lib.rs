@@ -7,7 +7,8 @@
 //! (`dns`), checks all of them (`address`, `reserved`) and connects to one of them (`connect`),
 //! perhaps through a `proxy`. There is no second lookup that could return another address. The host
 //! doesn't follow redirects: a guest that follows one sends a new request, which is checked again.
-//! All requests end with their `call`.
+//! All requests end with their `call`. The host itself answers a request for the handler's `aws`
+//! keys.
 //!
 //! # Example
 //!
@@ -35,6 +36,7 @@
 //! ```
 
 mod address;
+mod aws;
 mod call;
 mod client;
 mod connect;
@@ -56,6 +58,7 @@ mod tls;
 mod trace;
 mod wasi;
 
+pub use aws::AwsEndpoint;
 pub use client::{HttpClient, HttpClients, HttpSettings};
 pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};

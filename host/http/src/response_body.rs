@@ -1,4 +1,4 @@
-//! The body of a response. It is read only as fast as the guest takes it, so its size needs no
+//! The body of a response. The host reads only a little ahead of the guest, so its size needs no
 //! limit.
 
 use std::pin::Pin;
@@ -7,16 +7,74 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body::{Body, Frame, SizeHint};
+use http_body::{Body, Frame};
+use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Sleep, sleep};
 use wasmtime_wasi_http::Error;
 
 use crate::call::Call;
 use crate::errors;
 
+/// A response of up to this size frees its connection before the guest reads it. Otherwise calls
+/// that await all responses first could hold all of a tenant's connections, and wait for each other.
+const MAX_READ_AHEAD: usize = 64 * 1024;
+/// The memory that a waiting frame uses in addition to its data.
+const FRAME_OVERHEAD: usize = 128;
+
+/// A frame, an error, or the end of the body.
+type Next = Option<Result<Frame<Bytes>, Error>>;
+
+pub(crate) enum Source {
+    /// The connection has received the whole body.
+    Complete(Incoming),
+    /// The body is still arriving.
+    ReadAhead(mpsc::UnboundedReceiver<(Next, Option<OwnedSemaphorePermit>)>),
+}
+
+impl Source {
+    /// Also returns the future that reads the body.
+    pub(crate) fn read_ahead(mut body: Incoming) -> (Self, impl Future<Output = ()>) {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let room = Arc::new(Semaphore::new(MAX_READ_AHEAD));
+
+        let read = async move {
+            loop {
+                let next = convert(body.frame().await);
+                let Some(Ok(frame)) = next else { return drop(sender.send((next, None))) };
+
+                // A copy, because even a small frame would keep one of the connection's buffers.
+                let frame = frame.map_data(|data| Bytes::copy_from_slice(&data));
+                let size = frame.data_ref().map_or(0, Bytes::len) + FRAME_OVERHEAD;
+                let permit = room.clone().acquire_many_owned(size.min(MAX_READ_AHEAD) as u32).await;
+                if sender.send((Some(Ok(frame)), permit.ok())).is_err() {
+                    return;
+                }
+            }
+        };
+        (Self::ReadAhead(receiver), read)
+    }
+
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next> {
+        match self {
+            Self::Complete(body) => Pin::new(body).poll_frame(cx).map(convert),
+            Self::ReadAhead(receiver) => receiver.poll_recv(cx).map(|received| match received {
+                Some((next, _)) => next,
+                // The call has ended.
+                None => Some(Err(Error::HttpResponseIncomplete)),
+            }),
+        }
+    }
+}
+
+fn convert(frame: Option<Result<Frame<Bytes>, hyper::Error>>) -> Next {
+    frame.map(|frame| frame.map_err(|error| errors::from_body(&error)))
+}
+
 pub(crate) struct ResponseBody {
-    body: Incoming,
+    /// `None` after the end of the body.
+    source: Option<Source>,
     between_bytes_timeout: Option<Duration>,
     /// Runs only while the guest waits for the server.
     timer: Option<Pin<Box<Sleep>>>,
@@ -25,11 +83,11 @@ pub(crate) struct ResponseBody {
 
 impl ResponseBody {
     pub(crate) fn new(
-        body: Incoming,
+        source: Source,
         between_bytes_timeout: Option<Duration>,
         call: Arc<Call>,
     ) -> Self {
-        Self { body, between_bytes_timeout, timer: None, call }
+        Self { source: Some(source), between_bytes_timeout, timer: None, call }
     }
 
     fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -42,28 +100,21 @@ impl Body for ResponseBody {
     type Data = Bytes;
     type Error = Error;
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
-        let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) else {
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Next> {
+        let Some(source) = &mut self.source else { return Poll::Ready(None) };
+        let Poll::Ready(next) = source.poll_next(cx) else {
             ready!(self.poll_timeout(cx));
             return Poll::Ready(Some(Err(Error::ConnectionReadTimeout)));
         };
         self.timer = None;
 
-        let frame = frame.transpose().map_err(|error| errors::from_body(&error))?;
-        if let Some(data) = frame.as_ref().and_then(Frame::data_ref) {
-            self.call.traffic.add_received(data.len());
+        match &next {
+            Some(Ok(frame)) => {
+                self.call.traffic.add_received(frame.data_ref().map_or(0, Bytes::len))
+            }
+            Some(Err(_)) => {}
+            None => self.source = None,
         }
-        Poll::Ready(frame.map(Ok))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        Poll::Ready(next)
     }
 }

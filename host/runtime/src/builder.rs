@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::State;
+use pumphouse_contract::ports::{State, Sts};
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{CompileMode, CompileWorker, Sandbox, SandboxSettings};
 use pumphouse_state::{MemoryState, SqliteIndex, SqliteState};
@@ -62,6 +62,7 @@ pub struct Builder {
     store: Option<Store>,
     sandbox: Option<Sandbox>,
     compile_worker: Option<CompileWorker>,
+    sts: Option<Arc<dyn Sts>>,
     customize: Option<Customize>,
     is_paused: bool,
 }
@@ -74,6 +75,7 @@ impl Host {
             store: None,
             sandbox: None,
             compile_worker: None,
+            sts: None,
             customize: None,
             is_paused: false,
         }
@@ -98,6 +100,13 @@ impl Builder {
     /// you don't trust the components. The default is a thread of this process.
     pub fn compile_worker(mut self, worker: CompileWorker) -> Self {
         self.compile_worker = Some(worker);
+        self
+    }
+
+    /// Assumes the roles in `grants.aws_role` through this service, such as
+    /// `pumphouse_sqs::StsClient`. By default there is none, and handlers with a role wait.
+    pub fn sts(mut self, sts: Option<Arc<dyn Sts>>) -> Self {
+        self.sts = sts;
         self
     }
 
@@ -142,7 +151,7 @@ impl Builder {
         };
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
-            None => create_sandbox(&config, self.compile_worker)?,
+            None => create_sandbox(&config, self.compile_worker, self.sts)?,
         };
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
@@ -175,10 +184,15 @@ impl Builder {
 }
 
 /// Warns if the system's limits are too low for the configured handlers.
-fn create_sandbox(config: &Config, worker: Option<CompileWorker>) -> Result<Sandbox> {
+fn create_sandbox(
+    config: &Config,
+    worker: Option<CompileWorker>,
+    sts: Option<Arc<dyn Sts>>,
+) -> Result<Sandbox> {
     let defaults = SandboxSettings::default();
     let compile_mode = worker.map_or(defaults.compile_mode, CompileMode::Worker);
-    let sandbox = Sandbox::new(handlers::sandbox_settings(config, compile_mode))?;
+    let sandbox =
+        Sandbox::new(SandboxSettings { sts, ..handlers::sandbox_settings(config, compile_mode) })?;
 
     let loaded = config.handlers.len().min(defaults.max_loaded);
     for warning in pumphouse_sandbox::check_system_limits(loaded) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_config::{HandlerConfig, Secret, Setting};
+use pumphouse_contract::ports::AwsRole;
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, SecretText};
 
 use crate::error::{Error, Result};
@@ -27,6 +28,7 @@ pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
         config_references: list_references(&grants.config),
         secrets: BTreeMap::new(),
         http: allow_http(&grants.http),
+        aws_role: grants.aws_role.as_ref().map(|arn| AwsRole::new(arn, &handler.name)),
         wasi_async: grants.wasi_async,
     }
 }

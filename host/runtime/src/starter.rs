@@ -92,8 +92,8 @@ impl Starter {
         }
     }
 
-    /// Receiving before the handler has its component and its secrets would cost the messages
-    /// deliveries.
+    /// Receiving before the handler has its component, its secrets and its AWS keys would cost
+    /// the messages deliveries.
     async fn wait_for_handler(&self) -> Option<()> {
         let name = &self.subscription.handler;
         let handler = self.active.handlers.get(name)?;

@@ -71,6 +71,7 @@ mod memory;
 mod os;
 mod pool;
 mod resources;
+mod role;
 mod sandbox;
 mod schedule;
 mod settings;
@@ -88,6 +89,7 @@ pub use file::{Fingerprint, RepeatCounter};
 pub use files::FILES_SECTION;
 pub use handler::{Fallback, LoadedHandler, LoadedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{
     CompileMode, CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings,

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::ports::{AwsRole, Sts};
 pub use pumphouse_contract::settings::{Limits, TenantLimits};
 use pumphouse_http::HttpGrant;
 
@@ -48,6 +49,8 @@ pub struct SandboxSettings {
     pub http_ca_files: Vec<PathBuf>,
     /// The host's admin address. Handlers can't connect to it, whatever their grants.
     pub admin_address: Option<SocketAddr>,
+    /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
+    pub sts: Option<Arc<dyn Sts>>,
 }
 
 impl Default for SandboxSettings {
@@ -65,6 +68,7 @@ impl Default for SandboxSettings {
             scan_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
             admin_address: None,
+            sts: None,
         }
     }
 }
@@ -168,6 +172,9 @@ pub struct Grants {
     pub secrets: BTreeMap<String, SecretText>,
     /// `grants.http`: outgoing HTTP. Without it, every request is denied.
     pub http: Option<HttpGrant>,
+    /// `grants.aws_role`: the role whose keys the handler's AWS SDK gets. It can't change while the
+    /// handler is loaded.
+    pub aws_role: Option<AwsRole>,
     /// `grants.async`: async functions and WASI 0.3. Without it, components that use them are
     /// rejected.
     pub wasi_async: bool,
@@ -181,6 +188,7 @@ impl Default for Grants {
             config_references: BTreeSet::new(),
             secrets: BTreeMap::new(),
             http: None,
+            aws_role: None,
             wasi_async: false,
         }
     }
@@ -196,6 +204,7 @@ impl fmt::Debug for Grants {
             .field("config_references", &self.config_references)
             .field("secrets", &self.secrets)
             .field("http", &self.http)
+            .field("aws_role", &self.aws_role)
             .field("wasi_async", &self.wasi_async)
             .finish()
     }

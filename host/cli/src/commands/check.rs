@@ -13,6 +13,9 @@ use crate::{host, transports};
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     let transports = transports::all();
     let result = pumphouse_config::check(arguments.config.path(), &transports, |handler| {
+        if handler.grants.aws_role.is_some() && transports::sts().is_none() {
+            return Err(pumphouse_sandbox::NO_STS.to_owned());
+        }
         pumphouse_sandbox::check_component(&handler.component, handler.grants.wasi_async)
             .map_err(|error| error.to_string())
     });

@@ -22,7 +22,7 @@ use crate::commands::messages::{self, SavedMessage};
 use crate::commands::render::{indented, result};
 use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
-use crate::host;
+use crate::{host, transports};
 
 const HANDLER: &str = "invoke/handler";
 const GRANTS_HINT: &str =
@@ -106,8 +106,11 @@ async fn load(
         watch: false,
         ..spec
     };
-    let version = sandbox.load(spec).await?.version();
-    Ok((sandbox, version))
+    let handler = sandbox.load(spec).await?;
+    if let Some(problem) = handler.status().problem {
+        bail!("{problem}");
+    }
+    Ok((sandbox, handler.version()))
 }
 
 /// The handler that `--handler` names. Without it: the only one in the file, the only one with this
@@ -180,6 +183,7 @@ fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, Sandb
     let settings = SandboxSettings {
         http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
         admin_address: host.and_then(|host| host.admin_listen),
+        sts: transports::sts(),
         max_instances: 2,
         max_heavy_instances: 2,
         max_memory,

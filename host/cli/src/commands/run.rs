@@ -12,7 +12,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
 use crate::exit::Exit;
-use crate::host;
+use crate::{host, transports};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
     let path = arguments.config.path();
@@ -41,6 +41,7 @@ async fn run_until_stopped(arguments: &Run, loaded: Loaded, watcher: FileWatcher
 
     let builder = Host::builder(loaded.config)
         .compile_worker(host::compile_worker())
+        .sts(transports::sts())
         .paused(arguments.paused);
     let host = tokio::select! {
         started = builder.start() => started?,

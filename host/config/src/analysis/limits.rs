@@ -67,6 +67,7 @@ fn list_grants(handler: &HandlerConfig) -> Vec<String> {
     names.extend(grants.config.keys().map(|name| format!("config.{name}")));
     names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
     names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
+    names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
     names.extend(grants.wasi_async.then(|| "async".to_owned()));
     names
 }

@@ -138,6 +138,8 @@ pub struct Grants {
     pub secrets: BTreeMap<String, Secret>,
     /// The allowed outgoing requests.
     pub http: Vec<HttpRule>,
+    /// The ARN of the AWS role whose keys the handler gets.
+    pub aws_role: Option<String>,
     /// Whether the component may use async functions and WASI 0.3.
     pub wasi_async: bool,
 }
@@ -149,6 +151,7 @@ impl Grants {
             config: table.named_values("config", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
+            aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
             wasi_async: table.optional("async", boolean()).unwrap_or(false),
         };
         for key in table.keys() {
@@ -159,6 +162,22 @@ impl Grants {
         }
         grants
     }
+}
+
+fn parse_role_arn(text: &str) -> Result<String, String> {
+    let is_valid = match text.splitn(6, ':').collect::<Vec<_>>()[..] {
+        ["arn", partition, "iam", "", account, resource] => {
+            partition.starts_with("aws")
+                && account.len() == 12
+                && account.bytes().all(|byte| byte.is_ascii_digit())
+                && resource.strip_prefix("role/").is_some_and(|name| !name.is_empty())
+                && text.bytes().all(|byte| byte.is_ascii_graphic())
+        }
+        _ => false,
+    };
+    // Don't repeat the text, because it may be a key.
+    let expected = "expected a role's ARN, such as \"arn:aws:iam::123456789012:role/orders\"";
+    is_valid.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
 }
 
 fn read_http_rules(grants: &Table<'_>) -> Vec<HttpRule> {

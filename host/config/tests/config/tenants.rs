@@ -22,8 +22,9 @@ fn a_tenant_without_limits_has_the_defaults() {
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
-    let pumphouse_config::Grants { logging, config, secrets, http, wasi_async } = &handler.grants;
-    assert!(!wasi_async);
+    let pumphouse_config::Grants { logging, config, secrets, http, aws_role, wasi_async } =
+        &handler.grants;
+    assert!(!wasi_async && aws_role.is_none());
     assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
 
@@ -41,6 +42,7 @@ reuse_instances = true
 
 [tenants.acme.handlers.orders.grants]
 logging = true
+aws_role = "arn:aws:iam::123456789012:role/team/orders"
 config = { currency = "EUR", "api.key" = { env = "API_KEY" } }
 secrets = { token = { env = "TOKEN" }, "signing key" = { file = "keys/sign" } }
 http = [
@@ -68,6 +70,10 @@ fn every_key_of_tenants_is_read() {
         "GET, HEAD http://*.internal.example:8080 (private addresses too)",
     ];
     assert_eq!(http, expected);
+    assert_eq!(
+        handler.grants.aws_role.as_deref(),
+        Some("arn:aws:iam::123456789012:role/team/orders")
+    );
 }
 
 /// `check` and the admin API show limits and the names of grants, but no values.
@@ -176,6 +182,21 @@ fn a_star_grants_any_public_host_or_all_methods() {
     let error = single_error(&with_grants(r#"http = [{ host = "*", private = true }]"#));
     assert_eq!(error.code, Code::Contradiction);
     assert_eq!(error.key, "tenants.acme.handlers.orders.grants.http[0].private");
+}
+
+#[test]
+fn an_aws_role_is_the_arn_of_a_role() {
+    for arn in [
+        "orders",
+        "arn:aws:iam::123456789012:user/orders",
+        "arn:aws:iam::1234:role/orders",
+        "arn:aws:iam::123456789012:role/",
+        "arn:aws:iam::123456789012:role/orders ",
+        "arn:aws:sts::123456789012:assumed-role/orders/session",
+    ] {
+        let error = single_error(&with_grants(&format!("aws_role = {arn:?}")));
+        assert_eq!(error.code, Code::WrongValue, "{arn}");
+    }
 }
 
 /// A handler inherits its tenant's `cpu`. The error is shown at the tenant or the handler,

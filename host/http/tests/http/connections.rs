@@ -223,6 +223,21 @@ async fn a_tenant_that_holds_all_its_connections_delays_only_itself() {
 }
 
 #[tokio::test]
+async fn a_small_response_frees_its_connection_before_it_is_read() {
+    let server = Server::start();
+    let mut call =
+        Handler::new(&with_few_files(), "acme/orders", &[private(&server.url(""))]).call();
+    let mut unread = Vec::new();
+    for _ in 0..10 {
+        unread.push(call.start(request("GET", &server.url("/chunked"), "")).await.unwrap());
+    }
+
+    for response in unread {
+        assert_eq!(text(response).await, "ok");
+    }
+}
+
+#[tokio::test]
 async fn at_the_limit_of_idle_connections_the_oldest_is_closed() {
     let servers = [Server::start(), Server::start(), Server::start()];
     let rules = servers.each_ref().map(|server| private(&server.url("")));

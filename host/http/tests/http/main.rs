@@ -2,6 +2,7 @@
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod addresses;
+mod aws;
 mod bodies;
 mod client;
 mod connections;

@@ -287,6 +287,7 @@ mod tests {
             "abc".into(),
             crate::files::Bundle::empty(),
             owner,
+            None,
             &HttpClients::default(),
         );
         GuestLog::new(Arc::new(services.unwrap()), &invocation)

@@ -9,6 +9,7 @@ use pumphouse_contract::{Fault, Outcome};
 use pumphouse_http::{HttpClient, HttpClients};
 
 use crate::files::Bundle;
+use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec, SecretText};
 use crate::tenant::Owner;
 use crate::util::escape;
@@ -28,6 +29,7 @@ pub(crate) struct Services {
     pub(crate) bundle: Arc<Bundle>,
     pub(crate) owner: Arc<Owner>,
     pub(crate) http: Arc<HttpClient>,
+    pub(crate) role: Option<Arc<AssumedRole>>,
     pub(crate) redactor: Redactor,
     warnings: Mutex<Vec<String>>,
 }
@@ -40,11 +42,13 @@ impl Services {
         digest: Arc<str>,
         bundle: Arc<Bundle>,
         owner: Arc<Owner>,
+        role: Option<Arc<AssumedRole>>,
         clients: &HttpClients,
     ) -> Result<Self, String> {
         let grant = spec.grants.http.clone().unwrap_or_default();
-        let http = Arc::new(clients.create(&spec.name, &grant)?);
-        let redactor = Redactor::from_grants(&spec.grants);
+        let aws = role.as_ref().map(|role| role.endpoint().clone());
+        let http = Arc::new(clients.create(&spec.name, &grant)?.with_aws(aws));
+        let redactor = Redactor { role: role.clone(), ..Redactor::from_grants(&spec.grants) };
         if !redactor.too_short.is_empty() {
             tracing::warn!(
                 handler = spec.name,
@@ -53,7 +57,7 @@ impl Services {
             );
         }
 
-        Ok(Self { spec, digest, bundle, owner, http, redactor, warnings: Mutex::default() })
+        Ok(Self { spec, digest, bundle, owner, http, role, redactor, warnings: Mutex::default() })
     }
 
     /// Logs each problem once. Otherwise, the operator might never learn about it.
@@ -77,6 +81,8 @@ pub(crate) struct Redactor {
     replacements: Vec<(SecretText, String)>,
     /// The names of secrets that are too short to redact.
     too_short: Vec<String>,
+    /// Its keys change while a version runs, so it has a separate redactor.
+    role: Option<Arc<AssumedRole>>,
 }
 
 impl Redactor {
@@ -90,7 +96,7 @@ impl Redactor {
     }
 
     /// Takes pairs of names and values.
-    fn new<'a>(values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+    pub(crate) fn new<'a>(values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let mut redactor = Self::default();
         for (name, value) in values {
             let lines = value.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -110,12 +116,16 @@ impl Redactor {
 
     /// The length of the longest value in bytes, or 0 if there is none.
     pub(crate) fn max_secret_len(&self) -> usize {
-        self.replacements.first().map_or(0, |(value, _)| value.expose().len())
+        let own = self.replacements.first().map_or(0, |(value, _)| value.expose().len());
+        own.max(self.role.as_ref().map_or(0, |role| role.redactor().max_secret_len()))
     }
 
     /// Replaces all secrets in a text.
     pub(crate) fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let mut text = Cow::Borrowed(text);
+        let mut text = match &self.role {
+            Some(role) => role.redactor().redact(text),
+            None => Cow::Borrowed(text),
+        };
         for (value, placeholder) in &self.replacements {
             if text.contains(value.expose()) {
                 text = Cow::Owned(text.replace(value.expose(), placeholder));

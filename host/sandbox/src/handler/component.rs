@@ -16,6 +16,7 @@ use crate::file::Fingerprint;
 use crate::files::Bundle;
 use crate::pool::Pool;
 use crate::resources::{LoadedComponent, Resources};
+use crate::role::AssumedRole;
 use crate::settings::HandlerSpec;
 use crate::tenant::Owner;
 use crate::worlds::compat::Incompatibility;
@@ -36,6 +37,7 @@ pub(super) struct HandlerContext {
     pub(super) resources: Arc<Resources>,
     pub(super) spec: Arc<HandlerSpec>,
     pub(super) owner: Arc<Owner>,
+    pub(super) role: Option<Arc<AssumedRole>>,
     /// Limits the handler's concurrent calls.
     pub(super) call_limit: Arc<Semaphore>,
     /// The digest of the new version that is being compiled.

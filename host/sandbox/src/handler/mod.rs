@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use crate::errors::ComponentError;
 use crate::file::{Fingerprint, RepeatCounter};
 use crate::resources::Resources;
+use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
 use component::HandlerContext;
 use version::NoVersion;
@@ -89,6 +90,10 @@ impl LoadedHandler {
         let fingerprint = Fingerprint::read(&spec.component);
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
+        let role = spec.grants.aws_role.as_ref().map(|role| {
+            let sts = resources.settings.sts.clone();
+            Arc::new(AssumedRole::start(&spec.name, role, sts, &resources.guest_runtime))
+        });
         let spec = Arc::new(spec);
         let handler = Arc::new(Self {
             grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None }),
@@ -96,6 +101,7 @@ impl LoadedHandler {
                 resources,
                 spec,
                 owner,
+                role,
                 call_limit,
                 compiling: Mutex::default(),
             }),
@@ -108,11 +114,17 @@ impl LoadedHandler {
         let first_load = handler.clone().load_first(fingerprint, fallback.clone());
         let task = handler.context.resources.guest_runtime.spawn(first_load);
         let max_wait = fallback.as_ref().map_or(Duration::MAX, |fallback| fallback.timeout);
+        let started = Instant::now();
         if let Ok(result) = timeout(max_wait, task).await {
             result.unwrap_or(Err(ComponentError::ShutDown))?;
         } else if let Some(fallback) = fallback {
             tracing::debug!(handler = handler.name(), "handler still loading");
             handler.use_fallback(fallback).await;
+        }
+
+        if let Some(role) = &handler.context.role {
+            let max_wait = max_wait.saturating_sub(started.elapsed());
+            let _ = timeout(max_wait, role.wait_for_first_attempt()).await;
         }
 
         Ok(handler)
@@ -190,16 +202,19 @@ impl LoadedHandler {
         }
     }
 
-    /// Whether the handler has a component, and has had the values of its secrets at least once.
+    /// Whether the handler has a component and the keys of its AWS role, and has had the values of
+    /// its secrets at least once.
     #[must_use]
     pub fn is_callable(&self) -> bool {
         let GrantsState { spec, problem } = &*self.grants.lock();
         let has_values = !spec.grants.secrets.is_empty() || spec.grants.config.is_some();
-        self.current().is_some() && (has_values || problem.is_none())
+        let has_keys = self.context.role.as_ref().is_none_or(|role| role.is_usable());
+        self.current().is_some() && has_keys && (has_values || problem.is_none())
     }
 
     fn grants_problem(&self) -> Option<String> {
-        self.grants.lock().problem.clone()
+        let problem = self.grants.lock().problem.clone();
+        problem.or_else(|| self.context.role.as_ref()?.problem())
     }
 
     /// Stops listing and watching the handler. It can still be called. A compilation continues
@@ -356,6 +371,12 @@ impl Handler for LoadedHandler {
     }
 
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
-        Box::pin(self.context.owner.tenant.concurrency.wait_for_capacity())
+        Box::pin(async {
+            // Without keys, every call would fail and cost its message a delivery.
+            if let Some(role) = &self.context.role {
+                role.wait_until_usable().await;
+            }
+            self.context.owner.tenant.concurrency.wait_for_capacity().await
+        })
     }
 }

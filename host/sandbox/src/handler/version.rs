@@ -34,11 +34,12 @@ impl LoadedVersion {
         component: Arc<LazyComponent>,
         spec: &Arc<HandlerSpec>,
     ) -> Result<Arc<Self>, ComponentError> {
-        let HandlerContext { resources, owner, .. } = &*component.handler;
+        let HandlerContext { resources, owner, role, .. } = &*component.handler;
         let digest = component.digest.clone();
         let bundle = component.bundle.clone();
+        let clients = &resources.http_clients;
         let services =
-            Services::new(spec.clone(), digest, bundle, owner.clone(), &resources.http_clients);
+            Services::new(spec.clone(), digest, bundle, owner.clone(), role.clone(), clients);
         let services = Arc::new(services.map_err(ComponentError::Host)?);
         let instances = WarmPool::new(component.pool.clone(), services.clone());
         let context = Arc::new(VersionContext { instances, component, services });

@@ -9,6 +9,7 @@
 )]
 
 mod async_handlers;
+mod aws_role;
 #[allow(dead_code, reason = "shared with the other tests of the sandbox")]
 #[path = "../sandbox/common.rs"]
 mod common;

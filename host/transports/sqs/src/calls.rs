@@ -23,7 +23,7 @@ where
     with_timeout(timeout, call.map_err(|error| from_sdk(&error)))
 }
 
-fn from_sdk<E>(error: &SdkError<E, HttpResponse>) -> CallError
+pub(crate) fn from_sdk<E>(error: &SdkError<E, HttpResponse>) -> CallError
 where
     E: ProvideErrorMetadata + Error + 'static,
 {

@@ -128,6 +128,14 @@ impl Sqs {
     }
 }
 
+/// The SDK's configuration with the host's own identity and region, from the environment alone.
+pub(crate) async fn load_default_config() -> Result<SdkConfig, SqsError> {
+    let settings = SqsSettings::default();
+    check_variables(&UNTRIMMED_VARIABLES)?;
+    let trust = http::load_trust_store(profile_name(&settings)).await?;
+    load_config(&settings, &trust).await
+}
+
 fn is_http_url(endpoint: &str) -> bool {
     ["http://", "https://"].iter().any(|scheme| {
         endpoint.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty() && !rest.contains(' '))

@@ -20,6 +20,8 @@
 //!   after its receive.
 //! - A dead letter has its metadata in one attribute,
 //!   `pumphouse`.
+//!
+//! [`StsClient`] assumes the handlers' roles. It is here because it shares the SDK and its setup.
 
 mod calls;
 mod client;
@@ -34,6 +36,7 @@ mod settings;
 mod settle;
 mod sink;
 mod source;
+mod sts;
 mod transport;
 mod wire;
 
@@ -50,6 +53,7 @@ pub use crate::settings::{
 use crate::sink::SqsSink;
 pub use crate::source::CAPABILITIES;
 use crate::source::SqsSource;
+pub use crate::sts::StsClient;
 pub use crate::transport::SqsTransport;
 pub use crate::wire::aws_cli::AwsCliMessage;
 pub use crate::wire::incoming::broker_count;

@@ -3,6 +3,7 @@
 mod answers;
 mod deploy;
 mod isolation;
+mod network;
 mod resources;
 
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use crate::row::{Component, Expected, Row, body};
 
 /// All rows, in the order of the table.
 pub(crate) fn all() -> Vec<Row> {
-    [resources::rows(), answers::rows(), isolation::rows(), deploy::rows()]
+    [resources::rows(), answers::rows(), isolation::rows(), network::rows(), deploy::rows()]
         .into_iter()
         .flatten()
         .collect()

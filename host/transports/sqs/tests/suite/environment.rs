@@ -21,13 +21,18 @@ use tokio::net::TcpListener;
 use crate::common::{self, LEASE, ack, outgoing, receive_one, settings, unique};
 
 /// Set only in child processes, to the name of the queue.
-const CHILD: &str = "PUMPHOUSE_TEST_QUEUE";
+pub(crate) const CHILD: &str = "PUMPHOUSE_TEST_QUEUE";
 
 /// Runs a test of this binary again in a child process, with only these variables.
 fn run_in_child(test: &str, variables: &[(&str, &str)]) {
+    run_path_in_child(&format!("environment::{test}"), variables);
+}
+
+/// The same for a test of any module.
+pub(crate) fn run_path_in_child(path: &str, variables: &[(&str, &str)]) {
     let binary = std::env::current_exe().expect("this binary");
     let mut child = Command::new(binary);
-    child.args(["--exact", &format!("environment::{test}"), "--nocapture"]).env_clear();
+    child.args(["--exact", path, "--nocapture"]).env_clear();
     child.env("PATH", std::env::var_os("PATH").unwrap_or_default());
     // No test may ask an instance metadata service for a region or credentials.
     child.env("AWS_EC2_METADATA_DISABLED", "true").env(CHILD, unique("environment"));

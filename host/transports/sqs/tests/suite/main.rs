@@ -1,4 +1,4 @@
-//! Tests against fauxqs and ElasticMQ. The delivery rules are tested in the conformance suite.
+//! Tests against fauxqs, ElasticMQ and moto. The delivery rules are tested in the conformance suite.
 
 #![allow(
     clippy::expect_used,
@@ -15,4 +15,5 @@ mod environment;
 mod faults;
 mod provisioning;
 mod publishing;
+mod roles;
 mod topics;

@@ -1,0 +1,97 @@
+//! Gives a handler's AWS SDK the keys of its role, in the way that ECS does. The host answers the
+//! request itself, so there is no port that others could reach.
+
+use std::fmt;
+
+use bytes::Bytes;
+use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue};
+use http::{Method, Request, Response, StatusCode};
+use http_body_util::{BodyExt as _, Full};
+use jiff::Timestamp;
+use parking_lot::Mutex;
+use pumphouse_contract::ports::AwsKeys;
+use serde_json::json;
+use wasmtime_wasi_http::{Error, WasiBody};
+
+use crate::grant::HttpScheme;
+use crate::target::Target;
+
+/// The SDKs accept plain HTTP only for a few addresses. All of them accept this one.
+const HOST: &str = "169.254.170.2";
+const URL: &str = "http://169.254.170.2/credentials";
+
+/// Answers one handler's requests for its keys.
+pub struct AwsEndpoint {
+    /// A request needs this token, so that a sender who chooses a URL can't get the keys.
+    token: String,
+    /// The latest keys, as JSON.
+    document: Mutex<Option<Bytes>>,
+}
+
+impl Default for AwsEndpoint {
+    /// Has a random token, and no keys yet.
+    fn default() -> Self {
+        Self { token: format!("{:032x}", rand::random::<u128>()), document: Mutex::default() }
+    }
+}
+
+impl AwsEndpoint {
+    /// The environment variables that lead the SDKs here.
+    pub fn variables(&self) -> [(&'static str, &str); 2] {
+        [
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", URL),
+            ("AWS_CONTAINER_AUTHORIZATION_TOKEN", &self.token),
+        ]
+    }
+
+    /// The secret that a request must have in its `authorization` header.
+    pub fn token(&self) -> &str {
+        &self.token
+    }
+
+    /// Later requests get these keys.
+    pub fn set_keys(&self, keys: &AwsKeys) {
+        let expires = Timestamp::try_from(keys.expires).unwrap_or(Timestamp::MAX);
+        let document = json!({
+            "AccessKeyId": keys.access_key_id,
+            "SecretAccessKey": keys.secret_access_key,
+            "Token": keys.session_token,
+            "Expiration": format!("{expires:.0}"),
+        });
+        *self.document.lock() = Some(document.to_string().into());
+    }
+
+    /// Returns `None` unless this is a request for the keys, with the token.
+    pub(crate) fn answer<B>(
+        &self,
+        target: &Target,
+        request: &Request<B>,
+    ) -> Option<Response<WasiBody>> {
+        let is_endpoint =
+            target.host == HOST && (target.scheme, target.port) == (HttpScheme::Http, 80);
+        let has_token = || request.headers().get(AUTHORIZATION).is_some_and(|it| *it == self.token);
+        if !is_endpoint || request.method() != Method::GET || !has_token() {
+            return None;
+        }
+
+        let (status, body) = match self.document.lock().clone() {
+            Some(document) => (StatusCode::OK, document),
+            None => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                r#"{"message":"the role has no keys yet"}"#.into(),
+            ),
+        };
+        let length = body.len();
+        let mut response = Response::new(Full::new(body).map_err(Error::from).boxed_unsync());
+        *response.status_mut() = status;
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        response.headers_mut().insert(CONTENT_LENGTH, length.into());
+        Some(response)
+    }
+}
+
+impl fmt::Debug for AwsEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AwsEndpoint").finish_non_exhaustive()
+    }
+}

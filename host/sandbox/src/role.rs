@@ -1,0 +1,192 @@
+//! A handler's AWS role: gets its keys, and renews them before they expire. See docs/adr/0039.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime};
+
+use arc_swap::ArcSwap;
+use pumphouse_contract::ports::{AwsKeys, AwsRole, Sts};
+use pumphouse_http::AwsEndpoint;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::guest::Redactor;
+
+const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// Timers stop while a machine sleeps, so long waits check the wall clock this often.
+const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Keys are renewed halfway, so older ones than these have expired.
+const MASKED_KEYS: usize = 3;
+
+/// Why a host without an [`Sts`] gives no handler a role.
+pub const NO_STS: &str = "this build can't assume AWS roles; build it with the feature `sqs`";
+
+/// A role that all versions of one handler share. Dropping it ends the renewals.
+#[derive(Debug)]
+pub(crate) struct AssumedRole {
+    shared: Arc<Shared>,
+    _renewals: AbortOnDropHandle<()>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    endpoint: Arc<AwsEndpoint>,
+    redactor: ArcSwap<Redactor>,
+    region: OnceLock<String>,
+    state: watch::Sender<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Until when new calls may start. `None` before the first keys.
+    usable_until: Option<SystemTime>,
+    /// Why the last attempt failed.
+    error: Option<String>,
+}
+
+impl State {
+    fn is_usable(&self) -> bool {
+        self.usable_until.is_some_and(|until| SystemTime::now() < until)
+    }
+
+    fn was_tried(&self) -> bool {
+        self.usable_until.is_some() || self.error.is_some()
+    }
+}
+
+impl AssumedRole {
+    pub(crate) fn start(
+        handler: &str,
+        role: &AwsRole,
+        sts: Option<Arc<dyn Sts>>,
+        runtime: &Handle,
+    ) -> Self {
+        let shared = Arc::new(Shared::default());
+        let renewer = Renewer {
+            handler: handler.to_owned(),
+            role: role.clone(),
+            shared: shared.clone(),
+            recent_keys: VecDeque::new(),
+        };
+        Self { shared, _renewals: AbortOnDropHandle::new(runtime.spawn(renewer.run(sts))) }
+    }
+
+    pub(crate) fn endpoint(&self) -> &Arc<AwsEndpoint> {
+        &self.shared.endpoint
+    }
+
+    /// Masks the current and the previous keys.
+    pub(crate) fn redactor(&self) -> Arc<Redactor> {
+        self.shared.redactor.load_full()
+    }
+
+    /// The host's region. `None` before the first keys.
+    pub(crate) fn region(&self) -> Option<&str> {
+        self.shared.region.get().map(String::as_str)
+    }
+
+    /// Whether there are keys that will last for a call.
+    pub(crate) fn is_usable(&self) -> bool {
+        self.shared.state.borrow().is_usable()
+    }
+
+    pub(crate) async fn wait_until_usable(&self) {
+        if !self.is_usable() {
+            let _ = self.shared.state.subscribe().wait_for(State::is_usable).await;
+        }
+    }
+
+    pub(crate) async fn wait_for_first_attempt(&self) {
+        let _ = self.shared.state.subscribe().wait_for(State::was_tried).await;
+    }
+
+    /// Why the keys are missing, or can't be renewed.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let state = self.shared.state.borrow();
+        let waiting = || "its AWS role has no valid keys yet".to_owned();
+        state.error.clone().or_else(|| (!state.is_usable()).then(waiting))
+    }
+}
+
+struct Renewer {
+    handler: String,
+    role: AwsRole,
+    shared: Arc<Shared>,
+    recent_keys: VecDeque<AwsKeys>,
+}
+
+impl Renewer {
+    async fn run(mut self, sts: Option<Arc<dyn Sts>>) {
+        let Some(sts) = sts else { return self.report_failure(NO_STS) };
+
+        let mut retry_delay = MIN_RETRY_DELAY;
+        loop {
+            match sts.assume_role(&self.role).await.and_then(|keys| self.publish(keys)) {
+                Ok(renew_at) => {
+                    retry_delay = MIN_RETRY_DELAY;
+                    sleep_until(renew_at).await;
+                }
+                Err(error) => {
+                    self.report_failure(&error);
+                    sleep(retry_delay).await;
+                    retry_delay = (retry_delay * 2).min(MAX_RETRY_DELAY);
+                }
+            }
+        }
+    }
+
+    /// Gives the handler new keys, and returns when to renew them.
+    fn publish(&mut self, keys: AwsKeys) -> Result<SystemTime, String> {
+        let lifetime = keys.expires.duration_since(SystemTime::now());
+        let lifetime = lifetime.map_err(|_| "the new keys have expired; check the host's clock")?;
+
+        // Mask the keys before the guest can see them.
+        self.recent_keys.truncate(MASKED_KEYS - 1);
+        self.recent_keys.push_front(keys.clone());
+        self.shared.redactor.store(Arc::new(self.new_redactor()));
+        self.shared.endpoint.set_keys(&keys);
+        self.shared.region.get_or_init(|| keys.region);
+
+        // For keys of an hour, this leaves five minutes to the calls that have started.
+        let usable_until = Some(keys.expires - lifetime / 12);
+        let previous = self.shared.state.send_replace(State { usable_until, error: None });
+        if previous.usable_until.is_none() || previous.error.is_some() {
+            tracing::info!(handler = self.handler, role = self.role.arn, "AWS role assumed");
+        }
+
+        // The SDKs ask again up to 15 minutes before the expiry, and must get new keys by then.
+        Ok(keys.expires - lifetime / 2)
+    }
+
+    fn new_redactor(&self) -> Redactor {
+        let keys = self.recent_keys.iter().flat_map(|keys| {
+            [
+                ("AWS_ACCESS_KEY_ID", keys.access_key_id.as_str()),
+                ("AWS_SECRET_ACCESS_KEY", &keys.secret_access_key),
+                ("AWS_SESSION_TOKEN", &keys.session_token),
+            ]
+        });
+        let token = ("AWS_CONTAINER_AUTHORIZATION_TOKEN", self.shared.endpoint.token());
+        Redactor::new(keys.chain([token]))
+    }
+
+    /// Logs only the first of several failures in a row.
+    fn report_failure(&self, error: &str) {
+        let problem = format!("can't assume {}: {error}", self.role.arn);
+        if self.shared.state.borrow().error.is_none() {
+            tracing::warn!(handler = self.handler, problem, "AWS role not assumed");
+        }
+        self.shared.state.send_modify(|state| state.error = Some(problem));
+    }
+}
+
+async fn sleep_until(time: SystemTime) {
+    while let Ok(remaining) = time.duration_since(SystemTime::now()) {
+        sleep(remaining.min(CLOCK_INTERVAL)).await;
+    }
+}

@@ -1,0 +1,130 @@
+//! A handler's AWS role. The real STS is tested in `pumphouse-sqs`; this one fails on demand and
+//! issues short-lived keys.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::time::{Duration, SystemTime};
+
+use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts};
+use pumphouse_sandbox::{HandlerSpec, HttpGrant, InstancePolicy, Sandbox, SandboxSettings};
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::common::{self, eventually};
+use crate::http::{echo_server, grant, rule, run, spec};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+const MOMENT: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Default)]
+struct TestSts {
+    /// The first keys last only a moment.
+    short_lived: usize,
+    fails: AtomicBool,
+    issued: AtomicUsize,
+}
+
+impl Sts for TestSts {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+        Box::pin(async {
+            if self.fails.load(SeqCst) {
+                return Err("AccessDenied".to_owned());
+            }
+
+            let number = self.issued.fetch_add(1, SeqCst);
+            self.fails.store(number < self.short_lived, SeqCst);
+            Ok(AwsKeys {
+                access_key_id: format!("key-id-{number}-hidden"),
+                secret_access_key: format!("secret-{number}-hidden"),
+                session_token: format!("session-{number}-hidden"),
+                expires: SystemTime::now() + if number < self.short_lived { MOMENT } else { HOUR },
+                region: "eu-west-1".into(),
+            })
+        })
+    }
+}
+
+fn sandbox(sts: Option<Arc<dyn Sts>>) -> Sandbox {
+    Sandbox::new(SandboxSettings { sts, max_instances: 2, ..common::settings() }).unwrap()
+}
+
+fn with_role(name: &str, grant: HttpGrant) -> HandlerSpec {
+    let mut spec = HandlerSpec { instances: Some(InstancePolicy::Reused), ..spec(name, grant) };
+    spec.grants.aws_role = Some(AwsRole::new("arn:aws:iam::123456789012:role/orders", &spec.name));
+    spec
+}
+
+fn ask_for_keys() -> String {
+    let headers = [["authorization", "$AWS_CONTAINER_AUTHORIZATION_TOKEN"]];
+    json!({ "requests": [{ "authority": "169.254.170.2", "headers": headers }] }).to_string()
+}
+
+/// Lets the guest send these values to a server that repeats them.
+fn echo(server: std::net::SocketAddr, values: &[&str]) -> String {
+    let headers: Vec<_> = values.iter().map(|value| ["x", value]).collect();
+    json!({ "requests": [{ "authority": server, "headers": headers }] }).to_string()
+}
+
+#[tokio::test]
+async fn a_handler_gets_its_keys_without_a_rule_and_they_are_masked() {
+    let sandbox = sandbox(Some(Arc::new(TestSts::default())));
+    let handler = sandbox.load(with_role("role", HttpGrant::default())).await.unwrap();
+    assert_eq!((handler.is_callable(), handler.status().problem), (true, None));
+
+    let answer = run(&handler, &ask_for_keys()).await;
+    for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"] {
+        assert!(answer.contains(&format!("[secret {name}]")), "{answer}");
+    }
+    assert!(!answer.contains("hidden"), "{answer}");
+
+    let other = sandbox.load(spec("no-role", HttpGrant::default())).await.unwrap();
+    assert!(run(&other, &ask_for_keys()).await.contains("HttpRequestDenied"));
+}
+
+#[tokio::test]
+async fn the_region_is_the_hosts_unless_the_handler_sets_one() {
+    let server = echo_server().await;
+    let sandbox = sandbox(Some(Arc::new(TestSts::default())));
+
+    for (setting, region) in
+        [("OTHER", "eu-west-1"), ("AWS_REGION", "us-east-2"), ("AWS_DEFAULT_REGION", "us-east-2")]
+    {
+        let mut spec = with_role("role-region", grant(vec![rule("127.0.0.1", server.port())]));
+        spec.grants.config = Some([(setting.into(), "us-east-2".into())].into());
+        let handler = sandbox.load(spec).await.unwrap();
+
+        let answer = run(&handler, &echo(server, &["$AWS_REGION", "$AWS_DEFAULT_REGION"])).await;
+        assert!(answer.contains(&format!("x={region} x={region}")), "{setting}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn while_keys_cannot_be_renewed_no_message_is_received_and_the_status_says_why() {
+    let server = echo_server().await;
+    let sts = Arc::new(TestSts { short_lived: 1, ..TestSts::default() });
+    let sandbox = sandbox(Some(sts.clone()));
+    let spec = with_role("role-renewed", grant(vec![rule("127.0.0.1", server.port())]));
+    let handler = sandbox.load(spec).await.unwrap();
+
+    let problem = "can't assume arn:aws:iam::123456789012:role/orders: AccessDenied";
+    eventually("the keys expire", || !handler.is_callable()).await;
+    eventually("the status says why", || handler.status().problem.as_deref() == Some(problem))
+        .await;
+    let mut room = handler.wait_for_room();
+    assert!(timeout(MOMENT, &mut room).await.is_err());
+
+    sts.fails.store(false, SeqCst);
+    timeout(Duration::from_secs(60), room).await.unwrap();
+    assert_eq!((handler.is_callable(), handler.status().problem), (true, None));
+
+    let answer = run(&handler, &echo(server, &["secret-0-hidden", "secret-1-hidden"])).await;
+    assert_eq!(answer.matches("[secret AWS_SECRET_ACCESS_KEY]").count(), 2, "{answer}");
+}
+
+#[tokio::test]
+async fn a_host_that_cannot_assume_roles_says_what_it_lacks() {
+    let sandbox = sandbox(None);
+    let handler = sandbox.load(with_role("role-missing", HttpGrant::default())).await.unwrap();
+    assert!(!handler.is_callable());
+    assert!(handler.status().problem.unwrap().contains("build it with the feature `sqs`"));
+}

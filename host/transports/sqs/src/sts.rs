@@ -1,0 +1,66 @@
+//! Assumes the handlers' AWS roles.
+
+use std::time::{Duration, SystemTime};
+
+use aws_sdk_sts::Client;
+use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts};
+use tokio::sync::OnceCell;
+use tokio::time::timeout;
+
+use crate::{SqsError, calls, client};
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Calls STS with the identity, region and endpoint that AWS's tools would use on this machine. The
+/// keys last an hour, which is the most that AWS allows if the host's identity is a role too.
+#[derive(Debug, Default)]
+pub struct StsClient {
+    /// Created at the first use, because finding the region takes seconds outside AWS.
+    client: OnceCell<Client>,
+}
+
+impl Sts for StsClient {
+    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+        Box::pin(async {
+            let result = timeout(TIMEOUT, self.request_keys(role)).await;
+            result.unwrap_or_else(|_| Err(format!("no answer from STS within {TIMEOUT:?}")))
+        })
+    }
+}
+
+impl StsClient {
+    async fn request_keys(&self, role: &AwsRole) -> Result<AwsKeys, String> {
+        let client = self.client.get_or_try_init(connect).await?;
+        let request = client
+            .assume_role()
+            .role_arn(&role.arn)
+            .role_session_name(&role.session_name)
+            .external_id(&role.external_id);
+        let answer = request.send().await.map_err(|error| {
+            let text = calls::from_sdk(&error).text;
+            match error.raw_response() {
+                Some(response) => format!("STS answered {}: {text}", response.status()),
+                None => text,
+            }
+        })?;
+
+        let keys = answer.credentials.ok_or("the answer of STS contains no keys")?;
+        Ok(AwsKeys {
+            access_key_id: keys.access_key_id,
+            secret_access_key: keys.secret_access_key,
+            session_token: keys.session_token,
+            expires: SystemTime::try_from(keys.expiration).map_err(|error| error.to_string())?,
+            region: client.config().region().map(ToString::to_string).unwrap_or_default(),
+        })
+    }
+}
+
+async fn connect() -> Result<Client, String> {
+    match client::load_default_config().await {
+        Ok(config) => Ok(Client::new(&config)),
+        Err(SqsError::NoRegion) => {
+            Err("the host has no region; set AWS_REGION, or a region in the profile".to_owned())
+        }
+        Err(error) => Err(error.to_string()),
+    }
+}

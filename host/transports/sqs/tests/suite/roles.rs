@@ -1,0 +1,57 @@
+//! Assumes roles at moto, which checks signatures and the external id.
+
+use std::time::{Duration, SystemTime};
+
+use pumphouse_contract::ports::{AwsRole, Sts};
+use pumphouse_sqs::StsClient;
+use pumphouse_test_brokers::Moto;
+
+use crate::environment::{CHILD, run_path_in_child};
+
+const ARN: &str = "arn:aws:iam::123456789012:role/orders";
+
+const CREATE_ROLE: &str = r#"
+import json
+statement = {
+    "Effect": "Allow",
+    "Principal": {"AWS": "arn:aws:iam::123456789012:user/admin"},
+    "Action": "sts:AssumeRole",
+    "Condition": {"StringEquals": {"sts:ExternalId": "pumphouse:acme"}},
+}
+policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+boto3.client("iam").create_role(RoleName="orders", AssumeRolePolicyDocument=policy)
+"#;
+
+#[tokio::test]
+async fn a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant() {
+    if std::env::var(CHILD).is_err() {
+        let moto = Moto::start().await.expect("moto");
+        moto.boto3(CREATE_ROLE).expect("a role");
+        let variables = moto.variables();
+        return run_path_in_child(
+            "roles::a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant",
+            &variables.each_ref().map(|(name, value)| (*name, value.as_str())),
+        );
+    }
+
+    let sts = StsClient::default();
+    let keys = sts.assume_role(&AwsRole::new(ARN, "acme/orders")).await.expect("keys");
+    assert_ne!(keys.access_key_id, std::env::var("AWS_ACCESS_KEY_ID").unwrap());
+    assert!(keys.expires > SystemTime::now() + Duration::from_secs(1_800));
+    assert_eq!(keys.region, "us-east-1");
+
+    let error = sts.assume_role(&AwsRole::new(ARN, "evil/orders")).await.unwrap_err();
+    assert!(error.starts_with("STS answered 403"), "{error}");
+}
+
+#[tokio::test]
+async fn a_host_without_a_region_says_what_to_set() {
+    if std::env::var(CHILD).is_err() {
+        let variables = [("AWS_CONFIG_FILE", "/dev/null")];
+        return run_path_in_child("roles::a_host_without_a_region_says_what_to_set", &variables);
+    }
+
+    let role = AwsRole::new(ARN, "acme/orders");
+    let error = StsClient::default().assume_role(&role).await.unwrap_err();
+    assert!(error.contains("set AWS_REGION"), "{error}");
+}
