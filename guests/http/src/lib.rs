@@ -34,11 +34,14 @@ struct Request {
     scheme: String,
     authority: String,
     path: String,
+    /// A value such as `$NAME` stands for an environment variable.
     headers: Vec<(String, String)>,
     /// Length of the body.
     body: usize,
     /// Whether to follow a redirect, as HTTP libraries do.
     follow: bool,
+    /// Whether to keep the response, unread, beyond the end of the call.
+    leak: bool,
     first_byte_ms: Option<u64>,
     between_bytes_ms: Option<u64>,
 }
@@ -53,6 +56,7 @@ impl Default for Request {
             headers: Vec::new(),
             body: 0,
             follow: false,
+            leak: false,
             first_byte_ms: None,
             between_bytes_ms: None,
         }
@@ -111,6 +115,8 @@ fn end(request: &Request, begun: Result<FutureIncomingResponse, String>) -> Answ
 fn begin(request: &Request) -> Result<FutureIncomingResponse, String> {
     let fields = Fields::new();
     for (name, value) in &request.headers {
+        let variable = value.strip_prefix('$').and_then(|name| std::env::var(name).ok());
+        let value = variable.as_ref().unwrap_or(value);
         fields.append(name, value.as_bytes()).map_err(|error| format!("{error:?}"))?;
     }
     if request.body > 0 {
@@ -181,6 +187,10 @@ fn read(request: &Request, response: IncomingResponse) -> Answer {
         return follow(request, &String::from_utf8_lossy(location));
     }
     let mut answer = Answer { status: Some(status), ..Answer::default() };
+    if request.leak {
+        std::mem::forget(response);
+        return answer;
+    }
     let Ok(body) = response.consume() else { return Answer::error("no body") };
     if let Ok(stream) = body.stream() {
         answer.error = read_all(&stream, &mut answer).err();

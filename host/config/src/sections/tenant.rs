@@ -12,7 +12,6 @@ use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
 
-const HTTP_METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 const PLANNED_GRANTS: [&str; 2] = ["publish", "key_value"];
 
 /// `[tenants.<tenant>.limits]`.
@@ -139,6 +138,8 @@ pub struct Grants {
     pub secrets: BTreeMap<String, Secret>,
     /// The allowed outgoing requests.
     pub http: Vec<HttpRule>,
+    /// The ARN of the AWS role whose keys the handler gets.
+    pub aws_role: Option<String>,
     /// Whether the component may use async functions and WASI 0.3.
     pub wasi_async: bool,
 }
@@ -150,6 +151,7 @@ impl Grants {
             config: table.named_values("config", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
+            aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
             wasi_async: table.optional("async", boolean()).unwrap_or(false),
         };
         for key in table.keys() {
@@ -160,6 +162,22 @@ impl Grants {
         }
         grants
     }
+}
+
+fn parse_role_arn(text: &str) -> Result<String, String> {
+    let is_valid = match text.splitn(6, ':').collect::<Vec<_>>()[..] {
+        ["arn", partition, "iam", "", account, resource] => {
+            partition.starts_with("aws")
+                && account.len() == 12
+                && account.bytes().all(|byte| byte.is_ascii_digit())
+                && resource.strip_prefix("role/").is_some_and(|name| !name.is_empty())
+                && text.bytes().all(|byte| byte.is_ascii_graphic())
+        }
+        _ => false,
+    };
+    // Don't repeat the text, because it may be a key.
+    let expected = "expected a role's ARN, such as \"arn:aws:iam::123456789012:role/orders\"";
+    is_valid.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
 }
 
 fn read_http_rules(grants: &Table<'_>) -> Vec<HttpRule> {
@@ -181,17 +199,27 @@ fn read_http_rule(table: &Table<'_>) -> Option<HttpRule> {
     let rule = table.required("host", string("`\"[SCHEME://]HOST[:PORT]\"`", parse));
     let methods = table.optional("methods", http_methods());
     let private = table.optional("private", boolean()).unwrap_or(false);
+    if private && rule.as_ref().is_some_and(|rule| rule.host.is_any()) {
+        let message = "`*` allows only public hosts; name each private host in a separate rule";
+        table.error("private", Problem::new(Code::Contradiction, message));
+    }
     rule.map(|rule| HttpRule { methods: methods.unwrap_or(rule.methods), private, ..rule })
 }
 
 fn http_methods() -> Parser<Vec<String>> {
     Parser::new("list of methods, such as `[\"GET\", \"POST\"]`", |value| {
+        let listed = as_strings(value)?;
+        if listed == ["*"] {
+            return Ok(HttpRule::ALL_METHODS.map(str::to_owned).to_vec());
+        }
+
         let mut methods = Vec::new();
-        for method in as_strings(value)? {
-            if !HTTP_METHODS.contains(&method.as_str()) {
-                let expected = HTTP_METHODS.join(", ");
-                let message = format!("unknown method {method:?}; expected one of {expected}");
-                let nearest = nearest(&method, HTTP_METHODS);
+        for method in listed {
+            if !HttpRule::ALL_METHODS.contains(&method.as_str()) {
+                let expected = HttpRule::ALL_METHODS.join(", ");
+                let message =
+                    format!("unknown method {method:?}; expected one of {expected}, or only \"*\"");
+                let nearest = nearest(&method, HttpRule::ALL_METHODS);
                 return Err(Problem::wrong_value(message).with_nearest(nearest));
             }
             if methods.contains(&method) {

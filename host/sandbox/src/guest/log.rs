@@ -287,7 +287,8 @@ mod tests {
             "abc".into(),
             crate::files::Bundle::empty(),
             owner,
-            &HttpClients::new(Vec::new(), None),
+            None,
+            &HttpClients::default(),
         );
         GuestLog::new(Arc::new(services.unwrap()), &invocation)
     }
