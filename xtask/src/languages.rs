@@ -14,7 +14,6 @@ use crate::install::cache;
 use crate::run::{check, root, run};
 use crate::tools::{self, Missing, Tool};
 
-const C_REQUIREMENTS: &str = "host/cli/template/c/requirements.txt";
 const PYTHON_REQUIREMENTS: &str = "host/cli/template/python/requirements.txt";
 
 /// Files that affect the components of all languages.
@@ -36,8 +35,8 @@ const LANGUAGES: [Language; 4] = [
     Language {
         name: "c",
         tool: &tools::C,
-        install: || python_packages(C_REQUIREMENTS).map(drop),
-        sources: &["guests/c", "host/cli/template/c", "host/cli/src/commands/wrap.rs"],
+        install: || check(Command::new("python3").args(["-m", "pip", "--version"])),
+        sources: &["guests/c", "host/cli/src/commands/build", "host/cli/src/commands/wrap.rs"],
         wraps: true,
         build: c,
     },
@@ -45,7 +44,7 @@ const LANGUAGES: [Language; 4] = [
         name: "go",
         tool: &tools::GO,
         install: go_modules,
-        sources: &["guests/go", "host/cli/src/commands/wrap.rs"],
+        sources: &["guests/go", "host/cli/src/commands/build", "host/cli/src/commands/wrap.rs"],
         wraps: true,
         build: go,
     },
@@ -196,50 +195,22 @@ impl Builder {
         Ok(fs::write(fingerprint_file, fingerprint)?)
     }
 
-    fn wrap(&self, module: &Path, component: &Path) -> Result<()> {
-        run(Command::new(&self.pumphouse).arg("wrap").arg(module).arg("--output").arg(component))
+    /// Runs `pumphouse build`. The tests of new projects share its tools and caches.
+    fn build_project(&self, project: &Path, component: &Path) -> Result<()> {
+        let mut build = Command::new(&self.pumphouse);
+        build.arg("build").arg(project).arg("--output").arg(component);
+        run(build.env("XDG_CACHE_HOME", cache().join("user-cache")))
     }
 }
 
 fn c(builder: &Builder, component: &Path) -> Result<()> {
-    compile_c(builder, "probe", &["probe.c", "pricing.c"], &folder().join("probe-c.wasm"))?;
-    compile_c(builder, "orders", &["orders.c"], component)
-}
-
-fn compile_c(builder: &Builder, project: &str, files: &[&str], component: &Path) -> Result<()> {
-    let packages = python_packages(C_REQUIREMENTS)?;
-    let (sources, module) = (root().join("guests/c"), component.with_extension("module"));
-    let mut zig = Command::new("python3");
-    zig.args(["-m", "ziglang", "cc", "-target", "wasm32-wasi", "-std=c11", "-O2", "-g"]);
-    zig.args(["-Wall", "-Wextra", "-Werror", "-UNDEBUG", "-mexec-model=reactor"]);
-    zig.args(["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"]);
-    zig.args(["-D__assert_fail=ph_assert_fail", "-Drand=ph_rand", "-Dsrand=ph_srand"]);
-    zig.args([
-        "-Drandom=ph_random",
-        "-Dsrandom=ph_srandom",
-        "-Dgetenv=ph_getenv",
-        "-Dfopen=ph_fopen",
-    ]);
-    zig.args(["-Xclang", "-fsanitize=null,array-bounds", "-fstack-protector-strong"]);
-    zig.arg("-I").arg(sources.join("sdk"));
-    zig.current_dir(sources.join(project)).args(files);
-    for file in ["sdk/pumphouse.c", "sdk/pumphouse_abi.c", "sdk/ph_json.c"] {
-        zig.arg(sources.join(file));
-    }
-    zig.env("PYTHONPATH", packages)
-        .env("ZIG_GLOBAL_CACHE_DIR", downloads().join("zig"))
-        .env("ZIG_LOCAL_CACHE_DIR", downloads().join("zig"));
-    run(zig.arg("-o").arg(&module))?;
-    builder.wrap(&module, component)
+    builder.build_project(&root().join("guests/c/probe"), &folder().join("probe-c.wasm"))?;
+    builder.build_project(&root().join("guests/c/orders"), component)
 }
 
 fn go(builder: &Builder, component: &Path) -> Result<()> {
-    let module = component.with_extension("module");
-    let mut go = Command::new("go");
-    go.args(["build", "-buildmode=c-shared", "-o"]).arg(&module).arg(".");
-    go.env("GOOS", "wasip1").env("GOARCH", "wasm").current_dir(root().join("guests/go/orders"));
-    run(&mut go)?;
-    builder.wrap(&module, component)
+    builder.build_project(&root().join("guests/go/http"), &folder().join("http-go.wasm"))?;
+    builder.build_project(&root().join("guests/go/orders"), component)
 }
 
 fn ts(builder: &Builder, component: &Path) -> Result<()> {

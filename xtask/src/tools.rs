@@ -163,6 +163,7 @@ pub(crate) const GO: Tool = Tool {
     broker: None,
     tests: &[
         Tests { program: LANGUAGES, filter: "::in_go" },
+        Tests { program: LANGUAGES, filter: "::go::" },
         Tests { program: EMBEDDED, filter: "a_new_go_project" },
     ],
 };

@@ -1,6 +1,7 @@
 /* Exercises the library for tests. The message's ID says how. It isn't part of `orders`, because printing makes
  * instances start more slowly, which would distort the benchmarks. */
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,20 @@ __attribute__((noinline)) static void overflow_stack(ph_text text) {
     puts(memcpy(copy, text.data, text.len));
 }
 
+/* Rejects with the text of a bundled file, after a detour through the temporary folder. */
+static ph_outcome copy_asset(void) {
+    FILE *asset = fopen("/assets/greeting.txt", "r"), *copy = fopen("/tmp/copy.txt", "w+");
+    assert(asset != NULL && copy != NULL);
+    for (int byte; (byte = fgetc(asset)) != EOF;) fputc(byte, copy);
+
+    char text[100] = {0};
+    rewind(copy);
+    assert(fread(text, 1, sizeof text - 1, copy) > 0);
+    fclose(asset);
+    fclose(copy);
+    return ph_reject(PH_NONE, "%s", text);
+}
+
 ph_outcome handle(const ph_message *message) {
     ph_text id = message->id, body = {(const char *)message->body, message->body_len};
     if (ph_is(id, "fail")) return ph_fail("%.*s", (int)body.len, body.data); /* place: fail */
@@ -26,8 +41,9 @@ ph_outcome handle(const ph_message *message) {
     if (ph_is(id, "buffer")) overflow_buffer(body);
     if (ph_is(id, "stack")) overflow_stack(body);
     if (ph_is(id, "pointer")) puts((char *)(1 << 30));
-    if (ph_is(id, "environment")) assert(getenv("TOKEN") != NULL);
-    if (ph_is(id, "file")) assert(fopen("message.json", "r") != NULL);
+    if (ph_is(id, "variable")) return ph_reject(PH_NONE, "%s %s", getenv("pricing_url"), getenv("pricing"));
+    if (ph_is(id, "copy")) return copy_asset();
+    if (ph_is(id, "file") && fopen("probe.c", "r") == NULL) return ph_fail("probe.c: %s", strerror(errno));
     if (ph_is(id, "print")) {
         printf("one\n");
         printf("two\n");

@@ -1,7 +1,7 @@
 /* The messages that a Pumphouse handler receives, the answers that it gives, and the services that it can use.
  *
  * Define the function `handle`. For tests, compile it together with these sources for your own machine. For Pumphouse,
- * compile it to a WebAssembly module and turn that into a component with `pumphouse wrap`. */
+ * run `pumphouse build`. */
 #ifndef PUMPHOUSE_H
 #define PUMPHOUSE_H
 

@@ -1,7 +1,6 @@
 /* The component model's canonical ABI for `pumphouse:handler@1.0.0`. */
 #include "pumphouse_abi.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -233,22 +232,11 @@ _Noreturn void __ubsan_handle_out_of_bounds_abort(const source_location *at, uin
     ph_crash(at->file, at->line, "array index out of bounds");
 }
 
-/* These replace functions of the C library. The Makefile renames them, because Zig may link the library's first. */
+/* These replace functions of the C library. The build renames them, because Zig may link the library's first. */
 
 _Noreturn void __assert_fail(const char *condition, const char *file, int line, const char *function) {
     (void)function;
     ph_crash(file, line, ph_format("assertion failed: %s", condition));
-}
-
-char *getenv(const char *name) {
-    ph_log(PH_WARN, "getenv(\"%s\"): handlers have no environment variables, so use ph_secret() or ph_setting()", name);
-    return NULL;
-}
-
-FILE *fopen(const char *path, const char *mode) {
-    ph_log(PH_WARN, "fopen(\"%s\", \"%s\"): handlers have no files", path, mode);
-    errno = ENOENT;
-    return NULL;
 }
 
 /* With the library's fixed seed, every message would get the same numbers. */

@@ -11,6 +11,8 @@ import (
 
 var prices map[string]int
 
+var tokenAtStart = os.Getenv("pricing")
+
 // probe exercises the library for tests. The message's ID says how.
 func probe(message *pumphouse.Message) error {
 	switch message.ID {
@@ -42,8 +44,12 @@ func probe(message *pumphouse.Message) error {
 		length, _ := response.Header("Content-Length")
 		return pumphouse.Reject("%d %s", response.Status, length)
 	case "file":
-		_, err := os.Open("message.json")
+		_, err := os.Open("probe.go")
 		return err
+	case "variable":
+		return pumphouse.Reject("%s %s", os.Getenv("pricing_url"), tokenAtStart)
+	case "copy":
+		return copyAsset()
 	case "hold":
 		pumphouse.Hold(2 * time.Second)
 	case "json":
@@ -52,4 +58,21 @@ func probe(message *pumphouse.Message) error {
 		message.Body = make([]byte, 1<<30)
 	}
 	return nil
+}
+
+// copyAsset rejects with the text of a bundled file, after a detour through the temporary folder.
+func copyAsset() error {
+	text, err := os.ReadFile("/assets/greeting.txt")
+	if err != nil {
+		return err
+	}
+
+	copied := os.TempDir() + "/copy.txt"
+	if err := os.WriteFile(copied, text, 0o600); err != nil {
+		return err
+	}
+	if text, err = os.ReadFile(copied); err != nil {
+		return err
+	}
+	return pumphouse.Reject("%s", text)
 }

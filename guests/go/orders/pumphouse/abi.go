@@ -4,6 +4,7 @@ package pumphouse
 
 import (
 	"bytes"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -75,9 +76,13 @@ var startup struct {
 // kept keeps the memory that the host reads or writes from being collected during a call.
 var kept [][]byte
 
-func init() {
-	startup.done = true
-	debug.SetGCPercent(-1)
+func init() { start() }
+
+func start() {
+	if !startup.done {
+		startup.done = true
+		debug.SetGCPercent(-1)
+	}
 }
 
 // Go's garbage collector asks for the time. That would trap while the host writes a message into the component, so
@@ -90,10 +95,18 @@ var (
 	collectAt = uint64(minHeap)
 )
 
-func collect() {
+// release frees what the host has written, which must have been copied, and collects garbage if it is time. It has a
+// second name for net/http, which `pumphouse build` connects to the host.
+//
+//go:linkname release net/http/internal/wasi.release
+func release() {
+	start() // another package may send a request before this one is initialized
+	kept = nil
 	if heapSize() < collectAt {
 		return
 	}
+
+	collectAt = math.MaxUint64 // other goroutines run meanwhile
 	runtime.GC()
 	collectAt = max(2*heapSize(), minHeap)
 }
@@ -119,11 +132,21 @@ func allocate(align, size uint32) unsafe.Pointer {
 	if size == 0 {
 		return unsafe.Pointer(uintptr(align))
 	}
+	// If another goroutine is collecting, this one would otherwise have to help, and ask for the time.
+	pin()
+	defer unpin()
+
 	// The ABI needs an alignment of 8 at most. Go aligns blocks of 8 bytes or more that way.
 	block := make([]byte, max(size, 8))
 	kept = append(kept, block)
 	return unsafe.Pointer(&block[0])
 }
+
+//go:linkname pin runtime.procPin
+func pin() int
+
+//go:linkname unpin runtime.procUnpin
+func unpin()
 
 func pointer(address uint32) unsafe.Pointer { return unsafe.Pointer(uintptr(address)) }
 
@@ -196,8 +219,9 @@ var answer abiResult
 
 //go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
 func handle(from unsafe.Pointer) unsafe.Pointer {
-	collect()
-	outcome := decide(call((*abiMessage)(from).message()))
+	message := (*abiMessage)(from).message()
+	release()
+	outcome := decide(call(message))
 	answer = abiResult{}
 	payload := unsafe.Pointer(&answer.payload)
 	switch outcome.kind {
@@ -284,8 +308,7 @@ type abiFetched struct {
 func abiFetch(method, methodLen, url, urlLen uint32, headers unsafe.Pointer, headerCount uint32, body unsafe.Pointer, bodyLen uint32, to unsafe.Pointer)
 
 func fetch(request Request) (*Response, error) {
-	kept = nil // the message and earlier responses have been copied
-	collect()
+	release()
 	var headers []abiHeader
 	for name, value := range request.Headers {
 		headers = append(headers, abiHeader{textOf(name), textOf(value)})

@@ -1,8 +1,7 @@
 // Package pumphouse has the messages that a Pumphouse handler receives, the answers that it gives, and the services
 // that it can use.
 //
-// `go test` runs handlers natively. To build one, set GOOS=wasip1 and GOARCH=wasm and use -buildmode=c-shared, then turn
-// the module into a component with `pumphouse wrap`.
+// `go test` runs handlers natively. `pumphouse build` turns one into a component.
 package pumphouse
 
 import (

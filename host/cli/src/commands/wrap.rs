@@ -1,6 +1,5 @@
 //! `pumphouse wrap`: turns a module from a C or Go compiler into a component.
 
-use std::collections::HashMap;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -8,20 +7,32 @@ use wasi_preview1_component_adapter_provider::{
     WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME as PREVIEW1,
     WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER as ADAPTER,
 };
-use wasmparser::{KnownCustom, Name, Operator, Parser, Payload};
+use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
 use crate::args::Wrap;
 use crate::commands::read;
-use crate::exit::{Exit, note, print};
+use crate::exit::{Exit, print};
 
 /// The interfaces that a module may use. The component imports only those that the module imports.
-const PACKAGES: [(&str, &str); 3] = [
+const PACKAGES: [(&str, &str); 7] = [
+    ("io.wit", include_str!("../../../../wit/wasi/io.wit")),
+    ("clocks.wit", include_str!("../../../../wit/wasi/clocks.wit")),
+    ("http.wit", include_str!("../../../../wit/wasi/http.wit")),
     ("config.wit", include_str!("../../../../wit/deps/config/config.wit")),
     ("logging.wit", include_str!("../../../../wit/deps/logging/logging.wit")),
     ("handler.wit", include_str!("../../../../wit/handler.wit")),
+    ("world.wit", WORLD),
 ];
+
+const WORLD: &str = "
+    package pumphouse:wrap;
+
+    world wrapped {
+        include pumphouse:handler/handler@1.0.0;
+        import wasi:http/outgoing-handler@0.2.12;
+    }";
 
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
@@ -31,12 +42,6 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     let path = arguments.module.display();
     let component =
         component(&module).with_context(|| format!("can't turn {path} into a component"))?;
-    for function in environment_readers(&module).unwrap_or_default() {
-        note(format!(
-            "warning: {} reads an environment variable; handlers have none, so use pumphouse.Secret or pumphouse.Setting",
-            function.escape_debug()
-        ));
-    }
 
     let output = &arguments.output;
     std::fs::write(output, &component)
@@ -46,7 +51,7 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
 }
 
 /// Creates a component from a module that uses the canonical ABI's export names.
-fn component(module: &[u8]) -> Result<Vec<u8>> {
+pub(super) fn component(module: &[u8]) -> Result<Vec<u8>> {
     match (module.get(..4), module.get(4..8)) {
         (Some(MAGIC), Some(CORE_MODULE)) => {}
         (Some(MAGIC), Some(_)) => bail!("it is already a component"),
@@ -99,47 +104,6 @@ fn without_debug_info(module: &[u8]) -> Result<Vec<u8>> {
     Ok(kept)
 }
 
-/// Finds the functions of Go's package `main` that call `os.Getenv`. At run time, it silently
-/// returns an empty string.
-fn environment_readers(module: &[u8]) -> Result<Vec<&str>> {
-    let mut imports = 0;
-    let mut bodies = Vec::new();
-    let mut names = HashMap::new();
-    for payload in Parser::new(0).parse_all(module) {
-        match payload? {
-            Payload::ImportSection(section) => imports = section.count(), // Go imports only functions
-            Payload::CodeSectionEntry(body) => bodies.push(body),
-            Payload::CustomSection(section) => {
-                let KnownCustom::Name(section) = section.as_known() else { continue };
-                for part in section {
-                    let Name::Function(functions) = part? else { continue };
-                    names.extend(
-                        functions.into_iter().map_while(Result::ok).map(|it| (it.index, it.name)),
-                    );
-                }
-            }
-            _ => {}
-        }
-    }
-
-    let name = |index| names.get(&index).copied().unwrap_or_default();
-    let mut readers = Vec::new();
-    for (index, body) in
-        (imports..).zip(bodies).filter(|(index, _)| name(*index).starts_with("main."))
-    {
-        for operator in body.get_operators_reader()? {
-            if let Operator::Call { function_index } = operator?
-                && matches!(name(function_index), "os.Getenv" | "os.LookupEnv")
-            {
-                readers.push(name(index));
-                break;
-            }
-        }
-    }
-
-    Ok(readers)
-}
-
 fn world() -> Result<(Resolve, WorldId)> {
     let mut resolve = Resolve::default();
     let mut last = None;
@@ -170,18 +134,6 @@ mod tests {
     fn debug_info_is_removed_and_names_stay() {
         let module = b"\0asm\x01\0\0\0\0\x0b\x0a.debug_str\0\x05\x04name";
         assert_eq!(without_debug_info(module).unwrap(), b"\0asm\x01\0\0\0\0\x05\x04name");
-    }
-
-    #[test]
-    fn only_the_handlers_own_calls_of_getenv_are_reported() {
-        let import = b"\x02\x05\x01\0\0\0\0";
-        let functions = b"\x03\x04\x03\0\0\0";
-        // The first two call the import.
-        let code = b"\x0a\x0e\x03\x04\0\x10\0\x0b\x04\0\x10\0\x0b\x02\0\x0b";
-        let names =
-            b"\0\x2b\x04name\x01\x24\x04\0\x09os.Getenv\x01\x06main.a\x02\x06time.b\x03\x06main.c";
-        let module = [MAGIC, CORE_MODULE, import, functions, code, names].concat();
-        assert_eq!(environment_readers(&module).unwrap(), ["main.a"]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Adds advice to a fault if its text shows a typical mistake.
 //!
-//! Host calls can't show these mistakes: standard libraries ask for variables and folders only
-//! once, and Go simulates sockets.
+//! Host calls can't show these mistakes: standard libraries ask for variables only once, a missing
+//! file is often expected, and Go simulates sockets.
 
 use pumphouse_contract::{Fault, FaultKind};
 
@@ -10,25 +10,36 @@ use crate::util::escape;
 
 const MAX_NAMES_BYTES: usize = 200;
 
-const NO_FILES: &str = "handlers have no files";
-const NO_SOCKETS_IN_GO: &str = "handlers have no sockets, so use pumphouse.Fetch";
-const NO_VARIABLES: &str = "handlers have no environment variables, so use secret() or setting()";
+const MISSING_FILE: &str = "a handler has only /tmp and its bundled files, which in Rust, Go and C \
+                            are the project's folder `assets`, as /assets";
+const READ_ONLY: &str = "a handler can write only to /tmp";
+const MISSING_VARIABLE: &str =
+    "add `grants.config.NAME` or `grants.secrets.NAME` to the handler's configuration";
+const NO_SOCKETS_IN_GO: &str =
+    "handlers have no sockets, but net/http works if you build with `pumphouse build`";
 
 /// Errors of the engine and of standard libraries, as they are spelled on WASI.
-const KNOWN_ERRORS: [(&str, &str); 9] = [
+const KNOWN_ERRORS: [(&str, &str); 12] = [
     // C
     ("trapped: uninitialized element", "look for a function pointer or a FILE that is NULL"),
+    // C and Go
+    (": No such file or directory", MISSING_FILE),
+    (": Read-only file system", READ_ONLY),
     // Go
-    ("Bad file number", "handlers have no files, so use go:embed, or time/tzdata for time zones"),
+    ("unknown time zone", "if the name is right, add `import _ \"time/tzdata\"`"),
     ("connect: Connection refused", NO_SOCKETS_IN_GO),
     (":53: write: Connection reset by peer", NO_SOCKETS_IN_GO),
     // Rust, with `?` and with `unwrap`
-    ("(os error 44)", NO_FILES),
-    ("Os { code: 44,", NO_FILES),
+    ("(os error 44)", MISSING_FILE),
+    ("Os { code: 44,", MISSING_FILE),
+    ("(os error 69)", READ_ONLY),
     ("address information: Non-recoverable error", "handlers have no sockets, so use fetch()"),
-    ("environment variable not found", NO_VARIABLES),
-    (": NotPresent (at ", NO_VARIABLES),
+    ("environment variable not found", MISSING_VARIABLE),
+    (": NotPresent (at ", MISSING_VARIABLE),
 ];
+
+/// WASI has another number for a missing file, so this error was quoted from a server.
+const MISSING_FILE_ELSEWHERE: &str = "(os error 2)";
 
 pub(super) fn add_advice(mut fault: Fault, grants: &Grants) -> Fault {
     let text = match fault.last_logs.last() {
@@ -55,6 +66,10 @@ fn find_advice(text: &str, grants: &Grants) -> Option<String> {
     if text.contains("add `grants.secrets.") || text.contains("add `grants.config.") {
         return granted_names(grants);
     }
+    if text.contains(MISSING_FILE_ELSEWHERE) {
+        return None;
+    }
+
     let (_, advice) = KNOWN_ERRORS.iter().find(|(error, _)| text.contains(error))?;
     Some((*advice).to_owned())
 }
@@ -80,8 +95,9 @@ mod tests {
                 "write udp 127.0.0.1:8->[::1]:53: write: Connection reset by peer",
                 Some(NO_SOCKETS_IN_GO),
             ),
-            ("No such file or directory (os error 44)", Some(NO_FILES)),
+            ("No such file or directory (os error 44)", Some(MISSING_FILE)),
             ("500: No such file or directory (os error 2)", None),
+            ("environment variable not found", Some(MISSING_VARIABLE)),
         ] {
             assert_eq!(find_advice(text, &Grants::default()).as_deref(), advice, "{text}");
         }
@@ -89,8 +105,8 @@ mod tests {
 
     #[test]
     fn the_last_line_before_an_exit_gets_advice() {
-        let last_logs = vec!["open a.json: Bad file number".to_owned()];
+        let last_logs = vec!["open a.json: No such file or directory".to_owned()];
         let fault = Fault { last_logs, ..Fault::new(FaultKind::Exit, "ended") };
-        assert!(add_advice(fault, &Grants::default()).detail.contains(NO_FILES));
+        assert!(add_advice(fault, &Grants::default()).detail.contains(MISSING_FILE));
     }
 }

@@ -81,7 +81,7 @@ fn code_blocks(language: &str) -> Vec<String> {
 }
 
 fn component(env: &TestEnv) -> PathBuf {
-    env.path("orders/target/wasm32-wasip2/release/orders.wasm")
+    env.path("orders/orders.wasm")
 }
 
 fn acknowledged(host: &Host) -> f64 {
@@ -94,7 +94,7 @@ fn replace(env: &TestEnv, host: &Host) {
     let text = fs::read_to_string(&source).unwrap();
     assert!(text.contains("1..=100"), "{text}");
     fs::write(&source, text.replace("1..=100", "1..=1000")).unwrap();
-    shell(env, env.path("orders"), "cargo build --release --target wasm32-wasip2");
+    shell(env, env.path("orders"), "pumphouse build");
     let expected = digest(&component(env));
     host.wait_until(TIMEOUT, "the new version", || {
         host.status_of("handlers", "acme/orders")["digest"] == expected.as_str()
@@ -153,8 +153,7 @@ fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
         }
     }
     shell.env("PATH", format!("{}:{path}", programs.display()));
-    // All tests share Zig's compiled standard library.
-    shell.env("ZIG_GLOBAL_CACHE_DIR", root().join("target/test-servers/guests/zig"));
+    // All tests share the compilers, and their compiled standard libraries.
     shell.env("XDG_CACHE_HOME", root().join("target/test-servers/user-cache"));
     shell.env("NO_COLOR", "1").env("PIP_DISABLE_PIP_VERSION_CHECK", "1");
     run_within(COMMAND_TIMEOUT, &mut shell, "").ok()

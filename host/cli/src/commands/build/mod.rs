@@ -4,8 +4,12 @@
 //! compiles only the code, so a change to the files takes effect without compiling.
 
 mod bundle;
+mod c;
+mod go;
 mod project;
+mod rust;
 mod script;
+mod tool;
 
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
@@ -24,14 +28,27 @@ struct Built {
     files: Bundle,
 }
 
+impl Built {
+    /// Bundles the project's folder `assets`. Compiled code needs no other files.
+    fn with_assets(component: Vec<u8>, project: &Project) -> Result<Self> {
+        let mut files = Bundle::default();
+        // Listing a project takes long if it has compiled files that Git doesn't ignore.
+        if project.folder.join("assets").is_dir() {
+            let own = project.own_files()?.into_iter();
+            files.add(&project.folder, own.filter(|path| path.starts_with("assets")));
+        }
+        Ok(Self { component, files })
+    }
+}
+
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
     let Built { mut component, files } = match project.language {
         Language::Python => script::build(&project, "python3", "build.py", &[]),
         Language::JavaScript => script::build(&project, "node", "build.js", &[]),
-        Language::Rust => anyhow::bail!("rust"),
-        Language::Go => anyhow::bail!("go"),
-        Language::C => anyhow::bail!("c"),
+        Language::Rust => rust::build(&project),
+        Language::Go => go::build(&project),
+        Language::C => c::build(&project),
     }?;
     files.append_to(&mut component)?;
 

@@ -57,8 +57,7 @@ const C: Files = &[
     ("pricing.c", guests!("c/probe/pricing.c")),
     ("test.c", template!("c/test.c.in")),
     ("Makefile", template!("c/Makefile.in")),
-    ("requirements.txt", template!("c/requirements.txt")),
-    (".gitignore", "/build\n/.venv\n/state\n*.wasm\n"),
+    (".gitignore", "/build\n/state\n*.wasm\n"),
     ("README.md", template!("c/README.md.in")),
     ("sdk/pumphouse.h", guests!("c/sdk/pumphouse.h")),
     ("sdk/pumphouse.c", guests!("c/sdk/pumphouse.c")),
@@ -74,7 +73,7 @@ const GO: Files = &[
     ("handler.go", template!("go/handler.go.in")),
     ("pricing.go", guests!("go/orders/pricing.go")),
     ("handler_test.go", template!("go/handler_test.go.in")),
-    (".gitignore", "/build\n/state\n*.wasm\n"),
+    (".gitignore", "/state\n*.wasm\n"),
     ("README.md", template!("go/README.md.in")),
     ("pumphouse/pumphouse.go", guests!("go/orders/pumphouse/pumphouse.go")),
     ("pumphouse/errors.go", guests!("go/orders/pumphouse/errors.go")),
@@ -129,24 +128,14 @@ const PYTHON: Files = &[
     ("pumphouse.py", guests!("python/pumphouse.py")),
 ];
 
-const RUST_STEPS: Files = &[
-    ("cargo test", "runs the tests"),
-    ("rustup target add wasm32-wasip2", "once"),
-    ("cargo build --release --target wasm32-wasip2", "builds the component"),
-];
+const RUST_STEPS: Files =
+    &[("cargo test", "runs the tests"), ("pumphouse build", "builds the component")];
 
-const C_STEPS: Files = &[
-    ("make test", "runs the tests"),
-    ("python3 -m venv .venv", "installs the compiler, once"),
-    (".venv/bin/pip install -r requirements.txt", ""),
-    ("make", "builds the component"),
-];
+const C_STEPS: Files =
+    &[("make test", "runs the tests"), ("pumphouse build", "builds the component")];
 
-const GO_STEPS: Files = &[
-    ("go test ./...", "runs the tests"),
-    ("GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o build/module.wasm .", ""),
-    ("pumphouse wrap build/module.wasm --output {component}", "builds the component"),
-];
+const GO_STEPS: Files =
+    &[("go test ./...", "runs the tests"), ("pumphouse build", "builds the component")];
 
 const NPM_STEPS: Files = &[
     ("npm ci --ignore-scripts", "installs the compiler, once"),
@@ -173,17 +162,11 @@ pub(super) struct Project {
 impl Project {
     pub(super) fn of(language: Language) -> Self {
         match language {
-            Language::Rust => Self {
-                files: &[RUST, RUST_SDK],
-                steps: RUST_STEPS,
-                component: "target/wasm32-wasip2/release/{module}.wasm",
-            },
-            Language::C => {
-                Self { files: &[C, WIT], steps: C_STEPS, component: "build/{name}.wasm" }
+            Language::Rust => {
+                Self { files: &[RUST, RUST_SDK], steps: RUST_STEPS, component: "{name}.wasm" }
             }
-            Language::Go => {
-                Self { files: &[GO, WIT], steps: GO_STEPS, component: "build/{name}.wasm" }
-            }
+            Language::C => Self { files: &[C, WIT], steps: C_STEPS, component: "{name}.wasm" },
+            Language::Go => Self { files: &[GO, WIT], steps: GO_STEPS, component: "{name}.wasm" },
             Language::Js => {
                 Self { files: &[JS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
             }
@@ -216,7 +199,6 @@ impl Project {
             .replace("{pricing}", template!("pricing.md.in"))
             .replace("\"orders/pumphouse\"", "\"{name}/pumphouse\"")
             .replace("{component}", self.component)
-            .replace("{module}", &name.replace('-', "_"))
             .replace("{name}", name)
     }
 }
@@ -234,7 +216,7 @@ mod tests {
             let project = Project::of(language);
             let texts = project.files("my-orders").into_iter().map(|(_, text)| text);
             for text in texts.chain(project.steps("my-orders").into_iter().map(|(step, _)| step)) {
-                for placeholder in ["{name}", "{component}", "{deploy}", "{module}"] {
+                for placeholder in ["{name}", "{component}", "{deploy}"] {
                     assert!(!text.contains(placeholder), "{language:?}: {text}");
                 }
             }
@@ -267,6 +249,7 @@ mod tests {
             (guests!("go/orders/pricing.go"), "func"),
             (guests!("c/probe/pricing.c"), "const"),
             (template!("rust/pricing.rs.in"), "use"),
+            (include_str!("../../../../../tests/libraries/rust/others/src/lib.rs"), "fn post"),
         ] {
             let (_, code) = example.split_once(start).unwrap();
             assert!(include_str!("../../../../../docs/handlers.md").contains(code), "{code}");
@@ -291,8 +274,8 @@ mod tests {
     #[test]
     fn the_last_step_calls_the_component_that_the_others_make() {
         for (language, component) in [
-            (Language::Rust, "target/wasm32-wasip2/release/my_orders.wasm"),
-            (Language::Go, "build/my-orders.wasm"),
+            (Language::Rust, "my-orders.wasm"),
+            (Language::Go, "my-orders.wasm"),
             (Language::Python, "my-orders.wasm"),
         ] {
             let steps = Project::of(language).steps("my-orders");

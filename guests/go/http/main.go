@@ -1,0 +1,181 @@
+// Exercises net/http for tests. It isn't part of `orders`, because net/http makes a component much larger.
+//
+// The message's ID names a probe, and the handler rejects the message with the probe's result.
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing/iotest"
+	"time"
+	_ "time/tzdata"
+
+	"orders/pumphouse"
+)
+
+var (
+	server        = os.Getenv("SERVER")
+	answerAtStart = text(http.Get(server + "/hello"))
+)
+
+var probes = map[string]func() string{
+	"start":    func() string { return answerAtStart },
+	"redirect": func() string { return text(http.Get(server + "/redirect")) },
+	"gzip":     func() string { return text(http.Get(server + "/gzip")) },
+	"denied":   func() string { return text(http.Get("https://example.com")) },
+	"packed":   packed,
+	"request":  request,
+	"dialer":   dialer,
+	"refused":  refused,
+	"timeouts": timeouts,
+	"together": together,
+	"dialogue": dialogue,
+	"large":    large,
+	"broken":   broken,
+	"unclosed": unclosed,
+	"zone":     zone,
+}
+
+func init() {
+	pumphouse.Handle(func(message *pumphouse.Message) error {
+		return pumphouse.Reject("%s", probes[message.ID]())
+	})
+}
+
+func main() {}
+
+func text(response *http.Response, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return err.Error()
+	}
+	return string(body)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func packed() string {
+	request := must(http.NewRequest("GET", server+"/gzip", nil))
+	request.Header.Set("Accept-Encoding", "gzip")
+	return fmt.Sprintf("%.2x", text(http.DefaultClient.Do(request)))
+}
+
+// request sends a GET whose body has no known length.
+func request() string {
+	request := must(http.NewRequest("GET", server+"/describe?a=%20b", io.MultiReader(strings.NewReader("body"))))
+	request.Header["X-Tag"] = []string{"one", "two"}
+	request.Header.Set("Connection", "close")
+	response := must(http.DefaultClient.Do(request))
+	return fmt.Sprint(response.Status, " ", response.Header["X-Tag"], " ", text(response, nil))
+}
+
+// dialer uses a transport like that of the AWS SDK.
+func dialer() string {
+	client := http.Client{Transport: &http.Transport{
+		Proxy:           http.ProxyFromEnvironment,
+		DialContext:     (&net.Dialer{}).DialContext,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12},
+	}}
+	return text(client.Get(server + "/hello"))
+}
+
+func refused() string {
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{ServerName: "pinned"}}}
+	return text(client.Get("https://example.com"))
+}
+
+// timeouts waits for headers and for a body that never come.
+func timeouts() string {
+	const limit = 50 * time.Millisecond
+	_, whole := (&http.Client{Timeout: limit}).Get(server + "/silent")
+	_, headers := (&http.Client{Transport: &http.Transport{ResponseHeaderTimeout: limit}}).Get(server + "/silent")
+
+	ctx, cancel := context.WithCancel(context.Background())
+	endless, _ := io.Pipe()
+	response := must(http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, "POST", server+"/echo", endless))))
+	time.AfterFunc(limit, cancel)
+	_, body := io.ReadAll(response.Body)
+
+	return fmt.Sprint(os.IsTimeout(whole), os.IsTimeout(headers), errors.Is(body, context.Canceled))
+}
+
+// together sends requests that the server answers only in groups, while the garbage collector runs.
+func together() string {
+	var answered atomic.Int32
+	var group sync.WaitGroup
+	for range 8 {
+		group.Go(func() {
+			for range 5 {
+				if text(http.Get(server+"/barrier")) == "passed" {
+					answered.Add(1)
+				}
+				runtime.GC()
+			}
+		})
+	}
+	group.Wait()
+	return fmt.Sprint(answered.Load())
+}
+
+// dialogue sends each line only after the echo of the one before.
+func dialogue() (echoed string) {
+	reader, writer := io.Pipe()
+	defer writer.Close()
+	response := must(http.Post(server+"/echo", "text/plain", reader))
+	defer response.Body.Close()
+
+	lines := bufio.NewScanner(response.Body)
+	for _, line := range []string{"one", "two"} {
+		fmt.Fprintln(writer, line)
+		lines.Scan()
+		echoed += lines.Text()
+	}
+	return echoed
+}
+
+// large sends and receives more than fits into the handler's memory.
+func large() string {
+	megabyte := make([]byte, 1<<20)
+	var parts []io.Reader
+	for range 40 {
+		parts = append(parts, bytes.NewReader(megabyte))
+	}
+	response := must(http.Post(server+"/echo", "", io.MultiReader(parts...)))
+	defer response.Body.Close()
+	return fmt.Sprint(must(io.Copy(io.Discard, response.Body)) >> 20)
+}
+
+func broken() string {
+	body := io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errors.New("the source failed")))
+	return text(http.Post(server+"/describe", "", body))
+}
+
+func unclosed() string {
+	return must(http.Get(server + "/hello")).Status
+}
+
+func zone() string {
+	return time.Unix(0, 0).In(must(time.LoadLocation("Asia/Tokyo"))).Format("15:04")
+}

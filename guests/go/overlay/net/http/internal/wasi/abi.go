@@ -1,0 +1,154 @@
+// Package wasi sends HTTP requests through wasi:http 0.2.
+package wasi
+
+import (
+	"structs"
+	"unsafe"
+)
+
+// This file has the canonical ABI of the functions in wit/wasi that the package calls.
+
+// handle refers to one of the host's resources. A resource must be dropped before the one that it came from.
+type handle uint32
+
+// result is the memory for a function's result. Its methods take the offsets of the canonical ABI.
+type result struct {
+	_     structs.HostLayout
+	words [7]uint64
+}
+
+func (r *result) tag(at int) uint8     { return *(*uint8)(unsafe.Add(unsafe.Pointer(r), at)) }
+func (r *result) handle(at int) handle { return *(*handle)(unsafe.Add(unsafe.Pointer(r), at)) }
+func (r *result) list(at int) list     { return *(*list)(unsafe.Add(unsafe.Pointer(r), at)) }
+
+// list is a list or a string. Its address has 32 bits, and the garbage collector doesn't see it.
+type list struct{ address, len uint32 }
+
+func listOf(text string) list {
+	return list{uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), uint32(len(text))}
+}
+
+// items returns the host's data without copying it. It is valid until the next call of release.
+func items[T any](l list) []T {
+	if l.len == 0 {
+		return nil
+	}
+	return unsafe.Slice((*T)(unsafe.Pointer(uintptr(l.address))), l.len)
+}
+
+// child calls a function that returns a part of a resource. It would only fail the second time.
+func child(get func(handle, *result), parent handle) handle {
+	var to result
+	get(parent, &to)
+	return to.handle(4)
+}
+
+// release frees the host's earlier results, and collects garbage if it is time. The package pumphouse defines it.
+//
+//go:linkname release
+func release()
+
+//go:wasmimport wasi:http/types@0.2.12 [static]fields.from-list
+func fieldsFromList(entries unsafe.Pointer, count uint32, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]fields.entries
+func fieldsEntries(fields handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [resource-drop]fields
+func dropFields(fields handle)
+
+//go:wasmimport wasi:http/types@0.2.12 [constructor]outgoing-request
+func newRequest(fields handle) handle
+
+//go:wasmimport wasi:http/types@0.2.12 [method]outgoing-request.set-method
+func setMethod(request handle, kind uint32, other string) (failed bool)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]outgoing-request.set-scheme
+func setScheme(request handle, isSome bool, kind uint32, other string) (failed bool)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]outgoing-request.set-authority
+func setAuthority(request handle, isSome bool, authority string) (failed bool)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]outgoing-request.set-path-with-query
+func setPath(request handle, isSome bool, path string) (failed bool)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]outgoing-request.body
+func requestBody(request handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [resource-drop]outgoing-request
+func dropRequest(request handle)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]outgoing-body.write
+func outgoingBodyStream(body handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [static]outgoing-body.finish
+func finishOutgoingBody(body handle, hasTrailers bool, trailers handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [resource-drop]outgoing-body
+func dropOutgoingBody(body handle)
+
+//go:wasmimport wasi:http/outgoing-handler@0.2.12 handle
+func sendRequest(request handle, hasOptions bool, options handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]future-incoming-response.subscribe
+func subscribeToFuture(future handle) handle
+
+//go:wasmimport wasi:http/types@0.2.12 [method]future-incoming-response.get
+func futureResponse(future handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [resource-drop]future-incoming-response
+func dropFuture(future handle)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]incoming-response.status
+func responseStatus(response handle) uint32
+
+//go:wasmimport wasi:http/types@0.2.12 [method]incoming-response.headers
+func responseFields(response handle) handle
+
+//go:wasmimport wasi:http/types@0.2.12 [method]incoming-response.consume
+func responseBody(response handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [resource-drop]incoming-response
+func dropResponse(response handle)
+
+//go:wasmimport wasi:http/types@0.2.12 [method]incoming-body.stream
+func incomingBodyStream(body handle, to *result)
+
+//go:wasmimport wasi:http/types@0.2.12 [resource-drop]incoming-body
+func dropIncomingBody(body handle)
+
+//go:wasmimport wasi:http/types@0.2.12 http-error-code
+func httpErrorCode(streamError handle, to *result)
+
+//go:wasmimport wasi:io/error@0.2.12 [resource-drop]error
+func dropError(streamError handle)
+
+//go:wasmimport wasi:io/streams@0.2.12 [method]input-stream.read
+func read(stream handle, maxBytes uint64, to *result)
+
+//go:wasmimport wasi:io/streams@0.2.12 [method]input-stream.subscribe
+func subscribeToInput(stream handle) handle
+
+//go:wasmimport wasi:io/streams@0.2.12 [resource-drop]input-stream
+func dropInput(stream handle)
+
+//go:wasmimport wasi:io/streams@0.2.12 [method]output-stream.check-write
+func checkWrite(stream handle, to *result)
+
+//go:wasmimport wasi:io/streams@0.2.12 [method]output-stream.write
+func write(stream handle, bytes *byte, count uint32, to *result)
+
+//go:wasmimport wasi:io/streams@0.2.12 [method]output-stream.subscribe
+func subscribeToOutput(stream handle) handle
+
+//go:wasmimport wasi:io/streams@0.2.12 [resource-drop]output-stream
+func dropOutput(stream handle)
+
+//go:wasmimport wasi:clocks/monotonic-clock@0.2.12 subscribe-duration
+func subscribeToClock(nanoseconds uint64) handle
+
+//go:wasmimport wasi:io/poll@0.2.12 poll
+func poll(pollables *handle, count uint32, to *result)
+
+//go:wasmimport wasi:io/poll@0.2.12 [resource-drop]pollable
+func dropPollable(pollable handle)

@@ -1,0 +1,73 @@
+package wasi
+
+import (
+	"context"
+	"errors"
+	"sync"
+)
+
+const maxReadBytes = 64 << 10
+
+var errClosed = errors.New("http: read on closed response body")
+
+// Body is the body of a response. Its end, an error, Close and the end of its context all free its handles.
+type Body struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	// mutex keeps the stream from being dropped while a read waits for it.
+	mutex        sync.Mutex
+	body, stream handle
+	// err is set when the handles are dropped.
+	err error
+}
+
+func newBody(ctx context.Context, cancel context.CancelCauseFunc, body handle) *Body {
+	b := &Body{ctx: ctx, cancel: cancel, body: body, stream: child(incomingBodyStream, body)}
+	context.AfterFunc(ctx, func() { b.Close() })
+	return b
+}
+
+// Read waits until some bytes have arrived.
+func (b *Body) Read(buffer []byte) (int, error) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+
+	var answer result
+	for b.err == nil && len(buffer) > 0 {
+		release()
+		if b.ctx.Err() != nil {
+			b.end(context.Cause(b.ctx))
+			break
+		}
+
+		read(b.stream, uint64(min(len(buffer), maxReadBytes)), &answer)
+		if answer.tag(0) != 0 {
+			b.end(streamErrorAt(&answer, 4))
+		} else if bytes := items[byte](answer.list(4)); len(bytes) > 0 {
+			return copy(buffer, bytes), nil
+		} else if err := wait(b.ctx, subscribeToInput(b.stream)); err != nil {
+			b.end(err)
+		}
+	}
+	return 0, b.err
+}
+
+// Close ends the request, and interrupts a read.
+func (b *Body) Close() error {
+	b.cancel(errClosed)
+
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if b.err == nil {
+		b.end(context.Cause(b.ctx))
+	}
+	return nil
+}
+
+func (b *Body) end(err error) {
+	b.err = err
+	dropInput(b.stream)
+	dropIncomingBody(b.body)
+	b.cancel(errClosed)
+}

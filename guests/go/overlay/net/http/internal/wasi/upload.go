@@ -1,0 +1,90 @@
+package wasi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// errNotWanted means that the host reads no more of the body. The response, or its error, says why.
+var errNotWanted = errors.New("the request has ended")
+
+// upload copies the request's body to the host. A server never gets a part of it as if it were complete.
+func upload(ctx context.Context, cancel context.CancelCauseFunc, request *Request, body handle) {
+	defer request.OnSent()
+
+	stream := child(outgoingBodyStream, body)
+	err := copyBody(&writer{ctx, stream}, request)
+	dropOutput(stream)
+
+	if err == nil {
+		// It fails only if the length is wrong, which copyBody has checked.
+		finishOutgoingBody(body, false, 0, new(result))
+	} else {
+		dropOutgoingBody(body)
+		if !errors.Is(err, errNotWanted) {
+			cancel(err)
+		}
+	}
+	request.Body.Close()
+}
+
+func copyBody(to io.Writer, request *Request) error {
+	if request.Length < 0 {
+		_, err := io.Copy(to, request.Body)
+		return err
+	}
+
+	copied, err := io.Copy(to, io.LimitReader(request.Body, request.Length))
+	if err != nil {
+		return err
+	}
+	extra, _ := io.Copy(io.Discard, request.Body)
+	if copied+extra != request.Length {
+		return fmt.Errorf("http: ContentLength=%d with Body length %d", request.Length, copied+extra)
+	}
+	return nil
+}
+
+type writer struct {
+	ctx    context.Context
+	stream handle
+}
+
+func (w *writer) Write(bytes []byte) (written int, err error) {
+	var answer result
+	for written < len(bytes) {
+		release()
+		if w.ctx.Err() != nil {
+			return written, context.Cause(w.ctx)
+		}
+
+		checkWrite(w.stream, &answer)
+		if answer.tag(0) != 0 {
+			dropStreamErrorAt(&answer, 8)
+			return written, errNotWanted
+		}
+		count := min(answer.words[1], uint64(len(bytes)-written))
+		if count == 0 {
+			if err := wait(w.ctx, subscribeToOutput(w.stream)); err != nil {
+				return written, err
+			}
+			continue
+		}
+
+		write(w.stream, &bytes[written], uint32(count), &answer)
+		if answer.tag(0) != 0 {
+			dropStreamErrorAt(&answer, 4)
+			return written, errNotWanted
+		}
+		written += int(count)
+	}
+	return written, nil
+}
+
+func dropStreamErrorAt(from *result, at int) {
+	if isClosed := from.tag(at) != 0; !isClosed {
+		dropError(from.handle(at + 4))
+	}
+}

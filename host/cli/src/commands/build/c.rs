@@ -1,0 +1,82 @@
+//! Builds projects in C with Zig's compiler, which comes with a C library for WASI.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result};
+
+use super::{Built, Project, tool};
+use crate::commands::wrap;
+use crate::exit::note;
+
+const ZIG_VERSION: &str = "0.17.1";
+
+/// The folders with the sources, as in the template's Makefile.
+const SOURCE_FOLDERS: [&str; 2] = ["", "sdk"];
+const TESTS: &str = "test.c";
+
+const FLAGS: &[&[&str]] = &[
+    &["-target", "wasm32-wasi", "-mexec-model=reactor", "-std=gnu11", "-Wall", "-Wextra", "-Isdk"],
+    // `-g` keeps the functions' names for stack traces. Zig removes `assert` with `-O2` alone.
+    &["-O2", "-g", "-UNDEBUG"],
+    // Growing memory is slower than starting with enough: 2 MiB, 256 KiB of it for the stack.
+    &["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"],
+    // The SDK replaces these functions of the C library.
+    &["-D__assert_fail=ph_assert_fail", "-Drand=ph_rand", "-Dsrand=ph_srand"],
+    &["-Drandom=ph_random", "-Dsrandom=ph_srandom"],
+    // Without these checks, null pointers and buffer overflows don't crash in WebAssembly.
+    &["-Xclang", "-fsanitize=null,array-bounds", "-fstack-protector-strong"],
+];
+
+pub(super) fn build(project: &Project) -> Result<Built> {
+    let zig = install_zig(&project.tools_folder()?)
+        .context("can't install the C compiler from PyPI; that needs Python 3 with pip")?;
+
+    let scratch = tempfile::tempdir().context("can't create a temporary folder")?;
+    let module = scratch.path().join("module.wasm");
+    let mut compiler = Command::new(zig);
+    compiler.arg("cc").args(FLAGS.concat()).args(sources(&project.folder)?);
+    tool::run(compiler.arg("-o").arg(&module).current_dir(&project.folder))?;
+
+    let component = wrap::component(&fs::read(module)?).context(
+        "the project isn't a handler; it needs the folder `sdk` of a project from `pumphouse new`",
+    )?;
+    Built::with_assets(component, project)
+}
+
+/// The paths are relative, because the handler's errors show them.
+fn sources(project: &Path) -> Result<Vec<PathBuf>> {
+    let mut sources = Vec::new();
+    for folder in SOURCE_FOLDERS.iter().filter(|folder| project.join(folder).is_dir()) {
+        for entry in fs::read_dir(project.join(folder))? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if name.ends_with(".c") && !name.starts_with('.') && name != TESTS {
+                sources.push(Path::new(folder).join(name));
+            }
+        }
+    }
+
+    sources.sort();
+    Ok(sources)
+}
+
+/// Returns the compiler's path. Concurrent builds download it once, and never see a part of it.
+fn install_zig(tools: &Path) -> Result<PathBuf> {
+    let folder = tools.join(format!("zig-{ZIG_VERSION}"));
+    let lock = File::create(tools.join("zig.lock"))?;
+    lock.lock()?;
+
+    if !folder.exists() {
+        note(
+            "installing the C compiler; the first build also compiles its library, for a minute or two",
+        );
+        let download = tempfile::tempdir_in(tools)?;
+        let mut pip = Command::new("python3");
+        pip.args(["-m", "pip", "install", "--quiet", "--no-deps", "--only-binary=:all:"]);
+        pip.arg("--target").arg(download.path()).arg(format!("ziglang=={ZIG_VERSION}"));
+        tool::run(&mut pip)?;
+        fs::rename(download.path().join("ziglang"), &folder)?;
+    }
+    Ok(folder.join("zig"))
+}

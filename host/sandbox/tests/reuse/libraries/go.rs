@@ -1,0 +1,114 @@
+//! Go's `net/http`, with the probes in `guests/go/http`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::response::{AppendHeaders, IntoResponse, Redirect};
+use axum::routing::{any, get, post};
+use pumphouse_contract::ports::Handler;
+use pumphouse_sandbox::{
+    Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, Limits, LoadedHandler,
+};
+use tokio::sync::Barrier;
+
+use crate::common::{self, description};
+use crate::languages::built;
+
+const MIB: u64 = 1024 * 1024;
+
+/// "hello", packed with gzip.
+const PACKED: &[u8] =
+    b"\x1f\x8b\x08\0\0\0\0\0\0\x03\xcb\x48\xcd\xc9\xc9\x07\0\x86\xa6\x10\x36\x05\0\0\0";
+
+/// Runs each probe in a separate test, and compares its result.
+macro_rules! probes {
+    ($($test:ident: $probe:literal => $expected:literal;)+) => {$(
+        #[tokio::test]
+        #[ignore = "needs `cargo xtask guests --all`"]
+        async fn $test() {
+            let result = call(&*load().await, $probe).await;
+            assert!(result.contains($expected), "{result}");
+        }
+    )+};
+}
+
+probes! {
+    a_package_can_send_a_request_while_it_is_initialized: "start" => "hello";
+    the_client_follows_a_redirect: "redirect" => "hello";
+    gzip_is_unpacked: "gzip" => "hello";
+    gzip_stays_packed_if_the_caller_asked_for_it: "packed" => "1f8b";
+    query_headers_and_body_arrive: "request" =>
+        r#"409 Conflict [a b] /describe?a=%20b ["one", "two"] "Go-http-client/1.1" body"#;
+    a_transport_may_have_a_dialer: "dialer" => "hello";
+    a_check_that_the_host_would_skip_is_refused: "refused" => "their own checks of certificates";
+    a_denied_request_names_the_grant: "denied" => "HTTP-request-denied: `grants.http`";
+    timers_end_a_wait: "timeouts" => "true true true";
+    goroutines_send_concurrently: "together" => "40";
+    both_bodies_are_streams: "dialogue" => "onetwo";
+    bodies_may_be_larger_than_the_memory: "large" => "40";
+    an_error_of_the_body_fails_the_request: "broken" => "the source failed";
+    one_import_adds_time_zones: "zone" => "09:00";
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn bodies_that_are_never_closed_do_not_use_up_the_handles() {
+    let handler = load().await;
+    for _ in 0..600 {
+        assert_eq!(call(&handler, "unclosed").await, "200 OK");
+    }
+}
+
+async fn call(handler: &LoadedHandler, probe: &str) -> String {
+    description(&handler.version().call(common::invocation(probe, "")).await).to_owned()
+}
+
+async fn load() -> Arc<LoadedHandler> {
+    let server = start_server().await;
+    let methods = vec!["GET".into(), "POST".into()];
+    let rules = vec![HttpRule { methods, private: true, ..HttpRule::parse(&server).unwrap() }];
+    let grants = Grants {
+        config: Some([("SERVER".into(), server)].into()),
+        http: Some(HttpGrant { rules, max_response_bytes: 64 * MIB, ..HttpGrant::default() }),
+        ..Grants::default()
+    };
+
+    let spec = HandlerSpec {
+        limits: Limits { deadline: Duration::from_secs(60), memory: 32 * MIB, ..Limits::default() },
+        instances: Some(InstancePolicy::Reused),
+        grants,
+        ..common::spec("http-go", &built("http-go.wasm"))
+    };
+    common::shared().load(spec).await.unwrap()
+}
+
+/// Returns the server's URL.
+async fn start_server() -> String {
+    let barrier = Arc::new(Barrier::new(8));
+    let wait_for_others = async move || {
+        barrier.wait().await;
+        "passed"
+    };
+    let router = Router::new()
+        .route("/hello", get("hello"))
+        .route("/redirect", get(Redirect::to("/hello")))
+        .route("/gzip", get(([("content-encoding", "gzip")], PACKED)))
+        .route("/describe", any(describe))
+        .route("/silent", get(std::future::pending::<()>))
+        .route("/barrier", get(wait_for_others))
+        .route("/echo", post(async |body: Body| body));
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(axum::serve(listener, router).into_future());
+    format!("http://{address}")
+}
+
+async fn describe(uri: Uri, headers: HeaderMap, body: String) -> impl IntoResponse {
+    let tags: Vec<_> = headers.get_all("x-tag").iter().collect();
+    let text = format!("{uri} {tags:?} {:?} {body}", headers["user-agent"]);
+    (StatusCode::CONFLICT, AppendHeaders([("x-tag", "a"), ("x-tag", "b")]), text)
+}
