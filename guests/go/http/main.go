@@ -172,8 +172,12 @@ func broken() string {
 	return text(http.Post(server+"/describe", "", body))
 }
 
-func unclosed() string {
-	return must(http.Get(server + "/hello")).Status
+// unclosed drops more responses than the host allows at a time.
+func unclosed() (status string) {
+	for range 40 {
+		status = must(http.Get(server + "/hello")).Status
+	}
+	return status
 }
 
 func zone() string {

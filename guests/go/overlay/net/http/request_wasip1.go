@@ -82,7 +82,7 @@ func (t *Transport) wasiUnsupported(req *Request) string {
 	case len(tls.Certificates) > 0 || tls.GetClientCertificate != nil:
 		return "client certificates"
 	case tls.RootCAs != nil || tls.ServerName != "" || tls.VerifyPeerCertificate != nil || tls.VerifyConnection != nil:
-		return "their own checks of certificates; the operator can add an authority with `host.http_ca_file`"
+		return "their own checks of certificates; the operator can add an authority with `host.http.ca_file`"
 	}
 	return ""
 }

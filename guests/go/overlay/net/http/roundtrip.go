@@ -105,7 +105,7 @@ func wasiResponse(req *Request, incoming *wasi.Response) *Response {
 		return resp
 	}
 
-	// An instance handles many messages, and would run out of handles if its code forgets to close bodies.
+	// A body that its caller forgets to close would keep its connection and its handles.
 	body := &wasiBody{incoming.Body}
 	runtime.AddCleanup(body, func(forgotten *wasi.Body) { forgotten.Close() }, incoming.Body)
 	resp.Body = body

@@ -50,16 +50,8 @@ probes! {
     both_bodies_are_streams: "dialogue" => "onetwo";
     bodies_may_be_larger_than_the_memory: "large" => "40";
     an_error_of_the_body_fails_the_request: "broken" => "the source failed";
+    forgotten_bodies_are_closed: "unclosed" => "200 OK";
     one_import_adds_time_zones: "zone" => "09:00";
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn bodies_that_are_never_closed_do_not_use_up_the_handles() {
-    let handler = load().await;
-    for _ in 0..600 {
-        assert_eq!(call(&handler, "unclosed").await, "200 OK");
-    }
 }
 
 async fn call(handler: &LoadedHandler, probe: &str) -> String {

@@ -15,7 +15,8 @@ fn handle(_: Message) -> Result<Outcome, Failure> {
 
 fn post(url: &str, text: &str) -> Result<String, wstd::http::Error> {
     wstd::runtime::block_on(async {
-        let request = wstd::http::Request::post(url).body(text.to_owned())?;
+        let request = wstd::http::Request::post(url).header("content-length", text.len());
+        let request = request.body(text.to_owned())?;
         let mut response = wstd::http::Client::new().send(request).await?;
         Ok(response.body_mut().str_contents().await?.to_owned())
     })

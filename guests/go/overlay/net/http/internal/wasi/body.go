@@ -3,10 +3,18 @@ package wasi
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 const maxReadBytes = 64 << 10
+
+// Only the garbage collector finds the bodies that nobody has closed. It must do so before they use up the 16 requests
+// that the host allows at a time.
+const bodiesPerCollection = 12
+
+var openBodies atomic.Int32
 
 var errClosed = errors.New("http: read on closed response body")
 
@@ -25,6 +33,10 @@ type Body struct {
 func newBody(ctx context.Context, cancel context.CancelCauseFunc, body handle) *Body {
 	b := &Body{ctx: ctx, cancel: cancel, body: body, stream: child(incomingBodyStream, body)}
 	context.AfterFunc(ctx, func() { b.Close() })
+
+	if openBodies.Add(1)%bodiesPerCollection == 0 {
+		runtime.GC()
+	}
 	return b
 }
 
@@ -69,5 +81,6 @@ func (b *Body) end(err error) {
 	b.err = err
 	dropInput(b.stream)
 	dropIncomingBody(b.body)
+	openBodies.Add(-1)
 	b.cancel(errClosed)
 }
