@@ -3,10 +3,10 @@
 //! Go's target for WASI has no network. So the build overlays a few files of the standard library,
 //! which make `net/http` use `wasi:http` (ADR 41). Go's installation isn't changed.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::process::Command;
+use std::{fs, io};
 
 use anyhow::{Context, Result, anyhow, ensure};
 
@@ -38,13 +38,13 @@ const HOOK: &str = "func beforeIdle(";
 
 pub(super) fn build(project: &Project) -> Result<Built> {
     let scratch = tempfile::tempdir().context("can't create a temporary folder")?;
-    let root = link_root(project, scratch.path())?;
-    let overlay = write_overlay(&root, scratch.path())?;
+    let root = scratch.path().join("go");
+    create_root(project, &root)?;
 
     let module = scratch.path().join("module.wasm");
     let mut go = go(project, &root);
-    // Without `-trimpath`, the temporary folder's name would make each component different.
-    go.args(["build", "-buildmode=c-shared", "-trimpath", "-overlay"]).arg(overlay);
+    // Without `-trimpath`, Go's cache would miss, and each component would be different.
+    go.args(["build", "-buildmode=c-shared", "-trimpath"]);
     tool::run(go.arg("-o").arg(&module))
         .map_err(|error| explain(project, &root).unwrap_or(error))?;
 
@@ -55,39 +55,59 @@ pub(super) fn build(project: &Project) -> Result<Built> {
     Built::with_assets(component, project)
 }
 
-/// Returns a link to the installation of Go that the project uses. Go refuses to overlay files in
-/// its module cache, where it keeps the versions that it has downloaded.
-fn link_root(project: &Project, scratch: &Path) -> Result<PathBuf> {
-    let root = tool::run(Command::new("go").args(["env", "GOROOT"]).current_dir(&project.folder))?;
-    let link = scratch.join("go");
-    std::os::unix::fs::symlink(root.trim(), &link)?;
-    Ok(link)
-}
-
 fn go(project: &Project, root: &Path) -> Command {
     let mut go = Command::new(root.join("bin/go"));
     go.env("GOROOT", root).env("GOTOOLCHAIN", "local").current_dir(&project.folder);
     go.env("GOOS", "wasip1").env("GOARCH", "wasm").env("CGO_ENABLED", "0");
+    // Go would store another index of the standard library for each temporary root.
+    go.env("GODEBUG", "goindex=0");
     go
 }
 
-/// Writes the overlay's files, and returns the path of their list.
-fn write_overlay(root: &Path, scratch: &Path) -> Result<PathBuf> {
-    let library = root.join("src");
-    let with_hook = fs::read_to_string(library.join(HOOK_FILE)).unwrap_or_default();
+/// Creates an installation of Go that consists of the overlay, and of links to the project's Go.
+fn create_root(project: &Project, root: &Path) -> Result<()> {
+    let real = tool::run(Command::new("go").args(["env", "GOROOT"]).current_dir(&project.folder))?;
+    symlink(real.trim(), root)?;
+
+    let with_hook = fs::read_to_string(root.join("src").join(HOOK_FILE)).unwrap_or_default();
     ensure!(with_hook.contains(HOOK), "this version of Go isn't supported; use Go 1.26");
     let without_hook = with_hook.replace(HOOK, "func _(");
 
-    let mut replacements = BTreeMap::new();
     for (path, text) in OVERLAY.iter().copied().chain([(HOOK_FILE, without_hook.as_str())]) {
-        let file = scratch.join(path.replace('/', "-"));
-        fs::write(&file, text)?;
-        replacements.insert(library.join(path), file);
+        replace_file(root, &Path::new("src").join(path), text)
+            .with_context(|| format!("can't write {path} into {}", root.display()))?;
+    }
+    Ok(())
+}
+
+/// Writes a file in a tree of links, without changing anything that they lead to.
+fn replace_file(root: &Path, path: &Path, text: &str) -> io::Result<()> {
+    let mut at = root.to_owned();
+    for name in path {
+        make_own_folder(&at)?;
+        at.push(name);
     }
 
-    let list = scratch.join("overlay.json");
-    fs::write(&list, serde_json::to_vec(&BTreeMap::from([("Replace", replacements)]))?)?;
-    Ok(list)
+    if at.is_symlink() {
+        fs::remove_file(&at)?;
+    }
+    fs::write(at, text)
+}
+
+/// Creates a folder. If a link to one is in its place, it gets a link to each entry of that.
+fn make_own_folder(path: &Path) -> io::Result<()> {
+    if !path.is_symlink() {
+        return fs::create_dir_all(path);
+    }
+
+    let real = fs::read_link(path)?;
+    fs::remove_file(path)?;
+    fs::create_dir(path)?;
+    for entry in fs::read_dir(real)? {
+        let entry = entry?;
+        symlink(entry.path(), path.join(entry.file_name()))?;
+    }
+    Ok(())
 }
 
 /// Names the packages that use cgo. Go's own error only mentions build constraints, or the names
@@ -105,4 +125,31 @@ fn explain(project: &Project, root: &Path) -> Option<anyhow::Error> {
              replace these packages with ones in pure Go: {packages}"
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_real_installation_is_not_changed() {
+        let folder = tempfile::tempdir().unwrap();
+        let (real, root) = (folder.path().join("real"), folder.path().join("root"));
+        fs::create_dir_all(real.join("src")).unwrap();
+        for name in ["src/kept.go", "src/replaced.go"] {
+            fs::write(real.join(name), "real").unwrap();
+        }
+        symlink(&real, &root).unwrap();
+
+        for path in ["src/replaced.go", "src/new/added.go"] {
+            replace_file(&root, Path::new(path), "ours").unwrap();
+        }
+
+        let texts = |root: &Path| {
+            ["src/kept.go", "src/replaced.go", "src/new/added.go"]
+                .map(|path| fs::read_to_string(root.join(path)).unwrap_or_default())
+        };
+        assert_eq!(texts(&root), ["real", "ours", "ours"]);
+        assert_eq!(texts(&real), ["real", "real", ""]);
+    }
 }
