@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 pub(crate) fn do_jobs(language: &Language, project: &str) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let moto = runtime.block_on(Moto::start()).expect("moto");
-    let host_keys = format!("http_ca_file = {:?}", moto.ca_file());
+    let host_keys = format!("http.ca_file = {:?}", moto.ca_file());
     let env = TestEnv::with_host(&host_keys, &configuration(&moto));
     let _ = build(&env, &language.path(project)).ok();
 
@@ -67,7 +67,7 @@ fn build(env: &TestEnv, folder: &Path) -> Output {
     // Shares the compilers with `cargo xtask guests --all`.
     let downloads = std::env::var_os("PUMPHOUSE_TEST_CACHE");
     let downloads = root().join(downloads.unwrap_or_else(|| "target/test-servers".into()));
-    build.arg(folder).env("XDG_CACHE_HOME", downloads.join("guests"));
+    build.arg(folder).env("XDG_CACHE_HOME", downloads.join("user-cache"));
     run_within(TIMEOUT, &mut build, "")
 }
 
