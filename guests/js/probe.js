@@ -1,20 +1,49 @@
 // For the sandbox's tests. Runs the case that the message's ID names, or else the example `orders`, so that the tests
 // compile only one component. A case reports its result as a rejection.
 import { handle as orders } from "./orders/handler.ts";
-import { ack, defer, hold, reject, setting } from "./pumphouse.js";
+import { ack, defer, hold, reject, setting } from "pumphouse";
 import { handle as s3 } from "./s3/handler.js";
+import { handle as webhook } from "./webhook/handler.js";
+import { useCrypto } from "./probe/crypto.js";
 import { useGlobals } from "./probe/globals.js";
+import { useHttp } from "./probe/http.js";
+import { libraries } from "./probe/libraries.js";
+import { useModules } from "./probe/modules.js";
 import { price } from "./probe/pricing.js";
+import { useUnsupported } from "./probe/unsupported.js";
+
+export { handler } from "./probe/lambda.js";
 
 const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
+let calls = await Promise.resolve(0);
+let isCached = false;
+
+const compare = (use) => async () => reject(await use());
+
 const cases = {
   s3,
-  globals: async () => reject(await useGlobals()),
+  webhook,
+  globals: compare(useGlobals),
+  modules: compare(useModules),
+  crypto: compare(useCrypto),
+  http: compare(useHttp),
+  unsupported: async () => reject(await useUnsupported()),
+  libraries: () => reject(JSON.stringify(libraries)),
+  count: () => reject(++calls),
+  cache() {
+    const before = isCached;
+    isCached = true;
+    setTimeout(() => (isCached = false), 5).unref();
+    return reject(before);
+  },
+  abandon() {
+    for (let count = 0; count < 100; count++) fetch(`${process.env.SERVER_URL}/never`);
+    return ack();
+  },
   random: () => reject(Math.random()),
   json: async (message) => reject(JSON.stringify(message.json()).length),
   parse: (message) => reject(JSON.parse(message.body).city),
-  environment: () => process.env.TOKEN,
   size: async (message) => reject(await message.body.length),
   records(message) {
     for (const record of message.json().Records) console.log(record); // place: records
@@ -45,8 +74,8 @@ const cases = {
   nothing() {},
   stuck: () => new Promise(() => {}),
   async timer() {
-    await sleep(1);
-    setTimeout(() => Promise.reject(new Error("a timer outlived its message")));
+    await sleep(30);
+    setTimeout(() => Promise.reject(new Error("a timer outlived its message")), 20);
     return ack();
   },
   format() {

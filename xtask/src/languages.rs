@@ -51,9 +51,9 @@ const LANGUAGES: [Language; 4] = [
     Language {
         name: "ts",
         tool: &tools::JAVASCRIPT,
-        install: || node_modules().map(drop),
-        sources: &["guests/js", "host/cli/template/ts/package-lock.json.in"],
-        wraps: false,
+        install: node,
+        sources: &["guests/js", "host/cli/src/commands/build"],
+        wraps: true,
         build: ts,
     },
     Language {
@@ -133,29 +133,11 @@ fn python_packages(requirements: &str) -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Installs the Node packages of the project template, unless they are installed. Returns their
-/// folder.
-fn node_modules() -> Result<PathBuf> {
+/// Checks the version of Node. `pumphouse build` installs the packages.
+fn node() -> Result<()> {
     let is_usable = "process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)";
     check(Command::new("node").args(["-e", is_usable]))?;
-    check(Command::new("npm").arg("--version"))?;
-
-    let template = root().join("host/cli/template/ts");
-    let fingerprint = fingerprint([template.join("package-lock.json.in")].into_iter())?;
-    let folder = downloads().join(format!("node-{fingerprint}"));
-    if !folder.join("done").exists() {
-        fs::create_dir_all(&folder)?;
-        for name in ["package.json", "package-lock.json"] {
-            let text = fs::read_to_string(template.join(format!("{name}.in")))?;
-            fs::write(folder.join(name), text.replace("{name}", "orders"))?;
-        }
-
-        let mut npm = Command::new("npm");
-        npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-        check(npm.current_dir(&folder))?;
-        fs::write(folder.join("done"), "")?;
-    }
-    Ok(folder.join("node_modules"))
+    check(Command::new("npm").arg("--version"))
 }
 
 /// Loads the example and the packages that it imports. This fails if Go is too old.
@@ -213,18 +195,20 @@ fn go(builder: &Builder, component: &Path) -> Result<()> {
     builder.build_project(&root().join("guests/go/orders"), component)
 }
 
+/// Builds the probe twice, for its two entries. The components have the same code.
 fn ts(builder: &Builder, component: &Path) -> Result<()> {
-    let (modules, project) = (node_modules()?, folder().join("js"));
-    if project.exists() {
-        fs::remove_dir_all(&project)?;
+    let project = folder().join("js");
+    for part in ["orders", "probe", "probe.js", "s3", "webhook"] {
+        copy(&root().join("guests/js").join(part), &project.join(part))?;
     }
-    copy(&root().join("guests/js"), &project)?;
-    copy(&builder.wit, &project.join("wit"))?;
-    fs::rename(project.join("javascript.wit"), project.join("wit/javascript.wit"))?;
-    std::os::unix::fs::symlink(modules.canonicalize()?, project.join("node_modules"))?;
-    run(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project.join("orders")))?;
-    let mut node = Command::new("node");
-    run(node.args(["sdk/build.js", "probe.js"]).arg(component).current_dir(project))
+
+    let lambda = folder().join("lambda-ts.wasm");
+    for (entry, output) in [("probe.handler", &*lambda), ("probe.handle", component)] {
+        let mut build = Command::new(&builder.pumphouse);
+        build.arg("build").arg(&project).args(["--entry", entry, "--output"]).arg(output);
+        run(build.env("XDG_CACHE_HOME", cache().join("user-cache")))?;
+    }
+    Ok(())
 }
 
 fn python(builder: &Builder, component: &Path) -> Result<()> {

@@ -13,6 +13,9 @@
 //! | `memory` | allocates until it gets no more |
 //! | `fill-files` | writes temporary files until it can't, and returns that error |
 //! | `move-files` | moves a folder with many files forever |
+//! | `native-calls` | lets the host hash data and parse URLs forever, with the largest input that it takes |
+//! | `native-input` | asks the host to hash almost a mebibyte in one call |
+//! | `hashers` | starts five million hashes in the host |
 //! | `timers` | creates five million timers, each of which takes memory of the host |
 //! | `leaked-timers` | leaks 500 timers, then acknowledges |
 //! | `recursion` | calls itself until the stack in its own memory is full |
@@ -36,6 +39,7 @@
 mod clocks;
 mod files;
 mod look;
+mod native;
 
 use std::collections::HashMap;
 use std::hint::black_box;
@@ -70,6 +74,9 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
         "memory" => allocate(),
         "fill-files" => files::fill()?,
         "move-files" => files::churn()?,
+        "native-calls" => native::call_forever(),
+        "native-input" => native::hash_too_much(),
+        "hashers" => native::start_hashers(),
         "timers" => drop((0..5_000_000).map(|_| subscribe_duration(MINUTE)).collect::<Vec<_>>()),
         "leaked-timers" => (0..500).for_each(|_| std::mem::forget(subscribe_duration(MINUTE))),
         "recursion" => drop(black_box(recurse(0))),

@@ -1,5 +1,5 @@
 // The example handler of guests/vectors/README.md in TypeScript.
-import { DeliveryError, type Message, type Outcome, Unacceptable, ack, defer, reject } from "../pumphouse.js";
+import { DeliveryError, type Message, type Outcome, Unacceptable, ack, defer, reject } from "pumphouse";
 
 interface Order {
   id: string;

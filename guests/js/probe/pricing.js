@@ -1,4 +1,4 @@
-import { secret, setting } from "../pumphouse.js";
+import { secret, setting } from "pumphouse";
 
 export async function price(quantity) {
   const headers = { authorization: `Bearer ${secret("pricing")}` };

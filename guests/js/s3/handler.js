@@ -1,5 +1,5 @@
 // Handles the notifications that Amazon S3 sends to a queue.
-import { Unacceptable, ack } from "../pumphouse.js";
+import { Unacceptable, ack } from "pumphouse";
 
 export function handle(message) {
   const event = message.json();

@@ -9,6 +9,7 @@ mod filesystem;
 mod http;
 mod lambda;
 mod logging;
+mod native;
 mod secrets;
 mod subscription;
 mod wasi;
@@ -16,6 +17,8 @@ mod wasi;
 use wasmtime::component::Linker;
 
 use crate::guest::Guest;
+
+pub(crate) use native::InputTooLarge;
 
 /// The supported version of the package `pumphouse:handler`.
 pub(crate) const WIT_VERSION: &str = "1.0.0";
@@ -31,6 +34,7 @@ pub(crate) const ALL: &[Capability] = &[
     secrets::CAPABILITY,
     subscription::CAPABILITY,
     lambda::CAPABILITY,
+    native::CAPABILITY,
 ];
 
 /// A group of functions that guests can import.

@@ -9,6 +9,7 @@ use wasmtime::{
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
+use crate::capabilities::InputTooLarge;
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
 use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor};
 use crate::schedule::{LimitedBy, Meter};
@@ -159,6 +160,8 @@ impl FaultContext<'_> {
             )
         } else if error.is::<MessagesTooLarge>() {
             Fault::new(FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
+        } else if let Some(error) = error.downcast_ref::<InputTooLarge>() {
+            Fault::new(FaultKind::ResultSize, error.to_string())
         } else if text.contains("fuel allocated for hostcalls") {
             let limit = format_size(MAX_RESULT_BYTES as u64);
             Fault::new(

@@ -61,7 +61,29 @@ fn a_new_go_project_builds_and_runs() {
 }
 
 fn a_new_javascript_project_builds_and_runs() {
-    build_with("js", "npm", "# pass 3");
+    assert!(is_installed("npm"), "npm is not installed, and a project in JavaScript needs it");
+    let env = TestEnv::new("");
+    build(&env, "js", "# pass 3");
+    let rebuild = |source: &str| {
+        fs::write(env.path("orders/handler.js"), source).unwrap();
+        let commands = "pumphouse build 2>&1 && pumphouse invoke orders.wasm message.json 2>&1";
+        shell(&env, env.path("orders"), &format!("{commands} || true")).stdout
+    };
+
+    // A change to the source needs neither a new snapshot nor the compiler.
+    let printed = rebuild("import os from 'os'; export const handler = async () => os.EOL;");
+    assert!(printed.starts_with("created orders.wasm"), "{printed}");
+    assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
+
+    let printed = rebuild("export { exec as handler } from 'node:child_process';");
+    assert!(printed.starts_with("node:child_process isn't supported; "), "{printed}");
+
+    fs::create_dir_all(env.path("orders/node_modules/fast")).unwrap();
+    for name in ["binding.gyp", "index.js"] {
+        fs::write(env.path("orders/node_modules/fast").join(name), "").unwrap();
+    }
+    let printed = rebuild("export { handler } from 'fast';");
+    assert!(printed.starts_with("fast is a native addon; "), "{printed}");
 }
 
 fn a_new_typescript_project_builds_and_runs() {

@@ -39,6 +39,7 @@ fn oversized_values() -> Vec<Row> {
             size(),
         ),
         hostile("huge request", "asks for a tebibyte of random bytes", "random", size()),
+        hostile("huge hash", "passes the host too much to hash", "native-input", size()),
     ]
 }
 

@@ -31,6 +31,8 @@ fn endless() -> Vec<Row> {
             deadline(),
         )
         .with_short_deadline(),
+        hostile("endless hashing", "lets the host hash forever", "native-calls", deadline())
+            .with_short_deadline(),
         hostile(
             "CPU limit",
             "computes for longer than its limit of 100 ms",
@@ -85,6 +87,7 @@ fn growing() -> Vec<Row> {
         .needs_swap(),
         Row::new("table bomb", "grows a table forever", || handler("table"), table()),
         hostile("file bomb", "writes temporary files and keeps them open", "fill-files", memory()),
+        hostile("hash bomb", "starts five million hashes in the host", "hashers", table()),
         hostile("handle bomb", "creates five million timers", "timers", table()),
         Row::new("recursion", "fills the engine's stack", || handler("recursion"), stack())
             .with_detail("512KiB"),

@@ -6,6 +6,7 @@
 mod bundle;
 mod c;
 mod go;
+mod javascript;
 mod project;
 mod rust;
 mod script;
@@ -45,7 +46,7 @@ pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
     let Built { mut component, files } = match project.language {
         Language::Python => script::build(&project, "python3", "build.py", &[]),
-        Language::JavaScript => script::build(&project, "node", "build.js", &[]),
+        Language::JavaScript => javascript::build(&project),
         Language::Rust => rust::build(&project),
         Language::Go => go::build(&project),
         Language::C => c::build(&project),

@@ -85,14 +85,12 @@ const GO: Files = &[
 const JS: Files = &[
     ("handler.js", template!("js/handler.js.in")),
     ("package.json", template!("js/package.json.in")),
-    ("package-lock.json", template!("js/package-lock.json.in")),
 ];
 
 const TS: Files = &[
     ("handler.ts", template!("ts/handler.ts.in")),
     ("tsconfig.json", template!("ts/tsconfig.json")),
     ("package.json", template!("ts/package.json.in")),
-    ("package-lock.json", template!("ts/package-lock.json.in")),
 ];
 
 /// The files that JavaScript and TypeScript share.
@@ -100,21 +98,6 @@ const NPM: Files = &[
     ("handler.test.js", template!("js/handler.test.js.in")),
     (".gitignore", "/node_modules\n/state\n*.wasm\n"),
     ("README.md", template!("js/README.md.in")),
-    ("pumphouse.js", guests!("js/pumphouse.js")),
-    ("pumphouse.d.ts", guests!("js/pumphouse.d.ts")),
-    ("sdk/advice.js", guests!("js/sdk/advice.js")),
-    ("sdk/build.js", guests!("js/sdk/build.js")),
-    ("sdk/console.js", guests!("js/sdk/console.js")),
-    ("sdk/event-loop.js", guests!("js/sdk/event-loop.js")),
-    ("sdk/fetch.js", guests!("js/sdk/fetch.js")),
-    ("sdk/globals.js", guests!("js/sdk/globals.js")),
-    ("sdk/main.js", guests!("js/sdk/main.js")),
-    ("sdk/message.js", guests!("js/sdk/message.js")),
-    ("sdk/random.js", guests!("js/sdk/random.js")),
-    ("sdk/stack.js", guests!("js/sdk/stack.js")),
-    ("sdk/testing.js", guests!("js/sdk/testing.js")),
-    ("sdk/text.js", guests!("js/sdk/text.js")),
-    ("wit/javascript.wit", guests!("js/javascript.wit")),
 ];
 
 const PYTHON: Files = &[
@@ -137,10 +120,8 @@ const C_STEPS: Files =
 const GO_STEPS: Files =
     &[("go test ./...", "runs the tests"), ("pumphouse build", "builds the component")];
 
-const NPM_STEPS: Files = &[
-    ("npm ci --ignore-scripts", "installs the compiler, once"),
-    ("npm test", "builds the component and tests it"),
-];
+const NPM_STEPS: Files =
+    &[("pumphouse build", "builds the component"), ("npm test", "builds it again and tests it")];
 
 const PYTHON_STEPS: Files = &[
     ("python3 -m unittest", "runs the tests"),
@@ -167,12 +148,8 @@ impl Project {
             }
             Language::C => Self { files: &[C, WIT], steps: C_STEPS, component: "{name}.wasm" },
             Language::Go => Self { files: &[GO, WIT], steps: GO_STEPS, component: "{name}.wasm" },
-            Language::Js => {
-                Self { files: &[JS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
-            }
-            Language::Ts => {
-                Self { files: &[TS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
-            }
+            Language::Js => Self { files: &[JS, NPM], steps: NPM_STEPS, component: "{name}.wasm" },
+            Language::Ts => Self { files: &[TS, NPM], steps: NPM_STEPS, component: "{name}.wasm" },
             Language::Python => {
                 Self { files: &[PYTHON, WIT], steps: PYTHON_STEPS, component: "{name}.wasm" }
             }

@@ -1,23 +1,190 @@
-//! What the library for JavaScript adds to QuickJS.
+//! What the runtime for JavaScript adds to QuickJS.
 
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use pumphouse_contract::ports::Handler as _;
 use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_sandbox::{
+    Grants, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, SecretText,
+};
+use serde_json::{Value, json};
 
 use super::Probe;
 use crate::common::{self, description, root};
+use crate::languages::built;
+
+fn sources() -> PathBuf {
+    root().join("guests/js/probe")
+}
+
+/// `probe/server.js`. It ends when this is dropped, because that closes its input.
+struct Server {
+    _process: Child,
+    ports: Vec<u16>,
+}
+
+impl Server {
+    fn start() -> Self {
+        let mut node = Command::new("node");
+        node.arg(sources().join("server.js")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = node.spawn().unwrap();
+
+        let line = BufReader::new(process.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let ports = line.split(' ').map(|port| port.parse().unwrap()).collect();
+        Self { _process: process, ports }
+    }
+
+    fn variables(&self) -> [(String, String); 2] {
+        let url = |index: usize| format!("http://127.0.0.1:{}", self.ports[index]);
+        [("SERVER_URL".into(), url(0)), ("OTHER_URL".into(), url(1))]
+    }
+
+    async fn probe(&self, webhook_key: &str) -> Probe {
+        let rule = |port: &u16| HttpRule {
+            scheme: HttpScheme::Http,
+            port: *port,
+            methods: ["GET", "HEAD", "POST", "PUT"].map(String::from).into(),
+            private: true,
+            ..HttpRule::new(HttpHost::parse("127.0.0.1").unwrap())
+        };
+        let rules = self.ports.iter().map(rule).collect();
+        let grants = Grants {
+            config: Some(self.variables().into()),
+            secrets: [("WEBHOOK_KEY".into(), SecretText::new(webhook_key))].into(),
+            http: Some(HttpGrant { rules, ..HttpGrant::default() }),
+            ..Grants::default()
+        };
+        Probe::load("ts", grants, InstancePolicy::Reused).await
+    }
+}
+
+/// Runs a module of the probe in Node and in the component, and compares the results.
+async fn assert_same_as_node(module: &str) {
+    let server = Server::start();
+    let script = format!(
+        "import('./{module}.js').then((all) => Object.values(all)[0]()).then(console.log).then(process.exit)"
+    );
+    let mut node = Command::new("node");
+    node.args(["-e", &script]).envs(server.variables()).current_dir(sources());
+    let node = node.output().unwrap();
+    assert!(node.status.success(), "{node:?}");
+
+    let probe = server.probe("webhook-key").await;
+    let report = probe.call(module, "").await;
+    assert_eq!(description(&report), String::from_utf8(node.stdout).unwrap().trim_end());
+}
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn promises_and_globals_behave_as_in_node() {
+    assert_same_as_node("globals").await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn modules_behave_as_in_node() {
+    assert_same_as_node("modules").await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn hashes_signatures_and_encryption_behave_as_in_node() {
+    assert_same_as_node("crypto").await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn fetch_and_the_http_client_behave_as_in_node() {
+    assert_same_as_node("http").await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn what_is_not_supported_throws() {
+    assert_eq!(description(&Probe::of("ts").await.call("unsupported", "").await), "");
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn libraries_get_the_variables_time_and_random_numbers_of_their_instance() {
+    let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let mut ids = Vec::new();
+    for region in [None, None, Some("eu")] {
+        let config = region.map(|region| [("PROBE_REGION".into(), region.into())].into());
+        let grants = Grants { config, ..Grants::default() };
+        let probe = Probe::load("ts", grants, InstancePolicy::Fresh).await;
+        let report = probe.call("libraries", "").await;
+        let seen: Value = serde_json::from_str(description(&report)).unwrap();
+
+        assert_eq!(seen["region"], region.unwrap_or("none"));
+        assert!(u128::from(seen["loadedAt"].as_u64().unwrap()) >= started.as_millis(), "{seen}");
+        assert!(!ids.contains(&seen["id"]), "{seen}");
+        ids.push(seen["id"].clone());
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_module_keeps_its_state_after_an_error() {
     let probe = Probe::of("ts").await;
-    let script = "import('./globals.js').then((module) => module.useGlobals()).then(console.log)";
-    let mut node = Command::new("node");
-    let node =
-        node.args(["-e", script]).current_dir(root().join("guests/js/probe")).output().unwrap();
-    assert!(node.status.success(), "{node:?}");
-    let expected = String::from_utf8(node.stdout).unwrap();
-    assert_eq!(description(&probe.call("globals", "").await), expected.trim_end());
+    assert_eq!(description(&probe.call("count", "").await), "1");
+    probe.fault("fail", "").await;
+    assert_eq!(description(&probe.call("count", "").await), "2");
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_timer_with_unref_expires_a_cache_before_the_next_message() {
+    let probe = Probe::of("ts").await;
+    for _ in 0..2 {
+        assert_eq!(description(&probe.call("cache", "").await), "false");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn abandoned_requests_free_their_handles() {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    for _ in 0..40 {
+        assert_eq!(probe.call("abandon", "").await.result, Ok(Outcome::Ack));
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
+    let (component, limits) = (built("lambda-ts.wasm"), common::deadline_ms(60_000));
+    let handler = common::load("lambda-ts", &component, limits).await.unwrap();
+    let call = async |id| handler.version().call(common::invocation(id, "order")).await.result;
+
+    assert_eq!(call("returns").await, Ok(Outcome::Ack));
+    for id in ["names", "plain", "malformed", "callback"] {
+        assert_eq!(call(id).await, Ok(Outcome::Defer(None)), "{id}");
+    }
+    for (id, start) in [
+        ("throws", "Error: order true (probe/lambda.js:"),
+        ("callback-error", "Error: late"),
+        ("late-error", "SyntaxError"),
+    ] {
+        let fault = call(id).await.unwrap_err();
+        assert!(fault.detail.starts_with(start), "{fault:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn the_webhook_example_signs_what_it_sends() {
+    let server = Server::start();
+    let url = format!("http://127.0.0.1:{}/webhook", server.ports[0]);
+    let body = json!({ "url": url, "event": { "city": "Köln" } }).to_string();
+    for (key, outcome) in [("webhook-key", Outcome::Ack), ("wrong-key", Outcome::Defer(None))] {
+        assert_eq!(server.probe(key).await.call("webhook", &body).await.result, Ok(outcome));
+    }
 }
 
 #[tokio::test]

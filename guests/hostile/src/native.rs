@@ -1,0 +1,25 @@
+//! Makes the host work, through the functions for interpreters.
+
+use std::hint::black_box;
+
+use crate::pumphouse::native::hashes::{Algorithm, Hasher, digest};
+use crate::pumphouse::native::urls::parse;
+
+pub(crate) fn call_forever() {
+    let data = vec![0; 256 * 1024];
+    let nested = format!("{}http://a", "blob:".repeat(6_000));
+    let international: String = ('\u{4e00}'..).take(10_000).collect();
+    loop {
+        drop(black_box(digest(Algorithm::Sha512, Some(&data), &data)));
+        black_box(parse(&nested, None));
+        black_box(parse(&format!("http://{international}"), None));
+    }
+}
+
+pub(crate) fn hash_too_much() {
+    drop(digest(Algorithm::Sha512, None, &vec![0; 1_000_000]));
+}
+
+pub(crate) fn start_hashers() {
+    (0..5_000_000).for_each(|_| std::mem::forget(Hasher::start(Algorithm::Sha512, None)));
+}

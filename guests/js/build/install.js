@@ -1,0 +1,93 @@
+// Installs packages with npm. Their install scripts never run.
+import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import fs from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { BuildError } from "./errors.js";
+
+export const SDK = fileURLToPath(new URL("..", import.meta.url));
+
+const OTHER_MANAGERS = { "yarn.lock": "yarn", "pnpm-lock.yaml": "pnpm", "bun.lock": "bun" };
+
+function npm(folder, ...command) {
+  const options = ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];
+  const { error, status } = spawnSync("npm", [...command, ...options], { cwd: folder, stdio: ["ignore", "ignore", "inherit"] });
+  if (error) throw new BuildError(`can't start npm; install it: ${error.message}`);
+  if (status !== 0) throw new BuildError(`\`npm ${command[0]}\` failed in ${folder}`);
+}
+
+/** Installs our own packages once for all projects, and links them into the SDK's folder. */
+export function installTools(tools) {
+  const lock = fs.readFileSync(path.join(SDK, "package-lock.json"));
+  const folder = path.join(tools, `javascript-${createHash("sha256").update(lock).digest("hex").slice(0, 16)}`);
+
+  if (!fs.existsSync(folder)) {
+    console.error("installing the compiler for JavaScript (once)");
+    // Concurrent builds each fill a folder, and the first complete one gets the name.
+    const draft = fs.mkdtempSync(`${folder}-`);
+    try {
+      for (const name of ["package.json", "package-lock.json"]) fs.copyFileSync(path.join(SDK, name), path.join(draft, name));
+      npm(draft, "ci");
+      fs.renameSync(draft, folder);
+    } catch (error) {
+      if (!fs.existsSync(folder)) throw error;
+    } finally {
+      fs.rmSync(draft, { recursive: true, force: true });
+    }
+  }
+
+  const link = path.join(SDK, "node_modules");
+  fs.rmSync(link, { force: true });
+  fs.symlinkSync(path.join(folder, "node_modules"), link);
+}
+
+export function readManifest(folder) {
+  const file = path.join(folder, "package.json");
+  try {
+    return fs.existsSync(file) ? JSON.parse(fs.readFileSync(file, "utf8")) : {};
+  } catch (error) {
+    throw new BuildError(`can't read ${file}: ${error.message}`);
+  }
+}
+
+/** Installs what package.json lists, if something is missing or the list has changed. */
+export function installDependencies(project) {
+  const { dependencies, devDependencies } = readManifest(project);
+  const names = Object.keys({ ...dependencies, ...devDependencies });
+  if (names.length === 0) return;
+
+  // In a workspace, packages and lock files are in a parent folder.
+  const exists = (name) => parents(project).some((folder) => fs.existsSync(path.join(folder, name)));
+  const isMissing = (name) => !exists(`node_modules/${name}`);
+  const otherLock = !fs.existsSync(path.join(project, "package-lock.json")) && Object.keys(OTHER_MANAGERS).find(exists);
+  if (otherLock) {
+    // npm would ignore the locked versions.
+    const missing = Object.keys(dependencies ?? {}).find(isMissing);
+    if (missing) throw new BuildError(`${missing} isn't installed; run \`${OTHER_MANAGERS[otherLock]} install\``);
+    return;
+  }
+
+  const changedAt = (name) => fs.statSync(path.join(project, name), { throwIfNoEntry: false })?.mtimeMs;
+  const record = "node_modules/.package-lock.json";
+  const isStale = ["package.json", "package-lock.json"].some((name) => changedAt(name) > changedAt(record) + 1000);
+  if (!isStale && !names.some(isMissing)) return;
+
+  console.error("installing the packages of package.json, without their install scripts");
+  npm(project, "install", "--no-save", "--include=dev");
+  if (changedAt(record)) fs.utimesSync(path.join(project, record), new Date(), new Date());
+}
+
+const parents = (folder) => (folder === path.dirname(folder) ? [folder] : [folder, ...parents(path.dirname(folder))]);
+
+/** Where the packages are that Lambda provides, so that projects don't list them. */
+export const providedModules = (work) => path.join(work, "provided", "node_modules");
+
+export function installProvided(work, names) {
+  console.error(`installing ${names.join(", ")}, as Lambda provides them; to choose a version, list them in package.json`);
+  const folder = path.dirname(providedModules(work));
+  fs.mkdirSync(folder, { recursive: true });
+  if (!fs.existsSync(path.join(folder, "package.json"))) fs.writeFileSync(path.join(folder, "package.json"), "{}");
+  npm(folder, "install", ...names.map((name) => `${name}@3`));
+}

@@ -1,0 +1,40 @@
+// What can't work in the sandbox, and what to use instead.
+import fs from "node:fs";
+import path from "node:path";
+
+import { UNSUPPORTED } from "../node/unsupported.js";
+import { readManifest } from "./install.js";
+
+const DATABASE = "needs sockets; use the database's HTTP API, such as the RDS Data API";
+const SOCKETS = "needs sockets; use a service with an HTTP API";
+
+const PACKAGES = {
+  bcrypt: "is a native addon; use bcryptjs",
+  sharp: "is a native addon; use jimp",
+  pg: DATABASE,
+  mysql: DATABASE,
+  mysql2: DATABASE,
+  mongodb: DATABASE,
+  mongoose: DATABASE,
+  ioredis: SOCKETS,
+  redis: SOCKETS,
+  amqplib: SOCKETS,
+  kafkajs: SOCKETS,
+  undici: "needs sockets; use the global fetch()",
+};
+
+/** Parts of these work, such as `net.isIP`, but a handler that imports them almost always wants the rest. */
+export function refuseModule(name) {
+  const advice = UNSUPPORTED[name.replace(/^node:/, "").split("/")[0]];
+  return advice && `${name} isn't supported; ${advice}`;
+}
+
+/** `file` is the one that the import leads to. */
+export function refusePackage(file) {
+  const [, folder, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))/.exec(file);
+  if (Object.hasOwn(PACKAGES, name)) return `${name} ${PACKAGES[name]}`;
+
+  const { gypfile, napi, binary } = readManifest(folder);
+  const isNative = gypfile || napi || binary || file.endsWith(".node") || fs.existsSync(path.join(folder, "binding.gyp"));
+  return isNative && `${name} is a native addon; use a package that is written in JavaScript`;
+}

@@ -1,0 +1,125 @@
+// Builds the component's code: the engine, with the runtime and the libraries loaded. It's kept until they change.
+import { createHash } from "node:crypto";
+import fs from "node:fs";
+import path from "node:path";
+
+import { build } from "esbuild";
+
+import { BuildError, explainFailure } from "./errors.js";
+import { likeNode } from "./handler.js";
+import { SDK } from "./install.js";
+import { LOWERING, finishLowering } from "./lowering.js";
+import { writePlaces } from "./places.js";
+
+/** The engine keeps the text of each function, also inside that of the functions around it. */
+const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" };
+
+const MAIN = `import { createHandler } from "./runtime.js";
+import libraries from "./libraries.js";
+export const incomingHandler = createHandler(libraries);`;
+
+export async function updateSnapshot(project, work, libraries) {
+  const [record, component] = [path.join(work, "snapshot.json"), path.join(work, "component.wasm")];
+  const previous = fs.existsSync(record) && fs.existsSync(component) && JSON.parse(fs.readFileSync(record, "utf8"));
+  if (previous && previous.fingerprint === fingerprint(project, libraries, previous.inputs)) return;
+
+  console.error("building the runtime and the libraries (again only when they change)");
+  fs.rmSync(record, { force: true });
+  const modules = path.join(work, "modules");
+  fs.mkdirSync(modules, { recursive: true });
+  fs.writeFileSync(path.join(modules, "main.js"), MAIN);
+  fs.writeFileSync(path.join(modules, "runtime.js"), await bundleRuntime());
+  const { code, inputs } = await bundleLibraries(project, work, libraries);
+  fs.writeFileSync(path.join(modules, "libraries.js"), code);
+
+  const { componentize } = await import("componentize-qjs");
+  const options = { witPath: path.join(SDK, "wit"), jsSource: MAIN, jsPath: path.join(modules, "main.js"), moduleRoot: modules, sync: true };
+  const built = await componentize(options).catch((error) => {
+    throw new BuildError(`can't load the libraries: ${error.message.split("\n").slice(0, 8).join("\n")}`);
+  });
+  fs.writeFileSync(component, built.component);
+  fs.writeFileSync(record, JSON.stringify({ inputs, fingerprint: fingerprint(project, libraries, inputs) }));
+}
+
+function fingerprint(project, libraries, inputs) {
+  const hash = createHash("sha256").update(JSON.stringify(libraries)).update(fs.readFileSync(path.join(SDK, "package-lock.json")));
+  for (const folder of ["build", "node", "runtime", "wit"]) {
+    const files = fs.readdirSync(path.join(SDK, folder), { recursive: true }).map((name) => path.join(SDK, folder, name));
+    for (const file of files.sort()) if (fs.statSync(file).isFile()) hash.update(fs.readFileSync(file));
+  }
+
+  for (const input of inputs) {
+    const status = fs.statSync(path.join(project, input), { throwIfNoEntry: false });
+    hash.update(`${status?.size} ${status?.mtimeMs}\n`);
+  }
+  return hash.digest("hex");
+}
+
+async function bundleRuntime() {
+  const { outputFiles } = await build({
+    ...LOWERING,
+    ...COMPACT,
+    absWorkingDir: SDK,
+    entryPoints: ["runtime/main.js"],
+    bundle: true,
+    format: "esm",
+    external: ["wasi:*", "pumphouse:*"],
+    plugins: [ownModules],
+    preserveSymlinks: true,
+    tsconfigRaw: {},
+    define: { "process.env.NODE_ENV": '"production"', "process.env.NODE_DEBUG": "undefined" },
+    write: false,
+    logLevel: "silent",
+  }).catch(explainFailure);
+  return finishLowering(outputFiles[0].text);
+}
+
+/** The runtime's packages were made for browsers. They get our versions of what they would bring for those. */
+const ownModules = {
+  name: "own modules",
+  setup(builder) {
+    const modules = { "abort-controller": "globalThis", process: "globalThis.process", stream: "{}" };
+    builder.onResolve({ filter: /^(abort-controller|process|stream)\/?$/ }, ({ path: name }) => ({ path: name.replace("/", ""), namespace: "own" }));
+    builder.onLoad({ filter: /./, namespace: "own" }, ({ path: name }) => ({ contents: `module.exports = ${modules[name]};` }));
+    builder.onResolve({ filter: /^qs$/ }, () => ({ path: path.join(SDK, "node/querystring.js") }));
+  },
+};
+
+/** The bundle is a function. Each call returns new, not yet loaded copies of the libraries. */
+async function bundleLibraries(project, work, libraries) {
+  const files = path.join(work, "files", ".pumphouse");
+  fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
+
+  const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
+  const { outputFiles, metafile } = await build({
+    ...likeNode(project, work),
+    ...LOWERING,
+    ...COMPACT,
+    stdin: { contents: `module.exports = { ${rows.join(",\n")} };`, resolveDir: project },
+    outfile: "libraries.js",
+    format: "cjs",
+    sourcemap: "external",
+    banner: { js: "export default function (require, module) {" },
+    footer: { js: "return module.exports; }" },
+    define: { __dirname: '"/node_modules"', __filename: '"/node_modules/index.js"', "import.meta.url": '"file:///node_modules/index.js"' },
+    external: ["*.node", "cls-hooked", "pumphouse"],
+    plugins: [serviceModels(files)],
+  }).catch(explainFailure);
+
+  const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
+  writePlaces(path.join(files, "libraries"), output(".map"));
+  return { code: finishLowering(output(".js")), inputs: Object.keys(metafile.inputs) };
+}
+
+/** Version 2 of the AWS SDK describes hundreds of services. As files, the unused ones need no memory. */
+const serviceModels = (files) => ({
+  name: "service models",
+  setup(builder) {
+    builder.onLoad({ filter: /node_modules\/aws-sdk\/apis\/.*\.(min|paginators|waiters2)\.json$/ }, ({ path: file }) => {
+      const name = `data/${path.basename(file)}`;
+      fs.mkdirSync(path.join(files, "data"), { recursive: true });
+      fs.writeFileSync(path.join(files, name), JSON.stringify(JSON.parse(fs.readFileSync(file, "utf8"))));
+      return { contents: `module.exports = JSON.parse(require("fs").readFileSync("/.pumphouse/${name}", "utf8"));` };
+    });
+  },
+});

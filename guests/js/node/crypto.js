@@ -1,0 +1,152 @@
+// node:crypto
+import { Hasher, hashName } from "../runtime/crypto/hash.js";
+import { KeyObject, createPrivateKey, createPublicKey, createSecretKey } from "../runtime/crypto/keys.js";
+import * as operations from "../runtime/crypto/operations.js";
+import { fillRandom, random } from "../runtime/random.js";
+import { concat, toBytes } from "../runtime/text.js";
+import { asBuffer } from "./buffer.js";
+import Stream from "./stream.js";
+import { refuse } from "./unsupported.js";
+
+export { getRandomValues, randomUUID } from "../runtime/random.js";
+export { subtle } from "../runtime/crypto/subtle.js";
+export { KeyObject, createPrivateKey, createPublicKey, createSecretKey };
+
+export const webcrypto = globalThis.crypto;
+export const constants = { RSA_PKCS1_PADDING: 1, RSA_PKCS1_PSS_PADDING: 6, RSA_PSS_SALTLEN_DIGEST: -1 };
+export const getHashes = () => ["md5", "sha1", "sha256", "sha384", "sha512"];
+export const getFips = () => 0;
+
+const bytesOf = (data, encoding) => (typeof data === "string" ? Buffer.from(data, encoding) : toBytes(data));
+const secretOf = (key) => (key instanceof KeyObject ? key.export() : bytesOf(key));
+const output = (bytes, encoding) => (encoding && encoding !== "buffer" ? asBuffer(bytes).toString(encoding) : asBuffer(bytes));
+
+class Hash {
+  #hasher;
+  /** A stream's end computes it, and `digest` may still ask for it. */
+  #result;
+
+  constructor(hasher) {
+    this.#hasher = hasher;
+  }
+
+  copy() {
+    return new Hash(this.#hasher.copy());
+  }
+
+  update(data, encoding) {
+    if (this.#result) throw new Error("Digest already called");
+    this.#hasher.update(typeof data === "string" ? Buffer.from(data, encoding) : toBytes(data).slice());
+    return this;
+  }
+
+  digest(encoding) {
+    return output((this.#result ??= this.#hasher.digest()), encoding);
+  }
+}
+
+// Few hashes are used as streams, and setting one up takes longer than hashing. So that waits for its first use.
+Object.setPrototypeOf(Hash.prototype, Stream.Transform.prototype);
+for (const name of ["on", "once", "pipe", "write", "end", "setEncoding"]) {
+  Hash.prototype[name] = function (...values) {
+    if (!Object.hasOwn(this, "_transform")) {
+      this._transform = (chunk, _, done) => (this.update(chunk), done());
+      Stream.Transform.call(this, { flush: (done) => done(null, this.digest()) });
+    }
+    return Stream.Transform.prototype[name].apply(this, values);
+  };
+}
+
+export const createHash = (algorithm) => new Hash(new Hasher(hashName(algorithm), null));
+export const createHmac = (algorithm, key) => new Hash(new Hasher(hashName(algorithm), new Uint8Array(secretOf(key))));
+export const hash = (algorithm, data, encoding = "hex") => createHash(algorithm).update(data).digest(encoding);
+
+/** Returns the value, or passes it to the callback if there is one. */
+const deliver = (value, done) => (typeof done === "function" ? process.nextTick(done, null, value) : value);
+
+export const randomBytes = (size, done) => deliver(fillRandom(Buffer.alloc(size)), done);
+
+export function randomFillSync(target, offset = 0, size) {
+  const unit = target.BYTES_PER_ELEMENT ?? 1;
+  fillRandom(toBytes(target).subarray(offset * unit).subarray(0, size === undefined ? undefined : size * unit));
+  return target;
+}
+
+export function randomInt(...values) {
+  const done = typeof values.at(-1) === "function" ? values.pop() : undefined;
+  const [min, max] = values.length === 1 ? [0, values[0]] : values;
+  if (!Number.isSafeInteger(min) || !Number.isSafeInteger(max) || max <= min || max - min >= 2 ** 48) throw new RangeError("invalid range for randomInt()");
+
+  // Drawing again keeps all results equally likely.
+  const limit = 2 ** 53 - (2 ** 53 % (max - min));
+  let drawn;
+  while ((drawn = random() * 2 ** 53) >= limit);
+  return deliver(min + (drawn % (max - min)), done);
+}
+
+export function timingSafeEqual(a, b) {
+  if (a.byteLength !== b.byteLength) throw new RangeError("Input buffers must have the same byte length");
+  return operations.areEqual(toBytes(a), toBytes(b));
+}
+
+function signingOptions(algorithm, key) {
+  const isPss = key.padding === constants.RSA_PKCS1_PSS_PADDING;
+  if (isPss && key.saltLength !== constants.RSA_PSS_SALTLEN_DIGEST) throw new TypeError("PSS needs `saltLength: constants.RSA_PSS_SALTLEN_DIGEST`");
+  return { hash: hashName(algorithm), isPss, isDer: key.dsaEncoding !== "ieee-p1363" };
+}
+
+export function sign(algorithm, data, key, done) {
+  return deliver(asBuffer(operations.sign(createPrivateKey(key), signingOptions(algorithm, key), bytesOf(data))), done);
+}
+
+export function verify(algorithm, data, key, signature, done) {
+  return deliver(operations.verify(createPublicKey(key), signingOptions(algorithm, key), bytesOf(data), toBytes(signature)), done);
+}
+
+export function createSign(algorithm) {
+  const parts = [];
+  const signer = {
+    update: (data, encoding) => (parts.push(Buffer.from(bytesOf(data, encoding))), signer),
+    write: (data, encoding) => Boolean(signer.update(data, encoding)),
+    end: (data, encoding) => signer.update(data ?? "", encoding),
+    sign: (key, encoding) => output(sign(algorithm, concat(parts), key), encoding),
+    verify: (key, signature, encoding) => verify(algorithm, concat(parts), key, bytesOf(signature, encoding)),
+  };
+  return signer;
+}
+
+export { createSign as createVerify };
+
+/** All output comes from `final`, because the host checks and converts the data in one step. */
+function createCipher(isEncrypting, algorithm, key, iv, options) {
+  const secret = secretOf(key);
+  if (algorithm.toLowerCase() !== `aes-${secret.length * 8}-gcm` || (options?.authTagLength ?? 16) !== 16) {
+    throw new TypeError(`${algorithm} with this key isn't supported; use aes-128-gcm or aes-256-gcm`);
+  }
+
+  const parts = [];
+  let [associated, tag] = [new Uint8Array()];
+  const cipher = {
+    setAAD: (data) => ((associated = bytesOf(data)), cipher),
+    setAuthTag: (data, encoding) => ((tag = bytesOf(data, encoding)), cipher),
+    getAuthTag: () => tag,
+    update: (data, encoding, outputEncoding) => (parts.push(Buffer.from(bytesOf(data, encoding))), output(new Uint8Array(), outputEncoding)),
+    final(encoding) {
+      if (!isEncrypting && tag?.length !== 16) throw new Error("call setAuthTag() with 16 bytes before final()");
+      if (!isEncrypting) return output(operations.decrypt(secret, bytesOf(iv), associated, concat([...parts, tag])), encoding);
+
+      const sealed = operations.encrypt(secret, bytesOf(iv), associated, concat(parts));
+      tag = asBuffer(sealed.slice(-16));
+      return output(sealed.subarray(0, -16), encoding);
+    },
+  };
+  return cipher;
+}
+
+export const createCipheriv = (...values) => createCipher(true, ...values);
+export const createDecipheriv = (...values) => createCipher(false, ...values);
+
+// Libraries pass these to `promisify` while they load.
+const unsupported = refuse("this function of node:crypto", "use a package such as @noble/hashes or @noble/curves");
+export { unsupported as generateKeyPair, unsupported as generateKeyPairSync, unsupported as diffieHellman, unsupported as hkdf };
+export { unsupported as pbkdf2, unsupported as pbkdf2Sync, unsupported as scrypt, unsupported as scryptSync };

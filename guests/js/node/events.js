@@ -1,0 +1,36 @@
+// The package `events`, and what Node has added since.
+import EventEmitter from "events";
+
+const { once } = EventEmitter;
+
+export function abortError(signal) {
+  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
+}
+
+export default Object.assign(EventEmitter, {
+  errorMonitor: Symbol("events.errorMonitor"),
+  getEventListeners: (emitter, name) => emitter.listeners(name),
+  setMaxListeners: (count, ...emitters) => emitters.forEach((emitter) => emitter.setMaxListeners?.(count)),
+
+  once(emitter, name, { signal } = {}) {
+    if (!signal) return once(emitter, name);
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) throw abortError(signal);
+      signal.addEventListener("abort", () => reject(abortError(signal)));
+      once(emitter, name).then(resolve, reject);
+    });
+  },
+
+  on(emitter, name, { signal, close = [] } = {}) {
+    const listeners = [];
+    const start = (stream) => {
+      listeners.push([name, (...values) => stream.enqueue(values)], ["error", (error) => stream.error(error)]);
+      listeners.push(...close.map((name) => [name, () => (cancel(), stream.close())]));
+      for (const listener of listeners) emitter.on(...listener);
+      if (signal?.aborted) throw abortError(signal);
+      signal?.addEventListener("abort", () => (cancel(), stream.error(abortError(signal))));
+    };
+    const cancel = () => listeners.forEach((listener) => emitter.off(...listener));
+    return new ReadableStream({ start, cancel }).values();
+  },
+});

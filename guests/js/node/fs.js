@@ -1,0 +1,93 @@
+// node:fs. Files are in memory, so the asynchronous functions do their work immediately and report it later.
+import * as sync from "./fs-sync.js";
+import Stream from "./stream.js";
+import { refuse } from "./unsupported.js";
+
+const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4, COPYFILE_EXCL: 1 };
+const promises = { constants };
+const fs = { ...sync, constants, promises };
+
+for (const [syncName, action] of Object.entries(sync)) {
+  const name = syncName.replace(/Sync$/, "");
+  promises[name] = async (...values) => action(...values);
+  fs[name] = (...values) => {
+    const done = typeof values.at(-1) === "function" ? values.pop() : () => {};
+    try {
+      process.nextTick(done, null, action(...values), ...(name === "read" || name === "write" ? [values[1]] : []));
+    } catch (error) {
+      process.nextTick(done, error);
+    }
+  };
+}
+
+fs.exists = (path, done) => process.nextTick(done, sync.existsSync(path));
+promises.open = refuse("fs.promises.open()", "use readFile(), writeFile() or a stream");
+
+/** Opens the stream's file, and closes it at the end. */
+function lifecycle(path, flags, descriptor) {
+  return {
+    construct(done) {
+      const opened = (error, fd) => {
+        this.fd = fd;
+        done(error);
+        if (!error) this.emit("open", fd);
+      };
+      if (descriptor == null) fs.open(path, flags, opened);
+      else opened(null, descriptor);
+    },
+    destroy(error, done) {
+      if (this.fd !== undefined) sync.closeSync(this.fd);
+      done(error);
+    },
+  };
+}
+
+const optionsOf = (options) => (typeof options === "string" ? { encoding: options } : (options ?? {}));
+
+fs.ReadStream = class ReadStream extends Stream.Readable {
+  bytesRead = 0;
+
+  constructor(path, options) {
+    const { encoding, fd, start, end = Infinity, highWaterMark = 64 * 1024 } = optionsOf(options);
+    super({ encoding, highWaterMark, ...lifecycle(path, "r", fd) });
+    Object.assign(this, { path, start, end });
+  }
+
+  _read(size) {
+    const position = (this.start ?? 0) + this.bytesRead;
+    const buffer = Buffer.alloc(Math.min(size, this.end + 1 - position));
+    fs.read(this.fd, buffer, 0, buffer.length, position, (error, count) => {
+      if (error) return this.destroy(error);
+      this.bytesRead += count;
+      this.push(count > 0 ? buffer.subarray(0, count) : null);
+    });
+  }
+
+  close(done) {
+    this.destroy(null, done);
+  }
+};
+
+fs.WriteStream = class WriteStream extends Stream.Writable {
+  bytesWritten = 0;
+
+  constructor(path, options) {
+    const { encoding, fd, start, flags = "w" } = optionsOf(options);
+    super({ defaultEncoding: encoding, ...lifecycle(path, flags, fd) });
+    Object.assign(this, { path, start });
+  }
+
+  _write(chunk, _, done) {
+    fs.write(this.fd, chunk, 0, chunk.length, this.start === undefined ? null : this.start + this.bytesWritten, done);
+    this.bytesWritten += chunk.length;
+  }
+
+  close(done) {
+    this.end(done);
+  }
+};
+
+fs.createReadStream = (path, options) => new fs.ReadStream(path, options);
+fs.createWriteStream = (path, options) => new fs.WriteStream(path, options);
+
+export default fs;

@@ -1,0 +1,282 @@
+// A request of node:http and its response, as streams around an Exchange.
+import EventEmitter from "events";
+
+import { startTimeout } from "../runtime/event-loop.js";
+import { Exchange } from "../runtime/http/exchange.js";
+import { checkName, checkValue } from "../runtime/http/headers.js";
+import { STATUS_CODES } from "../runtime/http/status.js";
+import { decodeLatin1 } from "../runtime/text.js";
+import { asBuffer } from "./buffer.js";
+import { abortError } from "./events.js";
+import Stream from "./stream.js";
+
+/** The host connects and checks certificates. Ignoring these would connect in another way than the handler asked for. */
+const HOSTS_OPTIONS = ["ca", "cert", "key", "pfx", "crl", "ciphers", "secureContext", "secureProtocol", "socketPath", "localAddress", "lookup", "createConnection"];
+
+function checkConnection({ agent, ...own }) {
+  const options = { ...agent?.options, ...own };
+  const isSet = (name) => (own[name] ?? agent?.options?.[name]) != null;
+  const refused = HOSTS_OPTIONS.find(isSet) ?? (options.rejectUnauthorized === false && "rejectUnauthorized");
+  const name = refused || (options.minVersion === "TLSv1.3" && "minVersion") || (agent?.connect && "agent");
+  if (name) {
+    const advice = "the host makes the connections; it has `host.http_ca_file` for a private authority, and HTTPS_PROXY";
+    throw Object.assign(new Error(`the option \`${name}\` isn't supported: ${advice}`), { code: "ERR_NOT_SUPPORTED" });
+  }
+}
+
+const reset = (text) => Object.assign(new Error(text), { code: "ECONNRESET" });
+
+/** Clients listen to the socket and set its options. This one seems connected, and has no data. */
+class Socket extends EventEmitter {
+  connecting = false;
+  writable = true;
+
+  /** Only the host knows it. */
+  address() {
+    return {};
+  }
+
+  constructor(request) {
+    super();
+    const ignore = () => this;
+    Object.assign(this, { setKeepAlive: ignore, setNoDelay: ignore, ref: ignore, unref: ignore });
+    this.setTimeout = (...values) => (request.setTimeout(...values), this);
+    this.destroy = (error) => (request.destroy(error), this);
+  }
+}
+
+/** Node keeps only the first of these. */
+const SINGLE = new Set("age authorization content-length content-type etag expires last-modified location retry-after server".split(" "));
+
+export class IncomingMessage extends Stream.Readable {
+  httpVersion = "1.1";
+  complete = false;
+  aborted = false;
+  headers = {};
+  rawHeaders = [];
+  trailers = {};
+  url = "";
+
+  addHeader(name, value) {
+    const known = Object.hasOwn(this.headers, name) ? this.headers[name] : undefined;
+    this.rawHeaders.push(name, value);
+    if (name === "set-cookie") this.headers[name] = [...(known ?? []), value];
+    else if (known === undefined) this.headers[name] = value;
+    else if (!SINGLE.has(name)) this.headers[name] = `${known}, ${value}`;
+  }
+
+  setTimeout(...values) {
+    this.req.setTimeout(...values);
+    return this;
+  }
+}
+
+/** As in Node, it's not a full Writable: it stays open after its end, until the response is complete. */
+export class ClientRequest extends Stream {
+  writable = true;
+  writableEnded = false;
+  writableFinished = false;
+  destroyed = false;
+  aborted = false;
+  res = null;
+
+  /** By lowercase name: the value as it was given, and as checked texts. */
+  #headers = new Map();
+  #authority;
+  #exchange;
+  #timeout;
+  #onClose;
+
+  constructor(options) {
+    super();
+    checkConnection(options);
+    const { protocol, agent, headers, auth, signal, timeout = agent?.options?.timeout } = options;
+    const host = options.hostname || options.host || "localhost";
+    Object.assign(this, { protocol, agent, host, method: (options.method || "GET").toUpperCase(), path: options.path || "/" });
+    if (/[^!-\xff]/.test(this.path + host)) throw Object.assign(new TypeError("Request path contains unescaped characters"), { code: "ERR_UNESCAPED_CHARACTERS" });
+
+    this.#authority = this.#withoutDefaultPort((/^[^[].*:.*:|^::/.test(host) ? `[${host}]` : host) + (options.port ? `:${options.port}` : ""));
+    if (Array.isArray(headers)) throw new TypeError("headers in an array aren't supported; use an object");
+    for (const name of Object.keys(headers ?? {})) this.setHeader(name, headers[name]);
+    if (auth && !this.hasHeader("authorization")) this.setHeader("authorization", `Basic ${Buffer.from(auth).toString("base64")}`);
+
+    this.socket = this.connection = new Socket(this);
+    if (timeout) this.setTimeout(timeout);
+    if (signal) this.#watchSignal(signal);
+    process.nextTick(() => {
+      if (!this.destroyed) this.emit("socket", this.socket);
+      // The host removes `expect`, so no server will answer it.
+      if (!this.destroyed && this.hasHeader("expect")) this.emit("continue");
+    });
+  }
+
+  #withoutDefaultPort(authority) {
+    return authority.toWellFormed().replace(this.protocol === "https:" ? /:443$/ : /:80$/, "");
+  }
+
+  #watchSignal(signal) {
+    const abort = () => this.destroy(abortError(signal));
+    if (signal.aborted) return abort();
+    signal.addEventListener("abort", abort);
+    this.#onClose = () => signal.removeEventListener("abort", abort);
+  }
+
+  setHeader(name, value) {
+    if (this.headersSent) throw Object.assign(new Error("Cannot set headers after they are sent"), { code: "ERR_HTTP_HEADERS_SENT" });
+    if (value === undefined) throw Object.assign(new TypeError(`Invalid value "undefined" for header "${name}"`), { code: "ERR_HTTP_INVALID_HEADER_VALUE" });
+    if (checkName(name) === "host" && this.#withoutDefaultPort(String(value)).toLowerCase() !== this.#authority.toLowerCase()) {
+      throw new TypeError("the header `host` must name the server that gets the request");
+    }
+
+    const texts = Array.isArray(value) ? value.map((item) => checkValue(name, item)) : [checkValue(name, value)];
+    this.#headers.set(checkName(name), { value, texts });
+    return this;
+  }
+
+  getHeader(name) {
+    return this.#headers.get(name.toLowerCase())?.value;
+  }
+
+  getHeaders() {
+    return Object.fromEntries(this.getHeaderNames().map((name) => [name, this.getHeader(name)]));
+  }
+
+  getHeaderNames() {
+    return [...this.#headers.keys()];
+  }
+
+  hasHeader(name) {
+    return this.#headers.has(name.toLowerCase());
+  }
+
+  removeHeader(name) {
+    this.#headers.delete(name.toLowerCase());
+  }
+
+  get headersSent() {
+    return this.#exchange !== undefined;
+  }
+
+  get finished() {
+    return this.writableEnded;
+  }
+
+  flushHeaders() {
+    this.#open(true);
+  }
+
+  setNoDelay() {}
+
+  setSocketKeepAlive() {}
+
+  /** Reports that nothing has happened for this long. */
+  setTimeout(milliseconds, callback) {
+    if (callback) this.once("timeout", callback);
+    this.#timeout?.close();
+    const report = () => [this.socket, this, this.res].forEach((emitter) => emitter?.emit("timeout"));
+    this.#timeout = milliseconds > 0 && !this.destroyed ? startTimeout(report, milliseconds) : undefined;
+    return this;
+  }
+
+  write(chunk, encoding, done) {
+    if (typeof encoding === "function") [encoding, done] = [undefined, encoding];
+    if (this.writableEnded) throw Object.assign(new Error("write after end"), { code: "ERR_STREAM_WRITE_AFTER_END" });
+    if (this.destroyed) return false;
+
+    // The host would drop the body of a GET without a length.
+    if (/^(GET|HEAD)$/.test(this.method) && chunk.length > 0 && !this.hasHeader("content-length")) {
+      throw new TypeError(`a ${this.method} request with a body needs the header \`content-length\``);
+    }
+    this.#open(true);
+    this.#exchange.write(typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk, () => {
+      this.#timeout?.refresh();
+      done?.();
+      this.emit("drain");
+    });
+    return false;
+  }
+
+  end(...values) {
+    if (typeof values.at(-1) === "function") this.once("finish", values.pop());
+    if (this.writableEnded || this.destroyed) return this;
+
+    const bytes = typeof values[0] === "string" ? Buffer.from(values[0], values[1]) : (values[0] ?? new Uint8Array());
+    if (bytes.length > 0 && !this.headersSent && !this.hasHeader("content-length")) this.setHeader("content-length", bytes.length);
+    this.writableEnded = true;
+    this.#open(bytes.length > 0);
+
+    const finish = () => ((this.writableFinished = true), this.emit("finish"));
+    if (bytes.length > 0) this.#exchange.write(bytes, finish);
+    else process.nextTick(finish);
+    this.#exchange.end();
+    return this;
+  }
+
+  #open(hasBody) {
+    if (this.#exchange) return;
+
+    const headers = [];
+    for (const [name, { texts }] of this.#headers) for (const text of texts) headers.push([name, text]);
+    const { method, protocol, path } = this;
+    this.#exchange = new Exchange(
+      { method: method.toWellFormed(), protocol, host: this.#authority, path, headers, hasBody },
+      {
+        onResponse: (status, headers) => this.#receive(status, headers),
+        onData: (bytes) => {
+          this.#timeout?.refresh();
+          if (!this.res.push(asBuffer(bytes))) this.#exchange.pause();
+        },
+        onEnd: () => {
+          this.#timeout?.close();
+          this.res.complete = true;
+          this.res.push(null);
+        },
+        onError: (error) => this.destroy(error),
+      },
+    );
+    this.#exchange.start();
+  }
+
+  #receive(statusCode, headers) {
+    const response = new IncomingMessage({
+      highWaterMark: 64 * 1024,
+      read: () => this.#exchange.resume(),
+      destroy: (error, done) => {
+        response.aborted = !response.complete;
+        if (response.aborted) response.emit("aborted");
+        this.#close();
+        // As in Node, a response without a listener for errors doesn't throw.
+        done(response.listenerCount("error") > 0 ? error : null);
+      },
+    });
+    Object.assign(response, { statusCode, statusMessage: STATUS_CODES[statusCode] ?? "", req: this, socket: this.socket, connection: this.socket });
+    for (const [name, bytes] of headers) response.addHeader(name, decodeLatin1(bytes));
+
+    this.res = response;
+    this.#timeout?.refresh();
+    if (!this.emit("response", response)) response.resume();
+  }
+
+  abort() {
+    if (!this.aborted) process.nextTick(() => this.emit("abort"));
+    this.aborted = true;
+    this.destroy();
+  }
+
+  destroy(error) {
+    if (this.destroyed) return this;
+    if (!this.res) process.nextTick(() => this.emit("error", error ?? reset("socket hang up")));
+    else if (!this.res.complete) this.res.destroy(error ?? reset("aborted"));
+    this.#close();
+    return this;
+  }
+
+  #close() {
+    if (this.destroyed) return;
+    this.destroyed = true;
+    this.#exchange?.close();
+    this.#timeout?.close();
+    this.#onClose?.();
+    process.nextTick(() => this.emit("close"));
+  }
+}

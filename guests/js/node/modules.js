@@ -1,0 +1,86 @@
+// Node's modules. Each is loaded when it's first imported.
+import lambda from "pumphouse:handler/lambda@1.0.0";
+
+import * as pumphouse from "../runtime/pumphouse.js";
+import { requireInstance } from "../runtime/snapshot.js";
+import { Buffer } from "./buffer.js";
+import { refuse, refuseOthers } from "./unsupported.js";
+
+const globals = (...names) => Object.fromEntries(names.map((name) => [name, globalThis[name]]));
+const load = (name) => requireBuiltin(name);
+
+const MODULES = {
+  assert: () => require("assert"),
+  "assert/strict": () => load("assert").strict,
+  async_hooks: () => require("./async_hooks.js"),
+  buffer: () => ({ ...require("buffer"), ...globals("Blob", "File", "atob", "btoa"), Buffer, constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 } }),
+  "cls-hooked": () => require("./cls-hooked.js"),
+  "cls-hooked/context": () => load("cls-hooked"),
+  console: () => console,
+  constants: () => load("fs").constants,
+  crypto: () => require("./crypto.js"),
+  diagnostics_channel: () => require("./diagnostics_channel.js"),
+  dns: () => refuseOthers("dns", { promises: refuseOthers("dns"), ADDRCONFIG: 32, ALL: 16, V4MAPPED: 8 }),
+  events: () => require("./events.js").default,
+  fs: () => require("./fs.js").default,
+  "fs/promises": () => load("fs").promises,
+  http: () => require("./http.js").createModule("http:"),
+  https: () => require("./http.js").createModule("https:"),
+  module: () => refuseOthers("module", { createRequire: () => __require_external, builtinModules: Object.keys(MODULES) }),
+  net: () => refuseOthers("net", require("./net.js")),
+  os: () => refuseOthers("os", require("./os.js")),
+  path: () => require("./path.js").default,
+  "path/posix": () => load("path"),
+  perf_hooks: () => refuseOthers("perf_hooks", { performance }),
+  process: () => process,
+  pumphouse: () => pumphouse,
+  querystring: () => require("./querystring.js"),
+  readline: () => refuseOthers("readline", require("./readline.js")),
+  stream: () => require("./stream.js").default,
+  "stream/consumers": () => require("./stream.js").consumers,
+  "stream/promises": () => load("stream").promises,
+  "stream/web": () => require("../runtime/streams.js"),
+  string_decoder: () => require("string_decoder"),
+  timers: () => ({ ...globals("setTimeout", "setInterval", "setImmediate", "clearTimeout", "clearInterval", "clearImmediate"), promises: load("timers/promises") }),
+  "timers/promises": () => require("./timers.js"),
+  tls: () => refuseOthers("tls", { TLSSocket }),
+  tty: () => refuseOthers("tty", { isatty: () => false }),
+  url: () => require("./url.js"),
+  util: () => require("./util.js").default,
+  "util/types": () => load("util").types,
+  v8: () => refuseOthers("v8", { getHeapStatistics }),
+  worker_threads: () => refuseOthers("worker_threads", { isMainThread: true, parentPort: null, threadId: 0, workerData: null }),
+  zlib: () => require("./zlib.js"),
+};
+
+const OTHERS = "child_process cluster dgram dns/promises domain http2 inspector punycode readline/promises repl vm".split(" ");
+
+/** The package `got` creates one while it loads, only to find a class. */
+function TLSSocket() {
+  this._handle = { _parentWrap: { constructor: refuse("tls.TLSSocket") } };
+  this.write = this.connect = this.on = refuse("tls.TLSSocket");
+}
+
+/** Clients limit the size of responses with it. */
+function getHeapStatistics() {
+  requireInstance();
+  return { heap_size_limit: lambda.getContext().memoryLimit * 2 ** 20 };
+}
+
+const loaded = new Map();
+
+export function requireBuiltin(specifier) {
+  const name = specifier.replace(/^node:/, "");
+  if (loaded.has(name)) return loaded.get(name);
+
+  const isKnown = Object.hasOwn(MODULES, name);
+  if (!isKnown && !OTHERS.includes(name)) {
+    const reason = name.endsWith(".node") ? "native addons can't run" : "the build didn't bundle it";
+    throw Object.assign(new Error(`Cannot find module '${specifier}': ${reason}`), { code: "MODULE_NOT_FOUND" });
+  }
+
+  const module = isKnown ? MODULES[name]() : refuseOthers(name);
+  // A plain copy is its own default export, and libraries can patch it.
+  loaded.set(name, module.__esModule ? { ...module } : module);
+  return loaded.get(name);
+}

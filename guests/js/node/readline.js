@@ -1,0 +1,26 @@
+// Reads a stream line by line.
+import Stream from "./stream.js";
+
+export function createInterface(options) {
+  const input = options.input ?? options;
+  const lines = Stream.Readable.from(split(input));
+  lines.close = () => void lines.destroy();
+  lines.on("newListener", function start(name) {
+    if (name === "line") lines.off("newListener", start).on("data", (line) => lines.emit("line", line));
+  });
+  return lines;
+}
+
+async function* split(input) {
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  let rest = "";
+  for await (const chunk of input) {
+    // A carriage return at the end may be the first half of a line break.
+    const lines = (rest + (typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true }))).split(/\r\n|\n|\r(?!$)/);
+    rest = lines.pop();
+    yield* lines;
+  }
+
+  rest += decoder.decode();
+  if (rest !== "") yield rest.replace(/\r$/, "");
+}

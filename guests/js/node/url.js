@@ -1,0 +1,24 @@
+import legacy from "url";
+
+export const { Url, parse, resolve } = legacy;
+export const { URL, URLSearchParams } = globalThis;
+
+export function format(url, { auth = true, fragment = true, search = true } = {}) {
+  if (!(url instanceof URL)) return legacy.format(url);
+  return Object.assign(new URL(url), auth || { username: "", password: "" }, fragment || { hash: "" }, search || { search: "" }).href;
+}
+
+export function fileURLToPath(url) {
+  const { protocol, pathname } = new URL(url);
+  if (protocol !== "file:") throw new TypeError("the URL must start with file:");
+  return decodeURIComponent(pathname);
+}
+
+export const pathToFileURL = (path) => new URL(path.replace(/[%?#\\\s]/g, encodeURIComponent), "file:///");
+
+export function urlToHttpOptions({ protocol, hostname, port, pathname, search, hash, href, username, password }) {
+  const options = { protocol, hostname: hostname.replace(/^\[|\]$/g, ""), hash, search, pathname, path: pathname + search, href };
+  if (port !== "") options.port = Number(port);
+  if (username || password) options.auth = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
+  return options;
+}

@@ -1,0 +1,101 @@
+// gzip and deflate, from pako, a port of the library that Node uses.
+import host from "pumphouse:native/hashes@1.0.0";
+
+import { requireInstance } from "../runtime/snapshot.js";
+import { MAX_NATIVE_BYTES, toBytes } from "../runtime/text.js";
+import { asBuffer } from "./buffer.js";
+import Stream from "./stream.js";
+import { refuse } from "./unsupported.js";
+
+export const constants = {
+  Z_NO_FLUSH: 0,
+  Z_SYNC_FLUSH: 2,
+  Z_FINISH: 4,
+  Z_NO_COMPRESSION: 0,
+  Z_BEST_SPEED: 1,
+  Z_BEST_COMPRESSION: 9,
+  Z_DEFAULT_COMPRESSION: -1,
+};
+export const { Z_SYNC_FLUSH } = constants;
+
+const bytesOf = (data) => (typeof data === "string" ? Buffer.from(data) : toBytes(data));
+
+/** Returns the functions `write` and `end`, which pass their output to `emit`. */
+function createCodec(isPacking, windowBits, options, emit) {
+  const { level = -1, dictionary, finishFlush, maxOutputLength = Infinity } = options ?? {};
+  const { Deflate, Inflate } = require("pako");
+  const codec = isPacking ? new Deflate({ windowBits, level, dictionary }) : new Inflate({ windowBits, ...(dictionary && { dictionary }) });
+
+  let length = 0;
+  codec.onData = (bytes) => {
+    if ((length += bytes.length) > maxOutputLength) throw Object.assign(new RangeError("the output is larger than `maxOutputLength`"), { code: "ERR_BUFFER_TOO_LARGE" });
+    emit(asBuffer(bytes.subarray()));
+  };
+
+  function push(bytes, isLast) {
+    // pako stops if a member of a gzip file ends together with the input, but another member may follow.
+    if (codec.ended && !isPacking && windowBits > 15 && bytes[0] === 0x1f) Object.assign(codec, new Inflate({ windowBits }));
+    codec.push(bytes, isLast);
+    if (codec.err) throw Object.assign(new Error(codec.msg || "invalid compressed data"), { code: "Z_DATA_ERROR" });
+  }
+
+  return {
+    write: (bytes) => void (bytes.length > 0 && push(bytes, false)),
+    end() {
+      if (isPacking) return push(new Uint8Array(), true);
+      if (codec.ended) return;
+      if (finishFlush !== constants.Z_SYNC_FLUSH) throw Object.assign(new Error("unexpected end of file"), { code: "Z_BUF_ERROR" });
+      if (codec.strm.next_out > 0 && codec.strm.avail_out > 0) codec.onData(codec.strm.output.subarray(0, codec.strm.next_out));
+    },
+  };
+}
+
+function attempt(action, done) {
+  let result;
+  try {
+    result = action();
+  } catch (error) {
+    return done(error);
+  }
+  done(null, result);
+}
+
+/** Returns a format's three functions: one that returns, one that calls back, and one that creates a stream. */
+function format(isPacking, windowBits) {
+  function convert(data, options) {
+    const chunks = [];
+    const codec = createCodec(isPacking, windowBits, options, (chunk) => chunks.push(chunk));
+    codec.write(bytesOf(data));
+    codec.end();
+    return Buffer.concat(chunks);
+  }
+
+  function createStream(options) {
+    const codec = createCodec(isPacking, windowBits, options, (chunk) => stream.push(chunk));
+    const stream = new Stream.Transform({ transform: (chunk, _, done) => attempt(() => codec.write(chunk), done), flush: (done) => attempt(codec.end, done) });
+    return Object.assign(stream, { close: () => stream.destroy() });
+  }
+
+  const callBack = (data, options, done) => process.nextTick(attempt, () => convert(data, done && options), done ?? options);
+  return [convert, callBack, createStream];
+}
+
+// zlib's window size also selects the format.
+export const [gzipSync, gzip, createGzip] = format(true, 31);
+export const [deflateSync, deflate, createDeflate] = format(true, 15);
+export const [deflateRawSync, deflateRaw, createDeflateRaw] = format(true, -15);
+export const [gunzipSync, gunzip, createGunzip] = format(false, 31);
+export const [inflateSync, inflate, createInflate] = format(false, 15);
+export const [inflateRawSync, inflateRaw, createInflateRaw] = format(false, -15);
+export const [unzipSync, unzip, createUnzip] = format(false, 47);
+
+// `createBrotliDecompress` stays undefined: HTTP clients would ask servers for Brotli if it existed.
+export const brotliCompressSync = refuse("Brotli", "use gzip");
+export { brotliCompressSync as brotliCompress, brotliCompressSync as brotliDecompress, brotliCompressSync as brotliDecompressSync };
+
+export function crc32(data, checksum = 0) {
+  requireInstance();
+  const bytes = bytesOf(data);
+  for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES) checksum = host.crc32(checksum | 0, bytes.subarray(at, at + MAX_NATIVE_BYTES));
+  return checksum >>> 0;
+}

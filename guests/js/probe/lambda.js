@@ -1,0 +1,15 @@
+// A function for Lambda. The message's ID says how it answers.
+const failures = (record) => ({ batchItemFailures: [{ itemIdentifier: record.messageId }] });
+
+const cases = {
+  returns: async () => ({ batchItemFailures: [] }),
+  names: async (record) => failures(record),
+  plain: (record) => failures(record),
+  malformed: async () => ({ batchItemFailures: [{}] }),
+  throws: async (record, context) => Promise.reject(new Error(`${record.body} ${context.getRemainingTimeInMillis() > 0}`)),
+  callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),
+  "callback-error": (_, __, callback) => void setTimeout(callback, 5, new Error("late")),
+  "late-error": () => void setTimeout(() => JSON.parse("{"), 5),
+};
+
+export const handler = ({ Records: [record] }, context, callback) => cases[record.messageId](record, context, callback);

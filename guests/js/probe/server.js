@@ -1,0 +1,49 @@
+// The server for http.js, in Node. It prints its two ports, and ends when its input does.
+import { createHash, createHmac } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
+
+const waiting = [];
+
+async function answer(request, response) {
+  const { pathname, searchParams } = new URL(request.url, "http://server");
+  const { method, headers } = request;
+  const body = await buffer(request);
+
+  switch (pathname) {
+    case "/echo": {
+      const shown = body.length < 1000 ? String(body) : createHash("md5").update(body).digest("hex");
+      response.setHeader("set-cookie", ["a=1", "b=2"]);
+      return response.end(JSON.stringify({ method, body: shown, type: headers["content-type"], authorization: headers.authorization }));
+    }
+    case "/redirect":
+      return response.writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") ?? request.url }).end();
+    case "/gzip":
+      return response.setHeader("content-encoding", "gzip").end(gzipSync("unpacked"));
+    case "/large":
+      return response.end(Buffer.alloc(3_000_000, "abc"));
+    case "/unfinished":
+      return response.write("start");
+    case "/broken":
+      return response.setHeader("content-length", 100).write("start", () => setTimeout(() => response.destroy(), 20));
+    case "/three":
+      // Answers only if three requests are open at the same time.
+      if (waiting.push(response) === 3) for (const open of waiting.splice(0)) open.end("together");
+      return undefined;
+    case "/webhook": {
+      const signature = createHmac("sha256", "webhook-key").update(`${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`);
+      return response.writeHead(headers["webhook-signature"] === `v1,${signature.digest("base64")}` ? 204 : 401).end();
+    }
+    case "/never":
+      return undefined;
+    default:
+      return response.writeHead(404).end();
+  }
+}
+
+const servers = [0, 1].map(() => createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"));
+await Promise.all(servers.map((server) => once(server, "listening")));
+console.log(servers.map((server) => server.address().port).join(" "));
+process.stdin.on("end", () => process.exit()).resume();

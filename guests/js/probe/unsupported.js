@@ -1,0 +1,24 @@
+// Returns the names of the uses that should have thrown, and didn't.
+import { createCipheriv, createHash } from "node:crypto";
+import https from "node:https";
+import { brotliCompressSync } from "node:zlib";
+
+import sockets from "imports-sockets";
+
+const uses = {
+  timeZone: () => new Date(0).toLocaleString("en-US", { timeZone: "Asia/Tokyo" }),
+  locale: () => (1.5).toLocaleString("de-DE"),
+  collation: () => "ä".localeCompare("b"),
+  currency: () => new Intl.NumberFormat("en-US", { style: "currency", currency: "EUR" }).format(1),
+  authority: () => https.request("https://example.com", { agent: new https.Agent({ ca: "…" }) }),
+  insecure: () => https.request("https://example.com", { rejectUnauthorized: false }),
+  hash: () => createHash("sha3-256"),
+  cipher: () => createCipheriv("aes-128-cbc", Buffer.alloc(16), Buffer.alloc(16)),
+  brotli: () => brotliCompressSync("a"),
+  ...sockets,
+};
+
+export function useUnsupported() {
+  const throws = (use) => Promise.try(use).then(() => false, (error) => error.message.includes("isn't supported"));
+  return Promise.all(Object.entries(uses).map(async ([name, use]) => ((await throws(use)) ? "" : `${name} `))).then((names) => names.join(""));
+}

@@ -1,0 +1,184 @@
+// Runs timers, and waits for the host.
+import clock from "wasi:clocks/monotonic-clock@0.2.12";
+import io from "wasi:io/poll@0.2.12";
+
+import { dropMicrotasks, runMicrotasks, scope, unhandled } from "./promise.js";
+import { requireInstance } from "./snapshot.js";
+
+/** Milliseconds since some moment. */
+export const now = performance.now.bind(performance);
+
+/** Sorted by the time when they are due. */
+let timers = [];
+let lastTimer = 0;
+/** The host's pollables, each with the function to call when it's ready. */
+const watchers = new Map();
+/** Objects with a method `start`, which is called before the loop waits. It's told whether it may block. */
+export const postponed = [];
+/** Objects with a method `close`, which hold handles of the host that must not outlive the message. */
+export const openResources = new Set();
+
+/** Counts the messages. It's 0 while the handler's modules load. */
+let currentMessage = 0;
+
+export class Timer {
+  constructor(callback, delay, values, repeats) {
+    if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
+    requireInstance();
+    Object.assign(this, { id: ++lastTimer, callback, delay, values, repeats, scope: scope.current, message: currentMessage });
+    this.isReferenced = true;
+    this.refresh();
+  }
+
+  refresh() {
+    if (this.isCleared) return this;
+    this.#remove();
+    this.due = now() + this.delay;
+    let at = timers.length;
+    while (at > 0 && timers[at - 1].due > this.due) at--;
+    timers.splice(at, 0, this);
+    return this;
+  }
+
+  close() {
+    this.isCleared = true;
+    this.#remove();
+    return this;
+  }
+
+  #remove() {
+    const at = this.due === undefined ? -1 : timers.indexOf(this);
+    if (at >= 0) timers.splice(at, 1);
+  }
+
+  ref() {
+    this.isReferenced = true;
+    return this;
+  }
+
+  unref() {
+    this.isReferenced = false;
+    return this;
+  }
+
+  hasRef() {
+    return this.isReferenced;
+  }
+
+  [Symbol.toPrimitive]() {
+    return this.id;
+  }
+}
+
+const toDelay = (delay) => (delay >= 1 && delay < 2 ** 31 ? Math.trunc(delay) : 1);
+
+export const setTimeout = (callback, delay, ...values) => new Timer(callback, toDelay(delay), values, false);
+export const setInterval = (callback, delay, ...values) => new Timer(callback, toDelay(delay), values, true);
+export const setImmediate = (callback, ...values) => new Timer(callback, 0, values, false);
+export const clearTimeout = (timer) => void (timer instanceof Timer ? timer : timers.find(({ id }) => id === Number(timer)))?.close();
+
+/** A timer for a timeout. It ends with the message, and nothing waits for it. */
+export function startTimeout(callback, delay) {
+  const timer = setTimeout(callback, delay).unref();
+  timer.isTimeout = true;
+  return timer;
+}
+
+/** Calls back once. The caller owns the pollable, and must `unwatch` it before it drops it. */
+export const watch = (pollable, callback) => void watchers.set(pollable, callback);
+export const unwatch = (pollable) => void watchers.delete(pollable);
+
+const belongsToMessage = (timer) => timer.isReferenced && timer.message === currentMessage;
+
+export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage);
+
+/** Whether Node would end now. */
+export const isIdle = () => watchers.size === 0 && postponed.length === 0 && !hasTimers();
+
+/** Returns false if nothing is left that could make `isDone` true. Throws errors that nothing has caught. */
+export function runUntil(isDone) {
+  for (;;) {
+    runMicrotasks();
+    if (unhandled.size > 0) throw unhandled.values().next().value;
+    if (isDone()) return true;
+
+    if (postponed.length > 0) startPostponed();
+    else if (timers.length > 0 || watchers.size > 0) step();
+    else return false;
+  }
+}
+
+function startPostponed() {
+  const hasOwnTimers = timers.length > 0 && timers.some((timer) => timer.message === currentMessage);
+  const mayBlock = postponed.length === 1 && watchers.size === 0 && !hasOwnTimers;
+  postponed.shift().start(mayBlock);
+}
+
+function step() {
+  if (timers.length === 0) return poll();
+
+  const timer = timers[0];
+  const wait = Math.max(Math.ceil(timer.due - now()), 0);
+  if (wait > 0 || watchers.size > 0) {
+    // Requests also get their turn if timers are always due.
+    poll(clock.subscribeDuration(BigInt(wait) * 1_000_000n));
+    runMicrotasks();
+  }
+  if (timers[0] === timer && timer.due <= now()) fire(timers.shift());
+}
+
+function poll(alarm) {
+  const pollables = [...watchers.keys()];
+  if (alarm) pollables.push(alarm);
+  const ready = pollables.length === 1 ? (pollables[0].block(), [0]) : io.poll(pollables);
+  alarm?.[Symbol.dispose]();
+
+  for (let at = 0; at < ready.length; at++) {
+    const pollable = pollables[ready[at]];
+    const callback = watchers.get(pollable);
+    if (watchers.delete(pollable)) callback();
+  }
+}
+
+function fire(timer) {
+  if (timer.repeats) timer.refresh();
+  scope.current = timer.scope;
+  try {
+    timer.callback(...timer.values);
+  } catch (error) {
+    // Another message's timer says nothing about this one.
+    if (timer.message === currentMessage) throw error;
+    console.error(error);
+  }
+}
+
+let messages = 0;
+
+export function startLoading() {
+  timers = [];
+  currentMessage = 0;
+}
+
+export function startMessage() {
+  currentMessage = ++messages;
+  if (timers.length > 0) for (const start = now(); timers[0]?.due <= start; ) fire(timers.shift());
+  scope.current = undefined;
+}
+
+/** Libraries often release a lock in a timer without a delay, which must run before the next message needs the lock. */
+export function runShortTimers() {
+  let rounds = 20;
+  const isShort = (timer) => timer.delay <= 1 && !timer.repeats && belongsToMessage(timer);
+  if (timers.length > 0) runUntil(() => rounds-- === 0 || !timers.some(isShort));
+}
+
+/**
+ * Ends the message's requests and timers. Timers with `unref()` and those of modules stay, because caches expire
+ * entries with them.
+ */
+export function endMessage() {
+  if (openResources.size > 0) for (const resource of openResources) resource.close();
+  dropMicrotasks();
+  postponed.length = 0;
+  if (timers.length > 0) timers = timers.filter((timer) => !timer.isTimeout && !belongsToMessage(timer));
+}

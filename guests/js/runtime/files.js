@@ -1,0 +1,81 @@
+// The handler's files, through wasi:filesystem. Errors have the codes that Node's have.
+import preopens from "wasi:filesystem/preopens@0.2.12";
+
+import { requireInstance } from "./snapshot.js";
+
+const CHUNK = 64 * 1024;
+
+const ERRORS = {
+  "no-entry": "ENOENT: no such file or directory",
+  exist: "EEXIST: file already exists",
+  "is-directory": "EISDIR: illegal operation on a directory",
+  "not-directory": "ENOTDIR: not a directory",
+  "not-empty": "ENOTEMPTY: directory not empty",
+  "read-only": "EROFS: read-only file system; write to /tmp",
+  "not-permitted": "EPERM: operation not permitted",
+  access: "EACCES: permission denied",
+  "bad-descriptor": "EBADF: bad file descriptor",
+  "insufficient-space": "ENOSPC: no space left; files in /tmp count towards `limits.memory`",
+};
+
+export function fileError(reason, path) {
+  const text = ERRORS[reason] ?? `EIO: ${reason}`;
+  return Object.assign(new Error(`${text}, '${path}'`), { code: text.split(":")[0], path });
+}
+
+let folders;
+
+/** Calls `action` with the host's folder that contains an absolute, normalized path, and with the rest of the path. */
+export function at(path, action) {
+  requireInstance();
+  folders ??= preopens.getDirectories().sort(([, a], [, b]) => b.length - a.length);
+  const [folder, name] = folders.find(([, name]) => name === "/" || path === name || path.startsWith(`${name}/`));
+  return explained(path, () => action(folder, path.slice(name.length).replace(/^\//, "").toWellFormed() || "."));
+}
+
+export function explained(path, action) {
+  try {
+    return action();
+  } catch (error) {
+    throw typeof error.payload === "string" ? fileError(error.payload, path) : error;
+  }
+}
+
+/** Opens a file for the duration of `action`. */
+export function withFile(path, openFlags, flags, action) {
+  return at(path, (folder, name) => {
+    const file = folder.openAt({}, name, openFlags, flags);
+    try {
+      return action(file);
+    } finally {
+      file[Symbol.dispose]();
+    }
+  });
+}
+
+/** Returns the number of bytes, which is less than fit only at the end of the file. */
+export function readAt(file, target, position) {
+  let length = 0;
+  while (length < target.length) {
+    const [bytes] = file.read(BigInt(Math.min(target.length - length, CHUNK)), BigInt(position + length));
+    if (bytes.length === 0) break;
+    target.set(bytes, length);
+    length += bytes.length;
+  }
+  return length;
+}
+
+export function writeAt(file, bytes, position) {
+  for (let done = 0; done < bytes.length; ) done += Number(file.write(bytes.subarray(done, done + CHUNK), BigInt(position + done)));
+}
+
+export function readFile(path) {
+  return withFile(path, {}, { read: true }, (file) => {
+    const { type, size } = file.stat();
+    if (type === "directory") throw fileError("is-directory", path);
+
+    const bytes = new Uint8Array(Number(size));
+    readAt(file, bytes, 0);
+    return bytes;
+  });
+}

@@ -1,0 +1,27 @@
+// Turns the errors of wasi:http into Node's. Clients decide by the code whether they try again.
+
+const ERRORS = {
+  "HTTP-request-denied": ["EACCES", "is not granted; allow its host and method in `grants.http`"],
+  "destination-IP-prohibited": ["EACCES", "goes to a private or reserved address; a private one needs `private = true` in its rule in `grants.http`"],
+  "DNS-error": ["ENOTFOUND", "failed: the name wasn't found"],
+  "DNS-timeout": ["EAI_AGAIN", "failed: looking up the name took too long"],
+  "connection-refused": ["ECONNREFUSED", "failed: connection refused"],
+  "connection-terminated": ["ECONNRESET", "failed: the connection was closed"],
+  "HTTP-response-incomplete": ["ECONNRESET", "failed: the response is incomplete"],
+  "connection-timeout": ["ETIMEDOUT", "failed: connecting took too long"],
+  "connection-read-timeout": ["ETIMEDOUT", "failed: the server took too long"],
+  "connection-write-timeout": ["ETIMEDOUT", "failed: the server took too long"],
+  "HTTP-response-timeout": ["ETIMEDOUT", "failed: the server took too long"],
+  "TLS-certificate-error": ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "failed: the certificate isn't trusted; for a private authority, set `host.http_ca_file`"],
+  "HTTP-request-body-size": ["ERR_HTTP_CONTENT_LENGTH_MISMATCH", "failed: the body doesn't have the length of `content-length`"],
+  forbidden: ["ERR_INVALID_HTTP_TOKEN", "has a header that handlers can't set"],
+  "invalid-syntax": ["ERR_INVALID_HTTP_TOKEN", "has an invalid header"],
+  undefined: ["ERR_INVALID_URL", "has an invalid method, host or path"],
+};
+
+/** The text has no path, which may contain a secret. */
+export function networkError(reason, { method, protocol, host }) {
+  const detail = typeof reason?.val === "string" ? reason.val : reason?.tag;
+  const [code, text] = ERRORS[reason?.tag] ?? ["EPROTO", `failed: ${detail}`];
+  return Object.assign(new Error(`${method} ${protocol}//${host} ${text}`), { code });
+}

@@ -1,0 +1,137 @@
+// The global `fetch`: redirects, aborting and compressed responses.
+import { postponed } from "../event-loop.js";
+import { fail, fulfill, pending } from "../promise.js";
+import { parseUrl } from "../url.js";
+import { RECEIVED, Response, chunkToBytes, describeRequest } from "./body.js";
+import { Download } from "./download.js";
+import { Exchange } from "./exchange.js";
+import { pairsOf, receivedText } from "./headers.js";
+import { fitsShortcut, sendAndWait } from "./shortcut.js";
+
+const MAX_REDIRECTS = 20;
+const REDIRECTS = [301, 302, 303, 307, 308];
+const CREDENTIALS = ["authorization", "cookie", "proxy-authorization"];
+const ABOUT_THE_BODY = ["content-type", "content-length", "content-encoding", "content-language", "content-location"];
+
+export function fetch(input, options) {
+  const promise = pending();
+  try {
+    new Fetch(describeRequest(input, options ?? {}), promise, 0).prepare();
+  } catch (error) {
+    fail(promise, error);
+  }
+  return promise;
+}
+
+const failure = (cause) => new TypeError(`fetch failed: ${cause.message}`, { cause });
+
+function findHeader(headers, name) {
+  for (let at = 0; at < headers.length; at++) if (headers[at][0] === name) return receivedText(headers[at][1]);
+}
+
+/** One request. A redirect starts another, with the same promise. */
+class Fetch {
+  constructor(request, promise, redirects) {
+    this.request = request;
+    this.promise = promise;
+    this.redirects = redirects;
+  }
+
+  prepare() {
+    const { url, headers, body, signal } = this.request;
+    if (url[2] !== "https:" && url[2] !== "http:") throw new TypeError(`fetch failed: ${url[2]} URLs aren't supported`);
+    if (signal?.aborted) throw signal.reason;
+
+    const own = pairsOf(headers);
+    this.pairs = own.slice();
+    if (findHeader(own, "accept") === undefined) this.pairs.push(["accept", "*/*"]);
+    if (findHeader(own, "user-agent") === undefined) this.pairs.push(["user-agent", "pumphouse"]);
+    this.address = url[10] === "" ? url[0] : url[0].slice(0, -url[10].length);
+
+    if (fitsShortcut(this.request, own)) postponed.push(this);
+    else this.start(false);
+  }
+
+  start(mayBlock) {
+    const { url, method, headers, body, signal } = this.request;
+    if (mayBlock) return sendAndWait(this.address, this.pairs, body, this);
+
+    const isKnown = body instanceof Uint8Array;
+    if (isKnown && !headers.has("content-length")) this.pairs.push(["content-length", String(body.length)]);
+
+    this.exchange = new Exchange({ method, protocol: url[2], host: url[5], path: url[8] + url[9], headers: this.pairs, hasBody: body !== null }, this);
+    signal?.addEventListener("abort", (this.onAbort = () => this.stop(signal.reason)));
+    if (isKnown) {
+      this.exchange.write(body);
+      this.exchange.end();
+    } else if (body) {
+      upload(body, this.exchange).catch((error) => this.stop(failure(error)));
+    }
+    this.exchange.start();
+  }
+
+  /** `whole` is the body, if it has already arrived. */
+  onResponse(status, headers, whole) {
+    const { method, redirect } = this.request;
+    const location = redirect !== "manual" && REDIRECTS.includes(status) && findHeader(headers, "location");
+    if (location) return this.follow(status, location);
+
+    const hasBody = method !== "HEAD" && status !== 204 && status !== 205 && status !== 304;
+    const download = (this.download = new Download(this.exchange));
+    const encoding = hasBody && findHeader(headers, "content-encoding");
+    const body = !hasBody ? null : encoding ? require("./unpack.js").unpack(download, encoding) : download;
+
+    if (whole) download.end(whole);
+    fulfill(this.promise, new Response(RECEIVED, { status, headers, body, url: this.address, redirected: this.redirects > 0 }));
+  }
+
+  onData(bytes) {
+    this.download.add(bytes);
+  }
+
+  onEnd() {
+    this.release();
+    this.download.end();
+  }
+
+  onError(error) {
+    this.stop(failure(error));
+  }
+
+  stop(error) {
+    this.release();
+    if (this.download) this.download.fail(error);
+    else fail(this.promise, error);
+  }
+
+  release() {
+    if (this.onAbort) this.request.signal.removeEventListener("abort", this.onAbort);
+    this.exchange?.close();
+    this.exchange = this.onAbort = undefined;
+  }
+
+  follow(status, location) {
+    this.release();
+    try {
+      const request = { ...this.request, url: parseUrl(location, this.request.url[0]) };
+      if (request.redirect === "error") throw new TypeError("fetch failed: unexpected redirect");
+      if (this.redirects === MAX_REDIRECTS) throw new TypeError("fetch failed: too many redirects");
+
+      if (status === 303 ? request.method !== "HEAD" : status < 303 && request.method === "POST") {
+        Object.assign(request, { method: "GET", body: null });
+        for (const name of ABOUT_THE_BODY) request.headers.delete(name);
+      }
+      if (request.body && !(request.body instanceof Uint8Array)) throw new TypeError("fetch failed: a stream can't be sent again after a redirect");
+      if (request.url[1] !== this.request.url[1]) for (const name of CREDENTIALS) request.headers.delete(name);
+
+      new Fetch(request, this.promise, this.redirects + 1).prepare();
+    } catch (error) {
+      fail(this.promise, error);
+    }
+  }
+}
+
+async function upload(stream, exchange) {
+  for await (const chunk of stream) await new Promise((resolve) => exchange.write(chunkToBytes(chunk), resolve));
+  exchange.end();
+}

@@ -1,0 +1,90 @@
+import { decodeLatin1 } from "../text.js";
+import { makeIterable } from "../url.js";
+
+/** Names that were checked, with their lowercase form. The engine's regular expressions are slow. */
+const knownNames = new Map();
+const MAX_KNOWN_NAMES = 500;
+
+export function checkName(name) {
+  let lowercase = knownNames.get(name);
+  if (lowercase) return lowercase;
+
+  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw Object.assign(new TypeError(`invalid header name "${name}"`), { code: "ERR_INVALID_HTTP_TOKEN" });
+  lowercase = String(name).toLowerCase();
+  if (knownNames.size < MAX_KNOWN_NAMES) knownNames.set(name, lowercase);
+  return lowercase;
+}
+
+/** The error doesn't repeat the value, which may be a secret. */
+export function checkValue(name, value) {
+  const text = String(value).trim();
+  if (!/^[\t -~\x80-\xff]*$/.test(text)) throw Object.assign(new TypeError(`invalid character in the header "${name}"`), { code: "ERR_INVALID_CHAR" });
+  return text;
+}
+
+/** Returns the list inside: pairs of a lowercase name and a value. */
+export let pairsOf;
+export const receivedText = (value) => (typeof value === "string" ? value : decodeLatin1(value));
+/** Creates headers from the host's pairs. Their values are bytes or texts. */
+export let receivedHeaders;
+
+export class Headers {
+  #pairs = [];
+
+  constructor(headers) {
+    if (headers == null) return;
+    if (#pairs in headers) this.#pairs = headers.#pairs.slice();
+    else if (Symbol.iterator in headers) for (const [name, value] of headers) this.append(name, value);
+    else for (const name of Object.keys(headers)) this.append(name, headers[name]);
+  }
+
+  static {
+    pairsOf = (headers) => headers.#pairs;
+    receivedHeaders = (pairs) => {
+      const headers = new Headers();
+      headers.#pairs = pairs.map(([name, value]) => [name, receivedText(value)]);
+      return headers;
+    };
+  }
+
+  append(name, value) {
+    this.#pairs.push([checkName(name), checkValue(name, value)]);
+  }
+
+  delete(name) {
+    const key = checkName(name);
+    this.#pairs = this.#pairs.filter((pair) => pair[0] !== key);
+  }
+
+  set(name, value) {
+    const text = checkValue(name, value);
+    this.delete(name);
+    this.#pairs.push([checkName(name), text]);
+  }
+
+  get(name) {
+    const key = checkName(name);
+    let found = null;
+    for (let at = 0; at < this.#pairs.length; at++) {
+      const pair = this.#pairs[at];
+      if (pair[0] === key) found = found === null ? pair[1] : `${found}${key === "cookie" ? ";" : ","} ${pair[1]}`;
+    }
+    return found;
+  }
+
+  has(name) {
+    return this.#pairs.length > 0 && this.get(name) !== null;
+  }
+
+  getSetCookie() {
+    return this.#pairs.filter(([name]) => name === "set-cookie").map(([, value]) => value);
+  }
+
+  *entries() {
+    for (const name of [...new Set(this.#pairs.map(([name]) => name))].sort()) {
+      for (const value of name === "set-cookie" ? this.getSetCookie() : [this.get(name)]) yield [name, value];
+    }
+  }
+}
+
+makeIterable(Headers, "Headers");

@@ -1,0 +1,47 @@
+// What a handler imports from "pumphouse". ../pumphouse.d.ts documents it.
+import secrets from "pumphouse:handler/secrets@1.0.0";
+import subscription from "pumphouse:handler/subscription@1.0.0";
+import settings from "wasi:config/store@0.2.0-rc.1";
+
+import { requireInstance } from "./snapshot.js";
+
+export class Unacceptable extends Error {}
+export class DeliveryError extends Error {}
+
+export const ack = () => ({ tag: "ack" });
+
+export function defer(milliseconds = null) {
+  return { tag: "defer", val: milliseconds === null ? null : toWhole(milliseconds, "defer()") };
+}
+
+export function hold(milliseconds) {
+  requireInstance();
+  subscription.hold(toWhole(milliseconds, "hold()"));
+}
+
+function toWhole(milliseconds, caller) {
+  if (typeof milliseconds !== "number" || !(milliseconds >= 0)) {
+    throw new TypeError(`${caller} takes a number of milliseconds, 0 or more`);
+  }
+  return BigInt(Math.min(Math.ceil(milliseconds), Number.MAX_SAFE_INTEGER));
+}
+
+export function reject(description = "") {
+  return { tag: "reject", val: { reason: "none", description: String(description).toWellFormed() } };
+}
+
+export function secret(key) {
+  requireInstance();
+  const value = secrets.get(String(key).toWellFormed());
+  return value ?? missing(`secret "${key}"`, `grants.secrets.${key} = { env = "VARIABLE" }`);
+}
+
+export function setting(key, fallback) {
+  requireInstance();
+  const value = settings.get(String(key).toWellFormed()) ?? fallback;
+  return value === undefined ? missing(`setting "${key}"`, `grants.config.${key} = "VALUE"`) : value;
+}
+
+function missing(what, line) {
+  throw new Error(`no ${what}: add \`${line}\` to the handler's configuration`);
+}

@@ -1,0 +1,31 @@
+// Web streams.
+import { TransformStream } from "web-streams-polyfill";
+
+export * from "web-streams-polyfill";
+
+export class TextDecoderStream extends TransformStream {
+  constructor(encoding, options) {
+    const decoder = new TextDecoder(encoding, options);
+    const emit = (text, output) => void (text !== "" && output.enqueue(text));
+    super({
+      transform: (bytes, output) => emit(decoder.decode(bytes, { stream: true }), output),
+      flush: (output) => emit(decoder.decode(), output),
+    });
+  }
+}
+
+export class TextEncoderStream extends TransformStream {
+  constructor() {
+    // The first half of a character.
+    let rest = "";
+    const emit = (text, output) => void (text !== "" && output.enqueue(new TextEncoder().encode(text)));
+    super({
+      transform(chunk, output) {
+        const text = rest + chunk;
+        rest = /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : "";
+        emit(text.slice(0, text.length - rest.length), output);
+      },
+      flush: (output) => emit(rest, output),
+    });
+  }
+}
