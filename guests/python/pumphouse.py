@@ -1,7 +1,7 @@
 """The messages that a Pumphouse handler receives, the answers that it gives, and the services that it can use.
 
-This module is plain Python, so you can test a handler without building it. In the built component, app.py connects it
-to Pumphouse.
+This module is plain Python, so you can test a handler without building it. `pumphouse build` uses its own copy,
+and connects that to Pumphouse.
 """
 
 import asyncio
@@ -168,6 +168,10 @@ class FetchError(OSError):
     """An HTTP request has failed."""
 
 
+class FetchTimeout(FetchError, TimeoutError):
+    """The response wasn't complete in time."""
+
+
 @dataclass(frozen=True)
 class Response:
     """A complete HTTP response."""
@@ -205,10 +209,12 @@ def fetch(
     headers: Optional[dict[str, str]] = None,
     body: Union[bytes, str, None] = None,
     json: Any = None,
+    timeout: Optional[float] = None,
 ) -> Response:
     """Sends a request and waits for the response. Needs `grants.http`. Raises FetchError if there is no response.
 
-    `json` is a value to send as JSON. The method defaults to GET, or to POST if there is something to send.
+    `json` is a value to send as JSON. The method defaults to GET, or to POST if there is something to send. `timeout`
+    is the time for the whole request, in seconds. A response in gzip is unpacked.
     """
     headers = {name.lower(): value for name, value in dict(headers or {}).items()}
     if json is not None:
@@ -219,7 +225,7 @@ def fetch(
     if not isinstance(body, (bytes, bytearray, type(None))):
         raise TypeError(f"body must be bytes or str, not {type(body).__name__}; use json= to send JSON")
     method = method or ("GET" if body is None else "POST")
-    return _host.fetch(method.upper(), url, headers, bytes(body or b""))
+    return _host.fetch(method.upper(), url, headers, bytes(body or b""), timeout)
 
 
 class _TestHost:
@@ -229,7 +235,7 @@ class _TestHost:
     def advice(self, name, grant):
         return "in tests, set the environment variable %s" % name
 
-    def fetch(self, method, url, headers, body):
+    def fetch(self, method, url, headers, body, timeout):
         raise FetchError("tests don't send requests; replace fetch with unittest.mock.patch")
 
 

@@ -14,8 +14,6 @@ use crate::install::cache;
 use crate::run::{check, root, run};
 use crate::tools::{self, Missing, Tool};
 
-const PYTHON_REQUIREMENTS: &str = "host/cli/template/python/requirements.txt";
-
 /// Files that affect the components of all languages.
 const SHARED: [&str; 3] = ["wit", "host/cli/template/world.wit.in", "xtask/src/languages.rs"];
 
@@ -59,9 +57,9 @@ const LANGUAGES: [Language; 4] = [
     Language {
         name: "python",
         tool: &tools::PYTHON,
-        install: || python_packages(PYTHON_REQUIREMENTS).map(drop),
-        sources: &["guests/python", PYTHON_REQUIREMENTS],
-        wraps: false,
+        install: python_with_pip,
+        sources: &["guests/python", "host/cli/src/commands/build"],
+        wraps: true,
         build: python,
     },
 ];
@@ -112,25 +110,6 @@ fn folder() -> PathBuf {
 /// The folder of the languages' packages.
 fn downloads() -> PathBuf {
     cache().join("guests")
-}
-
-/// Installs the Python packages of a requirements file, unless they are installed. Returns their
-/// folder.
-fn python_packages(requirements: &str) -> Result<PathBuf> {
-    // New projects create a virtual environment, which needs `ensurepip`.
-    let is_usable = "import ensurepip, pip, sys; assert sys.version_info >= (3, 10), sys.version";
-    check(Command::new("python3").args(["-c", is_usable]))?;
-
-    let requirements = root().join(requirements);
-    let fingerprint = fingerprint([requirements.clone()].into_iter())?;
-    let folder = downloads().join(format!("python-{fingerprint}"));
-    if !folder.join("done").exists() {
-        let mut pip = Command::new("python3");
-        pip.args(["-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", "--target"]);
-        check(pip.arg(&folder).arg("--requirement").arg(requirements))?;
-        fs::write(folder.join("done"), "")?;
-    }
-    Ok(folder)
 }
 
 /// Installs the Node packages of the project template, unless they are installed. Returns their
@@ -227,16 +206,13 @@ fn ts(builder: &Builder, component: &Path) -> Result<()> {
     run(node.args(["sdk/build.js", "probe.js"]).arg(component).current_dir(project))
 }
 
+fn python_with_pip() -> Result<()> {
+    let is_usable = "import pip, sys; assert sys.version_info >= (3, 10), sys.version";
+    check(Command::new("python3").args(["-c", is_usable]))
+}
+
 fn python(builder: &Builder, component: &Path) -> Result<()> {
-    let packages = python_packages(PYTHON_REQUIREMENTS)?;
-    let sources = root().join("guests/python");
-    let mut tool = Command::new("python3");
-    tool.arg(packages.join("bin/componentize-py"));
-    tool.arg("--wit-path").arg(&builder.wit).args(["--world", "project", "componentize", "app"]);
-    tool.arg("--python-path").arg(&sources).arg("--python-path").arg(sources.join("orders"));
-    // Otherwise Python writes compiled modules next to the sources.
-    tool.env("PYTHONPATH", packages).env("PYTHONDONTWRITEBYTECODE", "1");
-    run(tool.arg("--output").arg(component))
+    builder.build_project(&root().join("guests/python/orders"), component)
 }
 
 /// Returns a hash of the files' paths and contents.
@@ -262,7 +238,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     }
     for entry in fs::read_dir(path)? {
         let entry = entry?.path();
-        if !entry.ends_with("__pycache__") {
+        if !entry.ends_with("__pycache__") && !entry.ends_with(".pumphouse") {
             collect(&entry, files)?;
         }
     }

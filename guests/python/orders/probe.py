@@ -3,10 +3,11 @@
 import asyncio
 import os
 import random
-import socket
-from datetime import datetime
-from zoneinfo import ZoneInfo
 
+import checks
+import sample_greeting
+import sample_plain
+import sample_token
 from pricing import price
 from pumphouse import Ack, Message, Reject, fetch, hold, setting
 
@@ -35,22 +36,22 @@ def probe(message: Message):
             message.json()
         case "memory":
             bytearray(1 << 30)
+        case "download":
+            fetch(f"http://{os.environ['SERVER']}/zeros/{message.text()}")
         case "import":
-            import csv  # place: import
+            import missing  # place: import
         case "environment":
             return os.environ["TOKEN"]
-        case "getenv":
-            return os.getenv(os.environ.get("NAME", "TOKEN"))
-        case "zone":
-            ZoneInfo("Europe/Berlin")
         case "attribute":
             return message.data
-        case "socket":
-            socket.create_connection(("example.com", 80))
         case "file":
             open("message.json")
-        case "date":
-            return Reject(str(datetime.strptime("24.12.2026", "%d.%m.%Y").date()))
+        case "greeting":
+            return Reject(sample_greeting.GREETING)
+        case "token":
+            return Reject(f"{sample_token.TOKEN} {sample_plain.GENERATOR.random()}")
+        case "check":
+            getattr(checks, message.text())()
         case "async":
             return gather()
     return Ack()

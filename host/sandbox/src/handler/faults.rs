@@ -111,10 +111,11 @@ impl FaultContext<'_> {
             | Trap::InvalidChar
             | Trap::UnalignedPointer => explain_invalid_value(&trap.to_string()),
             _ => match (panic_text(&self.last_logs), self.denied) {
-                (Some(text), _) => {
+                // Python's bindings panic if they can't allocate an object.
+                (_, Some(denied)) => self.explain_denied_growth(denied),
+                (Some(text), None) => {
                     Fault::new(FaultKind::Trap, format!("the handler panicked: {text}"))
                 }
-                (None, Some(denied)) => self.explain_denied_growth(denied),
                 (None, None) if trap == Trap::MemoryOutOfBounds => {
                     explain_invalid_access(error, backtrace)
                 }

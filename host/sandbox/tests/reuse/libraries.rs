@@ -29,8 +29,7 @@ in_languages! {
     a_hold_belongs_to_the_call_that_asked_for_it: in_c in_go in_ts in_python;
     a_long_error_keeps_its_place: in_c in_go in_ts in_python;
     a_bug_has_its_text_place_and_stack_trace: in_c in_go in_python;
-    using_files_is_explained: in_python;
-    using_environment_variables_is_explained: in_ts in_python;
+    using_environment_variables_is_explained: in_ts;
     everything_printed_before_a_crash_arrives: in_c in_go in_ts in_python;
     every_instance_has_other_random_numbers: in_c in_go in_ts in_python;
     a_handler_calls_a_service_with_a_secret: in_c in_go in_ts in_python;
@@ -152,11 +151,6 @@ async fn a_bug_has_its_text_place_and_stack_trace(language: &'static str) {
         assert_eq!(fault.detail, format!("{text} {}", probe.place(id)), "{fault:?}");
         assert!(fault.backtrace.iter().any(|frame| frame.starts_with(function)), "{fault:?}");
     }
-}
-
-/// In JavaScript, the build reports this.
-async fn using_files_is_explained(language: &'static str) {
-    assert_explained(language, "file", "handlers have no files").await;
 }
 
 async fn using_environment_variables_is_explained(language: &'static str) {

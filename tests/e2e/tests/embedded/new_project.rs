@@ -22,6 +22,15 @@ pumphouse_e2e::tests! {
 /// interpreter.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
 
+const LAMBDA_FUNCTION: &str = r#"
+import csv
+
+def main(event, context):
+    assert context.get_remaining_time_in_millis() > 0
+    failed = [record for record in event["Records"] if record["body"] == "later"]
+    return {"batchItemFailures": [{"itemIdentifier": record["messageId"]} for record in failed]}
+"#;
+
 fn the_guide_leads_from_a_new_project_to_a_replaced_handler() {
     let env = TestEnv::new("");
     build(&env, "rust", "4 passed");
@@ -69,7 +78,27 @@ fn a_new_typescript_project_builds_and_runs() {
 }
 
 fn a_new_python_project_builds_and_runs() {
-    build_with("python", "python3", "Ran 4 tests");
+    assert!(is_installed("python3"), "python3 is not installed");
+    let env = TestEnv::new("");
+    build(&env, "python", "Ran 4 tests");
+
+    let run = |command: &str| shell(&env, env.path("orders"), command).stdout;
+    let write = |name: &str, text: &str| fs::write(env.path("orders").join(name), text).unwrap();
+    let read = |name: &str| fs::read(env.path("orders").join(name)).unwrap();
+    let code = read(".pumphouse/component.wasm");
+
+    write("consumer.py", "import csv\n\nreturn csv\n");
+    let error = run("! pumphouse build --entry consumer.main 2>&1");
+    assert!(error.contains("consumer.py:3: 'return' outside function"), "{error}");
+
+    // Another function with other imports keeps the code, so the host has nothing to compile.
+    write("consumer.py", LAMBDA_FUNCTION);
+    write("message.json", r#"{"body": "done"} {"body": "later"}"#);
+    run("pumphouse build --entry consumer.main");
+    assert!(read("orders.wasm").starts_with(&code));
+    let answers = run("pumphouse invoke orders.wasm message.json || true");
+    let outcomes: Vec<_> = answers.lines().filter(|line| !line.starts_with("message ")).collect();
+    assert_eq!(outcomes, ["ack", "defer"]);
 }
 
 /// The code blocks of `docs/handlers.md` in this language.

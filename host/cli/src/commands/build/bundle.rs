@@ -29,6 +29,11 @@ impl Bundle {
         Ok(())
     }
 
+    /// Takes a file out again, if it was added.
+    pub(super) fn remove(&mut self, path: &Path) {
+        self.0.remove(path);
+    }
+
     /// Stores the files in a component. The same files always give the same bytes.
     pub(super) fn append_to(&self, component: &mut Vec<u8>) -> Result<()> {
         if self.0.is_empty() {

@@ -7,6 +7,7 @@ mod bundle;
 mod c;
 mod go;
 mod project;
+mod python;
 mod rust;
 mod script;
 mod tool;
@@ -44,7 +45,7 @@ impl Built {
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
     let Built { mut component, files } = match project.language {
-        Language::Python => script::build(&project, "python3", "build.py", &[]),
+        Language::Python => python::build(&project),
         Language::JavaScript => script::build(&project, "node", "build.js", &[]),
         Language::Rust => rust::build(&project),
         Language::Go => go::build(&project),

@@ -124,7 +124,6 @@ const PYTHON: Files = &[
     ("requirements.txt", template!("python/requirements.txt")),
     (".gitignore", "/.venv\n/state\n__pycache__\n*.wasm\n"),
     ("README.md", template!("python/README.md.in")),
-    ("app.py", guests!("python/app.py")),
     ("pumphouse.py", guests!("python/pumphouse.py")),
 ];
 
@@ -142,15 +141,8 @@ const NPM_STEPS: Files = &[
     ("npm test", "builds the component and tests it"),
 ];
 
-const PYTHON_STEPS: Files = &[
-    ("python3 -m unittest", "runs the tests"),
-    ("python3 -m venv .venv", "installs the compiler, once"),
-    (".venv/bin/pip install -r requirements.txt", ""),
-    (
-        "VIRTUAL_ENV=.venv .venv/bin/componentize-py -d wit -w project componentize app -o {component}",
-        "builds the component",
-    ),
-];
+const PYTHON_STEPS: Files =
+    &[("python3 -m unittest", "runs the tests"), ("pumphouse build", "builds the component")];
 
 pub(super) struct Project {
     files: &'static [Files],
@@ -174,7 +166,7 @@ impl Project {
                 Self { files: &[TS, NPM, WIT], steps: NPM_STEPS, component: "{name}.wasm" }
             }
             Language::Python => {
-                Self { files: &[PYTHON, WIT], steps: PYTHON_STEPS, component: "{name}.wasm" }
+                Self { files: &[PYTHON], steps: PYTHON_STEPS, component: "{name}.wasm" }
             }
         }
     }
@@ -234,7 +226,7 @@ mod tests {
         for language in ALL {
             let project = Project::of(language);
             for (path, text) in project.files.iter().copied().flatten() {
-                if path.starts_with("sdk/") || path.contains("pumphouse") || *path == "app.py" {
+                if path.starts_with("sdk/") || path.contains("pumphouse") {
                     assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
                 }
             }

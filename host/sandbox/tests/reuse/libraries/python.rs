@@ -1,30 +1,129 @@
-//! What only the library for Python does.
+//! What only handlers in Python do. `guests/python/orders/checks.py` has the checks that run inside
+//! the handler.
+
+use std::convert::Infallible;
+
+use axum::Router;
+use axum::body::{Body, Bytes};
+use axum::extract::{DefaultBodyLimit, Path};
+use axum::http::StatusCode;
+use axum::response::AppendHeaders;
+use axum::routing::{get, post};
+use futures_util::{StreamExt as _, stream};
+use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, InstancePolicy};
 
 use super::Probe;
 use crate::common::description;
 
+/// Runs a function of `checks.py` for each test.
+macro_rules! checks {
+    ($($test:ident: $function:literal,)+) => {
+        $(
+            #[tokio::test]
+            #[ignore = "needs `cargo xtask guests --all`"]
+            async fn $test() {
+                let report = probe_with_server().await.call("check", $function).await;
+                assert_eq!(report.result, Ok(Outcome::Ack));
+            }
+        )+
+    };
+}
+
+checks! {
+    modules_encodings_and_time_zones_load_late: "late_imports",
+    bundled_and_temporary_files_work: "files",
+    a_library_comes_from_the_snapshot: "snapshot",
+    executors_work_and_threads_fail_clearly: "threads",
+    a_connection_serves_every_kind_of_request: "one_connection_for_many_requests",
+    bodies_are_streams: "bodies_larger_than_the_memory",
+    network_errors_can_be_caught_and_say_what_to_do: "network_errors",
+    fetch_has_large_bodies_gzip_and_a_timeout: "our_fetch",
+}
+
+async fn probe_with_server() -> Probe {
+    let cookies = async || (AppendHeaders([("set-cookie", "a=1"), ("set-cookie", "b=2")]), "two");
+    let count = async |body: Body| {
+        let sizes = body.into_data_stream().map(|piece| piece.unwrap().len());
+        sizes.collect::<Vec<_>>().await.iter().sum::<usize>().to_string()
+    };
+    let zeros = async |Path(mebibytes): Path<usize>| {
+        let piece = Ok::<_, Infallible>(Bytes::from(vec![0; 1 << 20]));
+        Body::from_stream(stream::repeat(piece).take(mebibytes))
+    };
+    let router = Router::new()
+        .route("/cookies", get(cookies))
+        .route("/count", post(count))
+        .route("/echo", post(async |body: Bytes| body))
+        .route("/empty", get(StatusCode::NO_CONTENT))
+        .route("/gzip", post(async |body: Bytes| ([("content-encoding", "gzip")], body)))
+        .route("/never", get(std::future::pending::<()>))
+        .route("/zeros/{mebibytes}", get(zeros))
+        .layer(DefaultBodyLimit::disable());
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(axum::serve(listener, router).into_future());
+
+    let rule = HttpRule {
+        methods: vec!["GET".into(), "HEAD".into(), "POST".into()],
+        private: true,
+        ..HttpRule::parse(&format!("http://{address}")).unwrap()
+    };
+    let grants = Grants {
+        config: Some([("SERVER".into(), address.to_string())].into()),
+        http: Some(HttpGrant { rules: vec![rule], ..HttpGrant::default() }),
+        ..Grants::default()
+    };
+    Probe::load("python", grants, InstancePolicy::Reused).await
+}
+
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn python_explains_code_that_only_works_outside_the_sandbox() {
-    let probe = Probe::of("python").await;
-    for (id, advice) in [
-        ("import", format!("add `import csv` at the top of handler.py {}", probe.place("import"))),
-        ("getenv", "'TOKEN'; handlers have no environment variables".into()),
-        ("zone", "install tzdata".into()),
-        ("attribute", "it has body, ".into()),
-        ("socket", "use pumphouse.fetch()".into()),
-    ] {
-        let fault = probe.fault(id, "").await;
-        assert!(fault.detail.contains(&advice), "{fault:?}");
+async fn a_response_that_fills_the_memory_is_a_memory_fault() {
+    let probe = probe_with_server().await;
+    // The first fits once, but not with Python's copy. The second doesn't fit at all.
+    for mebibytes in ["30", "60"] {
+        let fault = probe.fault("download", mebibytes).await;
+        assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
     }
 }
 
-/// `strptime` imports a module when it is first called.
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn python_parses_dates() {
+async fn a_library_sees_a_variable_that_it_reads_at_import() {
+    assert_eq!(description(&Probe::of("python").await.call("greeting", "").await), "hello");
+
+    let config = Some([("SAMPLE_LANGUAGE".into(), "de".into())].into());
+    let grants = Grants { config, ..Grants::default() };
+    let probe = Probe::load("python", grants, InstancePolicy::Reused).await;
+    assert_eq!(description(&probe.call("greeting", "").await), "hallo");
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn libraries_have_other_random_values_in_every_instance() {
+    let probe = Probe::load("python", Grants::default(), InstancePolicy::Fresh).await;
+    let (first, second) = (probe.call("token", "").await, probe.call("token", "").await);
+    for (first, second) in description(&first).split(' ').zip(description(&second).split(' ')) {
+        assert_ne!(first, second);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn python_explains_typical_mistakes() {
     let probe = Probe::of("python").await;
-    assert_eq!(description(&probe.call("date", "").await), "2026-12-24");
+    for (id, advice) in [
+        ("import", "add its package to requirements.txt"),
+        ("import", &probe.place("import")),
+        ("environment", "'TOKEN'; add `grants.config.TOKEN = "),
+        ("file", "those in .gitignore aren't part of a handler"),
+        ("attribute", "it has body, "),
+    ] {
+        let fault = probe.fault(id, "").await;
+        assert!(fault.detail.contains(advice), "{fault:?}");
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,38 @@
+"""Builds a project in Python. `pumphouse build` runs this script; its `script.rs` describes the arguments."""
+
+import json
+import signal
+import sys
+from pathlib import Path
+
+if sys.version_info < (3, 10):
+    sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
+sys.dont_write_bytecode = True
+
+from builder import BuildError, libraries, lock, snapshot, sources, tools, vendored
+
+
+def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
+    copies = vendored.find(project)
+    code = sources.scan(project, entry, copies)
+    installed_tools = tools.install(tools_folder)
+
+    files = work / "files"
+    files.mkdir(exist_ok=True)
+    installed = libraries.install(project, work, installed_tools, code, copies)
+    snapshot.make(work, installed_tools, code, installed)
+
+    entry_file = {"module": code.module, "function": code.function, "own_modules": sorted(code.own_modules)}
+    (files / ".entry.json").write_text(json.dumps(entry_file))
+    (work / "left-out.txt").write_text("\n".join(copies), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    # Python's own handler would wait for componentize-py to return.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    project, work, tools_folder = map(Path, sys.argv[1:4])
+    try:
+        with lock(work / "lock"):
+            build(project, work, tools_folder, sys.argv[4] if len(sys.argv) > 4 else None)
+    except (BuildError, OSError) as error:
+        sys.exit(f"error: {error}")

@@ -1,0 +1,69 @@
+"""Chooses and downloads packages with uv."""
+
+import ast
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from . import PYTHON_VERSION, BuildError, say
+
+#: For WebAssembly, an installer would choose ancient or empty releases of native packages. So we ask for what Lambda
+#: would get, and remove the native code afterwards.
+PLATFORM = ["--python-platform", "x86_64-manylinux_2_34"]
+
+#: An old release has no wheel for our Python. Without its native code, a wheel for another one is just as good.
+WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9"]
+
+#: uv doesn't read pip's settings. Ignoring a private index could install a stranger's package with the same name.
+PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", "cert": "SSL_CERT_FILE"}
+
+
+class Installer:
+    def __init__(self, tools: Path, project: Path):
+        self.program = tools / "bin/uv"
+        self.project = project
+        self.environment = {"UV_SYSTEM_CERTS": "1", "UV_LINK_MODE": "copy", **pip_settings(), **os.environ}
+
+    def resolve(self, files: list[str], extra: list[str]) -> list[str]:
+        """Returns the lines of a requirements file that pins every package."""
+        options = ["--no-header", "--no-annotate", "--emit-index-url", "--emit-find-links", *PLATFORM]
+        result = self.run(["compile", "--python-version", PYTHON_VERSION, *options, *files, "-"], extra)
+        if result.returncode != 0:
+            raise BuildError(f"can't choose packages for Python {PYTHON_VERSION}:\n{result.stderr.strip()}")
+
+        # An editable package would be only a link to this machine.
+        return [line.removeprefix("-e ") for line in result.stdout.splitlines() if line.strip()]
+
+    def install(self, lines: list[str], folder: Path):
+        install = ["install", "--no-deps", "--target", folder, "--requirements", "-"]
+        attempts = [[*install, *PLATFORM, "--only-binary=:all:", "--python-version", it] for it in WHEEL_VERSIONS]
+        if self.run(attempts[0], lines).returncode == 0:
+            return
+
+        options = [line for line in lines if line.startswith("-")]
+        for line in (line for line in lines if line not in options):
+            if any(self.run(attempt, [*options, line]).returncode == 0 for attempt in attempts):
+                continue
+
+            say(f"building {line.split()[0].rpartition('@')[2]} from its source")
+            if (result := self.run(install, [*options, line])).returncode != 0:
+                reason = "\n".join(result.stderr.strip().splitlines()[:8])
+                raise BuildError(f"can't install a package; if it has native code, a handler can't use it:\n{reason}")
+
+    def run(self, arguments: list, lines: list[str]) -> subprocess.CompletedProcess:
+        command = [self.program, "pip", *arguments, "--quiet", "--python", sys.executable]
+        text = "\n".join(lines)
+        return subprocess.run(command, input=text, cwd=self.project, env=self.environment, capture_output=True, text=True)
+
+
+def pip_settings() -> dict[str, str]:
+    listing = subprocess.run([sys.executable, "-m", "pip", "config", "list"], capture_output=True, text=True).stdout
+    settings = dict(line.split("=", 1) for line in listing.splitlines() if "=" in line)
+
+    variables = {}
+    for section in ("global", "install", ":env:"):
+        for name, variable in PIP_SETTINGS.items():
+            if value := settings.get(f"{section}.{name}"):
+                variables[variable] = " ".join(ast.literal_eval(value).split())
+    return variables

@@ -1,0 +1,141 @@
+"""Puts the project's dependencies among the component's files, unless an earlier build has done that."""
+
+import gzip
+import json
+import re
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import unquote
+
+from . import digest, native, read_state, remove, say, sdk_digest
+from .installer import Installer
+from .sources import Code
+
+#: Lambda's runtime has boto3 and its dependencies, so projects import them without listing them.
+PROVIDED = {
+    "aws_lambda_powertools": "boto3",
+    "boto3": "boto3",
+    "botocore": "boto3",
+    "dateutil": "python-dateutil",
+    "jmespath": "jmespath",
+    "s3transfer": "boto3",
+    "six": "six",
+    "urllib3": "urllib3",
+}
+
+#: Files that no handler needs. The first ones contain paths of the build machine, and perhaps passwords.
+UNNEEDED = [
+    "bin",
+    "*.dist-info/direct_url.json",
+    "*.dist-info/uv_*.json",
+    "*.pth",
+    ".lock",
+    "**/__pycache__",
+    "**/*.pyi",
+    "botocore/data/*/*/examples-1.json*",
+]
+
+
+@dataclass
+class Libraries:
+    folder: Path
+    #: Changes with every installation.
+    version: str
+    #: An explanation for each module that was removed.
+    native_modules: dict[str, str]
+
+
+def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]) -> Libraries:
+    # componentize-py names the first folder of the search path `/0`, and modules remember their paths.
+    folder, state_file = work / "files/0", work / "libraries.json"
+
+    files = [name for name in ("requirements.txt", "pyproject.toml") if lists_dependencies(project / name)][:1]
+    # Copies were installed for another version of Python, so a list of dependencies is the better source.
+    copies = set() if files else copies
+    provided = {PROVIDED[it.package] for it in code.imports if it.package in PROVIDED} | {"tzdata"}
+    provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
+
+    texts = [text for name in files for text in read_with_includes(project / name)]
+    inputs = digest(sdk_digest(), texts, provided, stamps(project / path for path in copies))
+
+    state = read_state(state_file)
+    if state.get("inputs") != inputs or state["local"] != local_stamps(project, state["paths"]) or not folder.exists():
+        say("installing the dependencies")
+        remove(state_file)
+        remove(folder)
+
+        installer = Installer(tools, project)
+        lines = with_hashes(installer.resolve(files, provided), texts)
+        installer.install(lines, folder)
+        copy(project, copies, folder)
+
+        paths = local_paths(project, lines)
+        state = {"inputs": inputs, "paths": paths, "local": local_stamps(project, paths), "native": clean(folder)}
+        state_file.write_text(json.dumps(state))
+
+    return Libraries(folder, digest(state, stamps([state_file])), state["native"])
+
+
+def lists_dependencies(path: Path) -> bool:
+    """Some projects have a pyproject.toml only for the settings of their tools."""
+    return path.is_file() and (path.suffix == ".txt" or b"dependencies" in path.read_bytes())
+
+
+def read_with_includes(path: Path, depth: int = 0) -> list[str]:
+    text = path.read_text(encoding="utf-8", errors="replace")
+    names = re.findall(r"(?m)^\s*(?:-r|-c|--requirement|--constraint)[\s=]*(\S+)", text) if depth < 10 else []
+    included = [path.parent / name for name in names if (path.parent / name).is_file()]
+    return [text, *(text for path in included for text in read_with_includes(path, depth + 1))]
+
+
+def with_hashes(lines: list[str], texts: list[str]) -> list[str]:
+    """Adds the project's own hashes again, which resolving drops, so that installing checks them."""
+    hashes = {}
+    for line in "\n".join(texts).replace("\\\n", " ").splitlines():
+        hashes.setdefault(package_name(line), []).extend(re.findall(r"--hash[= ]\S+", line.partition(" #")[0]))
+    return [" ".join([line, *hashes.get(package_name(line) or None, [])]) for line in lines]
+
+
+def package_name(line: str) -> str:
+    return re.sub(r"[-_.]+", "-", re.match(r"(\w[\w.-]*)?", line).group()).lower()
+
+
+def local_paths(project: Path, lines: list[str]) -> list[str]:
+    """Returns the requirements that are folders or files on this machine."""
+    paths = [unquote(line.rpartition(" @ ")[2].removeprefix("file://")) for line in lines if not line.startswith("-")]
+    return [path for path in paths if "==" not in path and (project / path).exists()]
+
+
+def local_stamps(project: Path, paths: list[str]) -> str:
+    # The project's own modules come from its folder, even if it lists itself.
+    roots = [project / path for path in paths if (project / path).resolve() != project]
+    files = [file for root in roots for file in (root, *root.rglob("*")) if not file.is_dir()]
+    return stamps(file for file in files if not {".git", ".pumphouse", "__pycache__"} & set(file.parts))
+
+
+def stamps(files) -> str:
+    return digest([(str(file), file.stat().st_mtime_ns) for file in sorted(files) if file.exists()])
+
+
+def copy(project: Path, paths: set[str], folder: Path):
+    for path in paths:
+        if (project / path).is_file() and not (project / path).is_symlink():
+            (folder / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(project / path, folder / path)
+
+
+def clean(folder: Path) -> dict[str, str]:
+    """Removes what a handler can't use or doesn't need. Returns the native modules."""
+    native_modules = native.remove(folder)
+    for pattern in UNNEEDED:
+        for path in list(folder.glob(pattern)):
+            remove(path)
+
+    # Older releases of botocore can read compressed descriptions, but come with 80 MB of plain ones.
+    loaders = folder / "botocore/loaders.py"
+    if loaders.exists() and b".json.gz" in loaders.read_bytes():
+        for path in list(folder.glob("botocore/data/*/*/service-2.json")):
+            path.with_suffix(".json.gz").write_bytes(gzip.compress(path.read_bytes(), 6, mtime=0))
+            path.unlink()
+    return native_modules

@@ -1,0 +1,43 @@
+"""Removes native code from installed packages. Many work without it; the snapshot shows which ones don't."""
+
+import re
+from pathlib import Path
+
+from .vendored import recorded_files
+
+NATIVE_FILE = re.compile(r".*\.(so(\.\d+)*|pyd|dylib|dll|a|exe)")
+
+NO_DATABASES = "a handler has only HTTP, so use an HTTP API of the database, such as the RDS Data API"
+ALTERNATIVES = {
+    "cryptography": "use hashlib and hmac, or the packages rsa and ecdsa",
+    "grpcio": "use the service's HTTP API",
+    "lxml": "use xml.etree.ElementTree",
+    "mysqlclient": NO_DATABASES,
+    "numpy": "use math and statistics",
+    "orjson": "use json",
+    "pandas": "use csv or sqlite3",
+    "psycopg2": NO_DATABASES,
+    "psycopg2-binary": NO_DATABASES,
+    "pydantic-core": "use marshmallow or dataclasses",
+    "rpds-py": "use fastjsonschema, or jsonschema<4.18",
+    "ujson": "use json",
+}
+
+
+def remove(libraries: Path) -> dict[str, str]:
+    """Returns an explanation for each removed module."""
+    explanations = {}
+    for record in sorted(libraries.glob("*.dist-info/RECORD")):
+        package = record.parent.name.partition("-")[0].lower().replace("_", "-")
+        for path in filter(NATIVE_FILE.fullmatch, recorded_files(record)):
+            (libraries / path).unlink(missing_ok=True)
+
+            folder, _, name = path.rpartition("/")
+            module = f"{folder}/{name.partition('.')[0]}".strip("/").replace("/", ".")
+            explanations[module] = explain(package)
+    return explanations
+
+
+def explain(package: str) -> str:
+    alternative = ALTERNATIVES.get(package, "use a package in pure Python")
+    return f"{package} needs native code, which can't run in WebAssembly; {alternative}"

@@ -1,0 +1,104 @@
+"""Makes the component's code: the interpreter, with the libraries already imported."""
+
+import json
+import shutil
+import sys
+from pathlib import Path
+
+from . import SDK, BuildError, digest, lock, read_state, remove, repairs, say, sdk_digest
+from .libraries import Libraries
+from .sources import Code, Import
+
+
+def make(work: Path, tools: Path, code: Code, libraries: Libraries):
+    """Keeps the last snapshot unless the handler imports other packages. Anything new in them comes from files."""
+    component, state_file = work / "component.wasm", work / "snapshot.json"
+    standard_library = tools / f"standard-library-{digest((SDK / 'pumphouse_runtime/bytecode.py').read_bytes())[:12]}"
+
+    imports = [it for it in code.imports if it.is_early]
+    packages = sorted({it.package for it in imports} - set(sys.stdlib_module_names) - {"pumphouse"})
+    inputs = digest(sdk_digest(), libraries.version, packages)
+
+    state = read_state(state_file)
+    if state.get("inputs") != inputs or not component.exists() or not standard_library.exists():
+        say("importing the libraries into a snapshot; changes to your own code won't need this step")
+        remove(state_file)
+        request = {
+            "imports": list(dict.fromkeys(it.statement for it in imports)),
+            "required": [it.statement for it in imports if not it.is_optional],
+            "aws_services": sorted(code.aws_services),
+            "native_modules": libraries.native_modules,
+            "needs_standard_library": not standard_library.exists(),
+        }
+        failures = componentize(request, work, tools, libraries.folder, standard_library)
+
+        # A snapshot that fails this check is incomplete, so the next build must not keep it.
+        check(imports, failures)
+        state_file.write_text(json.dumps({"inputs": inputs, "failures": failures}))
+    else:
+        check(imports, state["failures"])
+
+    remove(work / "files/python")
+    (work / "files/python").symlink_to(standard_library)
+
+
+def componentize(request: dict, work: Path, tools: Path, libraries: Path, standard_library: Path) -> dict:
+    """Runs pumphouse_runtime/snapshot.py in the component's interpreter, and returns its report."""
+    shared = work / "shared"
+    remove(shared)
+    shared.mkdir()
+    (shared / "request.json").write_text(json.dumps(request))
+
+    # The interpreter sees only these folders, and none of our environment variables. The command `componentize-py`
+    # would add this machine's packages.
+    sys.path.insert(0, str(tools))
+    import componentize_py
+
+    try:
+        componentize_py.componentize(
+            wit_path=[SDK / "wit"],
+            worlds=["python"],
+            features=[],
+            all_features=False,
+            world_module=None,
+            python_path=[str(libraries), str(SDK), str(shared)],
+            module_worlds=[],
+            app_name="pumphouse_runtime.app",
+            output_path=work / "component.wasm",
+            stub_wasi=False,
+            import_interface_names=[],
+            export_interface_names=[],
+            full_names=False,
+            intersect_world=None,
+        )
+    except AssertionError as error:
+        raise BuildError(f"the interpreter crashed while it imported the libraries:\n{error}") from None
+
+    repairs.apply(work / "component.wasm")
+    if request["needs_standard_library"]:
+        publish(shared / "python", standard_library)
+    return json.loads((shared / "report.json").read_text())
+
+
+def publish(source: Path, destination: Path):
+    """Other builds see the whole folder or nothing."""
+    with lock(destination.with_suffix(".lock")):
+        if not destination.exists():
+            partial = destination.with_suffix(".partial")
+            remove(partial)
+            shutil.move(source, partial)
+            partial.rename(destination)
+
+
+def check(imports: list[Import], failures: dict):
+    """Reports each reason once, with the first import that it stops."""
+    errors, warnings = {}, {}
+    for it in imports:
+        if (failure := failures.get(it.statement)) and not it.is_optional:
+            lines = errors if failure["is_final"] else warnings
+            lines.setdefault(failure["text"], f"{it.place}: `{it.statement}` fails: {failure['text']}")
+
+    if errors:
+        raise BuildError("\nerror: ".join(errors.values()))
+    for line in warnings.values():
+        say(f"warning: {line}; every instance will try it again, with the handler's environment")

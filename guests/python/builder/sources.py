@@ -1,0 +1,175 @@
+"""Reads the project's own code: where it starts, and what it imports."""
+
+import ast
+import sys
+import warnings
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from . import PYTHON_VERSION, BuildError
+
+MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
+FUNCTIONS = ["handle", "lambda_handler", "handler"]
+
+
+@dataclass(frozen=True)
+class Import:
+    """An import of something that isn't the project's own."""
+
+    statement: str
+    place: str
+    #: Whether it runs when the handler is imported, and not only in a function.
+    is_early: bool
+    #: Whether it is inside `try` or `if`.
+    is_optional: bool
+
+    @property
+    def package(self) -> str:
+        return self.statement.split()[1].partition(".")[0]
+
+
+@dataclass
+class Code:
+    module: str
+    function: str
+    imports: list[Import] = field(default_factory=list)
+    #: The top-level names of the project's modules.
+    own_modules: set[str] = field(default_factory=set)
+    #: The names in calls such as `boto3.client("s3")`.
+    aws_services: set[str] = field(default_factory=set)
+
+
+def scan(project: Path, entry: str | None, copies: set[str]) -> Code:
+    scanner = Scanner(project, copies)
+    scanner.code = Code(*(scanner.check_entry(entry) if entry else scanner.find_entry()))
+    scanner.follow(scanner.code.module, is_early=True, is_optional=False)
+    return scanner.code
+
+
+class Scanner:
+    def __init__(self, project: Path, copies: set[str]):
+        self.project = project
+        self.copies = copies
+        self.copied_folders = {path.partition("/")[0] for path in copies}
+        self.visited = set()
+
+    def check_entry(self, entry: str) -> tuple[str, str]:
+        module, _, function = entry.replace("/", ".").rpartition(".")
+        if not module or not self.file_of(module):
+            raise BuildError(f"--entry {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
+        if not {function, "*"} & self.names_in(module):
+            raise BuildError(f"{self.file_of(module)} has no function {function}")
+        return module, function
+
+    def find_entry(self) -> tuple[str, str]:
+        others = sorted(path.stem for path in self.project.glob("*.py") if path.stem not in [*MODULES, "pumphouse"])
+        for module in MODULES:
+            names = self.names_in(module) if self.file_of(module) else set()
+            if function := next((name for name in FUNCTIONS if name in names), None):
+                return module, function
+
+        example = next((module for module in others if self.file_of(module)), "orders")
+        raise BuildError(
+            "found no handler, such as `handle` in handler.py or `lambda_handler` in lambda_function.py; "
+            f"name yours, for example with --entry {example}.lambda_handler"
+        )
+
+    def file_of(self, module: str) -> str | None:
+        base = module.replace(".", "/")
+        paths = [f"{base}/__init__.py", f"{base}.py"]
+        return next((path for path in paths if (self.project / path).is_file() and path not in self.copies), None)
+
+    def is_own(self, module: str) -> bool:
+        top = module.partition(".")[0]
+        if self.file_of(top):
+            return True
+
+        # A folder without __init__.py is a package only if no library has its name.
+        is_folder = (self.project / module.replace(".", "/")).is_dir() and top not in self.copied_folders
+        has_code = is_folder and any((self.project / top).rglob("*.py"))
+        return top not in sys.stdlib_module_names and bool(self.file_of(module) or has_code)
+
+    def parse(self, path: str) -> ast.Module:
+        source = (self.project / path).read_bytes()
+        try:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                # Parsing alone accepts some mistakes, such as `return` outside of a function.
+                compile(source, path, "exec", dont_inherit=True)
+                return ast.parse(source)
+        except (SyntaxError, ValueError) as error:
+            text = f"{path}:{getattr(error, 'lineno', 1)}: {getattr(error, 'msg', error)}"
+            ours = "%d.%d" % sys.version_info[:2]
+            if sys.version_info[:2] < tuple(map(int, PYTHON_VERSION.split("."))):
+                text += f" (checked with Python {ours}; newer syntax needs a newer python3)"
+            raise BuildError(text) from None
+
+    def names_in(self, module: str) -> set[str]:
+        """Returns the names that a module defines outside of its functions and classes."""
+        names, nodes = set(), list(self.parse(self.file_of(module)).body)
+        for node in nodes:
+            if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+                names.add(node.name)
+            elif isinstance(node, ast.alias):
+                names.add(node.asname or node.name)
+            elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+                names.add(node.id)
+            elif not isinstance(node, ast.Import):
+                nodes.extend(ast.iter_child_nodes(node))
+        return names
+
+    def follow(self, module: str, is_early: bool, is_optional: bool):
+        """Reads one of the project's modules, and the packages that contain it."""
+        parent = module.rpartition(".")[0]
+        if parent:
+            self.follow(parent, is_early, is_optional)
+
+        path = self.file_of(module)
+        if path and (path, is_early, is_optional) not in self.visited:
+            self.visited.add((path, is_early, is_optional))
+            if not parent:
+                self.code.own_modules.add(module)
+            self.visit(self.parse(path), path, is_early, is_optional)
+
+    def visit(self, root: ast.AST, path: str, is_early: bool, is_optional: bool):
+        nodes = [(root, is_early, is_optional)]
+        for node, is_early, is_optional in nodes:
+            for module, name in imported_names(node, path):
+                if self.is_own(module) and module != "pumphouse":
+                    self.follow(f"{module}.{name}" if name else module, is_early, is_optional)
+                else:
+                    statement = f"from {module} import {name}" if name else f"import {module}"
+                    self.code.imports.append(Import(statement, f"{path}:{node.lineno}", is_early, is_optional))
+            self.code.aws_services.update(service_names(node))
+
+            is_early &= not isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))
+            is_optional |= isinstance(node, (ast.If, ast.Try))
+            children = node.orelse if is_never_run(node) else ast.iter_child_nodes(node)
+            nodes.extend((child, is_early, is_optional) for child in children)
+
+
+def imported_names(node: ast.AST, path: str) -> list[tuple[str, str | None]]:
+    """Returns pairs of a module and the name that is imported from it."""
+    if isinstance(node, ast.Import):
+        return [(alias.name, None) for alias in node.names]
+    if not isinstance(node, ast.ImportFrom):
+        return []
+
+    package = path.split("/")[: -node.level] if node.level else []
+    module = ".".join([*package, *filter(None, [node.module])])
+    return [(module, None if alias.name == "*" else alias.name) for alias in node.names if module]
+
+
+def service_names(node: ast.AST) -> list[str]:
+    if not isinstance(node, ast.Call):
+        return []
+    if getattr(node.func, "attr", getattr(node.func, "id", "")) not in ("client", "resource", "create_client"):
+        return []
+
+    arguments = node.args[:1] + [keyword.value for keyword in node.keywords if keyword.arg == "service_name"]
+    return [it.value for it in arguments if isinstance(it, ast.Constant) and isinstance(it.value, str)]
+
+
+def is_never_run(node: ast.AST) -> bool:
+    tests = ("TYPE_CHECKING", "typing.TYPE_CHECKING", "__name__ == '__main__'")
+    return isinstance(node, ast.If) and ast.unparse(node.test) in tests

@@ -1,0 +1,16 @@
+"""Finds packages that were installed into the project's folder, as Lambda's guide suggests."""
+
+import csv
+from pathlib import Path
+
+
+def find(project: Path) -> set[str]:
+    """Returns their files, relative to the project."""
+    return {path for record in project.glob("*.dist-info/RECORD") for path in recorded_files(record)}
+
+
+def recorded_files(record: Path) -> list[str]:
+    """Returns the files that an installer has listed for one package."""
+    with open(record, encoding="utf-8", newline="") as file:
+        paths = [row[0] for row in csv.reader(file) if row]
+    return [path for path in paths if not path.startswith("/") and ".." not in path.split("/")]

@@ -1,0 +1,128 @@
+"""Code that works in an ordinary Python, and must work in a handler. Each function checks its own result."""
+
+import asyncio
+import os
+import threading
+import time
+from contextlib import contextmanager
+
+import sample_plain
+from pumphouse import FetchError, fetch
+
+LARGE = bytes(range(256)) * 12_000
+
+
+@contextmanager
+def raises(kind, text=""):
+    try:
+        yield
+    except kind as error:
+        assert text in str(error), error
+    else:
+        raise AssertionError(f"no {kind.__name__}")
+
+
+def late_imports():
+    import csv
+    import importlib.metadata
+    from datetime import datetime
+    from zoneinfo import ZoneInfo
+
+    assert next(csv.reader(["a,b"])) == ["a", "b"]
+    assert "€".encode("cp1252") == b"\x80"
+    assert importlib.metadata.version("sample") == "1.0"
+
+    noon = datetime.strptime("24.12.2026 12:00 Z", "%d.%m.%Y %H:%M %z")
+    assert noon.astimezone(ZoneInfo("Asia/Tokyo")).hour == 21
+
+
+def files():
+    import shutil
+    import tempfile
+    from pathlib import Path
+
+    with tempfile.TemporaryDirectory() as folder:
+        assert "def files" in Path(shutil.copy2("checks.py", folder)).read_text()
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(LARGE)
+        file.seek(0)
+        assert file.read() == LARGE
+    assert not os.path.exists(folder) and not os.path.exists(file.name)
+
+
+def snapshot():
+    assert sample_plain.IS_FROM_SNAPSHOT
+    assert time.monotonic() >= sample_plain.STARTED
+
+
+def threads():
+    from concurrent.futures import ThreadPoolExecutor
+
+    with ThreadPoolExecutor(4) as executor, threading.Lock():
+        assert list(executor.map(abs, [-1, -2])) == [1, 2]
+        assert isinstance(executor.submit(int, "x").exception(), ValueError)
+    assert asyncio.run(asyncio.to_thread(asyncio.run, asyncio.sleep(0, "done"))) == "done"
+
+    with raises(RuntimeError, "can't start threads"):
+        threading.Thread(target=print).start()
+    with raises(RuntimeError, "deadlock"):
+        threading.Event().wait()
+
+
+def one_connection_for_many_requests():
+    import http.client
+
+    connection = http.client.HTTPConnection(os.environ["SERVER"])
+
+    def send(*request):
+        connection.request(*request)
+        response = connection.getresponse()
+        return response.status, response.read(), response.headers.get_all("set-cookie")
+
+    assert send("HEAD", "/cookies") == (200, b"", ["a=1", "b=2"])
+    assert send("GET", "/cookies") == (200, b"two", ["a=1", "b=2"])
+    assert send("GET", "/empty") == (204, b"", None)
+    assert send("POST", "/echo", LARGE, {"Expect": "100-continue"}) == (200, LARGE, None)
+    assert send("POST", "/echo", iter([b"a\r\n", LARGE, b"0\r\n\r\n"]))[1] == b"a\r\n" + LARGE + b"0\r\n\r\n"
+
+
+def bodies_larger_than_the_memory():
+    from urllib.request import urlopen
+
+    url = f"http://{os.environ['SERVER']}"
+    with urlopen(f"{url}/count", (LARGE for _ in range(30))) as response:
+        assert int(response.read()) == 30 * len(LARGE)
+    with urlopen(f"{url}/zeros/80") as response:
+        assert sum(map(len, iter(lambda: response.read(100_000), b""))) == 80 << 20
+
+
+def network_errors():
+    import smtplib
+    import ssl
+    from urllib.error import URLError
+    from urllib.request import urlopen
+
+    with raises(TimeoutError):
+        urlopen(f"http://{os.environ['SERVER']}/never", timeout=0.05)
+    with raises(URLError, 'needs a rule like `{ host = "example.com", methods = ["GET"] }`'):
+        urlopen("https://example.com")
+    with raises(URLError, "always verifies"):
+        urlopen("https://example.com", context=ssl._create_unverified_context())
+    with raises(ssl.SSLError, "host.http.ca_file"):
+        ssl.create_default_context(cafile="ca.pem")
+    with raises(ssl.SSLError, "client certificate"):
+        ssl.create_default_context().load_cert_chain("key.pem")
+    with raises(OSError, "only HTTP"):
+        smtplib.SMTP("example.com")
+
+
+def our_fetch():
+    import gzip
+
+    url = f"http://{os.environ['SERVER']}"
+    assert fetch(f"{url}/echo", body=LARGE).body == LARGE
+    assert fetch(f"{url}/gzip", body=gzip.compress(b"text"), timeout=60).body == b"text"
+    with raises(TimeoutError):
+        fetch(f"{url}/never", timeout=0.05)
+    with raises(FetchError, "invalid URL"):
+        fetch("http://user:password@example.com", timeout=60)

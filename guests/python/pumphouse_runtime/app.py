@@ -1,0 +1,86 @@
+"""Answers the host's calls. The build imports this module, and stores the interpreter's memory as a snapshot."""
+
+import importlib
+import json
+import logging
+import os
+import sys
+
+import wit_world.exports
+from componentize_py_types import Err
+from wit_world.imports import pumphouse_handler_types as types
+
+import pumphouse
+
+from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, aws_lambda, errors, exchange, host, snapshot
+from .errors import to_text
+
+
+class IncomingHandler(wit_world.exports.IncomingHandler):
+    entry = None
+    function = None
+
+    def handle(self, message: types.Message) -> types.Outcome:
+        try:
+            if self.entry is None:
+                self.entry = start_instance()
+            # If the import fails, the next message tries it again.
+            if self.function is None:
+                self.function = load(self.entry["module"], self.entry["function"])
+            return to_wit(pumphouse.answer(self.function, from_wit(message)))
+        except BaseException as error:
+            description = errors.describe(error)
+        finally:
+            exchange.close_all()
+        raise Err(description)
+
+
+def start_instance() -> dict:
+    """Prepares an instance for its first message, and returns what the build found out about the project."""
+    snapshot.resume()
+    host.connect()
+
+    if os.environ.get("TZ", "UTC").removeprefix(":").removeprefix("Etc/") != "UTC":
+        raise RuntimeError("a handler's local time is always UTC; remove the variable TZ, and use zoneinfo")
+
+    # Lambda sets both, and boto3 reads only the second.
+    if "AWS_REGION" in os.environ:
+        os.environ.setdefault("AWS_DEFAULT_REGION", os.environ["AWS_REGION"])
+
+    with open(ENTRY_FILE, "rb", buffering=0) as file:
+        entry = json.loads(file.read())
+
+    # The project's own `secrets.py` comes first, even if the snapshot has the standard one.
+    sys.path[:] = ["/", STANDARD_LIBRARY, LIBRARIES]
+    for name in sys.modules.keys() & entry["own_modules"]:
+        for hidden in [module for module in sys.modules if module.partition(".")[0] == name]:
+            del sys.modules[hidden]
+    return entry
+
+
+def load(module: str, name: str):
+    """Imports the handler, and returns a function that takes a message."""
+    if name != "handle":
+        logging.root.setLevel(logging.WARNING)  # as on Lambda
+    function = getattr(importlib.import_module(module), name)
+    return function if name == "handle" and not aws_lambda.needs_context(function) else aws_lambda.adapt(function)
+
+
+def from_wit(message: types.Message) -> pumphouse.Message:
+    return pumphouse.Message(**vars(message))
+
+
+def to_wit(outcome: pumphouse.Outcome) -> types.Outcome:
+    match outcome:
+        case pumphouse.Ack():
+            return types.Outcome_Ack()
+        case pumphouse.Defer(None):
+            return types.Outcome_Defer(None)
+        case pumphouse.Defer(milliseconds):
+            return types.Outcome_Defer(int(min(max(milliseconds, 0), 2**64 - 1)))
+        case pumphouse.Reject(description, reason):
+            wit_reason = types.RejectionReason[reason.upper().replace("-", "_")]
+            return types.Outcome_Reject(types.Rejection(wit_reason, to_text(description)))
+
+
+snapshot.prepare()

@@ -1,0 +1,66 @@
+"""Calls a function that was written for the SQS trigger of AWS Lambda."""
+
+import asyncio
+import json
+import os
+import types
+import uuid
+
+from componentize_py_types import Err
+from wit_world.imports import lambda_
+
+from pumphouse import Ack, Defer, Outcome, Reject
+
+
+class LambdaContext:
+    identity = types.SimpleNamespace(cognito_identity_id=None, cognito_identity_pool_id=None)
+    client_context = None
+    tenant_id = None
+
+    def __init__(self, context: lambda_.Context):
+        self.aws_request_id = str(uuid.uuid4())
+        self.function_name = self.log_group_name = context.function_name
+        self.function_version = self.log_stream_name = context.function_version
+        self.memory_limit_in_mb = str(context.memory_limit)
+
+        region = os.environ.get("AWS_REGION", "")
+        self.invoked_function_arn = f"arn:pumphouse:lambda:{region}::function:{context.function_name}"
+
+    def get_remaining_time_in_millis(self) -> int:
+        return lambda_.get_context().remaining_milliseconds
+
+
+def needs_context(function) -> bool:
+    """Whether the function can't be called with one argument. Some Lambda functions are named `handle`, too."""
+    if not isinstance(function, types.FunctionType):
+        return False
+    return function.__code__.co_argcount - len(function.__defaults__ or ()) == 2
+
+
+def adapt(function):
+    """Returns a function that takes a message and returns an outcome."""
+    context = lambda_.get_context()
+
+    def handle(_message) -> Outcome:
+        try:
+            event = lambda_.sqs_event()
+        except Err as error:
+            return Reject(error.value, "unacceptable")
+        return to_outcome(function(json.loads(event), LambdaContext(context)))
+
+    return handle
+
+
+def to_outcome(result) -> Outcome:
+    if isinstance(result, (Ack, Defer, Reject)):
+        return result
+    if isinstance(result, types.CoroutineType):
+        return to_outcome(asyncio.run(result))
+    if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
+        raise TypeError("the function contains `yield`, so its code didn't run")
+    if isinstance(result, (str, bytes)) and "batchItemFailures" in str(result):
+        result = json.loads(result)
+
+    # The event has one record. Any entry names it or is malformed, and Lambda retries in both cases.
+    failures = result.get("batchItemFailures") if isinstance(result, dict) else None
+    return Ack() if failures in (None, [], ()) else Defer()

@@ -1,0 +1,52 @@
+"""Compiles modules during the build. Only the component's own interpreter writes bytecode that it can read."""
+
+import marshal
+import os
+from importlib.util import MAGIC_NUMBER, cache_from_source
+
+from . import STANDARD_LIBRARY
+
+#: Says that the interpreter needn't compare the bytecode with its source (PEP 552).
+HEADER = MAGIC_NUMBER + (1).to_bytes(4, "little") + bytes(8)
+
+#: Programs with windows or terminals, and installers.
+UNUSABLE = {"__pycache__", "_pyrepl", "curses", "ensurepip", "idlelib", "pydoc_data", "tkinter", "turtledemo", "venv"}
+
+
+def export_standard_library(destination: str):
+    """Writes bytecode without sources, which halves the size."""
+    for folder, subfolders, names in os.walk(STANDARD_LIBRARY):
+        subfolders[:] = set(subfolders) - UNUSABLE
+        for name in names:
+            if name.endswith(".py"):
+                path = f"{folder}/{name}"
+                write(f"{destination}{path.removeprefix(STANDARD_LIBRARY)}c", compile_file(path))
+
+
+def compile_libraries(root: str):
+    for folder, _, names in os.walk(root):
+        for name in names:
+            if name.endswith(".py"):
+                path = f"{folder}/{name}"
+                write(cache_from_source(path), compile_file(path))
+
+
+def compile_file(path: str) -> bytes | None:
+    # Importing has compiled some of them already.
+    if os.path.exists(cached := cache_from_source(path)):
+        with open(cached, "rb") as file:
+            return HEADER + file.read()[len(HEADER) :]
+
+    try:
+        with open(path, "rb") as file:
+            return HEADER + marshal.dumps(compile(file.read(), path, "exec", dont_inherit=True))
+    except (SyntaxError, ValueError, RecursionError):
+        # Packages contain templates and files for Python 2. Importing one would report the error.
+        return None
+
+
+def write(path: str, content: bytes | None):
+    if content is not None:
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "wb") as file:
+            file.write(content)

@@ -1,0 +1,208 @@
+"""Plays the server for a library that speaks HTTP/1.1, and passes its requests to the host.
+
+The host owns the real connections. No method blocks: callers wait for `exchange`.
+"""
+
+import errno
+from http import HTTPStatus
+
+from .exchange import CONNECTION_HEADERS, Exchange
+
+STATUS_LINES = {status.value: f"HTTP/1.1 {status.value} {status.phrase}".encode() for status in HTTPStatus}
+NO_PROXIES = "a handler can't choose a proxy; the host uses the one in its own environment"
+
+
+def unsupported(text: str) -> OSError:
+    return OSError(errno.ENOTSUP, text)
+
+
+class Connection:
+    exchange = None
+    #: The bytes that the library hasn't read yet.
+    received = b""
+
+    _error = None
+    _unparsed = b""
+    _is_sending = False
+
+    def __init__(self, host: str, port: int, connect_timeout: float | None):
+        self.host = normalize(host)
+        self.scheme = "http"
+        self._port = port
+        self._connect_timeout = connect_timeout
+
+    def send(self, data: bytes):
+        """Accepts the next bytes of a request. Call `flush` afterwards."""
+        try:
+            self._send(self._unparsed + data)
+        except OSError as error:
+            self._fail(error)
+
+    def flush(self) -> bool:
+        """Returns whether the host has taken everything that was sent."""
+        if self._error:
+            raise self._error
+        try:
+            return not self.exchange or not self._has_started or self.exchange.flush()
+        except OSError as error:
+            self._fail(error)
+
+    def is_readable(self) -> bool:
+        """Whether `take` has something to return or raise."""
+        try:
+            while not self.received and self.exchange and self._receive():
+                pass
+        except OSError as error:
+            self.close()
+            self._error = error
+        return bool(self.received or self._error)
+
+    def take(self, max_bytes: int) -> bytes:
+        if not self.received:
+            raise self._error
+        data, self.received = self.received[:max_bytes], self.received[max_bytes:]
+        return data
+
+    def close(self):
+        if self.exchange:
+            self.exchange.close()
+            self.exchange = None
+
+    __del__ = close
+
+    def _fail(self, error: OSError):
+        # Libraries ignore errors while sending, and expect to see them again when they read.
+        self.close()
+        self._error = error
+        raise error
+
+    def _send(self, data: bytes):
+        if self._error:
+            raise self._error
+
+        if not self._is_sending:
+            head, separator, body = data.partition(b"\r\n\r\n")
+            if not separator:
+                self._unparsed = data
+                return
+            self._start(head)
+            data = body
+
+        if self._is_chunked:
+            data = self._decode_chunks(data)
+        else:
+            self._unparsed = b""
+            self._bytes_to_send -= len(data)
+            self._is_sending = self._bytes_to_send > 0
+            if self._bytes_to_send < 0:
+                raise OSError(errno.EINVAL, "the request's body is longer than its Content-Length")
+
+        # The head waits for the start of the body. If the response has ended early, the rest isn't needed.
+        if self.exchange and (data or not self._is_sending):
+            self.exchange.send(data, is_last=not self._is_sending)
+            self._has_started = True
+
+    def _start(self, head: bytes):
+        first_line, *lines = head.split(b"\r\n")
+        method, path, _version = first_line.decode("latin-1").split(" ")
+        if method == "CONNECT" or not path.startswith("/"):
+            raise unsupported(NO_PROXIES)
+
+        headers = []
+        for line in lines:
+            name, _, value = line.partition(b":")
+            headers.append((name.decode("latin-1").lower(), value.strip()))
+        by_name = dict(headers)
+        if "upgrade" in by_name:
+            raise unsupported("a handler can't upgrade a connection, for example to a WebSocket")
+
+        self.close()
+        self._method, self._has_head, self._has_started = method, False, False
+        self._is_sending, self._is_last_chunk = True, False
+        self._is_chunked = "transfer-encoding" in by_name
+        self._bytes_to_send = 0 if self._is_chunked else int(by_name.get("content-length", 0))
+        self.received = b"HTTP/1.1 100 Continue\r\n\r\n" if "expect" in by_name else b""
+
+        authority = self._authority(by_name.get("host"))
+        headers = [header for header in headers if header[0] not in CONNECTION_HEADERS]
+        has_body = self._is_chunked or self._bytes_to_send > 0
+        self.exchange = Exchange(method, self.scheme, authority, path, headers, has_body, self._connect_timeout)
+
+    def _authority(self, header: bytes | None) -> str:
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        with_port = f"{host}:{self._port}"
+        authority = host if self._port == (443 if self.scheme == "https" else 80) else with_port
+
+        if header is not None and header.decode("latin-1").lower().rstrip(".") not in (host, with_port):
+            raise unsupported(f"the header Host must name the server of the URL, {authority}")
+        return authority
+
+    def _decode_chunks(self, data: bytes) -> bytes:
+        pieces = []
+        while self._is_sending:
+            piece, data = data[: self._bytes_to_send], data[self._bytes_to_send :]
+            pieces.append(piece)
+            self._bytes_to_send -= len(piece)
+
+            line, separator, rest = data.partition(b"\r\n")
+            if not separator:
+                break
+            data = rest
+
+            if self._is_last_chunk and line:
+                raise unsupported("a handler can't send trailers")
+            if self._is_last_chunk:
+                self._is_sending = False
+            elif line:
+                self._bytes_to_send = int(line.partition(b";")[0], 16)
+                self._is_last_chunk = self._bytes_to_send == 0
+
+        self._unparsed = data
+        return b"".join(pieces)
+
+    def _receive(self) -> bool:
+        """Returns whether the response has advanced."""
+        if not self._has_head:
+            head = self.exchange.read_head()
+            if head is not None:
+                self.received = self._encode_head(*head)
+            return head is not None
+
+        data = self.exchange.read_body()
+        if data is None:
+            return False
+
+        if self._bytes_to_receive is None:
+            self.received = b"%x\r\n%b\r\n" % (len(data), data)
+            is_complete = not data
+        else:
+            self._bytes_to_receive -= len(data)
+            if self._bytes_to_receive < 0 or not data:
+                raise ConnectionResetError(errno.ECONNRESET, "the response doesn't match its Content-Length")
+            self.received = data
+            is_complete = self._bytes_to_receive == 0
+
+        if is_complete:
+            self.close()
+        return True
+
+    def _encode_head(self, status: int, headers: list[tuple[str, bytes]]) -> bytes:
+        lines = [STATUS_LINES.get(status) or b"HTTP/1.1 %d Unknown" % status]
+        length = None
+        for name, value in headers:
+            lines.append(name.encode() + b": " + value)
+            if name == "content-length" and value.isdigit():
+                length = int(value)
+
+        if self._method == "HEAD" or status in (204, 304) or length == 0:
+            self.close()
+        elif length is None:
+            lines.append(b"transfer-encoding: chunked")
+
+        self._has_head, self._bytes_to_receive = True, length
+        return b"\r\n".join(lines) + b"\r\n\r\n"
+
+
+def normalize(host: str | bytes) -> str:
+    host = host.decode() if isinstance(host, bytes) else host
+    return (host if host.isascii() else host.encode("idna").decode()).lower().strip("[]").rstrip(".")

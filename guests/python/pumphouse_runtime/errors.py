@@ -1,0 +1,85 @@
+"""Describes an exception for the host's log."""
+
+import sys
+import traceback
+
+import pumphouse
+
+from . import LIBRARIES, RUNTIME, STANDARD_LIBRARY, imports
+
+MAX_TEXT = 64 * 1024
+MAX_SHORT_TEXT = 300
+MAX_FRAMES = 30
+
+OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
+LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
+NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
+
+
+def to_text(value) -> str:
+    """Makes a string that the host accepts. Strings from JSON can contain lone surrogates."""
+    return str(value)[:MAX_TEXT].encode(errors="backslashreplace").decode()
+
+
+def describe(error: BaseException) -> str:
+    """Returns the error with its place in the project, followed by the stack trace, innermost call first."""
+    try:
+        return to_text("\n".join(describe_lines(error)))
+    except Exception:
+        # The memory is full, or the exception's `__str__` has failed.
+        return type(error).__name__
+
+
+def describe_lines(error: BaseException) -> list[str]:
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+
+    frames = [(frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+    frames = [(code, line) for code, line in reversed(frames) if not code.co_filename.startswith(OUR_FOLDERS)]
+    own_frames = [(code, line) for code, line in frames if not code.co_filename.startswith(LIBRARY_FOLDERS)]
+
+    kind, text = type(error).__name__, str(error) + advice(error, frames)
+    where = f" ({place(*own_frames[0])})" if own_frames else ""
+    if len(text) > MAX_SHORT_TEXT or "\n" in text:
+        # The host shortens the text. Cutting it here could split a secret, which the host then wouldn't recognize.
+        lines = [f"{kind}{where}: {text}"]
+    else:
+        lines = [f"{kind}: {text}{where}" if text else f"{kind}{where}"]
+
+    lines += [f"{code.co_qualname} ({place(code, line)})" for code, line in frames[:MAX_FRAMES]]
+    if cause := first_cause(error):
+        lines.insert(1, f"caused by {type(cause).__name__}: {cause}")
+    return lines
+
+
+def first_cause(error: BaseException) -> BaseException | None:
+    """Libraries wrap an error several times, and often drop its text."""
+    causes = [error]
+    while (cause := causes[-1].__cause__ or causes[-1].__context__) and cause not in causes:
+        if causes[-1].__suppress_context__ and not causes[-1].__cause__:
+            break
+        causes.append(cause)
+    return causes[-1] if len(causes) > 1 else None
+
+
+def place(code, line: int) -> str:
+    return f"{code.co_filename.removeprefix(f'{LIBRARIES}/').removeprefix('/')}:{line}"
+
+
+def advice(error: BaseException, frames) -> str:
+    """Explains the errors of code that works outside of the sandbox."""
+    if explanation := imports.explain_native(error):
+        return f"; {explanation}"
+    if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
+        return f'; add `grants.config.{error.args[0]} = "VALUE"` to the handler\'s configuration, or a secret'
+    if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):
+        return "; it has " + ", ".join(name for name in dir(error.obj) if not name.startswith("_"))
+    if isinstance(error, FileNotFoundError) and not str(error.filename).startswith("/tmp/"):
+        return f"; {NOT_BUNDLED}"
+    if isinstance(error, OSError) and error.strerror == "Read-only file system":
+        return "; a handler can write only to /tmp"
+    if type(error) is ModuleNotFoundError and error.name in sys.stdlib_module_names:
+        return "; Python for WebAssembly doesn't have it"
+    if type(error) is ModuleNotFoundError:
+        return f"; add its package to requirements.txt; {NOT_BUNDLED}"
+    return ""

@@ -1,0 +1,211 @@
+"""One request and its response on `wasi:http`. No method blocks: callers use `wait`."""
+
+import errno
+import socket
+
+from componentize_py_types import Err
+from wit_world.imports import monotonic_clock, outgoing_handler, poll, streams
+from wit_world.imports import wasi_http_types as http
+
+from . import tls
+
+READ_BYTES = 64 * 1024
+MAX_SECONDS = 10**9
+
+#: The host sets these, and `wasi:http` refuses them.
+CONNECTION_HEADERS = frozenset(["connection", "expect", "host", "keep-alive", "te", "transfer-encoding"])
+
+SCHEMES = {"http": http.Scheme_Http(), "https": http.Scheme_Https()}
+
+#: False while the build makes the snapshot.
+is_host_available = False
+
+#: Keeps the garbage collector away. It would drop handles in any order, and the host requires children first.
+_open: set["Exchange"] = set()
+
+
+class Exchange:
+    _request = _options = _request_body = _output = _future = _response = _response_body = _input = None
+    _unsent = b""
+
+    def __init__(self, method, scheme, authority, path, headers, has_body, connect_timeout=None):
+        """`headers` are pairs of str and bytes. The request starts with the first `flush`."""
+        self._method, self._server = method, f"{scheme}://{authority}"
+        self.is_body_complete = not has_body
+
+        try:
+            fields = http.Fields.from_list(headers)
+        except Err as error:
+            is_forbidden = isinstance(error.value, http.HeaderError_Forbidden)
+            problem = "is about the connection, which the host manages" if is_forbidden else "has an invalid character"
+            raise OSError(errno.EINVAL, f"a header for {self._server} {problem}") from None
+
+        _open.add(self)
+        request = self._request = http.OutgoingRequest(fields)
+        try:
+            request.set_method(http.Method_Other(method))
+            request.set_scheme(SCHEMES[scheme])
+            request.set_authority(authority)
+            request.set_path_with_query(path)
+        except Err:
+            self.close()
+            # The URL may contain a secret.
+            raise OSError(errno.EINVAL, "invalid method or URL; look for spaces and other special characters") from None
+
+        if has_body:
+            self._request_body = request.body()
+            self._output = self._request_body.write()
+        if connect_timeout:
+            self._options = http.RequestOptions()
+            self._options.set_connect_timeout(to_nanoseconds(connect_timeout))
+
+    def send(self, data: bytes, is_last: bool):
+        """Adds a part of the body. Drops it if the request has ended early."""
+        self._unsent = memoryview(bytes(self._unsent) + data if self._output and self._unsent else data)
+        self.is_body_complete = is_last
+
+    def flush(self) -> bool:
+        """Passes as much of the request to the host as it accepts. Returns whether that was everything."""
+        if self not in _open:
+            raise ConnectionAbortedError(errno.ECONNABORTED, "the request was closed, or its message was answered")
+
+        # A short body is complete before the request starts, so that both leave in one packet.
+        if self._output:
+            self._write()
+        if self._request:
+            request, options, self._request, self._options = self._request, self._options, None, None
+            try:
+                self._future = outgoing_handler.handle(request, options)
+            except Err as error:
+                raise self._fail(error.value) from None
+        return not (self._output and self._unsent)
+
+    def _write(self):
+        try:
+            while self._unsent:
+                size = self._output.check_write()
+                if not size:
+                    return
+                self._output.write(bytes(self._unsent[:size]))
+                self._unsent = self._unsent[size:]
+
+            if self.is_body_complete:
+                drop(self._output)
+                body, self._output, self._request_body = self._request_body, None, None
+                http.OutgoingBody.finish(body, None)
+        except Err:
+            # The request has failed, or the server has answered early. The response says which.
+            drop(self._output, self._request_body)
+            self._output = self._request_body = None
+
+    def read_head(self) -> tuple[int, list[tuple[str, bytes]]] | None:
+        """Returns the response's status and headers, or None if they haven't arrived."""
+        if not self.flush() or (result := self._future.get()) is None:
+            return None
+        if isinstance(result.value, Err):
+            raise self._fail(result.value.value)
+
+        response = self._response = result.value.value
+        fields = response.headers()
+        headers = fields.entries()
+        drop(fields)
+
+        self._response_body = response.consume()
+        self._input = self._response_body.stream()
+        return response.status(), headers
+
+    def read_body(self) -> bytes | None:
+        """Returns the next part of the response's body, None if it hasn't arrived, or b"" at its end."""
+        self.flush()
+        try:
+            return self._input.read(READ_BYTES) or None
+        except Err as error:
+            if isinstance(error.value, streams.StreamError_Closed):
+                self.close()
+                return b""
+            code = http.http_error_code(error.value.value)
+            raise self._fail(code or http.ErrorCode_HttpResponseIncomplete()) from None
+
+    def subscribe(self) -> poll.Pollable:
+        """Returns a pollable for the next step."""
+        source = self._output if self._output and self._unsent else self._input or self._future
+        return source.subscribe() if source else monotonic_clock.subscribe_duration(0)
+
+    def close(self):
+        if self in _open:
+            _open.remove(self)
+            drop(self._input, self._response_body, self._response, self._future)
+            drop(self._output, self._request_body, self._request, self._options)
+            self._input = self._future = self._output = None
+
+    def _fail(self, code) -> OSError:
+        self.close()
+        return to_error(code, self._method, self._server)
+
+
+def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
+    """Waits until some of the exchanges can continue, and returns them. Returns none if the time is over first."""
+    pollables = [exchange.subscribe() for exchange in exchanges]
+    if seconds is not None:
+        pollables.append(monotonic_clock.subscribe_duration(to_nanoseconds(seconds)))
+    try:
+        return [exchanges[index] for index in poll.poll(pollables) if index < len(exchanges)]
+    finally:
+        drop(*pollables)
+
+
+def close_all():
+    """Requests end with the call that started them."""
+    while _open:
+        next(iter(_open)).close()
+
+
+def drop(*resources):
+    for resource in resources:
+        if resource is not None:
+            resource.finalizer()
+
+
+def to_nanoseconds(seconds: float) -> int:
+    return int(min(max(seconds, 0), MAX_SECONDS) * 1e9)
+
+
+def to_error(code, method: str, server: str) -> OSError:
+    """Returns the exception that a socket would raise. `is_unsent` says that the server got nothing."""
+    name = type(code).__name__.removeprefix("ErrorCode_")
+    kind, number, problem = ERRORS.get(name, (ConnectionError, errno.EIO, f"failed: {name}"))
+    if name == "HttpRequestDenied":
+        problem += f' `{{ host = "{server.removeprefix("https://")}", methods = ["{method}"] }}`'
+    if name == "InternalError" and code.value:
+        problem = f"failed: {code.value}"
+
+    error = kind(number, f"{method} {server} {problem}")
+    error.is_unsent = name in CONNECT_ERRORS
+    return error
+
+
+CONNECT_ERRORS = {
+    "HttpRequestDenied": (PermissionError, errno.EACCES, "is not granted; `grants.http` needs a rule like"),
+    "DestinationIpProhibited": (
+        PermissionError,
+        errno.EACCES,
+        "goes to a private or reserved address; a private one needs `private = true` in its rule in `grants.http`",
+    ),
+    "DnsError": (socket.gaierror, socket.EAI_NONAME, "failed: the name wasn't found"),
+    "DnsTimeout": (socket.gaierror, socket.EAI_AGAIN, "failed: looking up the name timed out"),
+    "ConnectionRefused": (ConnectionRefusedError, errno.ECONNREFUSED, "failed: connection refused"),
+    "ConnectionTimeout": (TimeoutError, errno.ETIMEDOUT, "timed out while connecting"),
+    "DestinationUnavailable": (ConnectionError, errno.EHOSTUNREACH, "failed: the server is unreachable"),
+    "DestinationIpUnroutable": (ConnectionError, errno.ENETUNREACH, "failed: the network is unreachable"),
+    "TlsCertificateError": (tls.SSLCertVerificationError, 1, "failed: the host doesn't trust the certificate"),
+    "TlsProtocolError": (tls.SSLError, 1, "failed in the TLS handshake"),
+    "TlsAlertReceived": (tls.SSLError, 1, "failed: the server refused the TLS handshake"),
+}
+
+ERRORS = CONNECT_ERRORS | {
+    "ConnectionReadTimeout": (TimeoutError, errno.ETIMEDOUT, "timed out"),
+    "ConnectionWriteTimeout": (TimeoutError, errno.ETIMEDOUT, "timed out"),
+    "HttpResponseTimeout": (TimeoutError, errno.ETIMEDOUT, "timed out"),
+    "ConnectionTerminated": (ConnectionResetError, errno.ECONNRESET, "failed: the connection was closed"),
+    "HttpResponseIncomplete": (ConnectionResetError, errno.ECONNRESET, "failed: the response is incomplete"),
+}

@@ -1,0 +1,118 @@
+"""Changes to HTTP clients, applied when they are imported."""
+
+import asyncio
+import functools
+import os
+import urllib.parse
+
+from .connection import Connection
+from .sockets import Socket
+
+
+def patch_urllib(request):
+    """urllib turns only the errors of sending into URLError, but the host reports them with the response."""
+    do_open = request.AbstractHTTPHandler.do_open
+
+    def open_or_wrap_error(*args, **kwargs):
+        try:
+            return do_open(*args, **kwargs)
+        except OSError as error:
+            if getattr(error, "is_unsent", False):
+                raise request.URLError(error) from None
+            raise
+
+    request.AbstractHTTPHandler.do_open = open_or_wrap_error
+
+
+def patch_http_client(client):
+    """Skips the parser for emails, which takes longer than the rest of a response. The host has checked the headers."""
+    parse_lines = client._parse_header_lines
+
+    def parse_valid_lines(lines, _class=client.HTTPMessage):
+        message = _class()
+        for line in lines[:-1]:
+            name, separator, value = line.decode("latin-1").partition(": ")
+            if not separator or " " in name or "\t" in name:
+                return parse_lines(lines, _class)
+            message._headers.append((name, value.lstrip(" \t").rstrip("\r\n")))
+        message.set_payload("")
+        return message
+
+    client._parse_header_lines = parse_valid_lines
+
+
+def patch_requests(sessions):
+    """Skips the search for ~/.netrc and for proxies, which each request repeats, if it can't find anything."""
+    get_netrc_auth, get_environ_proxies = sessions.get_netrc_auth, sessions.get_environ_proxies
+    variables = os.environ._data
+
+    def find_netrc_auth(*args, **kwargs):
+        return get_netrc_auth(*args, **kwargs) if b"NETRC" in variables or b"HOME" in variables else None
+
+    def find_proxies(*args, **kwargs):
+        return get_environ_proxies(*args, **kwargs) if b"_proxy" in b" ".join(variables).lower() else {}
+
+    sessions.get_netrc_auth, sessions.get_environ_proxies = find_netrc_auth, find_proxies
+
+
+def cache_urls(module, function: str):
+    """requests and urllib3 parse the URL of each request more than ten times. The results are immutable."""
+    setattr(module, function, functools.lru_cache(32, typed=True)(getattr(module, function)))
+
+
+def patch_httpcore(httpcore):
+    """Gives httpx.AsyncClient connections that wait in our event loop."""
+
+    class Stream(httpcore.AsyncNetworkStream):
+        def __init__(self, connection: Connection):
+            self.socket = Socket()
+            self.connection = self.socket.connection = connection
+
+        async def complete(self, step, timeout):
+            async with asyncio.timeout(timeout):
+                while not step():
+                    await asyncio.get_running_loop().wait_for(self.connection.exchange)
+
+        async def read(self, max_bytes, timeout=None):
+            with convert({TimeoutError: httpcore.ReadTimeout, OSError: httpcore.ReadError}):
+                await self.complete(self.connection.is_readable, timeout)
+                return self.connection.take(max_bytes)
+
+        async def write(self, buffer, timeout=None):
+            if not buffer:
+                return
+            with convert({TimeoutError: httpcore.WriteTimeout, OSError: httpcore.WriteError}):
+                self.connection.send(bytes(buffer))
+                await self.complete(self.connection.flush, timeout)
+
+        async def start_tls(self, ssl_context, server_hostname=None, timeout=None):
+            with convert({OSError: httpcore.ConnectError}):
+                ssl_context.wrap_socket(self.socket, server_hostname=server_hostname)
+            return self
+
+        async def aclose(self):
+            self.connection.close()
+
+        def get_extra_info(self, info):
+            return self.connection.is_readable() if info == "is_readable" else None
+
+    async def connect_tcp(_backend, host, port, timeout=None, local_address=None, socket_options=None):
+        if local_address:
+            raise httpcore.ConnectError("a handler can't choose its local address")
+        return Stream(Connection(host, port, timeout))
+
+    convert = httpcore._exceptions.map_exceptions
+    httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
+
+
+BY_MODULE = {
+    "http.client": patch_http_client,
+    "httpcore": patch_httpcore,
+    "requests.sessions": patch_requests,
+    "urllib.request": patch_urllib,
+    "urllib3.util.url": lambda module: cache_urls(module, "parse_url"),
+}
+
+
+def install():
+    cache_urls(urllib.parse, "urlparse")

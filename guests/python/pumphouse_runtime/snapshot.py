@@ -1,0 +1,100 @@
+"""Prepares the interpreter during the build, and repairs what a new instance must not inherit."""
+
+import gc
+import importlib
+import json
+import logging
+import sys
+import tempfile
+import time
+import traceback
+
+from . import BUILD, LIBRARIES, aws, bytecode, event_loop, host, imports, patches, recorder, sockets, threads, tls
+
+#: Modules that the standard library imports only when it first needs them.
+LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
+
+#: The same for libraries, by the library that needs them.
+LATE_LIBRARY_IMPORTS = {"httpx": ["import certifi", "import httpcore"]}
+
+
+def prepare():
+    with open(f"{BUILD}/request.json") as file:
+        request = json.load(file)
+
+    install_stand_ins(request["native_modules"])
+    if request["needs_standard_library"]:
+        bytecode.export_standard_library(f"{BUILD}/python")
+
+    with recorder.recording():
+        for name in LATE_IMPORTS:
+            importlib.import_module(name)
+        failures = {statement: failure for statement in request["imports"] if (failure := try_import(statement))}
+        for library in LATE_LIBRARY_IMPORTS.keys() & sys.modules.keys():
+            for statement in LATE_LIBRARY_IMPORTS[library]:
+                try_import(statement)
+
+        if not any(failures[statement]["is_final"] for statement in failures.keys() & request["required"]):
+            bytecode.compile_libraries(LIBRARIES)
+            aws.preload(request["aws_services"])
+
+    with open(f"{BUILD}/report.json", "w") as file:
+        json.dump(failures, file)
+
+    imports.set_aside()
+    sys.dont_write_bytecode = True
+    sys.path_importer_cache.clear()
+
+    # Instances share the snapshot's memory until they write to it, as the garbage collector would.
+    gc.collect()
+    gc.freeze()
+
+
+def install_stand_ins(native_modules: dict[str, str]):
+    sys.modules["ssl"] = tls
+    sys.stdout.reconfigure(errors="backslashreplace")
+    tempfile.tempdir = "/tmp"
+    sys.modules["pwd"] = None  # it doesn't exist, and `expanduser` would search the files for it every time
+
+    imports.native_modules.update(native_modules)
+    sys.meta_path.insert(0, imports.Finder(patches.BY_MODULE))
+    for module in (event_loop, host, patches, sockets, threads):
+        module.install()
+
+
+def try_import(statement: str) -> dict | None:
+    """Returns why the statement failed, and whether it would fail in an instance too."""
+    imports.missed_modules.clear()
+    try:
+        exec(statement, {})
+        return None
+    except BaseException as error:
+        text = imports.explain_native(error)
+        is_final = text is not None or isinstance(error, (ImportError, SyntaxError))
+
+        # Some libraries replace the error with their own.
+        if is_final and not text and imports.missed_modules and not isinstance(error, ModuleNotFoundError):
+            text = imports.native_modules[imports.missed_modules[-1]]
+        if not is_final:
+            imports.packages[statement.split()[1].partition(".")[0]].depends_on_instance = True
+        return {"text": text or describe(error), "is_final": is_final}
+
+
+def describe(error: BaseException) -> str:
+    places = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+    places = [f"{path.removeprefix(f'{LIBRARIES}/')}:{line}" for path, line in places if path.startswith(LIBRARIES)]
+    where = f" ({places[-1]})" if places else ""
+
+    if isinstance(error, ModuleNotFoundError) and error.name in sys.stdlib_module_names:
+        return f"Python for WebAssembly has no module {error.name}{where}"
+    if isinstance(error, ModuleNotFoundError):
+        return f"there is no module {error.name}{where}; add its package to requirements.txt"
+    first_line = str(error).strip().partition("\n")[0]
+    return f"{type(error).__name__}: {first_line}{where}"
+
+
+def resume():
+    """componentize-py has already filled `os.environ` and seeded the module `random`."""
+    logging._startTime = time.time_ns()
+    for generator in recorder.generators:
+        generator.seed()
