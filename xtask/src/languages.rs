@@ -1,5 +1,4 @@
-//! Builds the example handler in languages other than Rust, with the tools that a handler's author
-//! would use.
+//! Builds the example handler in languages other than Rust, with `pumphouse build`.
 //!
 //! A component is only built if its sources or tools changed. A language whose tools are missing is
 //! skipped with a message. With `CI=true`, that is an error.
@@ -14,20 +13,21 @@ use crate::install::cache;
 use crate::run::{check, root, run};
 use crate::tools::{self, Missing, Tool};
 
-const PYTHON_REQUIREMENTS: &str = "host/cli/template/python/requirements.txt";
-
 /// Files that affect the components of all languages.
-const SHARED: [&str; 3] = ["wit", "host/cli/template/world.wit.in", "xtask/src/languages.rs"];
+const SHARED: [&str; 4] = [
+    "wit",
+    "host/cli/src/commands/build",
+    "host/cli/src/commands/wrap.rs",
+    "xtask/src/languages.rs",
+];
 
 struct Language {
     name: &'static str,
     tool: &'static Tool,
-    /// Checks the language's programs, and downloads its packages.
+    /// Checks the language's programs. `pumphouse build` installs the rest.
     install: fn() -> Result<()>,
     /// The files that affect the component.
     sources: &'static [&'static str],
-    /// Whether the tools only build a module, which the host's binary turns into a component.
-    wraps: bool,
     build: fn(&Builder, &Path) -> Result<()>,
 }
 
@@ -35,33 +35,29 @@ const LANGUAGES: [Language; 4] = [
     Language {
         name: "c",
         tool: &tools::C,
-        install: || check(Command::new("python3").args(["-m", "pip", "--version"])),
-        sources: &["guests/c", "host/cli/src/commands/build", "host/cli/src/commands/wrap.rs"],
-        wraps: true,
+        install: python_with_pip,
+        sources: &["guests/c"],
         build: c,
     },
     Language {
         name: "go",
         tool: &tools::GO,
         install: go_modules,
-        sources: &["guests/go", "host/cli/src/commands/build", "host/cli/src/commands/wrap.rs"],
-        wraps: true,
+        sources: &["guests/go"],
         build: go,
     },
     Language {
         name: "ts",
         tool: &tools::JAVASCRIPT,
         install: node,
-        sources: &["guests/js", "host/cli/src/commands/build"],
-        wraps: true,
+        sources: &["guests/js"],
         build: ts,
     },
     Language {
         name: "python",
         tool: &tools::PYTHON,
-        install: || python_packages(PYTHON_REQUIREMENTS).map(drop),
-        sources: &["guests/python", PYTHON_REQUIREMENTS],
-        wraps: false,
+        install: python_with_pip,
+        sources: &["guests/python"],
         build: python,
     },
 ];
@@ -75,7 +71,7 @@ pub(crate) fn build(pumphouse: &Path) -> Result<()> {
         }
         println!("to get {}: {}", tool.name, tool.advice);
     }
-    build_some(pumphouse, &missing, |_| true)
+    build_available(pumphouse, &missing)
 }
 
 /// Installs the tools of all languages. Returns those that are missing.
@@ -83,21 +79,11 @@ pub(crate) fn install() -> Vec<Missing> {
     LANGUAGES.iter().filter_map(|language| language.tool.install(language.install)).collect()
 }
 
-/// Builds the components that don't need the host's binary.
-pub(crate) fn build_without_host(pumphouse: &Path, missing: &[Missing]) -> Result<()> {
-    build_some(pumphouse, missing, |language| !language.wraps)
-}
-
-/// Builds the components that need the host's binary.
-pub(crate) fn build_with_host(pumphouse: &Path, missing: &[Missing]) -> Result<()> {
-    build_some(pumphouse, missing, |language| language.wraps)
-}
-
-fn build_some(pumphouse: &Path, missing: &[Missing], which: fn(&Language) -> bool) -> Result<()> {
-    let builder = Builder::open(pumphouse)?;
+/// Builds the components of all languages whose tools aren't missing.
+pub(crate) fn build_available(pumphouse: &Path, missing: &[Missing]) -> Result<()> {
+    let builder = Builder { pumphouse: pumphouse.to_owned() };
     for language in &LANGUAGES {
-        let is_missing = missing.iter().any(|missing| missing.tool.name == language.tool.name);
-        if which(language) && !is_missing {
+        if !missing.iter().any(|missing| missing.tool.name == language.tool.name) {
             builder.build(language).with_context(|| format!("the handler in {}", language.name))?;
         }
     }
@@ -109,31 +95,6 @@ fn folder() -> PathBuf {
     root().join("guests/target/languages")
 }
 
-/// The folder of the languages' packages.
-fn downloads() -> PathBuf {
-    cache().join("guests")
-}
-
-/// Installs the Python packages of a requirements file, unless they are installed. Returns their
-/// folder.
-fn python_packages(requirements: &str) -> Result<PathBuf> {
-    // New projects create a virtual environment, which needs `ensurepip`.
-    let is_usable = "import ensurepip, pip, sys; assert sys.version_info >= (3, 10), sys.version";
-    check(Command::new("python3").args(["-c", is_usable]))?;
-
-    let requirements = root().join(requirements);
-    let fingerprint = fingerprint([requirements.clone()].into_iter())?;
-    let folder = downloads().join(format!("python-{fingerprint}"));
-    if !folder.join("done").exists() {
-        let mut pip = Command::new("python3");
-        pip.args(["-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", "--target"]);
-        check(pip.arg(&folder).arg("--requirement").arg(requirements))?;
-        fs::write(folder.join("done"), "")?;
-    }
-    Ok(folder)
-}
-
-/// Checks the version of Node. `pumphouse build` installs the packages.
 fn node() -> Result<()> {
     let is_usable = "process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)";
     check(Command::new("node").args(["-e", is_usable]))?;
@@ -149,19 +110,9 @@ fn go_modules() -> Result<()> {
 
 struct Builder {
     pumphouse: PathBuf,
-    /// The folder with the WIT world, for tools that need one.
-    wit: PathBuf,
 }
 
 impl Builder {
-    fn open(pumphouse: &Path) -> Result<Self> {
-        let wit = folder().join("wit");
-        copy(&root().join("wit/deps"), &wit.join("deps"))?;
-        copy(&root().join("wit/handler.wit"), &wit.join("deps/handler/handler.wit"))?;
-        copy(&root().join("host/cli/template/world.wit.in"), &wit.join("world.wit"))?;
-        Ok(Self { pumphouse: pumphouse.to_owned(), wit })
-    }
-
     fn build(&self, language: &Language) -> Result<()> {
         let component = folder().join(format!("orders-{}.wasm", language.name));
         let sources = SHARED.iter().chain(language.sources);
@@ -177,11 +128,16 @@ impl Builder {
         Ok(fs::write(fingerprint_file, fingerprint)?)
     }
 
-    /// Runs `pumphouse build`. The tests of new projects share its tools and caches.
     fn build_project(&self, project: &Path, component: &Path) -> Result<()> {
+        run(&mut self.command(project, component))
+    }
+
+    /// `pumphouse build`. The tests of new projects share its tools and caches.
+    fn command(&self, project: &Path, component: &Path) -> Command {
         let mut build = Command::new(&self.pumphouse);
         build.arg("build").arg(project).arg("--output").arg(component);
-        run(build.env("XDG_CACHE_HOME", cache().join("user-cache")))
+        build.env("XDG_CACHE_HOME", cache().join("user-cache"));
+        build
     }
 }
 
@@ -204,23 +160,18 @@ fn ts(builder: &Builder, component: &Path) -> Result<()> {
 
     let lambda = folder().join("lambda-ts.wasm");
     for (entry, output) in [("probe.handler", &*lambda), ("probe.handle", component)] {
-        let mut build = Command::new(&builder.pumphouse);
-        build.arg("build").arg(&project).args(["--entry", entry, "--output"]).arg(output);
-        run(build.env("XDG_CACHE_HOME", cache().join("user-cache")))?;
+        run(builder.command(&project, output).args(["--entry", entry]))?;
     }
     Ok(())
 }
 
+fn python_with_pip() -> Result<()> {
+    let is_usable = "import pip, sys; assert sys.version_info >= (3, 10), sys.version";
+    check(Command::new("python3").args(["-c", is_usable]))
+}
+
 fn python(builder: &Builder, component: &Path) -> Result<()> {
-    let packages = python_packages(PYTHON_REQUIREMENTS)?;
-    let sources = root().join("guests/python");
-    let mut tool = Command::new("python3");
-    tool.arg(packages.join("bin/componentize-py"));
-    tool.arg("--wit-path").arg(&builder.wit).args(["--world", "project", "componentize", "app"]);
-    tool.arg("--python-path").arg(&sources).arg("--python-path").arg(sources.join("orders"));
-    // Otherwise Python writes compiled modules next to the sources.
-    tool.env("PYTHONPATH", packages).env("PYTHONDONTWRITEBYTECODE", "1");
-    run(tool.arg("--output").arg(component))
+    builder.build_project(&root().join("guests/python/orders"), component)
 }
 
 /// Returns a hash of the files' paths and contents.
@@ -246,7 +197,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     }
     for entry in fs::read_dir(path)? {
         let entry = entry?.path();
-        if !entry.ends_with("__pycache__") {
+        if !entry.ends_with("__pycache__") && !entry.ends_with(".pumphouse") {
             collect(&entry, files)?;
         }
     }

@@ -29,12 +29,11 @@ pub(crate) fn everything() -> Result<()> {
 
 /// Compiles everything, and installs the tools meanwhile. Returns those that are missing.
 fn prepare() -> Result<Vec<Missing>> {
-    let host = guests::pumphouse();
     thread::scope(|scope| {
         let tools = scope.spawn(|| {
             let mut missing = languages::install();
             missing.extend(install::other_tools());
-            languages::build_without_host(&host, &missing).map(|()| missing)
+            missing
         });
         let guests = scope.spawn(guests::build);
         run(&mut cargo(&SERVERS))?;
@@ -45,8 +44,8 @@ fn prepare() -> Result<Vec<Missing>> {
 
         join(guests)?;
         let mut missing = join(servers);
-        missing.extend(join(tools)?);
-        languages::build_with_host(&host, &missing)?;
+        missing.extend(join(tools));
+        languages::build_available(&guests::pumphouse(), &missing)?;
         Ok(missing)
     })
 }

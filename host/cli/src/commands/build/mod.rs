@@ -8,6 +8,7 @@ mod c;
 mod go;
 mod javascript;
 mod project;
+mod python;
 mod rust;
 mod script;
 mod tool;
@@ -45,7 +46,7 @@ impl Built {
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
     let Built { mut component, files } = match project.language {
-        Language::Python => script::build(&project, "python3", "build.py", &[]),
+        Language::Python => python::build(&project),
         Language::JavaScript => javascript::build(&project),
         Language::Rust => rust::build(&project),
         Language::Go => go::build(&project),
