@@ -177,6 +177,7 @@ pub(crate) const JAVASCRIPT: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::javascript::" },
         Tests { program: EMBEDDED, filter: "a_new_javascript_project" },
         Tests { program: EMBEDDED, filter: "a_new_typescript_project" },
+        Tests { program: LIBRARIES, filter: "javascript::" },
     ],
 };
 
@@ -188,5 +189,6 @@ pub(crate) const PYTHON: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::in_python" },
         Tests { program: LANGUAGES, filter: "::python::" },
         Tests { program: EMBEDDED, filter: "a_new_python_project" },
+        Tests { program: LIBRARIES, filter: "python::" },
     ],
 };

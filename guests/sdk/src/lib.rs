@@ -31,7 +31,7 @@
 //!
 //! `println!` and [`log`] write to the host's log. [`setting`], [`secret`] and [`fetch`] need a
 //! grant in the handler's configuration; without it, their error names the line to add. A handler
-//! has no files, sockets, environment variables or arguments.
+//! has no sockets. Its environment variables are its settings and secrets.
 
 // The bindings refer to this crate by its name.
 #[cfg(target_family = "wasm")]

@@ -152,12 +152,6 @@ async fn a_bug_has_its_text_place_and_stack_trace(language: &'static str) {
     }
 }
 
-async fn assert_explained(language: &'static str, id: &str, advice: &str) {
-    let Fault { detail, last_logs, .. } = Probe::of(language).await.fault(id, "").await;
-    let shown = detail + &last_logs.concat();
-    assert!(shown.contains(advice), "{shown}");
-}
-
 async fn everything_printed_before_a_crash_arrives(language: &'static str) {
     let probe = Probe::of(language).await;
     let printed = probe.fault("print", "").await.last_logs;
