@@ -79,7 +79,7 @@ impl Group {
     }
 
     /// Whether `other` belongs to the same tenant, and has no instance or clearly fewer.
-    fn owes_slot_to(&self, other: &Self) -> bool {
+    fn should_yield_slot_to(&self, other: &Self) -> bool {
         let theirs = other.count.load(Relaxed);
         self.tenant() == other.tenant() && (theirs == 0 || theirs + 1 < self.count.load(Relaxed))
     }
@@ -115,7 +115,8 @@ impl Pool {
         let mut handed_over = None;
         let slot = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict idle instances. While we wait, `release` keeps none whose slot we could use.
+            // Evict idle instances. While this call waits, no instance becomes idle whose slot it
+            // could use.
             while acquired.is_pending() && self.evict_for(group.tenant()).is_some() {
                 acquired = permit.poll_acquire(cx);
             }
@@ -169,13 +170,13 @@ impl Pool {
     /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
     /// one of its own. Returns none if the semaphore should decide.
     fn next_call(&self, group: &Arc<Group>) -> Option<WaitingCall> {
-        if self.semaphore.owes_slot(group.tenant()) {
+        if self.semaphore.is_over_fair_share(group.tenant()) {
             return None;
         }
 
         let mut waiting = self.waiting.lock();
         waiting.retain(|call| !call.slot.is_closed());
-        let owed = waiting.iter().position(|call| group.owes_slot_to(&call.group));
+        let owed = waiting.iter().position(|call| group.should_yield_slot_to(&call.group));
         let index = owed.or_else(|| waiting.iter().position(|it| Arc::ptr_eq(&it.group, group)))?;
         Some(waiting.remove(index))
     }

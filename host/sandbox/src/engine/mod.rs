@@ -64,6 +64,8 @@ fn compiler_config(profile: Profile) -> Config {
         // Compile on one core only and leave the others to guests.
         .parallel_compilation(false)
         .wasm_memory64(false)
+        // With these, the engine reports failed growth that the limiter never saw.
+        .wasm_custom_page_sizes(false)
         // With line numbers, the host would have to parse a guest's debugging information.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
         // Only debuggers of the host need this. Guests' backtraces work without it, and loading and

@@ -59,13 +59,14 @@ fn find_archive(component: &[u8]) -> Option<(&[u8], &[u8])> {
 #[derive(Debug)]
 pub(crate) struct Bundle {
     pub(super) tree: Tree,
+    pub(crate) archive_bytes: u64,
 }
 
 impl Bundle {
     /// The bundle of all components without files.
     pub(crate) fn empty() -> Arc<Self> {
         static EMPTY: LazyLock<Arc<Bundle>> =
-            LazyLock::new(|| Arc::new(Bundle { tree: Tree::new() }));
+            LazyLock::new(|| Arc::new(Bundle { tree: Tree::new(), archive_bytes: 0 }));
         EMPTY.clone()
     }
 
@@ -79,7 +80,7 @@ impl Bundle {
         let tree = list(archive, &storage).map_err(|error| {
             format!("can't read its bundled files: {}", escape(&error.to_string(), MAX_SHOWN_BYTES))
         })?;
-        Ok(Self { tree })
+        Ok(Self { tree, archive_bytes: archive.len() as u64 })
     }
 }
 

@@ -161,8 +161,9 @@ impl LazyComponent {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,
             Err(_) => {
-                let seconds =
-                    Fingerprint::read(&spec.component).size.div_ceil(COMPILED_BYTES_PER_SECOND);
+                let size = Fingerprint::read(&spec.component).size;
+                let code_size = size.saturating_sub(self.bundle.archive_bytes);
+                let seconds = code_size.div_ceil(COMPILED_BYTES_PER_SECOND);
                 tracing::info!(
                     handler = spec.name,
                     component = %spec.component.display(),

@@ -175,7 +175,7 @@ impl<W> FairQueue<W> {
 
     /// Whether a waiting tenant has no slot, or would have no more than this tenant after taking
     /// one of its slots. Moving a slot for a smaller difference would only reverse it.
-    pub(crate) fn owes_slot(&self, tenant: usize) -> bool {
+    pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
         let (Some(first), Some(state)) = (self.ready.first(), self.tenants.get(tenant)) else {
             return false;
         };

@@ -79,8 +79,8 @@ impl FairSemaphore {
     }
 
     /// Whether this tenant should give a slot to another one that has clearly fewer.
-    pub(crate) fn owes_slot(&self, tenant: usize) -> bool {
-        self.queue.lock().owes_slot(tenant)
+    pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
+        self.queue.lock().is_over_fair_share(tenant)
     }
 
     /// Applies a change, then wakes the calls that got a slot. Wakes them after releasing the lock,

@@ -6,6 +6,7 @@
 mod bundle;
 mod c;
 mod go;
+mod host_files;
 mod javascript;
 mod project;
 mod python;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use ignore::{DirEntry, WalkBuilder};
 
+use super::host_files;
 use crate::commands::cache_home;
 
 /// The folder in a project where builds keep their intermediate results.
@@ -13,7 +14,7 @@ const WORK_FOLDER: &str = ".pumphouse";
 
 /// Files that show the language, in the order of their importance. A name that starts with a dot is
 /// an ending.
-const SIGNS: [(Language, &[&str]); 7] = [
+const LANGUAGE_MARKERS: [(Language, &[&str]); 7] = [
     (Language::Rust, &["Cargo.toml"]),
     (Language::Go, &["go.mod"]),
     (Language::C, &[".c"]),
@@ -90,13 +91,17 @@ impl Project {
 
     /// Lists the files that the project's authors wrote, relative to its folder.
     ///
-    /// Leaves out hidden files and those that its `.gitignore` files name, because they often hold
-    /// secrets. Doesn't follow links, which could lead to such files.
+    /// Leaves out what often holds secrets: hidden files, those that Git ignores, and those that a
+    /// host's configuration names. Doesn't follow links, which could lead to such files.
     pub(super) fn own_files(&self) -> Result<Vec<PathBuf>> {
+        // Only committed rules count, so that every machine builds the same component.
+        let is_in_repository = self.folder.ancestors().any(|folder| folder.join(".git").exists());
         let mut walk = WalkBuilder::new(&self.folder);
-        // Only the project's own rules count, so that every machine builds the same component.
-        walk.standard_filters(false).hidden(true).git_ignore(true).require_git(false);
-        walk.filter_entry(is_own);
+        walk.standard_filters(false).git_ignore(true);
+        walk.parents(is_in_repository).require_git(is_in_repository);
+
+        let host_paths = host_files::named_in(&self.folder)?;
+        walk.filter_entry(move |entry| should_bundle(entry) && !host_paths.contains(entry.path()));
 
         let mut files = Vec::new();
         for entry in walk.build() {
@@ -110,24 +115,32 @@ impl Project {
 }
 
 fn detect_language(names: &[String]) -> Option<Language> {
-    let is_present = |sign: &&str| {
-        names.iter().any(|name| name == sign || (sign.starts_with('.') && name.ends_with(sign)))
+    let is_present = |marker: &&str| {
+        names
+            .iter()
+            .any(|name| name == marker || (marker.starts_with('.') && name.ends_with(marker)))
     };
-    SIGNS.iter().find(|(_, signs)| signs.iter().any(is_present)).map(|(language, _)| *language)
+    LANGUAGE_MARKERS
+        .iter()
+        .find(|(_, markers)| markers.iter().any(is_present))
+        .map(|(language, _)| *language)
 }
 
-/// Whether something in a project is neither installed, nor built, nor the host's.
-fn is_own(entry: &DirEntry) -> bool {
+/// Whether something in a project is neither hidden, nor installed, nor built, nor the host's.
+fn should_bundle(entry: &DirEntry) -> bool {
     let name = entry.file_name().to_string_lossy();
     let path = entry.path();
+    if name.starts_with('.') {
+        return false;
+    }
+
     if path.is_dir() {
-        let is_reserved = entry.depth() == 1 && matches!(&*name, "tmp" | "state");
+        let is_host_state = name == "state" && !path.join("__init__.py").exists();
+        let is_reserved = entry.depth() == 1 && (name == "tmp" || is_host_state);
         let is_installed = name == "node_modules" || path.join("pyvenv.cfg").exists();
         return !is_reserved && !is_installed && name != "__pycache__";
     }
-
-    let is_configuration = name.starts_with("pumphouse") && name.ends_with(".toml");
-    !is_configuration && !name.ends_with(".wasm")
+    !host_files::is_configuration(&name) && !name.ends_with(".wasm")
 }
 
 #[cfg(test)]
@@ -150,25 +163,35 @@ mod tests {
 
     #[test]
     fn secrets_and_installed_files_are_not_the_projects_own() {
-        let folder = tempfile::tempdir().unwrap();
+        let repository = tempfile::tempdir().unwrap();
+        let project = repository.path().join("functions/orders");
+        let write = |path: PathBuf, text| {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        };
+
         let own = ["handler.py", "mail/state/order.html"];
         let others = [
             ".env",
             "key.pem",
-            "pumphouse.toml",
+            "local.json",
+            "secrets/token",
+            "google.json",
             "state/admin.token",
             "orders.wasm",
             "venv/pyvenv.cfg",
             "node_modules/a/index.js",
         ];
-        for path in own.iter().chain(&others).map(|path| folder.path().join(path)) {
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, "").unwrap();
-        }
-        fs::write(folder.path().join(".gitignore"), "*.pem").unwrap();
-        std::os::unix::fs::symlink(".env", folder.path().join("link")).unwrap();
+        own.iter().chain(&others).for_each(|path| write(project.join(path), ""));
+        write(repository.path().join(".git/HEAD"), "");
+        write(repository.path().join(".gitignore"), "*.pem");
+        write(project.join(".gitignore"), "local.json\n!.env");
+        let configuration = "host.admin.token = { file = './secrets/token' }\n\
+                             pubsub.credentials_file = 'google.json'";
+        write(project.join("pumphouse.toml"), configuration);
+        std::os::unix::fs::symlink(".env", project.join("link")).unwrap();
 
-        let mut files = Project::open(folder.path(), None).unwrap().own_files().unwrap();
+        let mut files = Project::open(&project, None).unwrap().own_files().unwrap();
         files.sort();
         assert_eq!(files, own.map(PathBuf::from));
     }
