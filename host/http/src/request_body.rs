@@ -4,6 +4,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
@@ -11,7 +12,7 @@ use http::header::{CONTENT_LENGTH, HeaderMap};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt as _;
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use wasmtime_wasi_http::{Error, WasiBody};
 
 use crate::call::Call;
@@ -19,6 +20,10 @@ use crate::call::Call;
 /// A body of up to this size is collected first. It is then sent together with the headers, and
 /// can be sent again.
 const MAX_COLLECTED_BYTES: u64 = 64 * 1024;
+
+/// A body without a length is awaited this long, to see whether it is empty. After that the headers
+/// go first, because the guest may wait for the response before it writes.
+const MAX_WAIT_FOR_START: Duration = Duration::from_millis(200);
 
 /// When a stream last passed on a part of the body.
 pub(crate) type Progress = Arc<Mutex<Instant>>;
@@ -52,7 +57,12 @@ impl RequestBody {
             return Ok(Self { start: Bytes::new(), rest: None });
         }
 
-        let (start, is_whole) = read_start(source, &mut length).await?;
+        let (start, is_whole) = if length.announced.is_some() {
+            read_start(source, &mut length).await?
+        } else {
+            let start = timeout(MAX_WAIT_FOR_START, read_start(source, &mut length)).await;
+            start.unwrap_or(Ok((Bytes::new(), false)))?
+        };
         call.traffic.add_sent(start.len());
 
         let is_expected = matches!(*method, Method::POST | Method::PUT | Method::PATCH);

@@ -10,8 +10,8 @@ import (
 
 const maxReadBytes = 64 << 10
 
-// Only the garbage collector finds the bodies that nobody has closed. It must do so before they use up the 16 requests
-// that the host allows at a time.
+// Only the garbage collector finds the bodies that nobody has closed. It must do so before they use up the instance's
+// handles or the tenant's connections.
 const bodiesPerCollection = 12
 
 var openBodies atomic.Int32
