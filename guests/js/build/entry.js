@@ -8,7 +8,8 @@ import { BuildError, explainFailure } from "./errors.js";
 
 const MODULES = ["", "src/"].flatMap((folder) => ["handler", "index", "app", "lambda"].map((name) => folder + name));
 const ENDINGS = [".ts", ".mts", ".cts", ".js", ".mjs", ".cjs"];
-const FUNCTIONS = ["handle", "handler", "lambdaHandler"];
+const LAMBDA_FUNCTIONS = ["handler", "lambdaHandler"];
+const FUNCTIONS = ["handle", ...LAMBDA_FUNCTIONS];
 
 /** Returns the file, relative to the project, and the name of the function. */
 export async function findEntry(project, entry) {
@@ -18,7 +19,8 @@ export async function findEntry(project, entry) {
   const files = (entry ? [module] : MODULES).flatMap((module) => ENDINGS.map((ending) => module + ending));
   const existing = files.filter((file) => fs.existsSync(path.join(project, file)));
   for (const file of existing) {
-    const found = (entry ? [name] : FUNCTIONS).find(await exportsOf(project, file));
+    const { isExported, mayBeExported } = await exportsOf(project, file);
+    const found = entry ? [name].find(mayBeExported) : (FUNCTIONS.find(isExported) ?? LAMBDA_FUNCTIONS.find(mayBeExported));
     if (found) return { file, name: found };
   }
 
@@ -28,14 +30,28 @@ export async function findEntry(project, entry) {
   );
 }
 
-/** Returns a function that says whether the file exports a name. */
+/** Returns functions that say whether the file exports a name. Only running CommonJS or following `export *` would tell for sure. */
 async function exportsOf(project, file) {
   const options = { absWorkingDir: project, entryPoints: [file], format: "esm", metafile: true, write: false, logLevel: "silent" };
   const { metafile, outputFiles } = await build(options).catch(explainFailure);
   const [{ exports }] = Object.values(metafile.outputs);
   const [{ text }] = outputFiles;
 
-  // Only running CommonJS or following `export *` would tell for sure.
-  if (Object.values(metafile.inputs)[0].format !== "esm") return (name) => text.split(/[^\w$]+/).includes(name);
-  return (name) => exports.includes(name) || (name !== "handle" && text.includes("export * from"));
+  if (Object.values(metafile.inputs)[0].format !== "esm") {
+    return { isExported: (name) => assignsExport(text, name), mayBeExported: (name) => text.split(/[^\w$]+/).includes(name) };
+  }
+  const isExported = (name) => exports.includes(name);
+  return { isExported, mayBeExported: (name) => isExported(name) || text.includes("export * from") };
+}
+
+/** Recognizes the usual forms of CommonJS, as esbuild prints them. */
+function assignsExport(text, name) {
+  const forms = [
+    String.raw`\bexports(\.${name}|\["${name}"\]) = `,
+    String.raw`\bdefineProperty\(exports, "${name}"`,
+    String.raw`\bmodule\.exports = \{(.*,)? (async )?${name}(,|:|\(| \})`,
+    String.raw`^( *)module\.exports = \{\n(\1 .*\n)*?\1  (async )?${name}\b`,
+    String.raw`^( *)module\.exports = \{.*\n(\1( |\},).*\n)*?\1\},(.*,)? (async )?${name}\b`,
+  ];
+  return forms.some((form) => new RegExp(form, "m").test(text));
 }

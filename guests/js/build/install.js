@@ -69,17 +69,25 @@ export function installDependencies(project) {
     return;
   }
 
-  const changedAt = (name) => fs.statSync(path.join(project, name), { throwIfNoEntry: false })?.mtimeMs;
-  const record = "node_modules/.package-lock.json";
-  const isStale = ["package.json", "package-lock.json"].some((name) => changedAt(name) > changedAt(record) + 1000);
+  const changedAt = (file) => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs;
+  const recordIn = (folder) => path.join(folder, "node_modules/.package-lock.json");
+  const root = parents(project).find((folder) => changedAt(recordIn(folder)) && (folder === project || readManifest(folder).workspaces)) ?? project;
+  const record = recordIn(root);
+  const isStale = [path.join(project, "package.json"), path.join(root, "package-lock.json")].some((file) => changedAt(file) > changedAt(record) + 1000);
   if (!isStale && !names.some(isMissing)) return;
 
   console.error("installing the packages of package.json, without their install scripts");
   npm(project, "install", "--no-save", "--include=dev");
-  if (changedAt(record)) fs.utimesSync(path.join(project, record), new Date(), new Date());
+  if (changedAt(record)) fs.utimesSync(record, new Date(), new Date());
 }
 
 const parents = (folder) => (folder === path.dirname(folder) ? [folder] : [folder, ...parents(path.dirname(folder))]);
+
+/** The lock files of the project, and of a workspace around it. */
+export function lockFiles(project) {
+  const names = ["package-lock.json", ...Object.keys(OTHER_MANAGERS)];
+  return parents(project).flatMap((folder) => names.map((name) => path.join(folder, name))).filter((file) => fs.existsSync(file));
+}
 
 /** Where the packages are that Lambda provides, so that projects don't list them. */
 export const providedModules = (work) => path.join(work, "provided", "node_modules");

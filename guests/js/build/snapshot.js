@@ -7,7 +7,7 @@ import { build } from "esbuild";
 
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
-import { SDK } from "./install.js";
+import { SDK, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { writePlaces } from "./places.js";
 
@@ -47,6 +47,9 @@ function fingerprint(project, libraries, inputs) {
     const files = fs.readdirSync(path.join(SDK, folder), { recursive: true }).map((name) => path.join(SDK, folder, name));
     for (const file of files.sort()) if (fs.statSync(file).isFile()) hash.update(fs.readFileSync(file));
   }
+
+  // pnpm keeps old versions, so the last build's inputs may be unchanged after an update.
+  for (const file of lockFiles(project)) hash.update(fs.readFileSync(file));
 
   for (const input of inputs) {
     const status = fs.statSync(path.join(project, input), { throwIfNoEntry: false });

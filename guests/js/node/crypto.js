@@ -1,4 +1,6 @@
 // node:crypto
+import { StringDecoder } from "string_decoder";
+
 import { Hasher, hashName } from "../runtime/crypto/hash.js";
 import { KeyObject, createPrivateKey, createPublicKey, createSecretKey } from "../runtime/crypto/keys.js";
 import * as operations from "../runtime/crypto/operations.js";
@@ -117,27 +119,47 @@ export function createSign(algorithm) {
 
 export { createSign as createVerify };
 
-/** All output comes from `final`, because the host checks and converts the data in one step. */
+/** Returns a function that converts the parts of an output. A character may span two parts. */
+function createOutput() {
+  let decoder;
+  return (bytes, encoding, isLast) => {
+    if (!encoding || encoding === "buffer") return asBuffer(bytes);
+
+    const isForUrls = encoding === "base64url";
+    decoder ??= new StringDecoder(isForUrls ? "base64" : encoding);
+    const text = decoder.write(asBuffer(bytes)) + (isLast ? decoder.end() : "");
+    return isForUrls ? text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") : text;
+  };
+}
+
+/**
+ * The host only converts whole messages. But GCM combines each byte with a key stream, the same in both directions. So
+ * `update` encrypts everything so far and returns the new part, and `final` computes or checks the tag.
+ */
 function createCipher(isEncrypting, algorithm, key, iv, options) {
   const secret = secretOf(key);
   if (algorithm.toLowerCase() !== `aes-${secret.length * 8}-gcm` || (options?.authTagLength ?? 16) !== 16) {
     throw new TypeError(`${algorithm} with this key isn't supported; use aes-128-gcm or aes-256-gcm`);
   }
 
-  const parts = [];
+  const [parts, nextOutput] = [[], createOutput()];
   let [associated, tag] = [new Uint8Array()];
   const cipher = {
     setAAD: (data) => ((associated = bytesOf(data)), cipher),
     setAuthTag: (data, encoding) => ((tag = bytesOf(data, encoding)), cipher),
     getAuthTag: () => tag,
-    update: (data, encoding, outputEncoding) => (parts.push(Buffer.from(bytesOf(data, encoding))), output(new Uint8Array(), outputEncoding)),
+    update(data, encoding, outputEncoding) {
+      const part = Buffer.from(bytesOf(data, encoding));
+      const converted = operations.encrypt(secret, bytesOf(iv), new Uint8Array(), concat([...parts, part]));
+      parts.push(part);
+      return nextOutput(converted.slice(-16 - part.length, -16), outputEncoding);
+    },
     final(encoding) {
       if (!isEncrypting && tag?.length !== 16) throw new Error("call setAuthTag() with 16 bytes before final()");
-      if (!isEncrypting) return output(operations.decrypt(secret, bytesOf(iv), associated, concat([...parts, tag])), encoding);
 
-      const sealed = operations.encrypt(secret, bytesOf(iv), associated, concat(parts));
-      tag = asBuffer(sealed.slice(-16));
-      return output(sealed.subarray(0, -16), encoding);
+      if (isEncrypting) tag = asBuffer(operations.encrypt(secret, bytesOf(iv), associated, concat(parts)).slice(-16));
+      else operations.decrypt(secret, bytesOf(iv), associated, concat([...parts, tag]));
+      return nextOutput(new Uint8Array(), encoding, true);
     },
   };
   return cipher;

@@ -19,7 +19,7 @@ function checkConnection({ agent, ...own }) {
   const refused = HOSTS_OPTIONS.find(isSet) ?? (options.rejectUnauthorized === false && "rejectUnauthorized");
   const name = refused || (options.minVersion === "TLSv1.3" && "minVersion") || (agent?.connect && "agent");
   if (name) {
-    const advice = "the host makes the connections; it has `host.http_ca_file` for a private authority, and HTTPS_PROXY";
+    const advice = "the host makes the connections; it has `host.http.ca_file` for a private authority, and HTTPS_PROXY";
     throw Object.assign(new Error(`the option \`${name}\` isn't supported: ${advice}`), { code: "ERR_NOT_SUPPORTED" });
   }
 }

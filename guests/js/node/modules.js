@@ -2,7 +2,7 @@
 import lambda from "pumphouse:handler/lambda@1.0.0";
 
 import * as pumphouse from "../runtime/pumphouse.js";
-import { requireInstance } from "../runtime/snapshot.js";
+import { throwIfBuilding } from "../runtime/snapshot.js";
 import { Buffer } from "./buffer.js";
 import { refuse, refuseOthers } from "./unsupported.js";
 
@@ -63,7 +63,7 @@ function TLSSocket() {
 
 /** Clients limit the size of responses with it. */
 function getHeapStatistics() {
-  requireInstance();
+  throwIfBuilding();
   return { heap_size_limit: lambda.getContext().memoryLimit * 2 ** 20 };
 }
 

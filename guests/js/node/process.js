@@ -6,7 +6,7 @@ import EventEmitter from "events";
 import { printOutput } from "../runtime/console.js";
 import { now } from "../runtime/event-loop.js";
 import { nextTick } from "../runtime/promise.js";
-import { requireInstance, snapshot } from "../runtime/snapshot.js";
+import { snapshot, throwIfBuilding } from "../runtime/snapshot.js";
 import { refuse } from "./unsupported.js";
 
 const variables = {};
@@ -21,9 +21,9 @@ const env = new Proxy(variables, {
   get: (_, name) => (noteRead(name), variables[name]),
   has: (_, name) => (noteRead(name), name in variables),
   getOwnPropertyDescriptor: (_, name) => (noteRead(name), Reflect.getOwnPropertyDescriptor(variables, name)),
-  ownKeys: () => (requireInstance(), Reflect.ownKeys(variables)),
+  ownKeys: () => (throwIfBuilding(), Reflect.ownKeys(variables)),
   set(_, name, value) {
-    requireInstance();
+    throwIfBuilding();
     if (snapshot.variables.has(name)) snapshot.isOutdated = true;
     return Reflect.set(variables, name, String(value));
   },
@@ -37,7 +37,7 @@ export function startProcess() {
   return Object.keys(variables);
 }
 
-const elapsed = () => (requireInstance(), now() - startedAt);
+const elapsed = () => (throwIfBuilding(), now() - startedAt);
 
 export const performance = {
   now: elapsed,

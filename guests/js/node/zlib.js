@@ -1,7 +1,7 @@
 // gzip and deflate, from pako, a port of the library that Node uses.
 import host from "pumphouse:native/hashes@1.0.0";
 
-import { requireInstance } from "../runtime/snapshot.js";
+import { throwIfBuilding } from "../runtime/snapshot.js";
 import { MAX_NATIVE_BYTES, toBytes } from "../runtime/text.js";
 import { asBuffer } from "./buffer.js";
 import Stream from "./stream.js";
@@ -94,7 +94,7 @@ export const brotliCompressSync = refuse("Brotli", "use gzip");
 export { brotliCompressSync as brotliCompress, brotliCompressSync as brotliDecompress, brotliCompressSync as brotliDecompressSync };
 
 export function crc32(data, checksum = 0) {
-  requireInstance();
+  throwIfBuilding();
   const bytes = bytesOf(data);
   for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES) checksum = host.crc32(checksum | 0, bytes.subarray(at, at + MAX_NATIVE_BYTES));
   return checksum >>> 0;

@@ -54,6 +54,18 @@ async function encryption() {
   return [hex(sealed), decipher.update(sealed.subarray(0, -16), undefined, "utf8") + decipher.final("utf8"), await open(changed), await open(data)];
 }
 
+/** Each `update` returns its part, even if that ends inside a character. */
+function encryptionInParts(encoding) {
+  const settings = ["aes-128-gcm", Buffer.alloc(16, 1), Buffer.alloc(12, 2)];
+  const cipher = crypto.createCipheriv(...settings);
+  const parts = [...["a", "", "é".repeat(20)].map((text) => cipher.update(text, "utf8", encoding)), cipher.final(encoding)];
+
+  const sealed = Buffer.from(parts.join(""), encoding);
+  const decipher = crypto.createDecipheriv(...settings).setAuthTag(cipher.getAuthTag());
+  const opened = [sealed.subarray(0, 2), sealed.subarray(2)].map((bytes) => decipher.update(bytes, undefined, "utf8"));
+  return [parts, opened, decipher.final("utf8")];
+}
+
 export async function useCrypto() {
   return JSON.stringify([
     await hashes(),
@@ -61,5 +73,6 @@ export async function useCrypto() {
     await signatures(keys.rsa, "pkcs1", { name: "RSA-PSS", hash: "SHA-256", saltLength: 32 }),
     await signatures(keys.ec, "sec1", { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" }),
     await encryption(),
+    ["hex", "base64", "base64url"].map(encryptionInParts),
   ]);
 }

@@ -1,7 +1,15 @@
 // A function for Lambda. The message's ID says how it answers.
 const failures = (record) => ({ batchItemFailures: [{ itemIdentifier: record.messageId }] });
 
+const send = () => fetch("http://127.0.0.1:1", { method: "POST", body: "not granted" });
+let connecting;
+const connect = () => (connecting ??= send().catch(() => {}));
+
 const cases = {
+  text: async (record) => JSON.stringify(failures(record)),
+  unawaited: async () => void send(),
+  interrupted: () => (connect(), JSON.parse("{")),
+  "after-interruption": (_, __, callback) => void connect().then(() => callback(new Error("connected"))),
   returns: async () => ({ batchItemFailures: [] }),
   names: async (record) => failures(record),
   plain: (record) => failures(record),

@@ -12,6 +12,7 @@ const uses = {
   currency: () => new Intl.NumberFormat("en-US", { style: "currency", currency: "EUR" }).format(1),
   authority: () => https.request("https://example.com", { agent: new https.Agent({ ca: "…" }) }),
   insecure: () => https.request("https://example.com", { rejectUnauthorized: false }),
+  host: () => fetch("https://example.com", { headers: { host: "example.org" } }),
   hash: () => createHash("sha3-256"),
   cipher: () => createCipheriv("aes-128-cbc", Buffer.alloc(16), Buffer.alloc(16)),
   brotli: () => brotliCompressSync("a"),

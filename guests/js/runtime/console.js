@@ -2,7 +2,7 @@
 import logging from "wasi:logging/logging@0.1.0-draft";
 
 import { addAdvice } from "./advice.js";
-import { requireInstance } from "./snapshot.js";
+import { throwIfBuilding } from "./snapshot.js";
 import { translateStack } from "./stack.js";
 
 const MAX_DEPTH = 5;
@@ -60,7 +60,7 @@ function format(values) {
 }
 
 function print(level, ...values) {
-  requireInstance();
+  throwIfBuilding();
   logging.log(level, "", forHost(translateStack(format(values))));
 }
 
@@ -69,7 +69,7 @@ const unfinished = new Map();
 
 export function printOutput(level, text) {
   const lines = ((unfinished.get(level) ?? "") + text).split("\n");
-  requireInstance();
+  throwIfBuilding();
   unfinished.set(level, lines.pop());
   for (const line of lines) print(level, line);
 }

@@ -3,7 +3,7 @@ import clock from "wasi:clocks/monotonic-clock@0.2.12";
 import io from "wasi:io/poll@0.2.12";
 
 import { dropMicrotasks, runMicrotasks, scope, unhandled } from "./promise.js";
-import { requireInstance } from "./snapshot.js";
+import { throwIfBuilding } from "./snapshot.js";
 
 /** Milliseconds since some moment. */
 export const now = performance.now.bind(performance);
@@ -14,7 +14,7 @@ let lastTimer = 0;
 /** The host's pollables, each with the function to call when it's ready. */
 const watchers = new Map();
 /** Objects with a method `start`, which is called before the loop waits. It's told whether it may block. */
-export const postponed = [];
+export const unsentRequests = [];
 /** Objects with a method `close`, which hold handles of the host that must not outlive the message. */
 export const openResources = new Set();
 
@@ -24,7 +24,7 @@ let currentMessage = 0;
 export class Timer {
   constructor(callback, delay, values, repeats) {
     if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
-    requireInstance();
+    throwIfBuilding();
     Object.assign(this, { id: ++lastTimer, callback, delay, values, repeats, scope: scope.current, message: currentMessage });
     this.isReferenced = true;
     this.refresh();
@@ -92,8 +92,13 @@ const belongsToMessage = (timer) => timer.isReferenced && timer.message === curr
 
 export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage);
 
-/** Whether Node would end now. */
-export const isIdle = () => watchers.size === 0 && postponed.length === 0 && !hasTimers();
+/** Whether a module waits for a timer that it started while it loaded. */
+export const hasModuleTimers = () => timers.some((timer) => timer.message === 0 && timer.isReferenced && !timer.repeats);
+
+const hasRequests = () => watchers.size > 0 || unsentRequests.length > 0;
+
+/** Whether the message has nothing left to wait for. */
+export const isIdle = () => !hasRequests() && !hasTimers();
 
 /** Returns false if nothing is left that could make `isDone` true. Throws errors that nothing has caught. */
 export function runUntil(isDone) {
@@ -102,16 +107,16 @@ export function runUntil(isDone) {
     if (unhandled.size > 0) throw unhandled.values().next().value;
     if (isDone()) return true;
 
-    if (postponed.length > 0) startPostponed();
+    if (unsentRequests.length > 0) sendNextRequest();
     else if (timers.length > 0 || watchers.size > 0) step();
     else return false;
   }
 }
 
-function startPostponed() {
+function sendNextRequest() {
   const hasOwnTimers = timers.length > 0 && timers.some((timer) => timer.message === currentMessage);
-  const mayBlock = postponed.length === 1 && watchers.size === 0 && !hasOwnTimers;
-  postponed.shift().start(mayBlock);
+  const mayBlock = unsentRequests.length === 1 && watchers.size === 0 && !hasOwnTimers;
+  unsentRequests.shift().start(mayBlock);
 }
 
 function step() {
@@ -172,6 +177,11 @@ export function runShortTimers() {
   if (timers.length > 0) runUntil(() => rounds-- === 0 || !timers.some(isShort));
 }
 
+/** Completes the requests that nothing awaits, and those that follow from them. */
+export function finishRequests() {
+  for (runShortTimers(); hasRequests(); runShortTimers()) runUntil(() => !hasRequests());
+}
+
 /**
  * Ends the message's requests and timers. Timers with `unref()` and those of modules stay, because caches expire
  * entries with them.
@@ -179,6 +189,6 @@ export function runShortTimers() {
 export function endMessage() {
   if (openResources.size > 0) for (const resource of openResources) resource.close();
   dropMicrotasks();
-  postponed.length = 0;
+  unsentRequests.length = 0;
   if (timers.length > 0) timers = timers.filter((timer) => !timer.isTimeout && !belongsToMessage(timer));
 }

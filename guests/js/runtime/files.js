@@ -1,7 +1,7 @@
 // The handler's files, through wasi:filesystem. Errors have the codes that Node's have.
 import preopens from "wasi:filesystem/preopens@0.2.12";
 
-import { requireInstance } from "./snapshot.js";
+import { throwIfBuilding } from "./snapshot.js";
 
 const CHUNK = 64 * 1024;
 
@@ -27,7 +27,7 @@ let folders;
 
 /** Calls `action` with the host's folder that contains an absolute, normalized path, and with the rest of the path. */
 export function at(path, action) {
-  requireInstance();
+  throwIfBuilding();
   folders ??= preopens.getDirectories().sort(([, a], [, b]) => b.length - a.length);
   const [folder, name] = folders.find(([, name]) => name === "/" || path === name || path.startsWith(`${name}/`));
   return explained(path, () => action(folder, path.slice(name.length).replace(/^\//, "").toWellFormed() || "."));

@@ -1,7 +1,7 @@
 // Calls a function that was written for the SQS trigger of AWS Lambda.
 import host from "pumphouse:handler/lambda@1.0.0";
 
-import { isIdle, runUntil } from "./event-loop.js";
+import { finishRequests, hasModuleTimers, isIdle, runUntil } from "./event-loop.js";
 import { Unacceptable, ack, defer } from "./pumphouse.js";
 import { randomUUID } from "./random.js";
 
@@ -16,13 +16,19 @@ export function callLambda(handler, wait) {
     const value = wait(returned);
     answer ??= { value };
   } else {
-    runUntil(() => isIdle() || (answer && (answer.error != null || !context.callbackWaitsForEmptyEventLoop)));
+    runUntil(() => {
+      if (!answer) return isIdle() && !hasModuleTimers();
+      return answer.error != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
+    });
     // Lambda ignores what a plain function returns, but that could lose a message.
     answer ??= { value: returned };
   }
 
-  if (answer?.error != null) throw answer.error;
-  return hasFailed(answer?.value) ? defer() : ack();
+  if (answer.error != null) throw answer.error;
+
+  // Lambda would continue them during the next call, so many functions get by without an `await`.
+  finishRequests();
+  return hasFailed(answer.value) ? defer() : ack();
 }
 
 function readEvent() {
@@ -37,7 +43,8 @@ function readEvent() {
 
 /** With one record, every entry means failure: it names the record, or it's malformed, which fails the whole batch. */
 function hasFailed(response) {
-  const failures = response?.batchItemFailures;
+  const isJson = typeof response === "string" && response.includes("batchItemFailures");
+  const failures = (isJson ? JSON.parse(response) : response)?.batchItemFailures;
   return failures != null && !(Array.isArray(failures) && failures.length === 0);
 }
 

@@ -4,7 +4,7 @@
 // environment variables. Such a library stays in the snapshot as compiled code, and each instance loads it.
 import { requireBuiltin } from "../node/modules.js";
 import { runMicrotasks, unhandled } from "./promise.js";
-import { requireInstance, snapshot } from "./snapshot.js";
+import { snapshot, throwIfBuilding } from "./snapshot.js";
 
 let bundle;
 /** A function for each library, which loads it at its first call. */
@@ -58,11 +58,11 @@ function preload(name) {
 
 function watchDate() {
   const [original, now] = [Date, Date.now];
-  Date.now = () => (requireInstance(), now());
+  Date.now = () => (throwIfBuilding(), now());
   globalThis.Date = new Proxy(original, {
-    apply: () => (requireInstance(), original()),
+    apply: () => (throwIfBuilding(), original()),
     construct(_, values, kind) {
-      if (values.length === 0) requireInstance();
+      if (values.length === 0) throwIfBuilding();
       return Reflect.construct(original, values, kind);
     },
   });

@@ -3,13 +3,13 @@ import "./globals.js";
 
 import { startProcess } from "../node/process.js";
 import { describeError, flushOutput } from "./console.js";
-import { endMessage, hasTimers, postponed, runShortTimers, runUntil, startLoading, startMessage } from "./event-loop.js";
+import { endMessage, hasTimers, isIdle, runShortTimers, runUntil, startLoading, startMessage, unsentRequests } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { countUnanswered } from "./http/exchange.js";
 import { callLambda } from "./lambda.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
 import { Message } from "./message.js";
-import { Promise } from "./promise.js";
+import { Promise, hasMicrotasks } from "./promise.js";
 import { DeliveryError, Unacceptable } from "./pumphouse.js";
 import { snapshot } from "./snapshot.js";
 import { decode } from "./text.js";
@@ -33,7 +33,7 @@ function handle(fields) {
     startMessage();
     const outcome = call(fields);
     runShortTimers();
-    if (!hasWarned && (hasTimers() || postponed.length + countUnanswered() > 0)) {
+    if (!hasWarned && (hasTimers() || unsentRequests.length + countUnanswered() > 0)) {
       hasWarned = true;
       console.warn("the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?");
     }
@@ -66,7 +66,20 @@ function load() {
   }
   if (typeof handler !== "function") throw new TypeError(`the export "${name}" isn't a function`);
 
-  return name === "handle" ? (fields) => checkOutcome(wait(handler(new Message(fields)))) : () => callLambda(handler, wait);
+  return name === "handle" ? (fields) => checkOutcome(wait(handler(new Message(fields)))) : () => callOrUnload(handler);
+}
+
+/**
+ * A failure ends requests and timers that a module may keep a promise for. A later call that waits for this promise
+ * without returning it would seem to have finished, so the modules must load again.
+ */
+function callOrUnload(handler) {
+  try {
+    return callLambda(handler, wait);
+  } catch (error) {
+    if (!isIdle() || hasMicrotasks()) call = undefined;
+    throw error;
+  }
 }
 
 function wait(result) {

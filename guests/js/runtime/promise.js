@@ -30,6 +30,8 @@ class Call {
 export const queueMicrotask = (callback) => void microtasks.push(new Call(callback));
 export const nextTick = (callback, ...values) => void ticks.push(new Call(callback, values));
 
+export const hasMicrotasks = () => ticks.length > 0 || nextMicrotask < microtasks.length;
+
 /** Runs until none are left. Without `onError`, an exception ends it early. */
 export function runMicrotasks(onError) {
   while (ticks.length > 0 || nextMicrotask < microtasks.length) {

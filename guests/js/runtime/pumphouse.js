@@ -3,7 +3,7 @@ import secrets from "pumphouse:handler/secrets@1.0.0";
 import subscription from "pumphouse:handler/subscription@1.0.0";
 import settings from "wasi:config/store@0.2.0-rc.1";
 
-import { requireInstance } from "./snapshot.js";
+import { throwIfBuilding } from "./snapshot.js";
 
 export class Unacceptable extends Error {}
 export class DeliveryError extends Error {}
@@ -15,7 +15,7 @@ export function defer(milliseconds = null) {
 }
 
 export function hold(milliseconds) {
-  requireInstance();
+  throwIfBuilding();
   subscription.hold(toWhole(milliseconds, "hold()"));
 }
 
@@ -31,13 +31,13 @@ export function reject(description = "") {
 }
 
 export function secret(key) {
-  requireInstance();
+  throwIfBuilding();
   const value = secrets.get(String(key).toWellFormed());
   return value ?? missing(`secret "${key}"`, `grants.secrets.${key} = { env = "VARIABLE" }`);
 }
 
 export function setting(key, fallback) {
-  requireInstance();
+  throwIfBuilding();
   const value = settings.get(String(key).toWellFormed()) ?? fallback;
   return value === undefined ? missing(`setting "${key}"`, `grants.config.${key} = "VALUE"`) : value;
 }

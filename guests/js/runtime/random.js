@@ -1,7 +1,7 @@
 // Random numbers from the host. The engine's generator is seeded during the build, so it repeats in every instance.
 import host from "wasi:random/random@0.2.12";
 
-import { requireInstance } from "./snapshot.js";
+import { throwIfBuilding } from "./snapshot.js";
 import { toBytes } from "./text.js";
 
 const MAX_BYTES = 65536;
@@ -9,7 +9,7 @@ const words = new Uint32Array(256);
 let used = words.length;
 
 export function fillRandom(bytes) {
-  requireInstance();
+  throwIfBuilding();
   for (let at = 0; at < bytes.length; at += MAX_BYTES) bytes.set(host.getRandomBytes(BigInt(Math.min(bytes.length - at, MAX_BYTES))), at);
   return bytes;
 }

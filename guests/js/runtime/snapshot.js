@@ -12,7 +12,7 @@ export const snapshot = {
 };
 
 /** Call this before using the host, the time or random numbers. */
-export function requireInstance() {
+export function throwIfBuilding() {
   if (!snapshot.isBuilding) return;
   // The library may catch the error.
   snapshot.needsInstance = true;

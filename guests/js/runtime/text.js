@@ -1,7 +1,7 @@
 // Converts between text and bytes. The host does UTF-8, which is much faster than a loop in JavaScript.
 import host from "pumphouse:native/text@1.0.0";
 
-import { requireInstance, snapshot } from "./snapshot.js";
+import { snapshot, throwIfBuilding } from "./snapshot.js";
 
 /** The most that a function of `pumphouse:native` accepts. */
 export const MAX_NATIVE_BYTES = 256 * 1024;
@@ -43,7 +43,7 @@ function decodeWithoutHost(bytes) {
   try {
     return decodeURIComponent(escape(decodeLatin1(bytes)));
   } catch {
-    requireInstance();
+    throwIfBuilding();
   }
 }
 

@@ -1,7 +1,7 @@
 // URL and URLSearchParams. The host parses.
 import host from "pumphouse:native/urls@1.0.0";
 
-import { requireInstance } from "./snapshot.js";
+import { throwIfBuilding } from "./snapshot.js";
 import { decode, encodeLatin1 } from "./text.js";
 
 /** In the order in which the host returns them. */
@@ -9,7 +9,7 @@ const PARTS = ["href", "origin", "protocol", "username", "password", "host", "ho
 const MAX_BYTES = 32 * 1024;
 
 function forHost(value) {
-  requireInstance();
+  throwIfBuilding();
   const text = String(value).toWellFormed();
   if (text.length * 3 > MAX_BYTES && Buffer.byteLength(text) > MAX_BYTES) throw new RangeError("a URL may have at most 32 KiB");
   return text;

@@ -35,8 +35,10 @@ class Installer:
         # An editable package would be only a link to this machine.
         return [line.removeprefix("-e ") for line in result.stdout.splitlines() if line.strip()]
 
-    def install(self, lines: list[str], folder: Path):
+    def install(self, lines: list[str], folder: Path, has_local_packages: bool):
         install = ["install", "--no-deps", "--target", folder, "--requirements", "-"]
+        if has_local_packages:
+            install.append("--reinstall")  # uv's cache doesn't notice changes to their code
         attempts = [[*install, *PLATFORM, "--only-binary=:all:", "--python-version", it] for it in WHEEL_VERSIONS]
         if self.run(attempts[0], lines).returncode == 0:
             return

@@ -67,10 +67,10 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
 
         installer = Installer(tools, project)
         lines = with_hashes(installer.resolve(files, provided), texts)
-        installer.install(lines, folder)
+        paths = local_paths(project, lines)
+        installer.install(lines, folder, has_local_packages=bool(paths))
         copy(project, copies, folder)
 
-        paths = local_paths(project, lines)
         state = {"inputs": inputs, "paths": paths, "local": local_stamps(project, paths), "native": clean(folder)}
         state_file.write_text(json.dumps(state))
 
@@ -108,8 +108,8 @@ def local_paths(project: Path, lines: list[str]) -> list[str]:
 
 
 def local_stamps(project: Path, paths: list[str]) -> str:
-    # The project's own modules come from its folder, even if it lists itself.
-    roots = [project / path for path in paths if (project / path).resolve() != project]
+    # If the project lists itself, its modules still come from its folder, except for those in `src`.
+    roots = [project / ("src" if (project / path).resolve() == project else path) for path in paths]
     files = [file for root in roots for file in (root, *root.rglob("*")) if not file.is_dir()]
     return stamps(file for file in files if not {".git", ".pumphouse", "__pycache__"} & set(file.parts))
 

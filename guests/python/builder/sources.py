@@ -9,7 +9,8 @@ from pathlib import Path
 from . import PYTHON_VERSION, BuildError
 
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
-FUNCTIONS = ["handle", "lambda_handler", "handler"]
+#: In a project with a `lambda_handler`, functions with the other names are its helpers.
+FUNCTIONS = [["lambda_handler"], ["handle", "handler"]]
 
 
 @dataclass(frozen=True)
@@ -63,10 +64,11 @@ class Scanner:
 
     def find_entry(self) -> tuple[str, str]:
         others = sorted(path.stem for path in self.project.glob("*.py") if path.stem not in [*MODULES, "pumphouse"])
-        for module in MODULES:
-            names = self.names_in(module) if self.file_of(module) else set()
-            if function := next((name for name in FUNCTIONS if name in names), None):
-                return module, function
+        for functions in FUNCTIONS:
+            for module in filter(self.file_of, MODULES):
+                names = self.names_in(module)
+                if function := next((name for name in functions if name in names), None):
+                    return module, function
 
         example = next((module for module in others if self.file_of(module)), "orders")
         raise BuildError(

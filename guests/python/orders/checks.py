@@ -7,7 +7,7 @@ import time
 from contextlib import contextmanager
 
 import sample_plain
-from pumphouse import FetchError, fetch
+from pumphouse import Ack, FetchError, fetch
 
 LARGE = bytes(range(256)) * 12_000
 
@@ -53,6 +53,16 @@ def files():
 def snapshot():
     assert sample_plain.IS_FROM_SNAPSHOT
     assert time.monotonic() >= sample_plain.STARTED
+
+
+def lambda_results():
+    from decimal import Decimal
+
+    from pumphouse_runtime.aws_lambda import to_outcome
+
+    assert isinstance(to_outcome({"total": Decimal(1), "body": b"text"}), Ack)
+    with raises(TypeError, "ValueError"):
+        to_outcome(ValueError("returned, not raised"))
 
 
 def threads():

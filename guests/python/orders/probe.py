@@ -6,6 +6,7 @@ import random
 
 import checks
 import sample_greeting
+import sample_node
 import sample_plain
 import sample_token
 from pricing import price
@@ -49,7 +50,7 @@ def probe(message: Message):
         case "greeting":
             return Reject(sample_greeting.GREETING)
         case "token":
-            return Reject(f"{sample_token.TOKEN} {sample_plain.GENERATOR.random()}")
+            return Reject(f"{sample_token.TOKEN} {sample_node.ID} {sample_plain.GENERATOR.random()}")
         case "check":
             getattr(checks, message.text())()
         case "async":

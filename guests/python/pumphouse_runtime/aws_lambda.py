@@ -1,6 +1,7 @@
 """Calls a function that was written for the SQS trigger of AWS Lambda."""
 
 import asyncio
+import decimal
 import json
 import os
 import types
@@ -60,7 +61,15 @@ def to_outcome(result) -> Outcome:
         raise TypeError("the function contains `yield`, so its code didn't run")
     if isinstance(result, (str, bytes)) and "batchItemFailures" in str(result):
         result = json.loads(result)
+    if result is not None:
+        json.dumps(result, default=check_convertible)
 
     # The event has one record. Any entry names it or is malformed, and Lambda retries in both cases.
     failures = result.get("batchItemFailures") if isinstance(result, dict) else None
     return Ack() if failures in (None, [], ()) else Defer()
+
+
+def check_convertible(value):
+    """Lambda fails if it can't convert the result to JSON. Such a result may be an error, or work that hasn't run."""
+    if not isinstance(value, (bytes, decimal.Decimal)):
+        raise TypeError(f"the function's result must be JSON, but it has a value of the type {type(value).__name__}")

@@ -15,6 +15,9 @@ from . import LIBRARIES, imports
 #: Generators of random numbers that libraries have created. Every instance seeds them again.
 generators: list[random.Random] = []
 
+#: Each of them with its first state, and the libraries that were running. Only the build needs this.
+seedings: list[tuple[random.Random, tuple, list[imports.Package]]] = []
+
 is_recording = False
 
 
@@ -91,9 +94,10 @@ def urandom(size: int, original=os.urandom) -> bytes:
 
 
 def seed(generator, a=None, version=2, original=random.Random.seed):
+    original(generator, a, version)
     if a is None:
         generators.append(generator)
-    original(generator, a, version)
+        seedings.append((generator, random.Random.getstate(generator), imports.running_packages()))
 
 
 @contextlib.contextmanager
@@ -124,7 +128,17 @@ def recording():
         yield
         is_recording = False
 
+    find_used_generators()
     close_files()
+
+
+def find_used_generators():
+    """A new seed doesn't change the numbers that a library has already drawn."""
+    while seedings:
+        generator, first_state, packages = seedings.pop()
+        if random.Random.getstate(generator) != first_state:
+            for package in packages:
+                package.depends_on_instance = True
 
 
 def close_files():

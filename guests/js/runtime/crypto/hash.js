@@ -2,7 +2,7 @@
 import host from "pumphouse:native/hashes@1.0.0";
 
 import { openResources } from "../event-loop.js";
-import { requireInstance } from "../snapshot.js";
+import { throwIfBuilding } from "../snapshot.js";
 import { MAX_NATIVE_BYTES, concat } from "../text.js";
 
 const NAMES = ["md5", "sha1", "sha256", "sha384", "sha512"];
@@ -44,7 +44,7 @@ export class Hasher {
   }
 
   digest() {
-    requireInstance();
+    throwIfBuilding();
     if (this.#handle === undefined) return host.digest(this.name, this.key, concat(this.#parts));
 
     this.#flush();
@@ -60,7 +60,7 @@ export class Hasher {
   }
 
   #flush() {
-    requireInstance();
+    throwIfBuilding();
     if (this.#handle === null) throw new Error("a hash of more than 256 KiB can't continue after its message has ended");
     this.#handle ??= host.Hasher.start(this.name, this.key);
     openResources.add(this);

@@ -2,7 +2,7 @@
 import aes from "pumphouse:native/aes-gcm@1.0.0";
 import signatures from "pumphouse:native/signatures@1.0.0";
 
-import { requireInstance } from "../snapshot.js";
+import { throwIfBuilding } from "../snapshot.js";
 import { MAX_NATIVE_BYTES, concat } from "../text.js";
 import { readSequence, withoutZeros, writeNumbers } from "./der.js";
 import { CURVES, privateBytes, publicBytes } from "./keys.js";
@@ -12,7 +12,7 @@ export const areEqual = (a, b) => a.length === b.length && a.reduce((difference,
 
 /** The host would trap, which can't be caught. */
 function checkSizes(max, ...inputs) {
-  requireInstance();
+  throwIfBuilding();
   if (inputs.some((bytes) => bytes.length > max)) throw new RangeError(`signing and encrypting take at most ${max / 1024} KiB`);
 }
 

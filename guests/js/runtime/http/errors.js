@@ -12,7 +12,7 @@ const ERRORS = {
   "connection-read-timeout": ["ETIMEDOUT", "failed: the server took too long"],
   "connection-write-timeout": ["ETIMEDOUT", "failed: the server took too long"],
   "HTTP-response-timeout": ["ETIMEDOUT", "failed: the server took too long"],
-  "TLS-certificate-error": ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "failed: the certificate isn't trusted; for a private authority, set `host.http_ca_file`"],
+  "TLS-certificate-error": ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "failed: the certificate isn't trusted; for a private authority, set `host.http.ca_file`"],
   "HTTP-request-body-size": ["ERR_HTTP_CONTENT_LENGTH_MISMATCH", "failed: the body doesn't have the length of `content-length`"],
   forbidden: ["ERR_INVALID_HTTP_TOKEN", "has a header that handlers can't set"],
   "invalid-syntax": ["ERR_INVALID_HTTP_TOKEN", "has an invalid header"],

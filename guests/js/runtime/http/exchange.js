@@ -13,7 +13,7 @@ const { Fields, OutgoingBody, OutgoingRequest } = types;
 const DROP = Symbol.dispose;
 
 /** The host manages connections, and refuses the headers about them. */
-export const HOSTS_HEADERS = new Set("connection expect host http2-settings keep-alive proxy-connection te transfer-encoding upgrade".split(" "));
+export const CONNECTION_HEADERS = new Set("connection expect host http2-settings keep-alive proxy-connection te transfer-encoding upgrade".split(" "));
 const METHODS = new Map("GET HEAD POST PUT DELETE OPTIONS PATCH".split(" ").map((name) => [name, { tag: name.toLowerCase() }]));
 const [HTTP, HTTPS] = [{ tag: "HTTP" }, { tag: "HTTPS" }];
 
@@ -141,7 +141,7 @@ export class Exchange {
     const fields = [];
     for (let at = 0; at < headers.length; at++) {
       const pair = headers[at];
-      if (!HOSTS_HEADERS.has(pair[0])) fields.push([pair[0], encodeLatin1(pair[1])]);
+      if (!CONNECTION_HEADERS.has(pair[0])) fields.push([pair[0], encodeLatin1(pair[1])]);
     }
 
     const request = new OutgoingRequest(Fields.fromList(fields));

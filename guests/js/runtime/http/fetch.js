@@ -1,5 +1,5 @@
 // The global `fetch`: redirects, aborting and compressed responses.
-import { postponed } from "../event-loop.js";
+import { unsentRequests } from "../event-loop.js";
 import { fail, fulfill, pending } from "../promise.js";
 import { parseUrl } from "../url.js";
 import { RECEIVED, Response, chunkToBytes, describeRequest } from "./body.js";
@@ -10,7 +10,7 @@ import { fitsShortcut, sendAndWait } from "./shortcut.js";
 
 const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308];
-const CREDENTIALS = ["authorization", "cookie", "proxy-authorization"];
+const FOR_ONE_ORIGIN = ["authorization", "cookie", "host", "proxy-authorization"];
 const ABOUT_THE_BODY = ["content-type", "content-length", "content-encoding", "content-language", "content-location"];
 
 export function fetch(input, options) {
@@ -43,12 +43,17 @@ class Fetch {
     if (signal?.aborted) throw signal.reason;
 
     const own = pairsOf(headers);
+    const host = findHeader(own, "host")?.toLowerCase();
+    if (host !== undefined && host !== url[5] && host !== `${url[5]}:${url[2] === "https:" ? 443 : 80}`) {
+      throw new TypeError("fetch failed: a header `host` that names another server isn't supported; use that server's URL");
+    }
+
     this.pairs = own.slice();
     if (findHeader(own, "accept") === undefined) this.pairs.push(["accept", "*/*"]);
     if (findHeader(own, "user-agent") === undefined) this.pairs.push(["user-agent", "pumphouse"]);
     this.address = url[10] === "" ? url[0] : url[0].slice(0, -url[10].length);
 
-    if (fitsShortcut(this.request, own)) postponed.push(this);
+    if (fitsShortcut(this.request, own)) unsentRequests.push(this);
     else this.start(false);
   }
 
@@ -122,7 +127,7 @@ class Fetch {
         for (const name of ABOUT_THE_BODY) request.headers.delete(name);
       }
       if (request.body && !(request.body instanceof Uint8Array)) throw new TypeError("fetch failed: a stream can't be sent again after a redirect");
-      if (request.url[1] !== this.request.url[1]) for (const name of CREDENTIALS) request.headers.delete(name);
+      if (request.url[1] !== this.request.url[1]) for (const name of FOR_ONE_ORIGIN) request.headers.delete(name);
 
       new Fetch(request, this.promise, this.redirects + 1).prepare();
     } catch (error) {

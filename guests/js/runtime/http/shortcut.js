@@ -4,7 +4,7 @@
 // waits for nothing else. Downloads remain streams.
 import host from "pumphouse:handler/http@1.0.0";
 
-import { HOSTS_HEADERS } from "./exchange.js";
+import { CONNECTION_HEADERS } from "./exchange.js";
 
 const MAX_BODY_BYTES = 64 * 1024;
 
@@ -14,7 +14,7 @@ export function fitsShortcut({ method, body, signal }, headers) {
 
   let values = "";
   for (let at = 0; at < headers.length; at++) {
-    if (HOSTS_HEADERS.has(headers[at][0])) return false;
+    if (CONNECTION_HEADERS.has(headers[at][0])) return false;
     values += headers[at][1];
   }
   return values.length < MAX_BODY_BYTES && !/[\x80-\xff]/.test(values);

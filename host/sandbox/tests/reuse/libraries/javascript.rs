@@ -163,13 +163,16 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
     let call = async |id| handler.version().call(common::invocation(id, "order")).await.result;
 
     assert_eq!(call("returns").await, Ok(Outcome::Ack));
-    for id in ["names", "plain", "malformed", "callback"] {
+    for id in ["names", "plain", "malformed", "callback", "text"] {
         assert_eq!(call(id).await, Ok(Outcome::Defer(None)), "{id}");
     }
     for (id, start) in [
         ("throws", "Error: order true (probe/lambda.js:"),
         ("callback-error", "Error: late"),
         ("late-error", "SyntaxError"),
+        ("unawaited", "TypeError: fetch failed"),
+        ("interrupted", "SyntaxError"),
+        ("after-interruption", "Error: connected"),
     ] {
         let fault = call(id).await.unwrap_err();
         assert!(fault.detail.starts_with(start), "{fault:?}");

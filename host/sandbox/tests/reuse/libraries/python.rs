@@ -34,6 +34,7 @@ checks! {
     modules_encodings_and_time_zones_load_late: "late_imports",
     bundled_and_temporary_files_work: "files",
     a_library_comes_from_the_snapshot: "snapshot",
+    a_function_for_lambda_must_return_json: "lambda_results",
     executors_work_and_threads_fail_clearly: "threads",
     a_connection_serves_every_kind_of_request: "one_connection_for_many_requests",
     bodies_are_streams: "bodies_larger_than_the_memory",
