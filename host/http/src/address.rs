@@ -67,8 +67,8 @@ const METADATA_V6: [Network6; 4] = [
 
 /// AWS gives ordinary services these link-local addresses.
 const VPC_LATTICE: Network4 = v4(169, 254, 171, 0, 24);
-/// Oracle Cloud's and OpenStack's IPv6 addresses end with it, and so does its translation by a
-/// NAT64 with an unknown prefix.
+/// Some IPv6 metadata addresses end with 169.254.169.254: Oracle Cloud's, OpenStack's and NAT64
+/// translations.
 const USUAL_METADATA: Ipv4Addr = Ipv4Addr::new(169, 254, 169, 254);
 
 /// Rarer networks whose addresses end with an IPv4 address: compatible, translated, local NAT64.

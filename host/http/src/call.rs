@@ -19,6 +19,9 @@ const MAX_LOGGED_REQUESTS: usize = 100;
 /// Reports a request that isn't allowed.
 type OnDenied = Box<dyn Fn(&str) + Send + Sync>;
 
+/// Removes secrets from a text.
+type Redact = Box<dyn Fn(&str) -> String + Send + Sync>;
+
 pub(crate) struct Call {
     pub(crate) client: Arc<HttpClient>,
     pub(crate) deadline: Instant,
@@ -27,6 +30,7 @@ pub(crate) struct Call {
     pub(crate) pending_requests: Semaphore,
     pub(crate) traffic: Traffic,
     pub(crate) trace: Vec<(HeaderName, HeaderValue)>,
+    pub(crate) redact: Redact,
     logged_requests: AtomicUsize,
     last_refusal: Mutex<Option<String>>,
     on_denied: OnDenied,
@@ -38,6 +42,7 @@ impl Call {
         message: &Message,
         deadline: Instant,
         on_denied: OnDenied,
+        redact: Redact,
     ) -> Self {
         let max_requests = client.grant.max_concurrent_requests.clamp(1, Semaphore::MAX_PERMITS);
         Self {
@@ -47,6 +52,7 @@ impl Call {
             pending_requests: Semaphore::new(max_requests),
             traffic: Traffic::default(),
             trace: trace_headers(message),
+            redact,
             logged_requests: AtomicUsize::new(0),
             last_refusal: Mutex::default(),
             on_denied,

@@ -2,6 +2,7 @@
 
 use std::future::{pending, ready};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use http::header::{EXPECT, HOST, HeaderMap, HeaderValue};
@@ -11,6 +12,7 @@ use http::{Method, Request, Response, Uri};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use tokio::time::{Instant, sleep, timeout_at};
+use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 
 use crate::call::Call;
@@ -23,6 +25,9 @@ use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
 use crate::trace::add_trace;
+
+/// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
+const MAX_INTERIM_RESPONSES: usize = 16;
 
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
 pub(crate) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;
@@ -61,8 +66,10 @@ fn log(
         Ok(response) => response.status().as_u16().to_string(),
         Err(failure) => failure.to_string(),
     };
+    let [method, host, outcome] = [method.as_str(), &target.host, &outcome].map(&call.redact);
+
     // The `http` crate allows only visible ASCII in both, so they need no escaping.
-    let (method, host) = errors::shorten_names(method.as_str(), &target.host);
+    let (method, host) = errors::shorten_names(&method, &host);
     tracing::debug!(handler = &*call.client.handler, method, host, outcome, "outgoing request");
 }
 
@@ -151,17 +158,20 @@ impl Exchange<'_> {
         Ok((response, connection))
     }
 
-    /// The outer error is the timeout.
+    /// The outer error is the timeout, or too many 1xx responses.
     async fn send_on(
         &self,
         connection: &mut Connection,
-        request: Request<RequestBody>,
+        mut request: Request<RequestBody>,
     ) -> Result<Result<Response<Incoming>, SendError>, Error> {
-        let silence = wait_for_silence(self.options.first_byte_timeout, request.body().progress());
+        let flooded = watch_interim_responses(&mut request);
+        let idle =
+            wait_for_idle_timeout(self.options.first_byte_timeout, request.body().progress());
         tokio::select! {
             biased;
+            () = flooded.cancelled() => Err(Error::HttpProtocolError),
             response = connection.send(request) => Ok(response),
-            () = silence => Err(Error::ConnectionReadTimeout),
+            () = idle => Err(Error::ConnectionReadTimeout),
         }
     }
 
@@ -201,6 +211,18 @@ impl Exchange<'_> {
     }
 }
 
+/// Returns a token that is cancelled when the server has sent too many 1xx responses.
+fn watch_interim_responses(request: &mut Request<RequestBody>) -> CancellationToken {
+    let flooded = CancellationToken::new();
+    let (token, count) = (flooded.clone(), AtomicUsize::new(0));
+    hyper::ext::on_informational(request, move |_| {
+        if count.fetch_add(1, Ordering::Relaxed) == MAX_INTERIM_RESPONSES {
+            token.cancel();
+        }
+    });
+    flooded
+}
+
 fn copy_if_idempotent(request: &Request<RequestBody>) -> Option<Request<RequestBody>> {
     if !request.method().is_idempotent() {
         return None;
@@ -214,7 +236,7 @@ fn copy_if_idempotent(request: &Request<RequestBody>) -> Option<Request<RequestB
 }
 
 /// Returns when the request has made no progress for `timeout`, so a long upload doesn't time out.
-async fn wait_for_silence(timeout: Option<Duration>, progress: Option<Progress>) {
+async fn wait_for_idle_timeout(timeout: Option<Duration>, progress: Option<Progress>) {
     let Some(timeout) = timeout else { return pending().await };
     let mut remaining = timeout;
     while !remaining.is_zero() {

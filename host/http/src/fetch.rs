@@ -57,7 +57,7 @@ pub(crate) async fn fetch(
             let frame = frame.map_err(|error| explain(error.into()))?;
             let data = frame.into_data().unwrap_or_default();
             if (body.len() + data.len()) as u64 > max_memory {
-                return Err("the response is larger than `limits.memory`".to_owned());
+                return Err("the response is larger than `limits.memory` allows".to_owned());
             }
             body.extend_from_slice(&data);
         }
@@ -72,7 +72,7 @@ pub(crate) async fn fetch(
 
     // The answer to `HEAD` has the header, but no body.
     if gzip::is_announced(&head.headers) && !body.is_empty() {
-        body = gzip::unpack(&body, max_memory).await?;
+        body = gzip::unpack(&body, max_memory - body.len() as u64).await?;
         head.headers.remove(CONTENT_ENCODING);
         head.headers.remove(CONTENT_LENGTH);
     }

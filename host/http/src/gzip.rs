@@ -45,7 +45,7 @@ pub(crate) async fn unpack(mut packed: &[u8], max_bytes: u64) -> Result<Vec<u8>,
 
 fn check_size(body: &[u8], max_bytes: u64) -> Result<(), String> {
     if body.len() as u64 > max_bytes {
-        return Err("the unpacked response is larger than `limits.memory`".to_owned());
+        return Err("the unpacked response is larger than `limits.memory` allows".to_owned());
     }
     Ok(())
 }

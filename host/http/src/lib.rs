@@ -25,7 +25,8 @@
 //! let client = HttpClients::default().create("acme/orders", &HttpGrant::default())?;
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let span = tracing::Span::none();
-//! let call = HttpState::new(client.into(), &Message::default(), span, deadline, |_| {});
+//! let message = Message::default();
+//! let call = HttpState::new(client.into(), &message, span, deadline, |_| {}, str::to_owned);
 //!
 //! let url = "https://api.example.com/prices".to_owned();
 //! let request = FetchRequest { method: "GET".into(), url, headers: Vec::new(), body: Vec::new() };
@@ -56,6 +57,7 @@ mod response_body;
 mod target;
 mod tls;
 mod trace;
+mod unsent;
 mod wasi;
 
 pub use aws::AwsEndpoint;

@@ -18,6 +18,7 @@ use crate::client::HttpClient;
 use crate::errors::{self, Failure};
 use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
+use crate::unsent;
 
 /// Maximum size of the headers in one resource, and of the part of a body that waits to be sent. A
 /// guest can hold about a thousand of each.
@@ -37,16 +38,19 @@ pub struct HttpState {
 impl HttpState {
     /// Requests carry the message's trace context, and are logged in `span`. `deadline` is the
     /// call's. If a request isn't allowed, `on_denied` gets a text that says what to change.
+    /// `redact` removes secrets from a text for the log.
     pub fn new(
         client: Arc<HttpClient>,
         message: &Message,
         span: Span,
         deadline: Instant,
         on_denied: impl Fn(&str) + Send + Sync + 'static,
+        redact: impl Fn(&str) -> String + Send + Sync + 'static,
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(MAX_FIELD_BYTES);
-        let call = Call::new(client, message, deadline.into(), Box::new(on_denied));
+        let call =
+            Call::new(client, message, deadline.into(), Box::new(on_denied), Box::new(redact));
         Self { ctx, hooks: Hooks { call: Arc::new(call), span } }
     }
 
@@ -56,6 +60,7 @@ impl HttpState {
     }
 
     /// Sends a request and reads the whole response, whose body must fit into `max_memory` bytes.
+    /// With gzip, the packed and the unpacked body count together.
     ///
     /// # Errors
     /// There is no complete response. The text tells the handler's author why.
@@ -127,7 +132,9 @@ impl WasiHttpHooks for Hooks {
 pub fn add_to_linker<T: WasiHttpView + 'static>(linker: &mut Linker<T>) -> wasmtime::Result<()> {
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(linker)?;
     linker.allow_shadowing(true);
-    linker.instance(TYPES)?.func_wrap("http-error-code", error_code)?;
+    let mut types = linker.instance(TYPES)?;
+    types.func_wrap("http-error-code", error_code)?;
+    unsent::add_limits(&mut types)?;
     linker.allow_shadowing(false);
     Ok(())
 }

@@ -45,6 +45,12 @@ impl MemoryBudget {
         self.used.fetch_sub(bytes, Relaxed);
     }
 
+    /// How much of a response the host may hold for the guest: the rest of the limit, but at least
+    /// half of it. A linear memory never shrinks, so it may have room that counts as used.
+    pub(crate) fn max_response_bytes(&self) -> u64 {
+        (self.max - self.used.load(Relaxed)).max(self.max / 2)
+    }
+
     /// The most that the instance used during this call.
     pub(crate) fn peak(&self) -> u64 {
         self.peak.load(Relaxed)
@@ -60,5 +66,19 @@ impl MemoryBudget {
     pub(crate) fn is_running_out(&self) -> bool {
         let used = self.used.load(Relaxed);
         used > self.used_before_call.load(Relaxed) && self.max - used < self.max / 8
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_gets_the_rest_of_the_limit_but_at_least_half() {
+        let budget = MemoryBudget::new(100);
+        assert!(budget.reserve(30));
+        assert_eq!(budget.max_response_bytes(), 70);
+        assert!(budget.reserve(70));
+        assert_eq!(budget.max_response_bytes(), 50);
     }
 }

@@ -20,8 +20,8 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Timers stop while a machine sleeps, so long waits check the wall clock this often.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Keys are renewed halfway, so older ones than these have expired.
-const MASKED_KEYS: usize = 3;
+/// Number of recent key sets to redact. Older ones have expired.
+const MAX_REDACTED_KEY_SETS: usize = 3;
 
 /// Why a host without an [`Sts`] gives no handler a role.
 pub const NO_STS: &str = "this build can't assume AWS roles; build it with the feature `sqs`";
@@ -146,7 +146,7 @@ impl Renewer {
         let lifetime = lifetime.map_err(|_| "the new keys have expired; check the host's clock")?;
 
         // Mask the keys before the guest can see them.
-        self.recent_keys.truncate(MASKED_KEYS - 1);
+        self.recent_keys.truncate(MAX_REDACTED_KEY_SETS - 1);
         self.recent_keys.push_front(keys.clone());
         self.shared.redactor.store(Arc::new(self.new_redactor()));
         self.shared.endpoint.set_keys(&keys);

@@ -121,3 +121,13 @@ async fn only_fetch_unpacks_gzip() {
     let response = handler.call().0.fetch(fetch_request("HEAD", &url), 100).await.unwrap();
     assert_eq!((response.body.len(), response.headers.len()), (0, 2));
 }
+
+#[tokio::test]
+async fn the_packed_and_the_unpacked_body_share_the_limit() {
+    let server = Server::start();
+    let (call, url) = (Handler::of(&server).call(), server.url("/gzip"));
+    let both = (server::gzip().len() + "unpacked".len()) as u64;
+
+    assert!(call.0.fetch(fetch_request("GET", &url), both).await.is_ok());
+    assert!(call.0.fetch(fetch_request("GET", &url), both - 1).await.is_err());
+}

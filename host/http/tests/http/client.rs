@@ -46,7 +46,14 @@ impl Handler {
 
     pub(crate) fn call(&self) -> Call {
         let (span, deadline) = (tracing::Span::none(), Instant::now() + MINUTE);
-        Call(HttpState::new(self.0.clone(), &Message::default(), span, deadline, |_| {}))
+        Call(HttpState::new(
+            self.0.clone(),
+            &Message::default(),
+            span,
+            deadline,
+            |_| {},
+            str::to_owned,
+        ))
     }
 
     /// Sends a request in a call of its own. Returns the response's body, or the error's name.

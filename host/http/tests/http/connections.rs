@@ -249,3 +249,12 @@ async fn at_the_limit_of_idle_connections_the_oldest_is_closed() {
     servers[0].wait_until(|log| log.closed == 1).await;
     assert_eq!(servers.each_ref().map(Server::accepted), [1, 1, 1]);
 }
+
+#[tokio::test]
+async fn a_server_may_send_only_a_few_interim_responses() {
+    let server = Server::start();
+    let handler = Handler::of(&server);
+    assert_eq!(handler.get(&server.url("/hints")).await, "ok");
+    assert_eq!(handler.get(&server.url("/processing")).await, "HttpProtocolError");
+    server.wait_until(|log| log.closed == 1).await;
+}

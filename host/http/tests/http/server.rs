@@ -154,6 +154,8 @@ fn answer(path: &str) -> Vec<u8> {
     };
     match path {
         "/twice" => [OK, "HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nforged"].concat().into(),
+        "/hints" => ["HTTP/1.1 103 Early Hints\r\n\r\n", OK].concat().into(),
+        "/processing" => "HTTP/1.1 102 Processing\r\n\r\n".repeat(100).into(),
         "/unfinished" => head("", 100),
         "/large" => head("", LARGE),
         "/brief" => head("keep-alive: timeout=5, max=100\r\n", 0),

@@ -41,7 +41,7 @@ impl http::Host for Guest {
         request: http::Request,
     ) -> wasmtime::Result<Result<http::Response, String>> {
         let http::Request { method, url, headers, body } = request;
-        let max_memory = self.services().spec.limits.memory;
+        let max_memory = self.limiter.memory.max_response_bytes();
         let state = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
         let response = state.fetch(FetchRequest { method, url, headers, body }, max_memory).await;
         Ok(response.map(|FetchResponse { status, headers, body }| http::Response {
@@ -57,5 +57,7 @@ fn http_state(log: &GuestLog, deadline: Instant) -> Box<HttpState> {
     let context = log.context();
     let client = services.http.clone();
     let on_denied = move |problem: &str| services.warn_missing_grant(problem);
-    Box::new(HttpState::new(client, &context.message, context.span(), deadline, on_denied))
+    let services = log.services.clone();
+    let redact = move |text: &str| services.redactor.redact(text).into_owned();
+    Box::new(HttpState::new(client, &context.message, context.span(), deadline, on_denied, redact))
 }

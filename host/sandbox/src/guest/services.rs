@@ -73,8 +73,8 @@ impl Services {
 
 /// Removes secrets from the texts that the host writes for a guest.
 ///
-/// It finds only exact copies. Secrets with several lines are matched line by line, because logs
-/// are written that way.
+/// It finds only exact copies, and copies in lower case, as in a host name. Secrets with several
+/// lines are matched line by line, because logs are written that way.
 #[derive(Debug, Default)]
 pub(crate) struct Redactor {
     /// The values with their replacements, the longest first.
@@ -106,8 +106,13 @@ impl Redactor {
                 redactor.too_short.push(name.to_owned());
             }
             let placeholder = format!("[secret {name}]");
-            let pairs = long.into_iter().map(|line| (SecretText::new(line), placeholder.clone()));
-            redactor.replacements.extend(pairs);
+            for line in long {
+                redactor.replacements.push((SecretText::new(line), placeholder.clone()));
+                let lowercase = line.to_ascii_lowercase();
+                if lowercase != line {
+                    redactor.replacements.push((SecretText::new(lowercase), placeholder.clone()));
+                }
+            }
         }
 
         redactor.replacements.sort_by_key(|(value, _)| std::cmp::Reverse(value.expose().len()));

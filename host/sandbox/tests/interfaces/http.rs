@@ -15,7 +15,7 @@ use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{CallReport, FaultKind, Message};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, Limits,
-    LoadedHandler, Sandbox,
+    LoadedHandler, Sandbox, SecretText,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -375,6 +375,37 @@ async fn the_log_shows_the_destination_but_no_content() {
     assert!(requests[0].contains(r#""outcome":"200""#) && requests[0].contains("127.0.0.1"));
     assert!(requests[1].contains("denied") && requests[1].contains("PUT"), "{requests:?}");
     assert_eq!(log.lines_with("private-").len(), 0);
+}
+
+#[tokio::test]
+async fn a_secret_in_a_host_name_is_not_logged() {
+    let log = common::log();
+    let mut spec = spec("http-secret-host", grant(Vec::new()));
+    spec.grants.secrets = [("key".to_owned(), SecretText::new("Hidden-Subdomain"))].into();
+    let handler = common::shared().load(spec).await.unwrap();
+    run(&handler, &plan("Hidden-Subdomain.example.com", "")).await;
+
+    let lines = log.lines_with("[secret key].example.com");
+    for event in ["outgoing request", "grant missing"] {
+        assert!(lines.iter().any(|line| line.contains(event)), "{event} in {lines:?}");
+    }
+    assert_eq!(log.lines_with("hidden-subdomain").len(), 0);
+}
+
+/// The host would keep them for as long as the guest keeps the request.
+#[tokio::test]
+async fn the_parts_of_a_request_cannot_be_huge() {
+    let handler = load("http-huge-parts", grant(Vec::new())).await;
+    let huge = "a".repeat(70_000);
+    for plan in [
+        plan(&huge, ""),
+        plan("example.com", &format!(r#","method":"{huge}""#)),
+        plan("example.com", &format!(r#","scheme":"{huge}""#)),
+        plan("example.com", &format!(r#","path":"/#{huge}""#)),
+    ] {
+        let answer = run(&handler, &plan).await;
+        assert!(answer.contains("not a request"), "{answer}");
+    }
 }
 
 /// Starts a server with a certificate from a new certificate authority. Returns its address and the

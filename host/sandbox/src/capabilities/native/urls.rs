@@ -6,13 +6,23 @@ use super::check_sizes;
 use super::wit::urls::{Host, Part};
 use crate::guest::Guest;
 
-/// Less than for other input, because international host names take long.
+/// Less than for other input, because parsing is slower than hashing.
 const MAX_URL_BYTES: usize = 32 * 1024;
+
+/// Maximum size of the scheme and the authority. The library reads them again for each `../`, and
+/// needs quadratic time for an international host name.
+const MAX_AUTHORITY_BYTES: usize = 2 * 1024;
+
+/// These have an authority even without `//`.
+const SPECIAL_SCHEMES: [&str; 6] = ["http", "https", "ws", "wss", "ftp", "file"];
 
 impl Host for Guest {
     fn parse(&mut self, url: String, base: Option<String>) -> wasmtime::Result<Option<String>> {
         let base_bytes = base.as_deref().unwrap_or_default().as_bytes();
         check_sizes(&[url.as_bytes(), base_bytes], MAX_URL_BYTES)?;
+        if has_long_authority(&url) || base.as_deref().is_some_and(has_long_authority) {
+            return Ok(None);
+        }
 
         let url = match base {
             Some(base) => Url::parse(&base).and_then(|base| base.join(&url)),
@@ -23,6 +33,12 @@ impl Host for Guest {
 
     fn set(&mut self, url: String, part: Part, value: String) -> wasmtime::Result<Option<String>> {
         check_sizes(&[url.as_bytes(), value.as_bytes()], MAX_URL_BYTES)?;
+        if !matches!(part, Part::Pathname | Part::Search | Part::Hash) {
+            check_sizes(&[value.as_bytes()], MAX_AUTHORITY_BYTES)?;
+        }
+        if has_long_authority(&url) {
+            return Ok(None);
+        }
         let Ok(mut url) = Url::parse(&url) else { return Ok(None) };
 
         // The standard ignores invalid values.
@@ -39,6 +55,31 @@ impl Host for Guest {
         }
         Ok(Some(parts(&url)))
     }
+}
+
+/// Decides without parsing. In odd URLs, it may count the start of the path too.
+fn has_long_authority(url: &str) -> bool {
+    if url.len() <= MAX_AUTHORITY_BYTES {
+        return false;
+    }
+
+    // The parser ignores these characters, and also parses the URL inside a `blob:` URL.
+    let url =
+        url.trim_start_matches(|c| c <= ' ').replace(['\t', '\n', '\r'], "").to_ascii_lowercase();
+    let url = url.strip_prefix("blob:").unwrap_or(&url);
+
+    let is_scheme =
+        |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
+    let (scheme, rest) =
+        url.split_once(':').filter(|(scheme, _)| is_scheme(scheme)).unwrap_or(("", url));
+    let after_slashes = rest.trim_start_matches(['/', '\\']);
+    let slashes = rest.len() - after_slashes.len();
+
+    let mut length = scheme.len();
+    if slashes >= 2 || SPECIAL_SCHEMES.contains(&scheme) {
+        length += slashes + after_slashes.find(['/', '?', '#']).unwrap_or(after_slashes.len());
+    }
+    length > MAX_AUTHORITY_BYTES
 }
 
 /// One text is much cheaper to pass to an interpreter than a record.
@@ -61,4 +102,21 @@ fn parts(url: &Url) -> String {
         quirks::hash(url),
     ]
     .join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_scheme_and_the_authority_must_be_short() {
+        let is_refused = |url: &str| has_long_authority(&url.replace('*', &"a".repeat(3_000)));
+
+        for url in ["https://*/", "x://*@b", " HT\tTP:*", "/\n\\*", "blob:http://*", "*:/../"] {
+            assert!(is_refused(url), "{url:?}");
+        }
+        for url in ["https://a/*", "https://a?*", "https://a#*", "data:,*", "/*", "*", "?a=b://*"] {
+            assert!(!is_refused(url), "{url:?}");
+        }
+    }
 }
