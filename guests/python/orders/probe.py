@@ -38,7 +38,9 @@ def probe(message: Message):
         case "memory":
             bytearray(1 << 30)
         case "download":
-            fetch(f"http://{os.environ['SERVER']}/zeros/{message.text()}")
+            used, response = map(int, message.text().split())
+            _ballast = bytearray(used << 20)
+            fetch(f"http://{os.environ['SERVER']}/zeros/{response}")
         case "import":
             import missing  # place: import
         case "environment":

@@ -83,11 +83,16 @@ async fn probe_with_server() -> Probe {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_response_that_fills_the_memory_is_a_memory_fault() {
     let probe = probe_with_server().await;
-    // The first fits once, but not with Python's copy. The second doesn't fit at all.
-    for mebibytes in ["30", "60"] {
+    // The MiB that the handler already uses, and those of the response. The first response fits
+    // once, but not with Python's copy. The second doesn't fit at all.
+    for mebibytes in ["0 30", "28 30"] {
         let fault = probe.fault("download", mebibytes).await;
         assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
     }
+
+    // The host doesn't even pass this one on, so the handler could catch the error.
+    let fault = probe.fault("download", "0 60").await;
+    assert!(fault.detail.contains("larger than `limits.memory` allows"), "{fault:?}");
 }
 
 #[tokio::test]
