@@ -1,4 +1,4 @@
-// The engine never runs the callbacks of its own promises during a call. So all code gets generators instead of `async`
+// The engine never runs the callbacks of native promises during a call. So all code gets generators instead of `async`
 // functions, and they use the runtime's Promise class.
 
 const FEATURES = ["async-await", "async-generator", "for-await", "dynamic-import", "using"];

@@ -1,6 +1,6 @@
 // Promises.
 //
-// QuickJS never runs the callbacks of its own promises during a synchronous call. So the build turns `async` functions
+// QuickJS never runs the callbacks of native promises during a synchronous call. So the build turns `async` functions
 // into generators, which `runAsync` drives with the class below.
 
 /** The values of AsyncLocalStorage. A callback runs with those that were current when it was registered. */

@@ -168,7 +168,7 @@ impl Pool {
     }
 
     /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
-    /// one of its own. Returns none if the semaphore should decide.
+    /// one of this group. Returns none if the semaphore should decide.
     fn next_call(&self, group: &Arc<Group>) -> Option<WaitingCall> {
         if self.semaphore.is_over_fair_share(group.tenant()) {
             return None;

@@ -56,7 +56,7 @@ impl Handler {
         ))
     }
 
-    /// Sends a request in a call of its own. Returns the response's body, or the error's name.
+    /// Sends a request in a separate call. Returns the response's body, or the error's name.
     pub(crate) async fn send(&self, request: Request<WasiBody>) -> String {
         let mut call = self.call();
         text(call.start(request).await.unwrap()).await
