@@ -82,8 +82,8 @@ impl Capacity {
     /// Waits until the handler can start a message. Reserves a slot for it, and for each further
     /// message that one receive can return and the handler can start. Cancel-safe.
     pub(crate) async fn reserve(&self) -> Reservation {
-        let takes_turns = !self.linger.is_zero() && !self.is_connecting();
-        let _collecting = if takes_turns { Some(self.collect_lock.lock().await) } else { None };
+        let may_linger = !self.linger.is_zero() && !self.is_connecting();
+        let _collecting = if may_linger { Some(self.collect_lock.lock().await) } else { None };
 
         let own = acquire(&self.own).await;
         let (room, receive_lock) = self.wait_for_room().await;

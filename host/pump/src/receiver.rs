@@ -18,8 +18,8 @@ use crate::settings::Subscription;
 /// This many concurrent receives usually keep the handlers busy while other receives wait for
 /// messages.
 const USUAL_POLLS: usize = 8;
-/// With many slots or small batches, there are more receives: enough to ask for one in this many
-/// slots. That keeps up with calls that take this many times as long as a receive.
+/// With many slots or small batches, a pump runs more receives, so that together they ask for a
+/// tenth of its slots. That is enough if a call takes at least ten times as long as a receive.
 const SLOTS_PER_REQUESTED_MESSAGE: usize = 10;
 const MAX_POLLS: usize = 64;
 /// A rate limit allows one concurrent receive for each call that may start within this time.
@@ -60,7 +60,7 @@ impl Receiver {
         self.polls_for(self.context.binding.limits().max_calls())
     }
 
-    /// The same if a reload raises the tenant's limit far enough.
+    /// The number of concurrent receives if a reload raises the tenant's limit far enough.
     pub(crate) fn max_concurrency(&self) -> usize {
         self.polls_for(self.context.binding.limits().concurrency())
     }

@@ -52,18 +52,18 @@ struct IdleInstance {
 }
 
 struct WaitingCall {
-    group: Arc<Group>,
+    group: Arc<InstanceGroup>,
     /// Takes the slot of a call that has finished. Closed if this call no longer waits.
     slot: oneshot::Sender<Slot>,
 }
 
 /// The instances of one version.
-struct Group {
+struct InstanceGroup {
     owner: Arc<Owner>,
     count: AtomicUsize,
 }
 
-impl Group {
+impl InstanceGroup {
     fn tenant(&self) -> usize {
         self.owner.tenant.id
     }
@@ -110,7 +110,7 @@ impl Pool {
 
     /// Waits until the tenant may create an instance, or another of its calls hands over a slot.
     /// Drops idle instances if that helps.
-    async fn acquire(&self, group: &Arc<Group>) -> Slot {
+    async fn acquire(&self, group: &Arc<InstanceGroup>) -> Slot {
         let mut permit = Permit::new(self.semaphore.clone(), group.tenant());
         let mut handed_over = None;
         let slot = poll_fn(|cx| {
@@ -136,7 +136,7 @@ impl Pool {
         }
     }
 
-    fn wait_for_handover(&self, group: &Arc<Group>) -> oneshot::Receiver<Slot> {
+    fn wait_for_handover(&self, group: &Arc<InstanceGroup>) -> oneshot::Receiver<Slot> {
         let (slot, receiver) = oneshot::channel();
         let mut waiting = self.waiting.lock();
         waiting.retain(|call| !call.slot.is_closed());
@@ -169,7 +169,7 @@ impl Pool {
 
     /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
     /// one of this group. Returns none if the semaphore should decide.
-    fn next_call(&self, group: &Arc<Group>) -> Option<WaitingCall> {
+    fn next_call(&self, group: &Arc<InstanceGroup>) -> Option<WaitingCall> {
         if self.semaphore.is_over_fair_share(group.tenant()) {
             return None;
         }
@@ -208,17 +208,17 @@ impl Pool {
 /// Allows one instance in the pool, and counts it until dropped.
 pub(crate) struct InstancePermit {
     _permit: Permit<Arc<FairSemaphore>>,
-    group: Arc<Group>,
+    group: Arc<InstanceGroup>,
 }
 
 impl InstancePermit {
-    fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<Group>) -> Self {
+    fn new(permit: Permit<Arc<FairSemaphore>>, group: Arc<InstanceGroup>) -> Self {
         group.add_instance();
         Self { _permit: permit, group }
     }
 
     /// Gives the permit to another group of the same tenant.
-    fn move_to(mut self, group: Arc<Group>) -> Self {
+    fn move_to(mut self, group: Arc<InstanceGroup>) -> Self {
         self.group.remove_instance();
         group.add_instance();
         self.group = group;
@@ -244,7 +244,7 @@ pub(crate) enum Slot {
 pub(crate) struct WarmPool {
     pub(crate) pool: Arc<Pool>,
     services: Arc<Services>,
-    group: Arc<Group>,
+    group: Arc<InstanceGroup>,
     policy: InstancePolicy,
 }
 
@@ -255,7 +255,8 @@ impl WarmPool {
             Profile::Lean | Profile::Async => InstancePolicy::Fresh,
             Profile::Heavy => InstancePolicy::Reused,
         });
-        let group = Arc::new(Group { owner: services.owner.clone(), count: AtomicUsize::new(0) });
+        let group =
+            Arc::new(InstanceGroup { owner: services.owner.clone(), count: AtomicUsize::new(0) });
         Self { pool, services, group, policy }
     }
 
@@ -302,8 +303,7 @@ impl WarmPool {
     /// leaks is dropped before it fails a message.
     pub(crate) fn release(&self, mut instance: Instance) {
         instance.store.data_mut().end_call();
-        let is_leaking = instance.messages > WARM_UP_MESSAGES && instance.guest().is_running_out();
-        if self.policy == InstancePolicy::Reused && !is_leaking {
+        if self.policy == InstancePolicy::Reused && !instance.is_leaking() {
             self.pool.release(instance);
         }
     }
@@ -352,11 +352,16 @@ impl Instance {
         self.store.data()
     }
 
+    fn is_leaking(&mut self) -> bool {
+        let guest = self.store.data_mut();
+        guest.holds_many_handles() || (self.messages > WARM_UP_MESSAGES && guest.is_running_out())
+    }
+
     fn tenant(&self) -> usize {
         self.permit.group.tenant()
     }
 
-    fn belongs_to(&self, group: &Arc<Group>) -> bool {
+    fn belongs_to(&self, group: &Arc<InstanceGroup>) -> bool {
         Arc::ptr_eq(&self.permit.group, group)
     }
 }

@@ -122,6 +122,11 @@ impl Guest {
         has_many_files || self.limiter.memory.is_running_out()
     }
 
+    /// Whether the guest holds more than half of its handles. Between calls, that is a leak.
+    pub(crate) fn holds_many_handles(&mut self) -> bool {
+        self.table.iter_mut().count() > MAX_HANDLES / 2
+    }
+
     /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.
     pub(crate) fn into_store(self, engine: &Engine) -> Store<Self> {
         let mut store = Store::new(engine, self);

@@ -133,6 +133,17 @@ async fn an_instance_that_leaks_is_dropped_before_it_fails() {
     }
 }
 
+/// Each call leaks 500 handles, so the third would fail.
+#[tokio::test]
+async fn an_instance_that_leaks_handles_is_dropped_before_it_fails() {
+    let spec = reused("reused-handles", &guest("hostile"), InstancePolicy::Reused);
+    let handler = common::shared().load(spec).await.unwrap();
+
+    for _ in 0..5 {
+        assert_eq!(call(&handler, "leaked-timers").await.result, Ok(Outcome::Ack));
+    }
+}
+
 /// Two handlers have 100 calls each, and their tenant may have four instances.
 #[tokio::test]
 async fn waiting_calls_take_over_the_instances_of_their_handler() {

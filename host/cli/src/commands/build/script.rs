@@ -5,11 +5,11 @@
 //! the files that its runtime needs into `files` next to it. It explains its own errors.
 
 use std::fs;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
-use super::{Built, Bundle, Project};
+use super::{Built, Bundle, Project, tool};
 
 /// Paths and texts of the files that a script consists of, and that it builds into the component.
 pub(super) type Sdk = [(&'static str, &'static str)];
@@ -26,8 +26,7 @@ pub(super) fn build(project: &Project, program: &str, script: &str, sdk: &Sdk) -
     let mut command = Command::new(program);
     command.arg(work.join("sdk").join(script));
     command.args([&project.folder, &work, &project.tools_folder()?]).args(&project.entry);
-    let status = command.status().with_context(|| format!("can't start {program}; install it"))?;
-    ensure!(status.success(), "the build failed");
+    tool::run(command.stdout(Stdio::inherit()))?;
 
     let mut files = Bundle::default();
     files.add(&project.folder, project.own_files()?);

@@ -18,14 +18,6 @@ macro_rules! guests {
     };
 }
 
-/// The interfaces that the component implements and imports.
-const WIT: Files = &[
-    ("wit/deps/handler/handler.wit", guests!("sdk/wit/handler.wit")),
-    ("wit/deps/config/config.wit", guests!("sdk/wit/deps/config/config.wit")),
-    ("wit/deps/logging/logging.wit", guests!("sdk/wit/deps/logging/logging.wit")),
-    ("wit/world.wit", template!("world.wit.in")),
-];
-
 const RUST: Files = &[
     ("Cargo.toml", template!("rust/Cargo.toml.in")),
     (".cargo/config.toml", guests!(".cargo/config.toml")),
@@ -128,23 +120,17 @@ const PYTHON_STEPS: Files =
 pub(super) struct Project {
     files: &'static [Files],
     steps: Files,
-    /// Where the build writes the component.
-    component: &'static str,
 }
 
 impl Project {
     pub(super) fn of(language: Language) -> Self {
         match language {
-            Language::Rust => {
-                Self { files: &[RUST, RUST_SDK], steps: RUST_STEPS, component: "{name}.wasm" }
-            }
-            Language::C => Self { files: &[C, WIT], steps: C_STEPS, component: "{name}.wasm" },
-            Language::Go => Self { files: &[GO, WIT], steps: GO_STEPS, component: "{name}.wasm" },
-            Language::Js => Self { files: &[JS, NPM], steps: NPM_STEPS, component: "{name}.wasm" },
-            Language::Ts => Self { files: &[TS, NPM], steps: NPM_STEPS, component: "{name}.wasm" },
-            Language::Python => {
-                Self { files: &[PYTHON], steps: PYTHON_STEPS, component: "{name}.wasm" }
-            }
+            Language::Rust => Self { files: &[RUST, RUST_SDK], steps: RUST_STEPS },
+            Language::C => Self { files: &[C], steps: C_STEPS },
+            Language::Go => Self { files: &[GO], steps: GO_STEPS },
+            Language::Js => Self { files: &[JS, NPM], steps: NPM_STEPS },
+            Language::Ts => Self { files: &[TS, NPM], steps: NPM_STEPS },
+            Language::Python => Self { files: &[PYTHON], steps: PYTHON_STEPS },
         }
     }
 
@@ -153,23 +139,22 @@ impl Project {
         let message = ("message.json", template!("message.json.in"));
         let config = ("pumphouse.toml", template!("pumphouse.toml.in"));
         let files = self.files.iter().copied().flatten().chain([&message, &config]);
-        files.map(|(path, text)| (*path, self.fill(text, name))).collect()
+        files.map(|(path, text)| (*path, fill(text, name))).collect()
     }
 
     /// The commands to build and call the component, each with an explanation.
     pub(super) fn steps(&self, name: &str) -> Vec<(String, &'static str)> {
-        let invoke = ("pumphouse invoke {component} message.json", "handles a test message");
+        let invoke = ("pumphouse invoke {name}.wasm message.json", "handles a test message");
         let steps = self.steps.iter().chain([&invoke]);
-        steps.map(|(command, about)| (self.fill(command, name), *about)).collect()
+        steps.map(|(command, about)| (fill(command, name), *about)).collect()
     }
+}
 
-    fn fill(&self, text: &str, name: &str) -> String {
-        text.replace("{deploy}", template!("deploy.md.in"))
-            .replace("{pricing}", template!("pricing.md.in"))
-            .replace("\"orders/pumphouse\"", "\"{name}/pumphouse\"")
-            .replace("{component}", self.component)
-            .replace("{name}", name)
-    }
+fn fill(text: &str, name: &str) -> String {
+    text.replace("{deploy}", template!("deploy.md.in"))
+        .replace("{pricing}", template!("pricing.md.in"))
+        .replace("\"orders/pumphouse\"", "\"{name}/pumphouse\"")
+        .replace("{name}", name)
 }
 
 #[cfg(test)]
@@ -185,7 +170,7 @@ mod tests {
             let project = Project::of(language);
             let texts = project.files("my-orders").into_iter().map(|(_, text)| text);
             for text in texts.chain(project.steps("my-orders").into_iter().map(|(step, _)| step)) {
-                for placeholder in ["{name}", "{component}", "{deploy}"] {
+                for placeholder in ["{name}", "{deploy}"] {
                     assert!(!text.contains(placeholder), "{language:?}: {text}");
                 }
             }
@@ -204,7 +189,7 @@ mod tests {
             let project = Project::of(language);
             for (path, text) in project.files.iter().copied().flatten() {
                 if path.starts_with("sdk/") || path.contains("pumphouse") {
-                    assert_eq!(project.fill(text, "my-orders"), *text, "{path}");
+                    assert_eq!(fill(text, "my-orders"), *text, "{path}");
                 }
             }
         }
@@ -249,7 +234,7 @@ mod tests {
         ] {
             let steps = Project::of(language).steps("my-orders");
             let (last, _) = steps.last().unwrap();
-            assert_eq!(last, &format!("pumphouse invoke {component} message.json"));
+            assert_eq!(last, &format!("pumphouse invoke {name}.wasm message.json"));
         }
     }
 }
