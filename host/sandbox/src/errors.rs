@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, io};
 
+use crate::util::format_size;
+
 /// The sandbox can't be created, so the host can't start.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
@@ -90,8 +92,9 @@ pub enum ComponentError {
     /// The handler's memory limit exceeds this number of bytes, which the host reserved at its
     /// start.
     #[error(
-        "can't be loaded: `limits.memory` exceeds the {0} bytes that the host reserved for each instance; \
-         restart the host to raise it"
+        "can't be loaded: `limits.memory` exceeds the {} that the host reserved for each instance; \
+         restart the host to raise it",
+        format_size(*.0)
     )]
     MemoryLimitTooHigh(u64),
     /// The sandbox was shut down during the deployment.

@@ -1,7 +1,7 @@
 //! `pumphouse check`: shows the errors and warnings of a configuration, and its effective settings.
 
 use anyhow::Result;
-use pumphouse_config::{Config, Diagnostic, EffectiveSubscription};
+use pumphouse_config::{Config, Diagnostic, EffectiveSubscription, HandlerConfig};
 use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
 use serde_json::{Value, json};
 
@@ -16,7 +16,8 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         if handler.grants.aws_role.is_some() && transports::sts().is_none() {
             return Err(pumphouse_sandbox::NO_STS.to_owned());
         }
-        pumphouse_sandbox::check_component(&handler.component, handler.grants.wasi_async)
+        let HandlerConfig { component, grants, limits, .. } = handler;
+        pumphouse_sandbox::check_component(component, grants.wasi_async, limits.memory)
             .map_err(|error| error.to_string())
     });
 

@@ -186,7 +186,8 @@ fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, Sandb
         sts: transports::sts(),
         max_instances: 2,
         max_heavy_instances: 2,
-        max_memory,
+        // A pool that is too small for the component would hide what the component needs.
+        max_memory: max_memory.max(SandboxSettings::default().max_memory),
         compile_mode: CompileMode::Worker(worker),
         ..SandboxSettings::default()
     };

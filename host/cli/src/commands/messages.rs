@@ -75,7 +75,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
 }
 
 /// Parses a sequence of JSON documents. Each is a message or a list of messages, in our format or
-/// that of SQS.
+/// that of SQS or Lambda.
 fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
     let mut messages = Vec::new();
     loop {
@@ -89,7 +89,7 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
         bytes = rest;
         ensure!(json.is_object(), "expected a JSON object");
 
-        if let Some(Value::Array(list)) = json.get("Messages") {
+        if let Some(Value::Array(list)) = json.get("Messages").or(json.get("Records")) {
             messages.extend(list.iter().map(SavedMessage::from_sqs));
         } else if json.get("Body").is_some() {
             messages.push(SavedMessage::from_sqs(&json));
@@ -129,6 +129,21 @@ mod tests {
                 assert_eq!(parse(two.as_bytes()).unwrap(), [order(&headers), order(&headers)]);
             }
         }
+    }
+
+    #[test]
+    #[cfg(feature = "sqs")]
+    fn a_test_event_of_lambda_has_one_message_for_each_record() {
+        let event = br#"{"Records": [
+            {"messageId": "m-1", "body": "first", "attributes": {"ApproximateReceiveCount": "3"},
+             "messageAttributes": {"type": {"dataType": "String", "stringValue": "order"}}},
+            {"body": "second"}
+        ]}"#;
+
+        let [first, second] = <[_; 2]>::try_from(parse(event).unwrap()).unwrap();
+        assert_eq!((&*first.message.id, first.count), ("m-1", Count(2)));
+        assert_eq!(first.message.headers.text("type"), Some("order"));
+        assert_eq!(&second.message.body[..], b"second");
     }
 
     #[test]

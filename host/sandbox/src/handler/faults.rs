@@ -14,7 +14,7 @@ use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
 use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor};
 use crate::schedule::{LimitedBy, Meter};
 use crate::settings::Limits;
-use crate::util::{escape, truncate_to_millis};
+use crate::util::{escape, format_size, truncate_to_millis};
 use crate::worlds::HandlerError;
 use crate::worlds::messaging::MessagesTooLarge;
 
@@ -339,17 +339,6 @@ fn is_recursion(trace: &[String]) -> bool {
     functions.sort_unstable();
     functions.dedup();
     trace.len() == MAX_BACKTRACE_FRAMES && functions.len() <= MAX_RECURSION_FUNCTIONS
-}
-
-/// Formats a size as in the configuration.
-fn format_size(bytes: u64) -> String {
-    const KIB: u64 = 1024;
-    const MIB: u64 = 1024 * KIB;
-    match bytes {
-        _ if bytes >= MIB && bytes.is_multiple_of(MIB) => format!("{}MiB", bytes / MIB),
-        _ if bytes >= KIB && bytes.is_multiple_of(KIB) => format!("{}KiB", bytes / KIB),
-        _ => format!("{bytes} bytes"),
-    }
 }
 
 #[cfg(test)]

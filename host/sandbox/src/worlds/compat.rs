@@ -13,7 +13,7 @@ use crate::engine::{HEAVY, Profile};
 use crate::errors::ComponentError;
 use crate::guest::Guest;
 use crate::settings::Grants;
-use crate::util::escape;
+use crate::util::{escape, format_size};
 
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
@@ -87,7 +87,7 @@ pub(crate) enum Incompatibility {
     TypeMismatch(String),
     #[error("it exceeds the limits of an instance; see `limits.memory`: {}", escape(.0, MAX_ERROR_BYTES))]
     ExceedsPool(String),
-    #[error("it starts with {needed} bytes of memory, more than the {limit} of `limits.memory`")]
+    #[error("it needs {}MiB of memory to start, but `limits.memory` is {}; raise it", .needed.div_ceil(1 << 20), format_size(*.limit))]
     Memory { needed: u64, limit: u64 },
     #[error("it has a table of {needed} elements, and the limit is {limit}")]
     Table { needed: u64, limit: u64 },
@@ -261,12 +261,17 @@ fn needs_linking(engine: &Engine, item: &ComponentItem) -> bool {
 
 fn check_sizes(component: &Component, limit: u64) -> Vec<Incompatibility> {
     let Some(required) = component.resources_required() else { return Vec::new() };
-    let memory = required.max_initial_memory_size.unwrap_or(0).saturating_mul(PAGE_BYTES);
+    let memory = check_memory(required.max_initial_memory_size.unwrap_or(0), limit);
     let elements = required.max_initial_table_size.unwrap_or(0);
     let max = HEAVY.table_elements;
-    let memory = (memory > limit).then_some(Incompatibility::Memory { needed: memory, limit });
     let table = (elements > max).then_some(Incompatibility::Table { needed: elements, limit: max });
     memory.into_iter().chain(table).collect()
+}
+
+/// Checks the number of pages that a component starts with against a limit in bytes.
+pub(super) fn check_memory(pages: u64, limit: u64) -> Option<Incompatibility> {
+    let needed = pages.saturating_mul(PAGE_BYTES);
+    (needed > limit).then_some(Incompatibility::Memory { needed, limit })
 }
 
 /// The name and version of an interface, as in `namespace:package/interface@version`.

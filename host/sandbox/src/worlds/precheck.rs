@@ -1,5 +1,4 @@
-//! Checks a component in milliseconds, without compiling it. `compat.rs` checks types and sizes
-//! after that.
+//! Checks a component in milliseconds, without compiling it. `compat.rs` checks types after that.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -21,10 +20,12 @@ const MAX_ITEMS: usize = 100_000;
 /// import everything.
 ///
 /// # Errors
-/// The file can't be read, or the host would refuse its imports or exports.
+/// The file can't be read, or the host would refuse its imports or exports, or it starts with more
+/// than `max_memory` bytes.
 pub fn check_component(
     path: &Path,
     allow_async: bool,
+    max_memory: u64,
 ) -> Result<BTreeSet<&'static str>, DeployError> {
     let check = || {
         let (bytes, _) = file::read(path, SandboxSettings::default().max_component_bytes)?;
@@ -32,6 +33,7 @@ pub fn check_component(
         let profile = Profile::choose(&bytes);
         compat::check_profile(profile, &Grants { wasi_async: allow_async, ..Grants::default() })?;
         let imports = check_interfaces(&bytes)?;
+        compat::check_memory(initial_pages(&bytes), max_memory).map_or(Ok(()), Err)?;
         if profile != Profile::Lean {
             return Ok(BTreeSet::new());
         }
@@ -62,6 +64,17 @@ pub(crate) fn check_interfaces(component: &[u8]) -> Result<BTreeSet<&str>, Compo
         Names::parse(component).map_err(|error| ComponentError::Invalid(error.to_string()))?;
     compat::check_names(&names.exports, names.used_imports.iter().copied(), Vec::new())?;
     Ok(names.used_imports)
+}
+
+/// The initial size of the component's largest memory.
+fn initial_pages(component: &[u8]) -> u64 {
+    let payloads = Parser::new(0).parse_all(component).map_while(Result::ok);
+    let sections = payloads.filter_map(|payload| match payload {
+        Payload::MemorySection(section) => Some(section),
+        _ => None,
+    });
+    let memories = sections.flat_map(|section| section.into_iter().map_while(Result::ok));
+    memories.map(|memory| memory.initial).max().unwrap_or(0)
 }
 
 #[derive(Default)]

@@ -65,8 +65,13 @@ async fn initial_memory_above_the_handlers_limit_is_rejected() {
           (func (export "post") (param i32)))"#,
     );
     let limits = Limits { memory: 1 << 20, ..Limits::default() };
-    let error = common::load("start", &component(&large), limits).await.unwrap_err().to_string();
-    assert!(error.contains("2097152 bytes of memory, more than the 1048576 of `limits.memory`"));
+    let large = component(&large);
+
+    let checked = pumphouse_sandbox::check_component(&large, false, limits.memory).unwrap_err();
+    let loaded = common::load("start", &large, limits).await.unwrap_err();
+    for error in [checked.to_string(), loaded.to_string()] {
+        assert!(error.contains("2MiB of memory to start, but `limits.memory` is 1MiB"), "{error}");
+    }
 }
 
 #[tokio::test]

@@ -13,23 +13,28 @@ use serde::Deserialize;
 use super::incoming::to_delivery;
 use crate::Envelope;
 
-/// A message as `aws sqs receive-message` prints it.
+/// A message as `aws sqs receive-message` prints it, or a record of Lambda's event.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct AwsCliMessage {
+    #[serde(alias = "messageId")]
     message_id: Option<String>,
+    #[serde(alias = "body")]
     body: String,
-    #[serde(default)]
+    #[serde(default, alias = "attributes")]
     attributes: BTreeMap<String, String>,
-    #[serde(default)]
+    #[serde(default, alias = "messageAttributes")]
     message_attributes: BTreeMap<String, Attribute>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Attribute {
+    #[serde(alias = "dataType")]
     data_type: String,
+    #[serde(alias = "stringValue")]
     string_value: Option<String>,
+    #[serde(alias = "binaryValue")]
     binary_value: Option<String>,
 }
 
