@@ -15,6 +15,10 @@ const cases = {
   plain: (record) => failures(record),
   malformed: async () => ({ batchItemFailures: [{}] }),
   throws: async (record, context) => Promise.reject(new Error(`${record.body} ${context.getRemainingTimeInMillis() > 0}`)),
+  async quotes({ eventSourceARN, awsRegion, receiptHandle }) {
+    console.log(receiptHandle);
+    throw new Error(`${eventSourceARN} ${awsRegion} ${receiptHandle}`);
+  },
   callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),
   "callback-error": (_, __, callback) => void setTimeout(callback, 5, new Error("late")),
   "late-error": () => void setTimeout(() => JSON.parse("{"), 5),

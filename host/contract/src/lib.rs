@@ -52,6 +52,7 @@ pub mod outcome;
 pub mod policy;
 pub mod ports;
 pub mod settings;
+pub mod sqs;
 pub mod state;
 pub mod time;
 pub mod trace;
@@ -71,6 +72,7 @@ pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Reje
 pub use policy::{
     Backoff, Budget, Destination, Destinations, Jitter, JitterSample, OnFault, Policy,
 };
+pub use sqs::SqsDelivery;
 pub use time::{Clock, Mono, Timestamp};
 pub use trace::TraceContext;
 pub use usage::{HandlerUsage, TenantStatus, Usage};

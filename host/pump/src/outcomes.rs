@@ -14,6 +14,7 @@ use crate::binding::{Attempt, Input};
 use crate::context::Context;
 use crate::log::{self, MAX_TEXT_BYTES, short_id};
 use crate::received::Received;
+use crate::settle::Settled;
 use crate::stall::Setback;
 use crate::tail::rejection;
 
@@ -105,14 +106,22 @@ impl Outcomes {
         message: &Received<'_>,
         decision: &Decision,
         action: Action,
-        settled: Result<Result<(), SettleError>, RecvError>,
+        settled: Result<Result<Settled, SettleError>, RecvError>,
     ) -> Disposition {
         match settled {
-            Ok(Ok(())) if action == Action::Ack => {
+            Ok(Ok(Settled::ByPump)) if action == Action::Ack => {
                 self.record_removal(message, decision);
                 return Disposition::Acked;
             }
-            Ok(Ok(())) => {}
+            Ok(Ok(Settled::ByPump)) => {}
+            Ok(Ok(Settled::ByHandler)) => {
+                log::settled_by_handler(self.context.name(), message.message(), action);
+                if action == Action::Ack {
+                    self.record_removal(message, decision);
+                }
+                // The next message with its key may go on: SQS delivers it only after a deletion.
+                return Disposition::Acked;
+            }
             Ok(Err(error)) => self.record_unsettled(message, action, error.failure, &error.text),
             Err(_) => {
                 let text = "the pump ended before it was settled";

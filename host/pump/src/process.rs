@@ -62,7 +62,7 @@ impl Processor {
         self.outcomes.record_decision(message, &mut attempt, &decision, action);
         drop(undecided); // other settlements no longer wait to share a request with this one
 
-        let settled = self.settle_queue.enqueue(message.delivery(), action).await;
+        let settled = self.settle_queue.enqueue(message, action).await;
         drop(attempt.slot); // the next message can start while this one is being settled
         self.outcomes.record_settlement(message, &decision, action, settled.await)
     }
@@ -164,7 +164,7 @@ impl Processor {
 
         let decision = Decision::Release { delay, is_shortened: false };
         let action = Action::Release(delay);
-        let settled = self.settle_queue.enqueue(message.delivery(), action).await;
+        let settled = self.settle_queue.enqueue(message, action).await;
         self.outcomes.record_settlement(message, &decision, action, settled.await)
     }
 

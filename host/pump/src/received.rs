@@ -9,7 +9,8 @@ use futures_util::FutureExt;
 use pumphouse_contract::copy::{count_in_copy, rejected_at};
 use pumphouse_contract::ports::{Event, SettleFailure};
 use pumphouse_contract::{
-    Count, Decision, Delivery, DeliveryInfo, Message, estimate_age, full_backoff, short_backoff,
+    Count, Decision, Delivery, DeliveryInfo, Message, SqsDelivery, estimate_age, full_backoff,
+    short_backoff,
 };
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -36,6 +37,7 @@ pub(crate) struct Received<'a> {
     count: Count,
     /// Whether the subscription reads the message as a dead letter.
     is_dead_letter: bool,
+    sqs: Option<Arc<SqsDelivery>>,
 }
 
 impl Input for Received<'_> {
@@ -47,6 +49,10 @@ impl Input for Received<'_> {
 
     fn count(&self) -> Count {
         self.count
+    }
+
+    fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>> {
+        self.sqs.clone()
     }
 
     fn is_decodable(&self) -> bool {
@@ -112,7 +118,8 @@ impl<'a> Received<'a> {
         } else {
             delivery.broker_count.count()
         };
-        Self { context, delivery, count, is_dead_letter }
+        let sqs = context.subscription.source.sqs_delivery(Some(&delivery.receipt)).map(Arc::new);
+        Self { context, delivery, count, is_dead_letter, sqs }
     }
 
     pub(crate) fn id(&self) -> &str {
@@ -125,6 +132,13 @@ impl<'a> Received<'a> {
 
     pub(crate) fn is_dead_letter(&self) -> bool {
         self.is_dead_letter
+    }
+
+    /// Whether the handler may have deleted the message, or changed its visibility. If so,
+    /// [`SettleFailure::Gone`] is no failure. After the end of the lease, it always is one.
+    pub(crate) fn may_be_settled_by_handler(&self) -> bool {
+        self.sqs.as_ref().is_some_and(|sqs| sqs.revealed_handle().is_some())
+            && !self.delivery.lease.left(self.context.now()).is_zero()
     }
 
     /// The time since the rejection that the message's metadata records. Another host's clock may
@@ -296,7 +310,13 @@ impl<'a> Received<'a> {
 
         let request = source.extend(self.delivery.receipt.clone(), length);
         let result = timeout(lease.settle_timeout, request).await.or(Err(SettleFailure::Retry))?;
-        result.map_err(|error| error.failure)?;
+        match result.map_err(|error| error.failure) {
+            Ok(()) => {}
+            // A deleted message needs no lease, and aborting its call would lose it.
+            Err(SettleFailure::Gone) if self.may_be_settled_by_handler() => length = lease.length(),
+            Err(failure) => return Err(failure),
+        }
+
         self.delivery.lease.until = now.plus(length);
         Ok(())
     }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::ports::Event;
-use pumphouse_contract::{Count, Decision, DeliveryInfo, Message, Mono, Outcome, RejectionCause};
+use pumphouse_contract::{
+    Count, Decision, DeliveryInfo, Message, Mono, Outcome, RejectionCause, SqsDelivery,
+};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
@@ -145,6 +147,10 @@ impl Input for Redriven<'_> {
 
     fn count(&self) -> Count {
         Count(0)
+    }
+
+    fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>> {
+        self.context.subscription.source.sqs_delivery(None).map(Arc::new)
     }
 
     fn is_decodable(&self) -> bool {

@@ -7,13 +7,14 @@ use std::time::Duration;
 use pumphouse_contract::ports::{
     Action, Event, Observer, SettleError, SettleFailure, Settlement, Source,
 };
-use pumphouse_contract::{Clock, Delivery, Lease, LeaseBudget, Mono};
+use pumphouse_contract::{Clock, Lease, LeaseBudget, Mono};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::progress::Progress;
+use crate::received::Received;
 use crate::settings::Subscription;
 
 /// Maximum number of queued settlements. If the queue is full, messages keep their slots, so the
@@ -27,11 +28,20 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
 /// Each further delay is longer by this factor.
 const RETRY_FACTOR: u32 = 3;
 
+/// Who has ended a delivery.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Settled {
+    ByPump,
+    /// With its receipt handle.
+    ByHandler,
+}
+
 struct Pending {
     settlement: Settlement,
     lease: Lease,
+    may_be_settled_by_handler: bool,
     queued: Mono,
-    done: oneshot::Sender<Result<(), SettleError>>,
+    done: oneshot::Sender<Result<Settled, SettleError>>,
 }
 
 /// Passes settlements to the [`Settler`].
@@ -45,13 +55,17 @@ impl SettleQueue {
     /// result.
     pub(crate) async fn enqueue(
         &self,
-        delivery: &Delivery,
+        message: &Received<'_>,
         action: Action,
-    ) -> oneshot::Receiver<Result<(), SettleError>> {
+    ) -> oneshot::Receiver<Result<Settled, SettleError>> {
         let (done, result) = oneshot::channel();
-        let settlement = Settlement { receipt: delivery.receipt.clone(), action };
-        let queued = self.clock.mono();
-        let pending = Pending { settlement, lease: delivery.lease, queued, done };
+        let pending = Pending {
+            settlement: Settlement { receipt: message.delivery().receipt.clone(), action },
+            lease: message.delivery().lease,
+            may_be_settled_by_handler: message.may_be_settled_by_handler(),
+            queued: self.clock.mono(),
+            done,
+        };
 
         // Boxed, because the queue is rarely full. If the settler has ended, the receiver returns
         // an error.
@@ -179,6 +193,16 @@ impl Worker {
     }
 
     fn finish(&self, pending: Pending, result: Result<(), SettleError>) {
+        let result = match result {
+            Ok(()) => Ok(Settled::ByPump),
+            Err(error)
+                if error.failure == SettleFailure::Gone && pending.may_be_settled_by_handler =>
+            {
+                Ok(Settled::ByHandler)
+            }
+            Err(error) => Err(error),
+        };
+
         self.observer.record(Event::Settled {
             action: pending.settlement.action.label(),
             failure: result.as_ref().err().map(|error| error.failure),

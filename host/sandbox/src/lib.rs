@@ -25,6 +25,7 @@
 //!     source: "orders".into(),
 //!     subscription: "orders".into(),
 //!     count: Count(0),
+//!     sqs: None,
 //! };
 //! let report = handler.version().call(invocation).await;
 //! println!("{:?}", report.result);

@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use crate::future::BoxFuture;
-use crate::{CallReport, Count, Fault, FaultKind, Message};
+use crate::{CallReport, Count, Fault, FaultKind, Message, SqsDelivery};
 
 /// The arguments of a handler's call.
 #[derive(Debug, Clone)]
@@ -17,6 +17,8 @@ pub struct Invocation {
     pub subscription: Arc<str>,
     /// The delivery count that the handler sees.
     pub count: Count,
+    /// The receipt handle and the queue, if the source is on SQS.
+    pub sqs: Option<Arc<SqsDelivery>>,
 }
 
 /// A message handler.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::future::BoxFuture;
-use crate::{Delivery, Message, Receipt};
+use crate::{Delivery, Message, Receipt, SqsDelivery};
 
 /// The arguments of [`Source::receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -164,6 +164,12 @@ pub trait Source: Send + Sync {
     /// The topic of a source that is named after its subscription, if it's known. Dead letters
     /// name it (C-11).
     fn topic(&self) -> Option<&str> {
+        None
+    }
+
+    /// Describes a delivery for the event of AWS Lambda. Only SQS implements this. A redriven
+    /// message has no receipt.
+    fn sqs_delivery(&self, _receipt: Option<&Receipt>) -> Option<SqsDelivery> {
         None
     }
 

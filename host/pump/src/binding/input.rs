@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::{Count, Decision, DeliveryInfo, Message};
+use pumphouse_contract::{Count, Decision, DeliveryInfo, Message, SqsDelivery};
 use tracing::Span;
 
 /// The owner takes the message back, because the pump stops or is paused, or the lease can't be
@@ -22,6 +22,9 @@ pub(crate) trait Input {
 
     /// The delivery count that the handler sees.
     fn count(&self) -> Count;
+
+    /// What the handler gets if the source is on SQS.
+    fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>>;
 
     /// Whether the transport could decode the message.
     fn is_decodable(&self) -> bool;

@@ -265,7 +265,13 @@ impl Binding {
         }
 
         let (source, subscription) = (source_name.clone(), name.clone());
-        Invocation { message, source, subscription, count: input.count() }
+        Invocation {
+            message,
+            source,
+            subscription,
+            count: input.count(),
+            sqs: input.sqs_delivery(),
+        }
     }
 
     /// Applies the policy to the result of a call, and starts the hold that the handler asks for.

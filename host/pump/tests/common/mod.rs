@@ -40,6 +40,8 @@ pub struct FakeHandler {
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
     /// The hold that comes with each deferral.
     pub hold: Option<Duration>,
+    /// Whether it reads its receipt handle, as a function for Lambda does.
+    pub reads_handle: bool,
 }
 
 impl FakeHandler {
@@ -52,6 +54,7 @@ impl FakeHandler {
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
             calls: Arc::default(),
             hold: None,
+            reads_handle: false,
         }
     }
 
@@ -83,6 +86,9 @@ impl Version for FakeHandler {
         let handler = self.clone();
         let call = move |invocation: Invocation| async move {
             let id = invocation.message.id.clone();
+            if handler.reads_handle {
+                invocation.sqs.unwrap().reveal_handle();
+            }
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
             let ended = (handler.behaviour)(id, invocation.count.0).await;
             let hold = if matches!(ended, Ok(Outcome::Defer(_))) { handler.hold } else { None };

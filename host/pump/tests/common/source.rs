@@ -9,7 +9,9 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     SettleFailure, Settlement, Source,
 };
-use pumphouse_contract::{BrokerCount, Clock, Count, Delivery, Lease, Message, Receipt, Timestamp};
+use pumphouse_contract::{
+    BrokerCount, Clock, Count, Delivery, Lease, Message, Receipt, SqsDelivery, Timestamp,
+};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -104,6 +106,12 @@ impl FakeSource {
     /// Adds deliveries that ended without an outcome.
     pub fn add_lost_deliveries(&self, id: &str, times: u32) {
         *self.queue.lock().unwrap().deliveries.entry(id.to_owned()).or_default() += times;
+    }
+
+    /// Deletes a message in progress, as a handler can with its receipt handle.
+    pub fn delete(&self, id: &str) {
+        self.queue.lock().unwrap().leased.retain(|_, (leased, _)| leased != id);
+        self.arrived.notify_one();
     }
 
     pub fn left(&self) -> usize {
@@ -229,6 +237,10 @@ impl FakeSource {
 impl Source for FakeSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn sqs_delivery(&self, receipt: Option<&Receipt>) -> Option<SqsDelivery> {
+        Some(SqsDelivery::new(None, &receipt.map(Receipt::as_text).unwrap_or_default()))
     }
 
     fn receive(

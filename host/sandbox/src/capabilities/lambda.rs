@@ -8,7 +8,7 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use md5::{Digest as _, Md5};
-use pumphouse_contract::{Count, HeaderValue, Message};
+use pumphouse_contract::{Count, HeaderValue, Message, SqsDelivery};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
 
@@ -30,7 +30,7 @@ impl lambda::Host for Guest {
         let region = region.map_or("", |(_, region)| region);
 
         let call = self.log.context();
-        let record = record(&call.message, &call.source, call.count, region);
+        let record = record(&call.message, &call.source, call.count, call.sqs.as_deref(), region);
         Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))
     }
 
@@ -48,7 +48,13 @@ impl lambda::Host for Guest {
     }
 }
 
-fn record(message: &Message, source: &str, count: Count, region: &str) -> Result<Value, String> {
+fn record(
+    message: &Message,
+    source: &str,
+    count: Count,
+    sqs: Option<&SqsDelivery>,
+    region: &str,
+) -> Result<Value, String> {
     let body = str::from_utf8(&message.body)
         .map_err(|_| "the body isn't UTF-8, and an event of Lambda can only hold text")?;
 
@@ -61,18 +67,22 @@ fn record(message: &Message, source: &str, count: Count, region: &str) -> Result
         attributes.insert("MessageGroupId", key.clone());
     }
 
+    let (arn, region) = match sqs.and_then(SqsDelivery::queue_arn) {
+        Some(arn) => (arn.to_owned(), arn.split(':').nth(3).unwrap_or(region)),
+        // The source may be on any broker. Functions usually read only the name at the end.
+        None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
+    };
+
     let headers = message.headers.iter().map(|(name, value)| (name, message_attribute(value)));
     Ok(json!({
         "messageId": message.id,
-        // Only the host settles messages.
-        "receiptHandle": "",
+        "receiptHandle": sqs.map_or("", SqsDelivery::reveal_handle),
         "body": body,
         "attributes": attributes,
         "messageAttributes": headers.collect::<BTreeMap<_, _>>(),
         "md5OfBody": hex::encode(Md5::digest(body)),
         "eventSource": "aws:sqs",
-        // The source may be on any broker. Functions usually read only the name at the end.
-        "eventSourceARN": format!("arn:pumphouse:sqs:{region}::{source}"),
+        "eventSourceARN": arn,
         "awsRegion": region,
     }))
 }
@@ -135,12 +145,14 @@ mod tests {
             "eventSourceARN": "arn:pumphouse:sqs:eu-west-1::orders",
             "awsRegion": "eu-west-1",
         });
-        assert_eq!(record(&message, "orders", Count(2), "eu-west-1"), Ok(expected));
+        assert_eq!(record(&message, "orders", Count(2), None, "eu-west-1"), Ok(expected));
     }
 
     #[test]
     fn a_binary_body_has_no_record() {
         let message = Message { body: Bytes::from_static(b"\xff"), ..Message::default() };
-        assert!(record(&message, "orders", Count(0), "").unwrap_err().contains("isn't UTF-8"));
+        assert!(
+            record(&message, "orders", Count(0), None, "").unwrap_err().contains("isn't UTF-8")
+        );
     }
 }

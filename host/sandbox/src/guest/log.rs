@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::TraceContext;
-use pumphouse_contract::{Count, Message};
+use pumphouse_contract::{Count, Message, SqsDelivery};
 
 use super::bindings::wasi::logging::logging::Level;
 use super::services::Services;
@@ -38,6 +38,7 @@ pub(crate) struct LogContext {
     pub(crate) message: Arc<Message>,
     pub(crate) source: Arc<str>,
     pub(crate) count: Count,
+    pub(crate) sqs: Option<Arc<SqsDelivery>>,
 }
 
 impl LogContext {
@@ -84,8 +85,9 @@ impl GuestLog {
     pub(crate) fn log(&self, level: Level, context: &str, text: &str) {
         let mut state = self.state.lock();
         state.usage.written_bytes += (context.len() + text.len()) as u64;
-        let context = escape(&self.services.redactor.redact(context), MAX_TAIL_LINE_BYTES);
-        let text = escape(&self.services.redactor.redact(text), MAX_LINE_BYTES);
+        let (redactor, sqs) = (&self.services.redactor, state.context.sqs.as_deref());
+        let context = escape(&redactor.redact_in_call(context, sqs), MAX_TAIL_LINE_BYTES);
+        let text = escape(&redactor.redact_in_call(text, sqs), MAX_LINE_BYTES);
         let separator = if context.is_empty() { "" } else { " " };
         state.remember_line(&format!("{}{separator}{context}: {text}", level_name(level)));
         if self.admit(&mut state.usage, level, context.len() + text.len()) {
@@ -97,12 +99,13 @@ impl GuestLog {
     pub(crate) fn print(&self, stream: Stream, bytes: &[u8]) {
         let mut state = self.state.lock();
         state.usage.written_bytes += bytes.len() as u64;
+        let capacity = self.line_capacity(&state.context);
         for (index, part) in bytes.split(|byte| *byte == b'\n').enumerate() {
             if index > 0 {
                 self.finish_line(&mut state, stream);
             }
             let line = state.partial_line(stream);
-            let free = self.line_capacity().saturating_sub(line.len());
+            let free = capacity.saturating_sub(line.len());
             line.extend_from_slice(part.get(..free).unwrap_or(part));
         }
     }
@@ -141,9 +144,10 @@ impl GuestLog {
     }
 
     /// How many bytes of a printed line are kept: enough for the visible part and a whole secret
-    /// that starts in it.
-    fn line_capacity(&self) -> usize {
-        MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len()
+    /// or receipt handle that starts in it.
+    fn line_capacity(&self, call: &LogContext) -> usize {
+        let handle = call.sqs.as_deref().and_then(SqsDelivery::revealed_handle).map_or(0, str::len);
+        MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len() + handle
     }
 
     fn finish_line(&self, state: &mut State, stream: Stream) {
@@ -152,9 +156,9 @@ impl GuestLog {
             return;
         }
 
-        let redactor = &self.services.redactor;
-        let mut text = redactor.redact(&String::from_utf8_lossy(&line)).into_owned();
-        if line.len() >= self.line_capacity() {
+        let (redactor, sqs) = (&self.services.redactor, state.context.sqs.as_deref());
+        let mut text = redactor.redact_in_call(&String::from_utf8_lossy(&line), sqs).into_owned();
+        if line.len() >= self.line_capacity(&state.context) {
             // The line was truncated, so it may end with the beginning of a secret.
             let end = text.len().saturating_sub(redactor.max_secret_len().saturating_sub(1));
             text.truncate(text.floor_char_boundary(end));
@@ -215,12 +219,12 @@ impl GuestLog {
 }
 
 impl State {
-    fn new(Invocation { subscription, source, message, count }: &Invocation) -> Self {
+    fn new(Invocation { subscription, source, message, count, sqs }: &Invocation) -> Self {
         let subscription = subscription.clone();
         let source = source.clone();
         let message = message.clone();
         Self {
-            context: LogContext { subscription, message, source, count: *count },
+            context: LogContext { subscription, message, source, count: *count, sqs: sqs.clone() },
             last_lines: VecDeque::new(),
             last_lines_bytes: 0,
             partial_lines: Default::default(),
@@ -279,6 +283,7 @@ mod tests {
             subscription: "orders".into(),
             message: Arc::new(Message::default()),
             count: Count(0),
+            sqs: None,
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
         let owner = TenantRegistry::new(1).owner(&spec.name);
@@ -313,6 +318,16 @@ mod tests {
             last_lines.iter().map(String::len).sum::<usize>() <= MAX_LAST_BYTES,
             "{last_lines:?}"
         );
+    }
+
+    #[test]
+    fn a_receipt_handle_is_redacted_also_where_a_printed_line_is_cut() {
+        let (log, sqs) = (log(), Arc::new(SqsDelivery::new(None, &"AQEB".repeat(100))));
+        log.state.lock().context.sqs = Some(sqs.clone());
+
+        let start = "x".repeat(MAX_TAIL_LINE_BYTES - 100);
+        log.print(Stream::Out, format!("{start}{}", sqs.reveal_handle()).as_bytes());
+        assert_eq!(log.last_lines(), [format!("{start}[receipt handle]")]);
     }
 
     #[test]

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::{Fault, Outcome};
+use pumphouse_contract::sqs::REDACTED_HANDLE;
+use pumphouse_contract::{Fault, Outcome, SqsDelivery};
 use pumphouse_http::{HttpClient, HttpClients};
 
 use crate::files::Bundle;
@@ -136,15 +137,32 @@ impl Redactor {
         text
     }
 
+    /// Replaces all secrets, and the receipt handle of the current message. Many functions print
+    /// their whole event, or quote it in errors.
+    pub(crate) fn redact_in_call<'a>(
+        &self,
+        text: &'a str,
+        sqs: Option<&SqsDelivery>,
+    ) -> Cow<'a, str> {
+        match sqs.and_then(SqsDelivery::revealed_handle).filter(|handle| text.contains(handle)) {
+            Some(handle) => self.redact(&text.replace(handle, REDACTED_HANDLE)).into_owned().into(),
+            None => self.redact(text),
+        }
+    }
+
     /// Redacts the text of a rejection or a fault, because it ends up in logs and dead letters. A
     /// fault's log lines were already redacted when they were written.
-    pub(crate) fn redact_result(&self, result: &mut Result<Outcome, Fault>) {
+    pub(crate) fn redact_result(
+        &self,
+        result: &mut Result<Outcome, Fault>,
+        sqs: Option<&SqsDelivery>,
+    ) {
         let text = match result {
             Ok(Outcome::Reject(rejection)) => &mut rejection.description,
             Err(fault) => &mut fault.detail,
             Ok(Outcome::Ack | Outcome::Defer(_)) => return,
         };
-        if let Cow::Owned(redacted) = self.redact(text) {
+        if let Cow::Owned(redacted) = self.redact_in_call(text, sqs) {
             *text = redacted;
         }
     }
@@ -220,9 +238,12 @@ mod tests {
             let description = description.to_owned();
             Outcome::Reject(Rejection { reason: Reason::None, description })
         };
-        let mut results = [Ok(rejection("no: abcdefgh-1234")), Ok(Outcome::Ack)];
-        results.iter_mut().for_each(|result| redactor.redact_result(result));
-        assert_eq!(results, [Ok(rejection("no: [secret token]")), Ok(Outcome::Ack)]);
+        let sqs = SqsDelivery::new(None, "AQEB+/==");
+        let description = format!("abcdefgh-1234 {}", sqs.reveal_handle());
+
+        let mut results = [Ok(rejection(&description)), Ok(Outcome::Ack)];
+        results.iter_mut().for_each(|result| redactor.redact_result(result, Some(&sqs)));
+        assert_eq!(results, [Ok(rejection("[secret token] [receipt handle]")), Ok(Outcome::Ack)]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Explains to the handler's author why a call gave no answer.
 
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::{Fault, FaultKind};
+use pumphouse_contract::{Fault, FaultKind, SqsDelivery};
 use wasmtime::component::ResourceTableError;
 use wasmtime::{
     Error, GcHeapOutOfMemory, PoolConcurrencyLimitError, ThrownException, Trap, WasmBacktrace,
@@ -35,6 +35,7 @@ pub(super) struct FaultContext<'a> {
     pub(super) denied: Option<DeniedGrowth>,
     pub(super) meter: &'a Meter,
     pub(super) redactor: &'a Redactor,
+    pub(super) sqs: Option<&'a SqsDelivery>,
     /// The last lines that the guest logged or printed.
     pub(super) last_logs: Vec<String>,
 }
@@ -57,7 +58,7 @@ impl FaultContext<'_> {
     /// Creates the fault for an error that the handler returned.
     fn error_fault(self, text: &str) -> Fault {
         // Redact first: a secret that is shortened or escaped can't be recognized.
-        let text = self.redactor.redact(text);
+        let text = self.redactor.redact_in_call(text, self.sqs);
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
 
         let fault = match self.denied {
@@ -357,8 +358,16 @@ mod tests {
         denied: Option<DeniedGrowth>,
     ) -> Fault {
         let (redactor, last_logs) = (&Redactor::default(), Vec::new());
-        FaultContext { is_instantiated: false, limits, denied, meter, redactor, last_logs }
-            .guest_fault(&error)
+        FaultContext {
+            is_instantiated: false,
+            limits,
+            denied,
+            meter,
+            redactor,
+            sqs: None,
+            last_logs,
+        }
+        .guest_fault(&error)
     }
 
     fn returned(text: &str, denied: Option<DeniedGrowth>) -> Fault {

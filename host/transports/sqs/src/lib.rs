@@ -80,7 +80,7 @@ impl Sqs {
     ) -> Result<(Arc<dyn Source>, QueueProperties), ProvisionError> {
         let sqs = self.for_resource(&spec.queue);
         let (url, properties) = provision::source(&sqs, &spec).await?;
-        Ok((Arc::new(SqsSource::new(&sqs, &spec, url)), properties))
+        Ok((Arc::new(SqsSource::new(&sqs, &spec, url, &properties)), properties))
     }
 
     /// Creates or checks a queue as its specification says, and opens it for publishing. Under

@@ -105,6 +105,8 @@ impl SinkSpec {
 /// monitoring (S-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QueueProperties {
+    /// `QueueArn`.
+    pub arn: Option<String>,
     /// `maxReceiveCount` of the redrive policy, if there is one.
     pub native_limit: Option<u32>,
     /// `deadLetterTargetArn` of the redrive policy, if there is one.

@@ -9,6 +9,7 @@ use aws_sdk_sqs::types::{
 use futures_util::future::{join, join_all};
 use pumphouse_contract::Mono;
 use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
+use pumphouse_contract::sqs::REDACTED_HANDLE;
 use pumphouse_transport::{ErrorKind, ceil_seconds, saturating_i32};
 
 use crate::Sqs;
@@ -56,7 +57,7 @@ impl Settler {
 
         let to_result = |(index, settlement)| match failures.remove(&index) {
             None => Ok(()),
-            Some((failure, text)) => Err(SettleError { settlement, failure, text }),
+            Some((failure, text)) => Err(to_error(settlement, failure, text)),
         };
         batch.into_iter().enumerate().map(to_result).collect()
     }
@@ -94,6 +95,15 @@ impl Settler {
             Err(error) => fail_all(&indexes, &error, "sqs:ChangeMessageVisibility"),
         }
     }
+}
+
+/// SQS quotes the receipt handle in some errors, and the text is logged.
+fn to_error(settlement: Settlement, failure: SettleFailure, text: String) -> SettleError {
+    let text = match receipt::decode(&settlement.receipt) {
+        Some((_, handle)) if !handle.is_empty() => text.replace(handle, REDACTED_HANDLE),
+        Some(_) | None => text,
+    };
+    SettleError { settlement, failure, text }
 }
 
 /// The delay in whole seconds, rounded up, but no more than remains of the 12 hours after the

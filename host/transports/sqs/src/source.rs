@@ -1,5 +1,6 @@
 //! Receives messages from a queue.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
@@ -7,15 +8,15 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source, extend_by_release,
 };
-use pumphouse_contract::{Delivery, Lease, Message, Receipt};
+use pumphouse_contract::{Delivery, Lease, Message, Receipt, SqsDelivery};
 use pumphouse_transport::{ceil_seconds, saturating_i32};
 
 use crate::calls::call_aws;
-use crate::name::is_fifo;
+use crate::name::{Arn, is_fifo};
 use crate::settle::{MAX_BATCH, MAX_LEASE, Settler};
 use crate::wire::incoming::{decode_again, has_id_and_receipt, to_delivery};
 use crate::wire::receipt;
-use crate::{Envelope, SourceSpec, Sqs};
+use crate::{Envelope, QueueProperties, SourceSpec, Sqs};
 
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
@@ -37,18 +38,27 @@ pub(crate) struct SqsSource {
     settler: Settler,
     /// The name in the configuration.
     queue: String,
+    /// Unknown under `Provision::Assume`, unless the configuration names the queue by it.
+    arn: Option<Arc<str>>,
     envelope: Envelope,
     capabilities: Capabilities,
 }
 
 impl SqsSource {
-    pub(crate) fn new(sqs: &Sqs, spec: &SourceSpec, url: String) -> Self {
+    pub(crate) fn new(
+        sqs: &Sqs,
+        spec: &SourceSpec,
+        url: String,
+        properties: &QueueProperties,
+    ) -> Self {
+        let configured_arn = Arn::parse(&spec.queue).map(|_| spec.queue.as_str());
         let is_fifo = is_fifo(&spec.queue);
         let ordering = if is_fifo { Ordering::Key } else { Ordering::None };
         Self {
             sqs: sqs.clone(),
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
+            arn: properties.arn.as_deref().or(configured_arn).map(Arc::from),
             envelope: spec.envelope,
             capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
         }
@@ -105,6 +115,11 @@ impl SqsSource {
 impl Source for SqsSource {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn sqs_delivery(&self, receipt: Option<&Receipt>) -> Option<SqsDelivery> {
+        let handle = receipt.and_then(receipt::decode).map_or("", |(_, handle)| handle);
+        Some(SqsDelivery::new(self.arn.clone(), handle))
     }
 
     fn receive(

@@ -175,6 +175,7 @@ impl Queue {
     pub(super) fn properties(&self) -> QueueProperties {
         let retention = self.number(&QueueAttributeName::MessageRetentionPeriod);
         QueueProperties {
+            arn: self.attribute(&QueueAttributeName::QueueArn).map(str::to_owned),
             native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),
             native_dead_letter: self.redrive_policy().map(|policy| policy.target_arn),
             retention: retention.map(Duration::from_secs),

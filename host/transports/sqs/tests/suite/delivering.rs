@@ -17,6 +17,7 @@ against_both!(
     every_kind_of_header_and_body_comes_back,
     plain_messages_of_other_programs_are_read,
     a_stale_receipt_harms_nothing,
+    a_handler_can_delete_its_message_with_the_receipt_handle,
     a_batch_has_one_result_per_entry_in_order,
     a_receive_from_an_empty_queue_waits_for_the_requested_time,
 );
@@ -101,6 +102,30 @@ async fn a_stale_receipt_harms_nothing(endpoint: &str) {
         }
     }
     assert!(is_empty(source.as_ref()).await);
+}
+
+async fn a_handler_can_delete_its_message_with_the_receipt_handle(endpoint: &str) {
+    use pumphouse_contract::ports::SettleFailure;
+    let (sqs, queue) = (connect(endpoint).await, unique("handle"));
+    let source = source(&sqs, &queue).await;
+    send(endpoint, &queue, json!({ "MessageBody": "hello" })).await;
+    let got = receive_one(source.as_ref(), LEASE).await;
+
+    let delivery = source.sqs_delivery(Some(&got.receipt)).expect("a delivery");
+    let (arn, handle) = (delivery.queue_arn().expect("an ARN"), delivery.reveal_handle());
+    assert!(arn.starts_with("arn:aws:sqs:") && arn.ends_with(&queue), "{arn}");
+    let url = common::url(endpoint, &queue).await;
+    common::call_raw(
+        endpoint,
+        "DeleteMessage",
+        json!({ "QueueUrl": url, "ReceiptHandle": handle }),
+    )
+    .await;
+
+    let released = settle(source.as_ref(), &got, Action::Release(Duration::ZERO)).await;
+    let error = released.expect_err("a deleted message");
+    assert_eq!(error.failure, SettleFailure::Gone, "{}", error.text);
+    assert!(!error.text.contains(handle), "{}", error.text);
 }
 
 async fn a_batch_has_one_result_per_entry_in_order(endpoint: &str) {
