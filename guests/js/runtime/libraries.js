@@ -3,6 +3,7 @@
 // The build loads them, so that instances start quickly. But a library may remember the time, random numbers, files or
 // environment variables. Such a library stays in the snapshot as compiled code, and each instance loads it.
 import { requireBuiltin } from "../node/modules.js";
+import { needsEnvFile, withEnvFile } from "./env-file.js";
 import { runMicrotasks, unhandled } from "./promise.js";
 import { snapshot, throwIfBuilding } from "./snapshot.js";
 
@@ -13,7 +14,10 @@ let ownGlobals;
 
 export function require(name) {
   if (snapshot.isOutdated) forgetLoaded();
-  return Object.hasOwn(loaders, name) ? loaders[name]() : requireBuiltin(name);
+  if (!Object.hasOwn(loaders, name)) return requireBuiltin(name);
+
+  const library = loaders[name]();
+  return needsEnvFile(name, Object.keys(loaders)) ? withEnvFile(library) : library;
 }
 Object.assign(require, { cache: {}, resolve: (name) => (requireBuiltin(name), name) });
 

@@ -1,4 +1,4 @@
-"""Changes to HTTP clients, applied when they are imported."""
+"""Changes to libraries, mostly HTTP clients, applied when they are imported."""
 
 import asyncio
 import functools
@@ -6,6 +6,7 @@ import os
 import urllib.parse
 
 from .connection import Connection
+from .env_file import patch_dotenv
 from .sockets import Socket
 
 
@@ -106,6 +107,7 @@ def patch_httpcore(httpcore):
 
 
 BY_MODULE = {
+    "dotenv.main": patch_dotenv,
     "http.client": patch_http_client,
     "httpcore": patch_httpcore,
     "requests.sessions": patch_requests,

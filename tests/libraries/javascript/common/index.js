@@ -9,6 +9,7 @@ import { DynamoDBDocumentClient, GetCommand, PutCommand } from "@aws-sdk/lib-dyn
 import { marshall, unmarshall } from "@aws-sdk/util-dynamodb";
 import axios from "axios";
 import dayjs from "dayjs";
+import dotenv from "dotenv";
 import _ from "lodash";
 import { v4, v5, validate } from "uuid";
 import { z } from "zod";
@@ -89,6 +90,14 @@ const jobs = {
   lodash() {
     assert.deepEqual(_.groupBy(_.cloneDeep(order).items, "name"), { tea: order.items });
     assert.equal(_.template("order <%= id %>")(order), "order A-1");
+  },
+
+  dotenv() {
+    const value = (process.env.ODD = " ${HTTPBIN_URL} $a \\n ' \" ` # ä\r\n\\");
+    const processEnv = {};
+    const { parsed, error } = dotenv.config({ processEnv });
+    assert.deepEqual([parsed.ODD, processEnv.ODD, error], [value, value, undefined]);
+    assert.equal(dotenv.config({ path: "other.env" }).error.code, "ENOENT");
   },
 
   dayjs() {

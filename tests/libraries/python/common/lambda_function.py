@@ -17,6 +17,7 @@ import botocore.exceptions
 import botocore.session
 import dateutil.parser
 import dateutil.tz
+import dotenv
 import httpx
 import jinja2
 import jmespath
@@ -196,3 +197,13 @@ def use_jinja2(event, context):
 
 def use_zoneinfo(event, context):
     assert datetime.fromtimestamp(1_782_900_000, ZoneInfo("Europe/Berlin")).tzname() == "CEST"
+
+
+def use_python_dotenv(event, context):
+    value = os.environ["ODD"] = " ${HTTPBIN_URL} $a \\n \\' \" ` # ä\r\n\\"
+    assert dotenv.dotenv_values(".env")["ODD"] == dotenv.dotenv_values()["ODD"] == value
+    assert dotenv.load_dotenv(override=True) and os.environ["ODD"] == value
+
+    Path("/tmp/.env").write_text("OWN=1")
+    assert dotenv.dotenv_values("/tmp/.env") == dotenv.dotenv_values(stream=io.StringIO("OWN=1")) == {"OWN": "1"}
+    assert dotenv.dotenv_values("other.env") == {}

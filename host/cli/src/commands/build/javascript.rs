@@ -59,6 +59,7 @@ const SDK: &Sdk = sdk! {
     "runtime/crypto/keys.js"
     "runtime/crypto/operations.js"
     "runtime/crypto/subtle.js"
+    "runtime/env-file.js"
     "runtime/event-loop.js"
     "runtime/events.js"
     "runtime/files.js"

@@ -38,6 +38,7 @@ const SDK: &Sdk = &[
     own!("pumphouse_runtime/aws_lambda.py"),
     own!("pumphouse_runtime/bytecode.py"),
     own!("pumphouse_runtime/connection.py"),
+    own!("pumphouse_runtime/env_file.py"),
     own!("pumphouse_runtime/errors.py"),
     own!("pumphouse_runtime/event_loop.py"),
     own!("pumphouse_runtime/exchange.py"),
