@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
-from . import digest, native, read_state, remove, say, sdk_digest
+from . import digest, native, read_state, remove, say, sdk_digest, unused
 from .installer import Installer
 from .sources import Code
+from .unused import package_name
 
 #: Lambda's runtime has boto3 and its dependencies, so projects import them without listing them.
 PROVIDED = {
@@ -59,8 +60,11 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     texts = [text for name in files for text in read_with_includes(project / name)]
     inputs = digest(sdk_digest(), texts, provided, stamps(project / path for path in copies))
 
+    imported = sorted({it.package for it in code.imports} | {"tzdata"})
+
     state = read_state(state_file)
-    if state.get("inputs") != inputs or state["local"] != local_stamps(project, state["paths"]) or not folder.exists():
+    is_outdated = state.get("inputs") != inputs or state.get("only_for", imported) != imported
+    if is_outdated or state["local"] != local_stamps(project, state["paths"]) or not folder.exists():
         say("installing the dependencies")
         remove(state_file)
         remove(folder)
@@ -72,6 +76,9 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         copy(project, copies, folder)
 
         state = {"inputs": inputs, "paths": paths, "local": local_stamps(project, paths), "native": clean(folder)}
+        if unused.is_too_large(folder):
+            unused.remove_others(folder, imported)
+            state["only_for"] = imported
         state_file.write_text(json.dumps(state))
 
     return Libraries(folder, digest(state, stamps([state_file])), state["native"])
@@ -95,10 +102,6 @@ def with_hashes(lines: list[str], texts: list[str]) -> list[str]:
     for line in "\n".join(texts).replace("\\\n", " ").splitlines():
         hashes.setdefault(package_name(line), []).extend(re.findall(r"--hash[= ]\S+", line.partition(" #")[0]))
     return [" ".join([line, *hashes.get(package_name(line) or None, [])]) for line in lines]
-
-
-def package_name(line: str) -> str:
-    return re.sub(r"[-_.]+", "-", re.match(r"(\w[\w.-]*)?", line).group()).lower()
 
 
 def local_paths(project: Path, lines: list[str]) -> list[str]:

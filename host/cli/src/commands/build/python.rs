@@ -31,6 +31,7 @@ const SDK: &Sdk = &[
     own!("builder/snapshot.py"),
     own!("builder/sources.py"),
     own!("builder/tools.py"),
+    own!("builder/unused.py"),
     own!("builder/vendored.py"),
     own!("pumphouse_runtime/__init__.py"),
     own!("pumphouse_runtime/app.py"),

@@ -1,0 +1,47 @@
+"""Removes packages that the handler doesn't need, if they would make the component too large.
+
+Many projects list their tools for testing and deploying among their dependencies.
+"""
+
+import re
+from importlib.metadata import Distribution
+from pathlib import Path
+
+from . import remove, say
+from .vendored import recorded_files
+
+#: A host accepts components of up to 128 MiB. The snapshot and the standard library need about half.
+MAX_BYTES = 64 << 20
+
+
+def is_too_large(folder: Path) -> bool:
+    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) > MAX_BYTES
+
+
+def remove_others(folder: Path, modules: list[str]):
+    """Keeps the packages that have these top-level modules, and all that they may depend on."""
+    packages = {package_name(path.name.partition("-")[0]): path for path in folder.glob("*.dist-info")}
+    files = {name: set(recorded_files(path / "RECORD")) for name, path in packages.items()}
+
+    needed = [name for name in packages if any(re.split(r"[/.]", path)[0] in modules for path in files[name])]
+    for name in needed:
+        dependencies = map(package_name, Distribution.at(packages[name]).requires or [])
+        needed.extend((set(dependencies) & packages.keys()) - set(needed))
+
+    others = sorted(packages.keys() - set(needed))
+    if others:
+        say(f"the dependencies are too large; leaving out those that the handler doesn't import: {', '.join(others)}")
+
+    needed_files = set().union(*(files[name] for name in needed))
+    for path in set().union(*files.values()) - needed_files:
+        remove(folder / path)
+
+    # Python would import an empty folder as a package.
+    for path in sorted(folder.rglob("*"), reverse=True):
+        if path.is_dir() and not any(path.iterdir()):
+            path.rmdir()
+
+
+def package_name(line: str) -> str:
+    """Returns the normalized name at the start of a requirement."""
+    return re.sub(r"[-_.]+", "-", re.match(r"(\w[\w.-]*)?", line).group()).lower()
