@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use crate::guest::Services;
-use crate::role::AssumedRole;
 
 /// Python's SDK reads only the second, and JavaScript's only the first.
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
@@ -15,25 +14,26 @@ pub(super) fn variables(services: &Services) -> Vec<(&str, &str)> {
     let settings = grants.config.iter().flatten().map(|(name, value)| (&**name, &**value));
     let secrets = grants.secrets.iter().map(|(name, value)| (&**name, value.expose()));
 
-    let mut by_name: BTreeMap<_, _> = settings.chain(secrets).collect();
+    let mut by_name: BTreeMap<&str, &str> = settings.chain(secrets).collect();
     if let Some(role) = &services.role {
-        add_aws_variables(&mut by_name, role);
+        by_name.extend(role.endpoint().variables());
+        if let Some(region) = region(services) {
+            for name in REGION_VARIABLES {
+                by_name.entry(name).or_insert(region);
+            }
+        }
     }
     by_name.into_iter().filter(|(name, value)| can_be_variable(name, value)).collect()
 }
 
-/// The handler's own region comes before the host's.
-fn add_aws_variables<'a>(variables: &mut BTreeMap<&'a str, &'a str>, role: &'a AssumedRole) {
-    for (name, value) in role.endpoint().variables() {
-        variables.insert(name, value);
-    }
-
-    let own_region = REGION_VARIABLES.iter().find_map(|name| variables.get(name).copied());
-    if let Some(region) = own_region.or(role.region()) {
-        for name in REGION_VARIABLES {
-            variables.entry(name).or_insert(region);
-        }
-    }
+/// The handler's own region, or else the host's if the handler has a role.
+pub(super) fn region(services: &Services) -> Option<&str> {
+    let grants = &services.spec.grants;
+    let own_region = REGION_VARIABLES.iter().find_map(|name| match grants.secrets.get(*name) {
+        Some(secret) => Some(secret.expose()),
+        None => Some(grants.config.as_ref()?.get(*name)?.as_str()),
+    });
+    own_region.or_else(|| services.role.as_ref()?.region())
 }
 
 /// Guests store variables as `NAME=value`, ended by a zero byte. They would misread the others,

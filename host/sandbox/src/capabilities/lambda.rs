@@ -25,10 +25,7 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl lambda::Host for Guest {
     fn sqs_event(&mut self) -> wasmtime::Result<Result<String, String>> {
-        let variables = environment::variables(self.services());
-        let region = variables.iter().find(|(name, _)| *name == "AWS_REGION");
-        let region = region.map_or("", |(_, region)| region);
-
+        let region = environment::region(self.services()).unwrap_or_default();
         let call = self.log.context();
         let record = record(&call.message, &call.source, call.count, call.sqs.as_deref(), region);
         Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))
