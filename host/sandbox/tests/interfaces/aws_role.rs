@@ -122,6 +122,23 @@ async fn while_keys_cannot_be_renewed_no_message_is_received_and_the_status_says
 }
 
 #[tokio::test]
+async fn a_running_instance_gets_the_renewed_keys() {
+    let sts = Arc::new(TestSts { short_lived: 1, ..TestSts::default() });
+    let sandbox = sandbox(Some(sts.clone()));
+    let handler = sandbox.load(with_role("role-running", HttpGrant::default())).await.unwrap();
+    let first = run(&handler, &ask_for_keys()).await;
+
+    eventually("the keys expire", || !handler.is_callable()).await;
+    sts.fails.store(false, SeqCst);
+    eventually("the keys are renewed", || handler.is_callable()).await;
+    assert_eq!(sandbox.tenants()[0].usage.instances, 1);
+
+    // The keys are masked, but their expiry isn't.
+    let second = run(&handler, &ask_for_keys()).await;
+    assert!(second.contains("Expiration") && second != first, "{first} {second}");
+}
+
+#[tokio::test]
 async fn a_host_that_cannot_assume_roles_says_what_it_lacks() {
     let sandbox = sandbox(None);
     let handler = sandbox.load(with_role("role-missing", HttpGrant::default())).await.unwrap();
