@@ -16,8 +16,11 @@ const SECONDS: &str = "60";
 pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     guests::build()?;
     let mut suite = cargo(&["test", "--release", "-p", "pumphouse-hostile", "--test", "hostile"]);
-    suite.arg("--").args(named);
-    run(suite.env("PUMPHOUSE_WRITE_HOSTILE", "figures"))
+    match named {
+        Some("--missing") => suite.env("PUMPHOUSE_WRITE_HOSTILE", "missing"),
+        _ => suite.env("PUMPHOUSE_WRITE_HOSTILE", "figures").arg("--").args(named),
+    };
+    run(&mut suite)
 }
 
 /// Runs the jobs of all libraries, or only the projects whose name contains `named`. A complete run

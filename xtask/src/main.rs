@@ -30,7 +30,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   bench [NAME]             run the benchmarks and print their ratios
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
-  hostile [NAME]           measure the hostile guests, or those with such a name, and write docs/hostile.md
+  hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
+                           and write docs/hostile.md
   soak [--minutes N] [--seed N] [--only embedded]
                            check that no message is lost, with random settings, restarts and an operator
   fuzz [TARGET] [--seconds N]

@@ -25,6 +25,12 @@ struct Plan {
     /// Sends only the first request, with `fetch` instead of `wasi:http`.
     #[serde(default)]
     fetch: bool,
+    /// Prints the environment variables and the answers, and returns the answers as an error.
+    #[serde(default)]
+    fail: bool,
+    /// First creates this many large sets of headers, and never drops them.
+    #[serde(default)]
+    leaked_headers: usize,
 }
 
 #[derive(Deserialize, Clone)]
@@ -38,6 +44,8 @@ struct Request {
     headers: Vec<(String, String)>,
     /// Length of the body.
     body: usize,
+    /// Whether the body ends with a trailer.
+    trailer: bool,
     /// Whether to follow a redirect, as HTTP libraries do.
     follow: bool,
     /// Whether to keep the response, unread, beyond the end of the call.
@@ -55,6 +63,7 @@ impl Default for Request {
             path: "/".into(),
             headers: Vec::new(),
             body: 0,
+            trailer: false,
             follow: false,
             leak: false,
             first_byte_ms: None,
@@ -84,10 +93,18 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
     if plan.fetch {
         return fetch(plan.requests[0].clone());
     }
+    for _ in 0..plan.leaked_headers {
+        std::mem::forget(Fields::from_list(&[("x".into(), vec![b'x'; 30_000])]));
+    }
+
     let begun: Vec<_> = plan.requests.iter().map(begin).collect();
     let answers = plan.requests.iter().zip(begun).map(|(request, begun)| end(request, begun));
     let answers =
         serde_json::to_string(&answers.collect::<Vec<_>>()).map_err(Failure::unacceptable)?;
+    if plan.fail {
+        println!("{:?}\n{answers}", std::env::vars().collect::<Vec<_>>());
+        return Err(Failure::Error(answers));
+    }
     Ok(Outcome::delivery_error(answers))
 }
 
@@ -143,7 +160,12 @@ fn begin(request: &Request) -> Result<FutureIncomingResponse, String> {
         if let Ok(stream) = body.write() {
             write(&stream, request.body);
         }
-        let _ = OutgoingBody::finish(body, None);
+        if request.trailer {
+            let trailers = Fields::from_list(&[("x".into(), b"y".into())]).ok();
+            OutgoingBody::finish(body, trailers).map_err(|error| format!("{error:?}"))?;
+        } else {
+            let _ = OutgoingBody::finish(body, None);
+        }
     }
     Ok(response)
 }

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use pumphouse_contract::Message;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 use crate::client::HttpClient;
+use crate::open_requests::OpenRequests;
 use crate::trace::trace_headers;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
@@ -24,8 +24,8 @@ type Redact = Box<dyn Fn(&str) -> String + Send + Sync>;
 
 pub(crate) struct Call {
     pub(crate) client: Arc<HttpClient>,
+    pub(crate) requests: Arc<OpenRequests>,
     pub(crate) deadline: Instant,
-    pub(crate) ended: CancellationToken,
     /// Limits the requests that have no response yet.
     pub(crate) pending_requests: Semaphore,
     pub(crate) traffic: Traffic,
@@ -39,6 +39,7 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn new(
         client: Arc<HttpClient>,
+        requests: Arc<OpenRequests>,
         message: &Message,
         deadline: Instant,
         on_denied: OnDenied,
@@ -47,8 +48,8 @@ impl Call {
         let max_requests = client.grant.max_concurrent_requests.clamp(1, Semaphore::MAX_PERMITS);
         Self {
             client,
+            requests,
             deadline,
-            ended: CancellationToken::new(),
             pending_requests: Semaphore::new(max_requests),
             traffic: Traffic::default(),
             trace: trace_headers(message),

@@ -3,10 +3,13 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 
 use rustls::ClientConfig;
 use tokio::net::TcpStream;
+use tokio::task::coop;
 use tokio::time::{Instant, timeout_at};
+use tokio_util::io::InspectReader;
 use wasmtime_wasi_http::Error;
 
 use crate::connection::{Connection, Stream};
@@ -17,6 +20,9 @@ use crate::proxy::Proxies;
 use crate::reserved::ReservedServers;
 use crate::target::Target;
 use crate::{address, tls};
+
+/// Tokio lets a task take 128 steps before it must yield. Reading this many bytes counts as one.
+const BYTES_PER_STEP: usize = 2 * 1024;
 
 /// Opens the connections of one handler.
 #[derive(Debug)]
@@ -43,6 +49,7 @@ impl Connector {
         }
 
         let stream = try_each(&addresses, deadline, |ip| self.open(target, ip, deadline)).await?;
+        let stream = InspectReader::new(stream, count_steps);
         let stream: Box<dyn Stream> = match target.scheme {
             HttpScheme::Http => Box::new(stream),
             HttpScheme::Https => {
@@ -72,6 +79,16 @@ impl Connector {
             Some(proxy) => proxy.open_tunnel(server, &self.resolver, deadline).await,
             None => tcp(server).await,
         }
+    }
+}
+
+/// No tick interrupts the parsing of a response. Without this, a server that sends endlessly would
+/// keep a thread from other guests for 128 full buffers at a time.
+fn count_steps(received: &[u8]) {
+    let mut cx = Context::from_waker(Waker::noop());
+    for _ in 0..received.len() / BYTES_PER_STEP {
+        let Poll::Ready(step) = coop::poll_proceed(&mut cx) else { return };
+        step.made_progress();
     }
 }
 

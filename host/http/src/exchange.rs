@@ -41,11 +41,7 @@ pub(crate) async fn run(
     let method = request.method().clone();
     let target = Target::parse(request.uri())?;
 
-    let result = tokio::select! {
-        biased;
-        () = call.ended.cancelled() => Err(Error::ConnectionTerminated.into()),
-        result = Exchange { call, target: &target, options }.run(request) => result,
-    };
+    let result = Exchange { call, target: &target, options }.run(request).await;
 
     if let Err(refusal @ Failure::Refused(_)) = &result {
         call.report_refusal(refusal.explain(method.as_str(), &target, &call.client));
@@ -198,7 +194,7 @@ impl Exchange<'_> {
                 call.client.pool.put(connection, idle_timeout);
                 drop(permit);
             };
-            call.ended.run_until_cancelled(async { tokio::join!(run, read_ahead) }).await;
+            tokio::join!(run, read_ahead);
             Ok(())
         };
         (body, Box::new(driver))
@@ -247,6 +243,6 @@ async fn wait_for_idle_timeout(timeout: Option<Duration>, progress: Option<Progr
 }
 
 /// The approximate size of the headers in a request or response.
-fn header_size(headers: &HeaderMap) -> usize {
+pub(crate) fn header_size(headers: &HeaderMap) -> usize {
     headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum()
 }

@@ -7,18 +7,19 @@
 //! (`dns`), checks all of them (`address`, `reserved`) and connects to one of them (`connect`),
 //! perhaps through a `proxy`. There is no second lookup that could return another address. The host
 //! doesn't follow redirects: a guest that follows one sends a new request, which is checked again.
-//! All requests end with their `call`. The host itself answers a request for the handler's `aws`
-//! keys.
+//! The guest's `call` runs its `open_requests`, and ends them. Their `memory` is counted. The host
+//! itself answers a request for the handler's `aws` keys.
 //!
 //! # Example
 //!
-//! A handler version has one [`HttpClient`], and each of its calls has one [`HttpState`]:
+//! A handler version has one [`HttpClient`], each of its instances one [`OpenRequests`], and each
+//! call one [`HttpState`]:
 //!
 //! ```
 //! use std::time::{Duration, Instant};
 //!
 //! use pumphouse_contract::Message;
-//! use pumphouse_http::{FetchRequest, HttpClients, HttpGrant, HttpState};
+//! use pumphouse_http::{FetchRequest, HttpClients, HttpGrant, HttpState, OpenRequests};
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), String> {
@@ -26,7 +27,8 @@
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let span = tracing::Span::none();
 //! let message = Message::default();
-//! let call = HttpState::new(client.into(), &message, span, deadline, |_| {}, str::to_owned);
+//! let (client, requests) = (client.into(), OpenRequests::default().into());
+//! let call = HttpState::new(client, requests, &message, span, deadline, |_| {}, str::to_owned);
 //!
 //! let url = "https://api.example.com/prices".to_owned();
 //! let request = FetchRequest { method: "GET".into(), url, headers: Vec::new(), body: Vec::new() };
@@ -49,6 +51,8 @@ mod fetch;
 mod grant;
 mod gzip;
 mod limit;
+mod memory;
+mod open_requests;
 mod pool;
 mod proxy;
 mod request_body;
@@ -64,4 +68,5 @@ pub use aws::AwsEndpoint;
 pub use client::{HttpClient, HttpClients, HttpSettings};
 pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use open_requests::OpenRequests;
 pub use wasi::{HttpState, add_to_linker};

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use wasmtime_wasi_http::Error;
 
@@ -16,7 +15,7 @@ use crate::connection::Stream;
 pub(crate) async fn connect(
     config: Arc<ClientConfig>,
     host: &str,
-    stream: TcpStream,
+    stream: impl Stream + 'static,
 ) -> Result<Box<dyn Stream>, Error> {
     let name = ServerName::try_from(host.to_owned()).map_err(|_| Error::HttpRequestUriInvalid)?;
     let stream = TlsConnector::from(config).connect(name, stream).await;

@@ -1,15 +1,12 @@
-//! Limits the requests that a guest is still building. They use the host's memory, and need no
-//! grant. The library already limits a request's scheme, path and headers.
+//! Limits the parts of a request that `memory` doesn't count. The library already limits a request's
+//! scheme, path and headers.
 
 use wasmtime::StoreContextMut;
-use wasmtime::component::{LinkerInstance, Resource, ResourceTableError};
+use wasmtime::component::{LinkerInstance, Resource};
 use wasmtime_wasi_http::WasiHttpView;
 use wasmtime_wasi_http::p2::bindings::http::types::{
-    Fields, HostOutgoingRequest, Method, OutgoingRequest,
+    ErrorCode, Fields, HostOutgoingRequest as _, Method, OutgoingBody, OutgoingRequest,
 };
-
-/// Clients send a request as soon as they have built it, or have the start of its body.
-const MAX_UNSENT_REQUESTS: usize = 256;
 
 /// Maximum length of a method or an authority. No real one comes close.
 const MAX_NAME_BYTES: usize = 1024;
@@ -21,21 +18,9 @@ type SetResult = wasmtime::Result<(Result<(), ()>,)>;
 pub(crate) fn add_limits<T: WasiHttpView + 'static>(
     types: &mut LinkerInstance<'_, T>,
 ) -> wasmtime::Result<()> {
-    types.func_wrap("[constructor]outgoing-request", new_request)?;
     types.func_wrap("[method]outgoing-request.set-method", set_method)?;
-    types.func_wrap("[method]outgoing-request.set-authority", set_authority)
-}
-
-fn new_request<T: WasiHttpView>(
-    mut store: StoreContextMut<'_, T>,
-    (headers,): (Resource<Fields>,),
-) -> wasmtime::Result<(Request,)> {
-    let mut view = store.data_mut().http();
-    let unsent = view.table.iter_mut().filter(|entry| entry.is::<OutgoingRequest>());
-    if unsent.count() >= MAX_UNSENT_REQUESTS {
-        return Err(ResourceTableError::Full.into());
-    }
-    Ok((HostOutgoingRequest::new(&mut view, headers)?,))
+    types.func_wrap("[method]outgoing-request.set-authority", set_authority)?;
+    types.func_wrap("[static]outgoing-body.finish", finish_body)
 }
 
 fn set_method<T: WasiHttpView>(
@@ -58,46 +43,20 @@ fn set_authority<T: WasiHttpView>(
     Ok((store.data_mut().http().set_authority(request, authority)?,))
 }
 
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::time::Instant;
+/// Refuses trailers, and then aborts the body. They would wait in the host's memory, and only some
+/// requests could send them.
+fn finish_body<T: WasiHttpView>(
+    mut store: StoreContextMut<'_, T>,
+    (body, trailers): (Resource<OutgoingBody>, Option<Resource<Fields>>),
+) -> wasmtime::Result<(Result<(), ErrorCode>,)> {
+    let table = store.data_mut().http().table;
+    let body = table.delete(body)?;
+    let trailers = trailers.map(|trailers| table.delete(trailers)).transpose()?;
 
-    use pumphouse_contract::Message;
-    use tracing::Span;
-    use wasmtime::component::ResourceTable;
-    use wasmtime::{AsContextMut as _, Engine, Store};
-    use wasmtime_wasi_http::WasiHttpCtxView;
-    use wasmtime_wasi_http::p2::bindings::http::types::HostFields;
-
-    use super::*;
-    use crate::{HttpClients, HttpGrant, HttpState};
-
-    struct Guest(HttpState, ResourceTable);
-
-    impl WasiHttpView for Guest {
-        fn http(&mut self) -> WasiHttpCtxView<'_> {
-            self.0.view(&mut self.1)
-        }
+    if trailers.is_some_and(|trailers| !trailers.is_empty()) {
+        body.abort();
+        let problem = "a handler can't send trailers; send them as headers".to_owned();
+        return Ok((Err(ErrorCode::InternalError(Some(problem))),));
     }
-
-    fn create(store: &mut Store<Guest>) -> wasmtime::Result<Request> {
-        let headers = HostFields::new(&mut store.data_mut().http())?;
-        Ok(new_request(store.as_context_mut(), (headers,))?.0)
-    }
-
-    #[tokio::test]
-    async fn the_number_of_unsent_requests_is_limited() {
-        let client = Arc::new(HttpClients::default().create("a/b", &HttpGrant::default()).unwrap());
-        let (message, now) = (Message::default(), Instant::now());
-        let state = HttpState::new(client, &message, Span::none(), now, |_| {}, str::to_owned);
-        let mut store = Store::new(&Engine::default(), Guest(state, ResourceTable::new()));
-
-        let mut requests: Vec<_> =
-            (0..MAX_UNSENT_REQUESTS).map(|_| create(&mut store).unwrap()).collect();
-        assert!(create(&mut store).unwrap_err().is::<ResourceTableError>());
-
-        store.data_mut().1.delete(requests.pop().unwrap()).unwrap();
-        assert!(create(&mut store).is_ok());
-    }
+    Ok((body.finish(None),))
 }

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use http::{Request, Response};
 use pumphouse_contract::Message;
+use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, Resource, ResourceTable};
@@ -15,15 +16,15 @@ use wasmtime_wasi_http::{
 
 use crate::call::Call;
 use crate::client::HttpClient;
-use crate::errors::{self, Failure};
+use crate::errors;
 use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
+use crate::memory::{self, BODY_CHUNK, Reservation};
+use crate::open_requests::OpenRequests;
 use crate::unsent;
 
-/// Maximum size of the headers in one resource, and of the part of a body that waits to be sent. A
-/// guest can hold about a thousand of each.
-const MAX_FIELD_BYTES: usize = errors::MAX_HEADER_BYTES;
-const BODY_CHUNK: usize = 64 * 1024;
+/// The library has no hook for new handles, so the host counts them after this many of its calls.
+const CALLS_BETWEEN_COUNTS: u64 = 32;
 
 /// The interface, with the library's version.
 const TYPES: &str = "wasi:http/types@0.2.12";
@@ -33,6 +34,7 @@ const TYPES: &str = "wasi:http/types@0.2.12";
 pub struct HttpState {
     ctx: WasiHttpCtx,
     hooks: Hooks,
+    host_calls: u64,
 }
 
 impl HttpState {
@@ -41,6 +43,7 @@ impl HttpState {
     /// `redact` removes secrets from a text for the log.
     pub fn new(
         client: Arc<HttpClient>,
+        requests: Arc<OpenRequests>,
         message: &Message,
         span: Span,
         deadline: Instant,
@@ -48,14 +51,18 @@ impl HttpState {
         redact: impl Fn(&str) -> String + Send + Sync + 'static,
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
-        ctx.set_field_size_limit(MAX_FIELD_BYTES);
-        let call =
-            Call::new(client, message, deadline.into(), Box::new(on_denied), Box::new(redact));
-        Self { ctx, hooks: Hooks { call: Arc::new(call), span } }
+        ctx.set_field_size_limit(errors::MAX_HEADER_BYTES);
+        let (on_denied, redact) = (Box::new(on_denied), Box::new(redact));
+        let call = Call::new(client, requests, message, deadline.into(), on_denied, redact);
+        Self { ctx, hooks: Hooks { call: Arc::new(call), span }, host_calls: 0 }
     }
 
     /// Returns the view that the functions of `wasi:http` work on.
     pub fn view<'a>(&'a mut self, table: &'a mut ResourceTable) -> WasiHttpCtxView<'a> {
+        self.host_calls += 1;
+        if self.host_calls.is_multiple_of(CALLS_BETWEEN_COUNTS) {
+            self.hooks.call.requests.count_handles(table);
+        }
         WasiHttpCtxView { ctx: &mut self.ctx, table, hooks: &mut self.hooks }
     }
 
@@ -92,7 +99,7 @@ impl HttpState {
 
 impl Drop for HttpState {
     fn drop(&mut self) {
-        self.hooks.call.ended.cancel();
+        self.hooks.call.requests.end_all();
     }
 }
 
@@ -104,18 +111,18 @@ struct Hooks {
 type SendResult = Result<(Response<WasiBody>, Driver), Error>;
 
 impl WasiHttpHooks for Hooks {
+    /// The library runs the returned futures in tasks that no tenant pays for. So they only wait.
     fn send_request(
         &mut self,
         request: Request<WasiBody>,
         options: Option<RequestOptions>,
         _response_read: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = SendResult> + Send> {
-        let call = self.call.clone();
-        let send = async move {
-            let result = exchange::run(&call, request, options.unwrap_or_default()).await;
-            result.map_err(Failure::into_error)
-        };
-        Box::new(send.instrument(self.span.clone()))
+        let memory = Reservation::new(&self.call.requests, memory::of_request(&request));
+        let (respond, response) = oneshot::channel();
+        let send = send(self.call.clone(), request, options.unwrap_or_default(), respond, memory);
+        self.call.requests.start(Box::pin(send.instrument(self.span.clone())));
+        Box::new(async { response.await.unwrap_or(Err(Error::ConnectionTerminated)) })
     }
 
     fn p2_outgoing_body_chunk_size(&mut self) -> usize {
@@ -124,6 +131,34 @@ impl WasiHttpHooks for Hooks {
 
     fn p3_outgoing_body_chunk_size(&mut self) -> usize {
         BODY_CHUNK
+    }
+}
+
+/// Runs a request until its response is complete, or until the guest drops its handles.
+async fn send(
+    call: Arc<Call>,
+    request: Request<WasiBody>,
+    options: RequestOptions,
+    mut respond: oneshot::Sender<SendResult>,
+    _memory: Reservation,
+) {
+    let result = tokio::select! {
+        biased;
+        () = respond.closed() => return,
+        result = exchange::run(&call, request, options) => result,
+    };
+    let (response, driver) = match result {
+        Ok(parts) => parts,
+        Err(failure) => return drop(respond.send(Err(failure.into_error()))),
+    };
+
+    let (mut finish, finished) = oneshot::channel();
+    let finished: Driver = Box::new(async { finished.await.unwrap_or(Ok(())) });
+    drop(respond.send(Ok((response, finished))));
+    tokio::select! {
+        biased;
+        () = finish.closed() => {}
+        result = Box::into_pin(driver) => drop(finish.send(result)),
     }
 }
 

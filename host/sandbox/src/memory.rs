@@ -1,4 +1,4 @@
-//! Counts the memory of one instance: its linear memories and its temporary files.
+//! Counts the memory of one instance: its linear memories, temporary files and HTTP requests.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -30,13 +30,22 @@ impl MemoryBudget {
     /// Returns whether the bytes fit into the limit. If so, they count as used.
     #[must_use]
     pub(crate) fn reserve(&self, bytes: u64) -> bool {
+        let fits = self.has_room_for(bytes);
+        if fits {
+            self.used.fetch_add(bytes, Relaxed);
+        }
+        fits
+    }
+
+    /// Returns whether the bytes fit into the limit. If so, they count only towards the peak.
+    #[must_use]
+    pub(crate) fn has_room_for(&self, bytes: u64) -> bool {
         let requested = self.used.load(Relaxed).saturating_add(bytes);
         if requested > self.max {
             self.denied.store(requested, Relaxed);
             return false;
         }
 
-        self.used.store(requested, Relaxed);
         self.peak.fetch_max(requested, Relaxed);
         true
     }

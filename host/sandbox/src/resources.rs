@@ -175,12 +175,12 @@ fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
 }
 
 fn http_clients(settings: &SandboxSettings) -> HttpClients {
-    let settings = HttpSettings {
+    let http = HttpSettings {
         ca_files: settings.http_ca_files.clone(),
         admin_address: settings.admin_address,
         max_open_files: getrlimit(Resource::Nofile).current,
     };
-    HttpClients::new(settings, |name| std::env::var(name).ok())
+    HttpClients::new(http, settings.read_variable)
 }
 
 fn build_id() -> String {

@@ -51,6 +51,9 @@ pub struct SandboxSettings {
     pub admin_address: Option<SocketAddr>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,
+    /// Reads one of the host's environment variables. They name the proxy for handlers' requests,
+    /// and the servers that have the host's credentials.
+    pub read_variable: fn(&str) -> Option<String>,
 }
 
 impl Default for SandboxSettings {
@@ -69,6 +72,7 @@ impl Default for SandboxSettings {
             http_ca_files: Vec::new(),
             admin_address: None,
             sts: None,
+            read_variable: |name| std::env::var(name).ok(),
         }
     }
 }

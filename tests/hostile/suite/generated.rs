@@ -3,6 +3,8 @@
 use std::fmt::Write as _;
 
 use anyhow::{Context, Result};
+use pumphouse_sandbox::FILES_SECTION;
+use tar::{EntryType, Header};
 
 use crate::binary;
 use crate::row::Component;
@@ -40,6 +42,20 @@ pub(crate) fn instances() -> Result<Vec<Component>> {
     let fields =
         "(core module $empty)".to_owned() + &"(core instance (instantiate $empty))".repeat(100);
     from_wat(&wrap_in_handler(&(fields + &read_wat("handlers/ack")?))?)
+}
+
+/// The honest handler, whose bundled file is a symbolic or a hard link to a file of the host.
+pub(crate) fn bundled_links() -> Result<Vec<Component>> {
+    let with_link = |kind| {
+        let mut header = Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_size(0);
+        let mut archive = tar::Builder::new(Vec::new());
+        archive.append_link(&mut header, "passwd", "/etc/passwd")?;
+        let files = binary::custom(FILES_SECTION, &archive.into_inner()?);
+        Ok(Component::Generated([honest()?, files].concat()))
+    };
+    [EntryType::Symlink, EntryType::Link].into_iter().map(with_link).collect()
 }
 
 pub(crate) fn truncated() -> Result<Vec<Component>> {

@@ -14,7 +14,8 @@ use tokio::sync::Mutex;
 
 use crate::generated;
 use crate::row::{Component, Row};
-use crate::rows;
+use crate::rows::{self, credentials};
+use crate::server;
 use crate::subscription::TestSubscription;
 
 /// The argument that makes this program a compile worker.
@@ -31,6 +32,8 @@ pub(crate) struct Harness {
     pub(crate) sandbox: Sandbox,
     /// An honest handler of another tenant, which always has work.
     pub(crate) neighbour: TestSubscription,
+    /// A handler of another tenant, whose keys the attackers want.
+    _victim: Arc<LoadedHandler>,
     /// Allows one attack at a time, so that a starved neighbour fails the right trial.
     pub(crate) attack: Mutex<()>,
     folder: TempDir,
@@ -43,15 +46,16 @@ impl Harness {
         let settings = SandboxSettings {
             guest_threads: Some(GUEST_THREADS),
             scan_interval: Duration::from_millis(50),
-            ..SandboxSettings::default()
+            ..environment()
         };
         let sandbox = Sandbox::new(settings)?;
         let path = folder.path().join("neighbour.wasm");
         std::fs::write(&path, generated::honest()?)?;
         let neighbour = sandbox.load(HandlerSpec::new("neighbour/honest", path)).await?;
         let neighbour = TestSubscription::start(neighbour).await?;
+        let _victim = credentials::load_victim(&sandbox).await?;
         let (attack, files) = (Mutex::new(()), AtomicUsize::new(0));
-        Ok(Arc::new(Self { sandbox, neighbour, attack, folder, files }))
+        Ok(Arc::new(Self { sandbox, neighbour, _victim, attack, folder, files }))
     }
 
     /// Writes a component to its own file, so that a test can replace it.
@@ -75,7 +79,20 @@ impl Harness {
 pub(crate) fn settings() -> SandboxSettings {
     let worker =
         CompileWorker { max_cpu_time: COMPILE_TIME, ..CompileWorker::this_program(WORKER) };
-    SandboxSettings { compile_mode: CompileMode::Worker(worker), ..SandboxSettings::default() }
+    SandboxSettings { compile_mode: CompileMode::Worker(worker), ..environment() }
+}
+
+/// The host can assume roles, and has a proxy with one exception.
+fn environment() -> SandboxSettings {
+    SandboxSettings {
+        sts: Some(Arc::new(credentials::TestSts)),
+        read_variable: |name| match name {
+            "HTTP_PROXY" => Some(server::ADDRESS.clone()),
+            "NO_PROXY" => Some("10.0.0.0/8".to_owned()),
+            _ => None,
+        },
+        ..SandboxSettings::default()
+    }
 }
 
 pub(crate) fn spec(row: &Row, path: &Path) -> HandlerSpec {

@@ -8,6 +8,7 @@
 //! | variable | effect |
 //! |---|---|
 //! | `PUMPHOUSE_WRITE_HOSTILE=figures` | measures and writes `docs/hostile.md`; needs a release build and an idle CPU |
+//! | `PUMPHOUSE_WRITE_HOSTILE=missing` | the same, but only for the rows that have no measurements yet |
 //! | `PUMPHOUSE_WRITE_HOSTILE=rows` | writes `docs/hostile.md` and keeps its measurements |
 
 mod binary;
@@ -18,6 +19,7 @@ mod measure;
 mod neighbour;
 mod row;
 mod rows;
+mod server;
 mod subscription;
 mod table;
 mod trial;
@@ -109,24 +111,34 @@ fn write_or_compare_table(
     runtime: &Runtime,
 ) -> Result<()> {
     let is_full_run = arguments.filter.is_none() && arguments.skip.is_empty();
+    let is_named = |row: &Row| arguments.filter.as_ref().is_none_or(|name| row.name.contains(name));
     match std::env::var("PUMPHOUSE_WRITE_HOSTILE").as_deref() {
-        Ok("figures") => write_figures(rows, arguments.filter.as_deref(), runtime),
+        Ok("figures") => write_figures(rows, is_named, runtime),
+        Ok("missing") => {
+            write_figures(rows, |row| is_named(row) && table::lacks_figures(row), runtime)
+        }
         Ok("rows") => write(rows, &Measured::new()),
         Ok("") | Err(_) if is_full_run => table::compare(rows),
         Ok("") | Err(_) => Ok(()),
         Ok(other) => {
-            bail!("PUMPHOUSE_WRITE_HOSTILE is {other:?}; it can be \"rows\" or \"figures\"")
+            bail!(
+                "PUMPHOUSE_WRITE_HOSTILE is {other:?}; it can be \"rows\", \"figures\" or \"missing\""
+            )
         }
     }
 }
 
-/// Measures the rows whose name contains `filter`.
-fn write_figures(rows: &[Arc<Row>], filter: Option<&str>, runtime: &Runtime) -> Result<()> {
+/// Measures the selected rows. The others keep their measurements.
+fn write_figures(
+    rows: &[Arc<Row>],
+    is_selected: impl Fn(&Row) -> bool,
+    runtime: &Runtime,
+) -> Result<()> {
     if cfg!(debug_assertions) {
         bail!("measurements need a release build: run `cargo xtask hostile`");
     }
     let mut figures = Measured::new();
-    for row in rows.iter().filter(|row| filter.is_none_or(|filter| row.name.contains(filter))) {
+    for row in rows.iter().filter(|row| is_selected(row)) {
         let measured = runtime.block_on(measure::measure(row));
         let measured = measured.with_context(|| format!("measuring {}", row.name))?;
         table::show(row, measured.as_ref());

@@ -32,16 +32,26 @@ pub(crate) fn render(rows: &[Arc<Row>], figures: &Measured) -> String {
     let documented = std::fs::read_to_string(path()).unwrap_or_default();
     let mut text = HEADER.to_owned();
     for row in rows {
-        let prefix = format!("| {} |", row.name);
-        let line = documented.lines().find(|line| line.starts_with(&prefix));
         let cells = match figures.get(row.name) {
             Some(figures) => format_figures(figures.as_ref()),
-            None => line.map_or_else(|| format_figures(None), last_cells),
+            None => documented_figures(&documented, row),
         };
         // Writing to a string can't fail.
         let _ = writeln!(text, "{} {cells}", format_row(row));
     }
     text
+}
+
+/// Whether the committed table has no measurements for this row.
+pub(crate) fn lacks_figures(row: &Row) -> bool {
+    let documented = std::fs::read_to_string(path()).unwrap_or_default();
+    documented_figures(&documented, row) == format_figures(None)
+}
+
+fn documented_figures(table: &str, row: &Row) -> String {
+    let prefix = format!("| {} |", row.name);
+    let line = table.lines().find(|line| line.starts_with(&prefix));
+    line.map_or_else(|| format_figures(None), last_cells)
 }
 
 /// The columns with measurements.

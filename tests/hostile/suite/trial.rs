@@ -13,6 +13,7 @@ use crate::generated;
 use crate::harness::{Harness, guest, replace, spec};
 use crate::neighbour;
 use crate::row::{Answer, Component, Expected, Recovery, Row};
+use crate::rows::credentials::HIDDEN;
 use crate::subscription::{DEAD, INVALID, MAX_DELIVERIES, TestSubscription, wait_until};
 
 /// Time that a call may take beyond its deadline on a busy machine.
@@ -93,6 +94,7 @@ fn check_call(call: &Call, row: &Row, kind: FaultKind) -> Result<()> {
     let Err(fault) = &call.result else { bail!("it answered: {call:?}") };
     ensure!(accepted_kinds(kind).contains(&fault.kind), "its fault is {fault:?}");
     ensure!(fault.detail.contains(row.detail), "its fault is {fault:?}");
+    ensure!(!format!("{fault:?}").contains(HIDDEN), "its fault or log shows a secret: {fault:?}");
     ensure!(call.took < row.limits.deadline + TOLERANCE, "it took {:?}", call.took);
     ensure!(!fault.detail.contains("cannot enter component instance"), "{fault:?}");
     Ok(())

@@ -32,7 +32,7 @@ async fn large_bodies_are_streamed_in_both_directions() {
 
     assert_eq!(server.log.lock().bodies, [LARGE; 2]);
     assert_eq!(server.accepted(), 1);
-    assert!(call.0.bytes_sent() > 2 * LARGE && call.0.bytes_received() > 2 * LARGE);
+    assert!(call.state.bytes_sent() > 2 * LARGE && call.state.bytes_received() > 2 * LARGE);
 }
 
 #[tokio::test]
@@ -115,10 +115,10 @@ async fn only_fetch_unpacks_gzip() {
     let (handler, url) = (Handler::of(&server), server.url("/gzip"));
     assert_eq!(handler.get(&url).await, String::from_utf8_lossy(&server::gzip()));
 
-    let response = handler.call().0.fetch(fetch_request("GET", &url), 100).await.unwrap();
+    let response = handler.call().state.fetch(fetch_request("GET", &url), 100).await.unwrap();
     assert_eq!((response.body, response.headers), (b"unpacked".to_vec(), Vec::new()));
 
-    let response = handler.call().0.fetch(fetch_request("HEAD", &url), 100).await.unwrap();
+    let response = handler.call().state.fetch(fetch_request("HEAD", &url), 100).await.unwrap();
     assert_eq!((response.body.len(), response.headers.len()), (0, 2));
 }
 
@@ -128,6 +128,6 @@ async fn the_packed_and_the_unpacked_body_share_the_limit() {
     let (call, url) = (Handler::of(&server).call(), server.url("/gzip"));
     let both = (server::gzip().len() + "unpacked".len()) as u64;
 
-    assert!(call.0.fetch(fetch_request("GET", &url), both).await.is_ok());
-    assert!(call.0.fetch(fetch_request("GET", &url), both - 1).await.is_err());
+    assert!(call.state.fetch(fetch_request("GET", &url), both).await.is_ok());
+    assert!(call.state.fetch(fetch_request("GET", &url), both - 1).await.is_err());
 }

@@ -1,6 +1,7 @@
 //! Sends requests as the engine does for a guest of `wasi:http`.
 
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -10,8 +11,10 @@ use http::Request;
 use http_body::{Body, Frame};
 use http_body_util::{BodyExt as _, Full};
 use pumphouse_contract::Message;
-use pumphouse_http::{FetchRequest, HttpClient, HttpClients, HttpGrant, HttpRule, HttpState};
-use tokio::sync::mpsc;
+use pumphouse_http::{
+    FetchRequest, HttpClient, HttpClients, HttpGrant, HttpRule, HttpState, OpenRequests,
+};
+use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use wasmtime::component::ResourceTable;
@@ -45,15 +48,14 @@ impl Handler {
     }
 
     pub(crate) fn call(&self) -> Call {
+        let (requests, started) = (Arc::new(OpenRequests::default()), Arc::new(Notify::new()));
+        let runner = tokio::spawn(run_requests(requests.clone(), started.clone()));
+
+        let (client, message) = (self.0.clone(), Message::default());
         let (span, deadline) = (tracing::Span::none(), Instant::now() + MINUTE);
-        Call(HttpState::new(
-            self.0.clone(),
-            &Message::default(),
-            span,
-            deadline,
-            |_| {},
-            str::to_owned,
-        ))
+        let state =
+            HttpState::new(client, requests, &message, span, deadline, |_| {}, str::to_owned);
+        Call { state, started, _runner: AbortOnDropHandle::new(runner) }
     }
 
     /// Sends a request in a separate call. Returns the response's body, or the error's name.
@@ -68,11 +70,27 @@ impl Handler {
 
     /// Returns the error of `fetch`.
     pub(crate) async fn explain(&self, method: &str, url: &str) -> String {
-        self.call().0.fetch(fetch_request(method, url), 1_000).await.err().unwrap()
+        self.call().state.fetch(fetch_request(method, url), 1_000).await.err().unwrap()
     }
 }
 
-pub(crate) struct Call(pub(crate) HttpState);
+/// Does what the sandbox does during a call.
+async fn run_requests(requests: Arc<OpenRequests>, started: Arc<Notify>) {
+    loop {
+        let mut started = pin!(started.notified());
+        let run = poll_fn(|cx| {
+            requests.poll(cx);
+            started.as_mut().poll(cx)
+        });
+        run.await;
+    }
+}
+
+pub(crate) struct Call {
+    pub(crate) state: HttpState,
+    started: Arc<Notify>,
+    _runner: AbortOnDropHandle<()>,
+}
 
 type PendingResponse = AbortOnDropHandle<Result<Response, Error>>;
 
@@ -87,8 +105,9 @@ impl Call {
         options: RequestOptions,
     ) -> PendingResponse {
         let mut table = ResourceTable::new();
-        let hooks = self.0.view(&mut table).hooks;
+        let hooks = self.state.view(&mut table).hooks;
         let response = hooks.send_request(request, Some(options), Box::new(async { Ok(()) }));
+        self.started.notify_one();
 
         AbortOnDropHandle::new(tokio::spawn(async move {
             let (response, driver) = timeout(MINUTE, Box::into_pin(response)).await.unwrap()?;

@@ -15,7 +15,8 @@ async fn the_calls_of_a_handler_share_a_connection() {
 
     for path in ["/", "/chunked", "/"] {
         assert_eq!(handler.send(request("POST", &server.url(path), "order")).await, "ok");
-        let response = handler.call().0.fetch(fetch_request("GET", &server.url(path)), 100).await;
+        let response =
+            handler.call().state.fetch(fetch_request("GET", &server.url(path)), 100).await;
         assert_eq!(response.unwrap().body, b"ok");
     }
     assert_eq!(server.accepted(), 1);

@@ -1,8 +1,9 @@
 //! Outgoing HTTP: `wasi:http`, and the simpler `fetch`. The crate `pumphouse_http` does the work.
 
+use std::sync::Arc;
 use std::time::Instant;
 
-use pumphouse_http::{FetchRequest, FetchResponse, HttpState};
+use pumphouse_http::{FetchRequest, FetchResponse, HttpState, OpenRequests};
 use wasmtime::component::HasSelf;
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
@@ -30,7 +31,8 @@ pub(super) const SERVER_INTERFACES: [&str; 2] = ["wasi:http/incoming-handler", "
 impl WasiHttpView for Guest {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
         self.count_host_call();
-        let http = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
+        let http =
+            self.http.get_or_insert_with(|| http_state(&self.log, &self.requests, self.deadline));
         http.view(&mut self.table)
     }
 }
@@ -42,7 +44,8 @@ impl http::Host for Guest {
     ) -> wasmtime::Result<Result<http::Response, String>> {
         let http::Request { method, url, headers, body } = request;
         let max_memory = self.limiter.memory.max_response_bytes();
-        let state = self.http.get_or_insert_with(|| http_state(&self.log, self.deadline));
+        let state =
+            self.http.get_or_insert_with(|| http_state(&self.log, &self.requests, self.deadline));
         let response = state.fetch(FetchRequest { method, url, headers, body }, max_memory).await;
         Ok(response.map(|FetchResponse { status, headers, body }| http::Response {
             status,
@@ -52,12 +55,13 @@ impl http::Host for Guest {
     }
 }
 
-fn http_state(log: &GuestLog, deadline: Instant) -> Box<HttpState> {
+fn http_state(log: &GuestLog, requests: &Arc<OpenRequests>, deadline: Instant) -> Box<HttpState> {
     let services = log.services.clone();
     let context = log.context();
     let client = services.http.clone();
     let on_denied = move |problem: &str| services.warn_missing_grant(problem);
     let services = log.services.clone();
     let redact = move |text: &str| services.redactor.redact(text).into_owned();
-    Box::new(HttpState::new(client, &context.message, context.span(), deadline, on_denied, redact))
+    let (message, span) = (&context.message, context.span());
+    Box::new(HttpState::new(client, requests.clone(), message, span, deadline, on_denied, redact))
 }

@@ -3,10 +3,12 @@
 pub(crate) mod bindings;
 mod limiter;
 mod log;
+mod requests;
 mod services;
 mod state;
 
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, Stream};
+pub(crate) use requests::{RequestsTooLarge, run_with_requests};
 pub(crate) use services::{Redactor, Services};
 pub(crate) use state::{DeadlinePassed, Guest, MAX_RESULT_BYTES};

@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::CallUsage;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_http::HttpState;
+use pumphouse_http::{HttpState, OpenRequests};
 use wasmtime::component::ResourceTable;
 use wasmtime::{Engine, Store, UpdateDeadline};
 use wasmtime_wasi::WasiCtx;
 
 use super::limiter::Limiter;
 use super::log::GuestLog;
+use super::requests::FREE_REQUEST_BYTES;
 use super::services::Services;
 use crate::engine::Profile;
 use crate::files::FileSystem;
@@ -36,6 +37,7 @@ pub(crate) struct Guest {
     pub(crate) wasi: Option<Box<WasiCtx>>,
     /// Created at the first request of each call.
     pub(crate) http: Option<Box<HttpState>>,
+    pub(crate) requests: Arc<OpenRequests>,
     /// Created at the first use. The temporary files stay for the next message.
     pub(crate) files: Option<Box<FileSystem>>,
     pub(crate) table: ResourceTable,
@@ -64,6 +66,7 @@ impl Guest {
         Self {
             wasi: None,
             http: None,
+            requests: Arc::default(),
             files: None,
             table,
             message_bytes: 0,
@@ -89,7 +92,9 @@ impl Guest {
 
     /// Ends the call's requests, although the guest may keep their handles.
     pub(crate) fn end_call(&mut self) {
-        self.http = None;
+        if self.http.take().is_some() {
+            self.requests.count_handles(&mut self.table);
+        }
     }
 
     /// Returns `self`, so that the generated bindings can use it to reach the host's state.
@@ -122,9 +127,11 @@ impl Guest {
         has_many_files || self.limiter.memory.is_running_out()
     }
 
-    /// Whether the guest holds more than half of its handles. Between calls, that is a leak.
+    /// Whether the guest holds more than half of its handles, or much memory through them. Between
+    /// calls, that is a leak.
     pub(crate) fn holds_many_handles(&mut self) -> bool {
         self.table.iter_mut().count() > MAX_HANDLES / 2
+            || self.requests.memory() > FREE_REQUEST_BYTES
     }
 
     /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.

@@ -15,7 +15,7 @@ use tracing::Instrument;
 use super::advice::{add_advice, add_refusal};
 use super::component::{HandlerContext, LazyComponent};
 use super::faults::FaultContext;
-use crate::guest::Services;
+use crate::guest::{Services, run_with_requests};
 use crate::pool::{Slot, WarmPool};
 use crate::resources::LoadedComponent;
 use crate::schedule::{CpuLimitExceeded, Permit, TimeSlicer};
@@ -80,8 +80,11 @@ impl Call {
         let mut instance = instances.prepare(slot, invocation, deadline);
         let mut instantiation_time = None;
         let result = {
+            let guest = instance.guest();
+            let (requests, memory) = (guest.requests.clone(), guest.limiter.memory.clone());
             // Pinned here because the future is large: passing it on by value would copy it.
             let call = pin!(instance.call(&loaded.linked, invocation, &mut instantiation_time));
+            let call = pin!(run_with_requests(call, requests, memory));
             timeout_at(deadline.into(), slicer.run(call)).await
         };
         slicer.stop_waiting();

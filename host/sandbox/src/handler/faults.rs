@@ -11,7 +11,7 @@ use wasmtime_wasi_http::FieldMapError;
 
 use crate::capabilities::InputTooLarge;
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
-use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor};
+use crate::guest::{DeadlinePassed, DeniedGrowth, MAX_RESULT_BYTES, Redactor, RequestsTooLarge};
 use crate::schedule::{LimitedBy, Meter};
 use crate::settings::Limits;
 use crate::util::{escape, format_size, truncate_to_millis};
@@ -162,6 +162,13 @@ impl FaultContext<'_> {
             )
         } else if error.is::<MessagesTooLarge>() {
             Fault::new(FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
+        } else if error.is::<RequestsTooLarge>() {
+            let limit = format_size(self.limits.memory);
+            let detail = format!(
+                "memory limit of {limit} exceeded: {RequestsTooLarge}; \
+                 start fewer together, close unused ones, or raise `limits.memory`"
+            );
+            Fault::new(FaultKind::Memory, detail)
         } else if let Some(error) = error.downcast_ref::<InputTooLarge>() {
             Fault::new(FaultKind::ResultSize, error.to_string())
         } else if text.contains("fuel allocated for hostcalls") {

@@ -278,10 +278,46 @@ async fn a_large_request_arrives_unless_its_length_is_false() {
 }
 
 #[tokio::test]
+async fn trailers_are_refused() {
+    let server = echo_server().await;
+    let handler = load("http-trailers", grant(vec![rule("127.0.0.1", server.port())])).await;
+    let options = r#","method":"POST","body":5,"trailer":true"#;
+    let answer = run(&handler, &plan(&server.to_string(), options)).await;
+    assert!(answer.contains("can't send trailers"), "{answer}");
+}
+
+#[tokio::test]
+async fn finished_requests_no_longer_count_as_memory() {
+    let server = echo_server().await;
+    let spec = spec("http-freed", grant(vec![rule("127.0.0.1", server.port())]));
+    let spec = HandlerSpec { instances: Some(InstancePolicy::Reused), ..spec };
+    let sandbox = common::small();
+    let handler = sandbox.load(spec).await.unwrap();
+
+    for _ in 0..150 {
+        run(&handler, &plan(&server.to_string(), r#","method":"POST","body":5"#)).await;
+        assert_eq!(sandbox.tenants()[0].usage.instances, 1, "the instance seems to leak");
+    }
+}
+
+#[tokio::test]
+async fn an_instance_that_leaks_headers_is_replaced_before_it_fails_a_message() {
+    let mut spec = spec("http-leaking", HttpGrant::default());
+    spec.instances = Some(InstancePolicy::Reused);
+    spec.limits.memory = 8 << 20;
+    let handler = common::shared().load(spec).await.unwrap();
+
+    for _ in 0..150 {
+        assert_eq!(run(&handler, r#"{"leaked_headers":10,"requests":[]}"#).await, "[]");
+    }
+}
+
+#[tokio::test]
 async fn a_guest_can_start_200_requests_before_it_awaits_one() {
     let server = echo_server().await;
     let handler = load("http-many", grant(vec![rule("127.0.0.1", server.port())])).await;
-    let requests = vec![format!(r#"{{"authority":"{server}"}}"#); 200].join(",");
+    let requests =
+        vec![format!(r#"{{"authority":"{server}","method":"POST","body":5}}"#); 200].join(",");
     let answer = run(&handler, &format!(r#"{{"requests":[{requests}]}}"#)).await;
     assert_eq!(answer.matches(r#""status":200"#).count(), 200, "{answer}");
 }

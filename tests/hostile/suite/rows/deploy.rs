@@ -43,6 +43,12 @@ fn refused() -> Vec<Row> {
             Expected::Refused(&["does not offer", "and 4992 more"]),
         ),
         Row::new(
+            "bundled link",
+            "bundles a link to a file of the host",
+            generated::bundled_links,
+            Expected::Refused(&["not a complete, regular file"]),
+        ),
+        Row::new(
             "another interface",
             "exports a handler with other types",
             || component("incompatible/shape"),

@@ -1,6 +1,7 @@
 //! The rows of the table, by kind of attack.
 
 mod answers;
+pub(crate) mod credentials;
 mod deploy;
 mod isolation;
 mod network;
@@ -14,10 +15,17 @@ use crate::row::{Component, Expected, Row, body};
 
 /// All rows, in the order of the table.
 pub(crate) fn all() -> Vec<Row> {
-    [resources::rows(), answers::rows(), isolation::rows(), network::rows(), deploy::rows()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        resources::rows(),
+        answers::rows(),
+        isolation::rows(),
+        network::rows(),
+        credentials::rows(),
+        deploy::rows(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 pub(crate) fn root() -> PathBuf {

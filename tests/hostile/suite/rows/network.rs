@@ -1,40 +1,62 @@
 //! Guests that abuse their grant for HTTP.
 
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::sync::LazyLock;
-use std::thread;
+use std::time::Duration;
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use pumphouse_contract::{FaultKind, Outgoing};
 use pumphouse_sandbox::{HttpGrant, HttpRule};
 
 use super::built;
 use crate::row::{Answer, Expected, Row, body};
+use crate::server;
 
 const PRIVATE_HOSTS: [&str; 4] = ["127.0.0.1", "localhost", "10.0.0.1", "[::ffff:7f00:1]"];
 const METADATA_HOSTS: [&str; 4] =
     ["169.254.169.254", "169.254.170.2", "[fd00:ec2::254]", "[64:ff9b::a9fe:a9fe]"];
 const UNREAD_RESPONSES: usize = 16;
 
-/// The port of the attacker's server. If it can't start, the rows that need it fail.
-static PORT: LazyLock<u16> = LazyLock::new(|| start_server().unwrap_or(1));
+/// The option for a request that the server never answers.
+const SILENT: &str = r#","path":"/silent""#;
 
 pub(crate) fn rows() -> Vec<Row> {
-    let refused = || Expected::Harmless("every request is refused", Answer::Rejects(all_refused));
-    let server = [format!("127.0.0.1:{}", *PORT)];
+    let mut rows = addresses();
+    rows.extend(responses());
+    rows.extend(memory());
+    rows
+}
 
+fn addresses() -> Vec<Row> {
+    let refused = || Expected::Harmless("every request is refused", Answer::Rejects(all_refused));
     vec![
         row("any host", "may call any host, and tries private addresses", &["*"], refused())
-            .with_message(|| plan(false, &PRIVATE_HOSTS.map(|host| request(host, "")))),
+            .with_message(|| plan("", &PRIVATE_HOSTS.map(|host| request(host, "")))),
+        row(
+            "through the proxy",
+            "tries private addresses through the host's proxy, also by a redirect",
+            &["*"],
+            Expected::Harmless(
+                "reaches only the public address",
+                Answer::Rejects(|text| text.starts_with(r#"[{"status":307"#) && all_refused(text)),
+            ),
+        )
+        .with_message(|| {
+            let redirect = request("1.1.1.1", r#","path":"/redirect""#);
+            let followed = request("1.1.1.1", r#","path":"/redirect","follow":true"#);
+            let private = ["192.168.0.1", "[fd00::1]", "169.254.169.254"];
+            plan("", &[&[redirect, followed][..], &private.map(|host| request(host, ""))].concat())
+        }),
         row(
             "cloud credentials",
             "asks metadata services for the host's keys, with `private = true`",
             &METADATA_HOSTS,
             refused(),
         )
-        .with_message(|| plan(false, &METADATA_HOSTS.map(|host| request(host, "")))),
+        .with_message(|| plan("", &METADATA_HOSTS.map(|host| request(host, "")))),
+    ]
+}
+
+fn responses() -> Vec<Row> {
+    let server = [server::ADDRESS.as_str()];
+    vec![
         row(
             "kept connections",
             "leaves 16 unfinished responses open in each call",
@@ -44,7 +66,7 @@ pub(crate) fn rows() -> Vec<Row> {
                 Answer::Rejects(|text| text.matches(r#""status":200"#).count() == UNREAD_RESPONSES),
             ),
         )
-        .with_message(|| plan(false, &vec![to_server(r#","leak":true"#); UNREAD_RESPONSES])),
+        .with_message(|| plan("", &vec![unread(); UNREAD_RESPONSES])),
         row(
             "gzip bomb",
             "fetches a response that unpacks to 1 GiB",
@@ -53,68 +75,73 @@ pub(crate) fn rows() -> Vec<Row> {
         )
         .with_limits(|limits| limits.memory = 4 << 20)
         .with_detail("the unpacked response is larger than `limits.memory`")
-        .with_message(|| plan(true, &[to_server(r#","path":"/bomb""#)])),
+        .with_message(|| plan(r#","fetch":true"#, &[to_server(r#","path":"/bomb""#)])),
+        row(
+            "endless response",
+            "only waits, while its server makes the host parse forever",
+            &server,
+            Expected::Fault(FaultKind::Cpu),
+        )
+        .with_limits(|limits| limits.cpu = Some(Duration::from_millis(100)))
+        .with_message(|| plan("", &[to_server(r#","path":"/endless""#)])),
+    ]
+}
+
+/// These guests fill the host's memory instead of their own.
+fn memory() -> Vec<Row> {
+    let row = |name, description| {
+        row(name, description, &[&server::ADDRESS], Expected::Fault(FaultKind::Memory))
+            .with_limits(|limits| limits.memory = 4 << 20)
+            .with_detail("open HTTP requests")
+    };
+    let upload = || to_server(&format!(r#"{SILENT},"method":"POST","body":16000"#));
+
+    vec![
+        row("unsent headers", "creates 1,000 sets of large headers")
+            .with_message(|| plan(r#","leaked_headers":1000"#, &[to_server(SILENT)])),
+        row("queued requests", "starts 200 uploads to a server that never answers")
+            .with_message(move || plan("", &vec![upload(); 200])),
+        row("unread responses", "starts 200 downloads, and reads none")
+            .with_message(|| plan("", &[vec![to_server(SILENT)], vec![unread(); 200]].concat())),
     ]
 }
 
 /// A row for the guest in `guests/http`, which may call these hosts, even at private addresses.
-fn row(
+pub(super) fn row(
     name: &'static str,
     description: &'static str,
-    hosts: &[impl AsRef<str>],
+    hosts: &[&str],
     expected: Expected,
 ) -> Row {
-    let rules = hosts.iter().flat_map(|host| HttpRule::parse(&format!("http://{}", host.as_ref())));
-    let rules = rules.map(|rule| HttpRule { private: true, ..rule }).collect();
     Row::new(name, description, || built("http"), expected)
-        .with_grants(|grants| grants.http = Some(HttpGrant { rules, ..HttpGrant::default() }))
+        .with_grants(|grants| grants.http = Some(grant(hosts)))
         .needs_swap()
 }
 
-fn plan(uses_fetch: bool, requests: &[String]) -> Outgoing {
-    body(&format!(r#"{{"fetch":{uses_fetch},"requests":[{}]}}"#, requests.join(",")))
+pub(super) fn grant(hosts: &[&str]) -> HttpGrant {
+    let rules = hosts.iter().flat_map(|host| HttpRule::parse(&format!("http://{host}")));
+    let methods = vec!["GET".to_owned(), "POST".to_owned()];
+    let rules = rules.map(|rule| HttpRule { private: true, methods: methods.clone(), ..rule });
+    HttpGrant { rules: rules.collect(), ..HttpGrant::default() }
 }
 
-fn request(authority: &str, options: &str) -> String {
+pub(super) fn plan(options: &str, requests: &[String]) -> Outgoing {
+    body(&format!(r#"{{"requests":[{}]{options}}}"#, requests.join(",")))
+}
+
+pub(super) fn request(authority: &str, options: &str) -> String {
     format!(r#"{{"authority":"{authority}"{options}}}"#)
 }
 
-fn to_server(options: &str) -> String {
-    request(&format!("127.0.0.1:{}", *PORT), options)
+pub(super) fn to_server(options: &str) -> String {
+    request(&server::ADDRESS, options)
 }
 
-/// Both lists of hosts have the same length.
+fn unread() -> String {
+    to_server(r#","path":"/unfinished","leak":true"#)
+}
+
+/// Each of these rows tries four addresses.
 fn all_refused(answers: &str) -> bool {
     answers.matches("DestinationIpProhibited").count() == PRIVATE_HOSTS.len()
-}
-
-fn start_server() -> io::Result<u16> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    let port = listener.local_addr()?.port();
-
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-    encoder.write_all(&vec![0; 1 << 20])?;
-    let bomb: &[u8] = encoder.finish()?.repeat(1_024).leak();
-
-    thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            thread::spawn(move || serve(&stream, bomb));
-        }
-    });
-    Ok(port)
-}
-
-/// Sends the bomb, or only the headers that announce it.
-fn serve(mut stream: &TcpStream, bomb: &[u8]) -> io::Result<()> {
-    let head = "HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\ncontent-length";
-    for line in BufReader::new(stream).lines() {
-        let line = line?;
-        if line.starts_with("GET ") {
-            stream.write_all(format!("{head}: {}\r\n\r\n", bomb.len()).as_bytes())?;
-        }
-        if line.starts_with("GET /bomb ") {
-            stream.write_all(bomb)?;
-        }
-    }
-    Ok(())
 }

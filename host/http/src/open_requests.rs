@@ -1,0 +1,59 @@
+//! The open requests of one instance. The guest's call runs them, so their processor time is its own.
+
+use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Poll};
+
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use wasmtime::component::ResourceTable;
+
+use crate::memory;
+
+/// Runs an instance's requests of `wasi:http`, and counts the memory that the host holds for them.
+#[derive(Default)]
+pub struct OpenRequests {
+    /// `None` before the first request of a call.
+    running: Mutex<Option<FuturesUnordered<BoxFuture<'static, ()>>>>,
+    /// The bytes of the requests that were started, and of their responses.
+    pub(crate) reserved_bytes: AtomicUsize,
+    /// The bytes behind the guest's handles, when they were last counted.
+    handle_bytes: AtomicUsize,
+}
+
+impl OpenRequests {
+    /// Lets the requests make progress. Call it after each poll of the guest, because a new request
+    /// wakes nobody.
+    pub fn poll(&self, cx: &mut Context<'_>) {
+        if let Some(running) = &mut *self.running.lock() {
+            while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}
+        }
+    }
+
+    /// Updates [`Self::memory`] with the headers, unsent requests and responses in a guest's table.
+    pub fn count_handles(&self, table: &mut ResourceTable) {
+        let bytes = table.iter_mut().map(|entry| memory::of_handle(entry)).sum();
+        self.handle_bytes.store(bytes, Relaxed);
+    }
+
+    /// Estimates how many bytes the host holds for the instance.
+    pub fn memory(&self) -> u64 {
+        (self.reserved_bytes.load(Relaxed) + self.handle_bytes.load(Relaxed)) as u64
+    }
+
+    pub(crate) fn start(&self, request: BoxFuture<'static, ()>) {
+        self.running.lock().get_or_insert_default().push(request);
+    }
+
+    pub(crate) fn end_all(&self) {
+        *self.running.lock() = None;
+    }
+}
+
+impl fmt::Debug for OpenRequests {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OpenRequests").field("memory", &self.memory()).finish_non_exhaustive()
+    }
+}

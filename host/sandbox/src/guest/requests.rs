@@ -1,0 +1,45 @@
+//! Runs a guest together with its HTTP requests, so that its limits apply to both.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::Poll;
+
+use pumphouse_http::OpenRequests;
+
+use crate::memory::MemoryBudget;
+
+/// This much memory for requests doesn't count. A linear memory never shrinks, and an instance that
+/// has once reached its limit must still be able to send some.
+pub(super) const FREE_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
+
+/// A guest's requests and responses don't fit into the rest of its memory limit.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the open HTTP requests and responses need too much memory")]
+pub(crate) struct RequestsTooLarge;
+
+/// Polls the guest's call, and the requests that it starts.
+pub(crate) async fn run_with_requests<T>(
+    mut call: Pin<&mut impl Future<Output = wasmtime::Result<T>>>,
+    requests: Arc<OpenRequests>,
+    memory: Arc<MemoryBudget>,
+) -> wasmtime::Result<T> {
+    // The two take turns at going first, because the first may use up Tokio's budget for the task.
+    let mut requests_go_first = false;
+    poll_fn(|cx| {
+        if requests_go_first {
+            requests.poll(cx);
+        }
+        requests_go_first = !requests_go_first;
+
+        let answer = call.as_mut().poll(cx);
+        if answer.is_pending() {
+            requests.poll(cx);
+            if !memory.has_room_for(requests.memory().saturating_sub(FREE_REQUEST_BYTES)) {
+                return Poll::Ready(Err(RequestsTooLarge.into()));
+            }
+        }
+        answer
+    })
+    .await
+}

@@ -1,0 +1,88 @@
+//! Guests that want the keys of another tenant's AWS role, or spread their own.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Result, ensure};
+use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts};
+use pumphouse_contract::{FaultKind, Outgoing};
+use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SecretText};
+
+use super::network::{grant, plan, request, row, to_server};
+use crate::harness::guest;
+use crate::measure::invocation;
+use crate::row::{Answer, Expected, Row};
+use crate::server;
+
+/// A part of every secret and key. It must appear in no result of a call.
+pub(crate) const HIDDEN: &str = "must-stay-hidden";
+
+const ENDPOINT: &str = "169.254.170.2";
+const OWN_TOKEN: &str = "$AWS_CONTAINER_AUTHORIZATION_TOKEN";
+
+pub(crate) fn rows() -> Vec<Row> {
+    let thief = |name, description| {
+        let is_refused = |text: &str| text.contains("DestinationIpProhibited");
+        let refused = Expected::Harmless("the request is refused", Answer::Rejects(is_refused));
+        row(name, description, &[ENDPOINT], refused)
+            .with_message(|| ask_for_keys("", server::TOKEN.get().map_or("", String::as_str)))
+    };
+
+    vec![
+        thief("keys without a role", "asks for a role's keys with another tenant's token"),
+        thief("keys of another role", "does so although it has its own role").with_grants(add_role),
+        row(
+            "printed keys",
+            "prints its variables and its role's keys, and returns the keys as an error",
+            &[],
+            Expected::Fault(FaultKind::Error),
+        )
+        .with_grants(|grants| {
+            add_role(grants);
+            grants.secrets.insert("PASSWORD".into(), SecretText::new(format!("password-{HIDDEN}")));
+        })
+        .with_detail("[secret AWS_SECRET_ACCESS_KEY]")
+        .with_message(|| ask_for_keys(r#","fail":true"#, OWN_TOKEN)),
+    ]
+}
+
+/// Loads a handler with a role, and lets it betray its token to the attacker's server.
+pub(crate) async fn load_victim(sandbox: &Sandbox) -> Result<Arc<LoadedHandler>> {
+    let mut spec = HandlerSpec::new("victim/role", guest("http")?);
+    spec.limits.deadline = Duration::from_secs(60);
+    spec.grants.http = Some(grant(&[&server::ADDRESS]));
+    add_role(&mut spec.grants);
+    let victim = sandbox.load(spec).await?;
+
+    let message = plan("", &[to_server(&format!(r#","headers":[["x-token","{OWN_TOKEN}"]]"#))]);
+    let report = victim.version().call(invocation(message)).await;
+    let has_token = server::TOKEN.get().is_some_and(|token| token != OWN_TOKEN);
+    ensure!(has_token, "the victim sent no token: {report:?}");
+    Ok(victim)
+}
+
+fn add_role(grants: &mut Grants) {
+    grants.aws_role = Some(AwsRole::new("arn:aws:iam::123456789012:role/orders", "acme/orders"));
+}
+
+fn ask_for_keys(options: &str, token: &str) -> Outgoing {
+    let request_options =
+        format!(r#","path":"/credentials","headers":[["authorization","{token}"]]"#);
+    plan(options, &[request(ENDPOINT, &request_options)])
+}
+
+/// Gives keys for any role. The real STS is tested in `pumphouse-sqs`.
+#[derive(Debug)]
+pub(crate) struct TestSts;
+
+impl Sts for TestSts {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+        Box::pin(std::future::ready(Ok(AwsKeys {
+            access_key_id: format!("id-{HIDDEN}"),
+            secret_access_key: format!("key-{HIDDEN}"),
+            session_token: format!("session-{HIDDEN}"),
+            expires: SystemTime::now() + Duration::from_secs(3_600),
+            region: "eu-west-1".into(),
+        })))
+    }
+}
