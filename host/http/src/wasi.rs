@@ -9,7 +9,10 @@ use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, Resource, ResourceTable};
-use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
+use wasmtime_wasi_http::p2::bindings::http::outgoing_handler::Host as _;
+use wasmtime_wasi_http::p2::bindings::http::types::{
+    ErrorCode, FutureIncomingResponse, OutgoingRequest,
+};
 use wasmtime_wasi_http::{
     Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks, WasiHttpView,
 };
@@ -26,8 +29,9 @@ use crate::unsent;
 /// The library has no hook for new handles, so the host counts them after this many of its calls.
 const CALLS_BETWEEN_COUNTS: u64 = 32;
 
-/// The interface, with the library's version.
+/// The interfaces, with the library's version.
 const TYPES: &str = "wasi:http/types@0.2.12";
+const OUTGOING_HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
 
 /// The state of outgoing HTTP in one call. Dropping it ends the call's requests, even if the guest
 /// still has their handles.
@@ -170,8 +174,27 @@ pub fn add_to_linker<T: WasiHttpView + 'static>(linker: &mut Linker<T>) -> wasmt
     let mut types = linker.instance(TYPES)?;
     types.func_wrap("http-error-code", error_code)?;
     unsent::add_limits(&mut types)?;
+    linker.instance(OUTGOING_HANDLER)?.func_wrap("handle", handle)?;
     linker.allow_shadowing(false);
     Ok(())
+}
+
+/// Replaces the library's function, which takes the options from the guest but never frees them.
+fn handle<T: WasiHttpView>(
+    mut store: StoreContextMut<'_, T>,
+    (request, options): (Resource<OutgoingRequest>, Option<Resource<RequestOptions>>),
+) -> wasmtime::Result<(Result<Resource<FutureIncomingResponse>, ErrorCode>,)> {
+    let mut view = store.data_mut().http();
+    let borrowed = options.as_ref().map(|options| Resource::new_borrow(options.rep()));
+    let result = view.handle(request, borrowed);
+    if let Some(options) = options {
+        view.table.delete(options)?;
+    }
+
+    match result {
+        Ok(response) => Ok((Ok(response),)),
+        Err(error) => Ok((Err(error.downcast()?),)),
+    }
 }
 
 type IoError = wasmtime_wasi::p2::bindings::io::error::Error;
