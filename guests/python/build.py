@@ -9,7 +9,7 @@ if sys.version_info < (3, 10):
     sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
 sys.dont_write_bytecode = True
 
-from builder import BuildError, libraries, lock, snapshot, sources, tools, vendored
+from builder import BuildError, libraries, snapshot, sources, tools, vendored
 
 
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
@@ -32,7 +32,6 @@ if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     project, work, tools_folder = map(Path, sys.argv[1:4])
     try:
-        with lock(work / "lock"):
-            build(project, work, tools_folder, sys.argv[4] if len(sys.argv) > 4 else None)
+        build(project, work, tools_folder, sys.argv[4] if len(sys.argv) > 4 else None)
     except (BuildError, OSError) as error:
         sys.exit(f"error: {error}")

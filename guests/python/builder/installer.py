@@ -29,6 +29,8 @@ class Installer:
         """Returns the lines of a requirements file that pins every package."""
         options = ["--no-header", "--no-annotate", "--emit-index-url", "--emit-find-links", *PLATFORM]
         result = self.run(["compile", "--python-version", PYTHON_VERSION, *options, *files, "-"], extra)
+        if result.returncode != 0 and "non-package mode" in result.stderr:
+            raise BuildError("only Poetry can read this pyproject.toml; run `poetry export --output requirements.txt`")
         if result.returncode != 0:
             raise BuildError(f"can't choose packages for Python {PYTHON_VERSION}:\n{result.stderr.strip()}")
 

@@ -46,6 +46,8 @@ impl Built {
 
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
+    let _lock = project.lock()?;
+
     let Built { mut component, files } = match project.language {
         Language::Python => python::build(&project),
         Language::JavaScript => javascript::build(&project),

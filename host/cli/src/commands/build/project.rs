@@ -1,6 +1,6 @@
 //! A project's folder: its language, its own files, and the places where a build keeps things.
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
@@ -69,6 +69,14 @@ impl Project {
         Ok(Self { name: name.into_owned(), folder, language, entry })
     }
 
+    /// Makes other builds of this project wait until the result is dropped. They would overwrite
+    /// this build's intermediate results.
+    pub(super) fn lock(&self) -> Result<File> {
+        File::open(&self.folder)
+            .and_then(|folder| folder.lock().map(|()| folder))
+            .with_context(|| format!("can't lock {}", self.folder.display()))
+    }
+
     /// Creates the folder for this project's intermediate results. Git ignores it.
     pub(super) fn work_folder(&self) -> Result<PathBuf> {
         let folder = self.folder.join(WORK_FOLDER);
@@ -100,10 +108,7 @@ impl Project {
         walk.standard_filters(false).git_ignore(true);
         walk.parents(is_in_repository).require_git(is_in_repository);
 
-        // A configuration that Git ignores may name a secret that it doesn't.
-        let mut all_files = WalkBuilder::new(&self.folder);
-        all_files.standard_filters(false).filter_entry(should_bundle);
-        let host_paths = host_files::find(all_files.build())?;
+        let host_paths = host_files::named_in(&self.folder)?;
         walk.filter_entry(move |entry| should_bundle(entry) && !host_paths.contains(entry.path()));
 
         let mut files = Vec::new();
@@ -143,7 +148,7 @@ fn should_bundle(entry: &DirEntry) -> bool {
         let is_installed = name == "node_modules" || path.join("pyvenv.cfg").exists();
         return !is_reserved && !is_installed && name != "__pycache__";
     }
-    !name.ends_with(".wasm")
+    !host_files::is_configuration(&name) && !name.ends_with(".wasm")
 }
 
 #[cfg(test)]
@@ -173,7 +178,7 @@ mod tests {
             fs::write(path, text).unwrap();
         };
 
-        let own = ["handler.py", "mail/state/order.html", "settings.toml"];
+        let own = ["handler.py", "mail/state/order.html"];
         let others = [
             ".env",
             "key.pem",
@@ -181,8 +186,6 @@ mod tests {
             "secrets/token",
             "google.json",
             "state/admin.token",
-            "deploy/token",
-            "deploy/state/admin.token",
             "orders.wasm",
             "venv/pyvenv.cfg",
             "node_modules/a/index.js",
@@ -194,10 +197,6 @@ mod tests {
         let configuration = "host.admin.token = { file = './secrets/token' }\n\
                              pubsub.credentials_file = 'google.json'";
         write(project.join("pumphouse.toml"), configuration);
-        write(
-            project.join("deploy/prod.toml"),
-            "[tenants.a.handlers.b.grants.secrets.c]\nfile = 'token'",
-        );
         std::os::unix::fs::symlink(".env", project.join("link")).unwrap();
 
         let mut files = Project::open(&project, None).unwrap().own_files().unwrap();
