@@ -4,9 +4,12 @@ import asyncio
 import os
 import threading
 import time
-from contextlib import contextmanager
+import weakref
+from contextlib import ExitStack, contextmanager
 
+import sample_date
 import sample_plain
+import sample_time
 from pumphouse import Ack, FetchError, fetch
 
 LARGE = bytes(range(256)) * 12_000
@@ -53,6 +56,12 @@ def files():
 def snapshot():
     assert sample_plain.IS_FROM_SNAPSHOT
     assert time.monotonic() >= sample_plain.STARTED
+    assert weakref.finalize(sample_plain, print).alive
+
+
+def clock():
+    instance_started = time.time() - time.monotonic()
+    assert min(sample_date.IMPORTED, sample_time.IMPORTED) > instance_started - 1
 
 
 def lambda_results():
@@ -124,6 +133,41 @@ def network_errors():
         ssl.create_default_context().load_cert_chain("key.pem")
     with raises(OSError, "only HTTP"):
         smtplib.SMTP("example.com")
+
+
+def handles_are_returned():
+    import gc
+    from urllib.request import urlopen
+
+    from wit_world.imports.wasi_http_types import Fields
+
+    url = f"http://{os.environ['SERVER']}"
+
+    def fail(text, request, *args, **kwargs):
+        with raises(OSError, text):
+            request(*args, **kwargs).read()
+
+    steps = [
+        lambda: urlopen(f"{url}/echo", b"text", timeout=60).read(),
+        lambda: urlopen(f"{url}/cookies", timeout=60),
+        lambda: fail("timed out", urlopen, f"{url}/never", timeout=0.001),
+        lambda: fail("incomplete", urlopen, f"{url}/incomplete", timeout=60),
+        lambda: fail("not granted", urlopen, "https://example.com", bytes(200_000), timeout=60),
+        lambda: fetch(f"{url}/echo", body=b"text", timeout=60),
+        lambda: fail("", fetch, f"{url}/never", timeout=0.001),
+        lambda: time.sleep(0.001),
+        lambda: asyncio.run(asyncio.sleep(0.001)),
+    ]
+
+    # An instance has 1,024 handles. With few of them left, a leak shows after a few requests.
+    with ExitStack() as undo:
+        for _ in range(1000):
+            undo.enter_context(Fields())
+        gc.disable()
+        undo.callback(gc.enable)
+
+        for step in steps * 30:
+            step()
 
 
 def our_fetch():

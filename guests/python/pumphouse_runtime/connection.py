@@ -4,6 +4,7 @@ The host owns the real connections. No method blocks: callers wait for `exchange
 """
 
 import errno
+import functools
 from http import HTTPStatus
 
 from .exchange import CONNECTION_HEADERS, Exchange
@@ -108,10 +109,7 @@ class Connection:
         if method == "CONNECT" or not path.startswith("/"):
             raise unsupported(NO_PROXIES)
 
-        headers = []
-        for line in lines:
-            name, _, value = line.partition(b":")
-            headers.append((name.decode("latin-1").lower(), value.strip()))
+        headers = list(map(parse_header, lines))
         by_name = dict(headers)
         if "upgrade" in by_name:
             raise unsupported("a handler can't upgrade a connection, for example to a WebSocket")
@@ -201,6 +199,12 @@ class Connection:
 
         self._has_head, self._bytes_to_receive = True, length
         return b"\r\n".join(lines) + b"\r\n\r\n"
+
+
+@functools.lru_cache(64)
+def parse_header(line: bytes) -> tuple[str, bytes]:
+    name, _, value = line.partition(b":")
+    return name.decode("latin-1").lower(), value.strip()
 
 
 def normalize(host: str | bytes) -> str:

@@ -20,7 +20,7 @@ SCHEMES = {"http": http.Scheme_Http(), "https": http.Scheme_Https()}
 #: False while the build makes the snapshot.
 is_host_available = False
 
-#: Keeps the garbage collector away. It would drop handles in any order, and the host requires children first.
+#: Nothing else drops their handles. The host requires children first.
 _open: set["Exchange"] = set()
 
 
@@ -93,8 +93,10 @@ class Exchange:
                 drop(self._output)
                 body, self._output, self._request_body = self._request_body, None, None
                 http.OutgoingBody.finish(body, None)
-        except Err:
+        except Err as error:
             # The request has failed, or the server has answered early. The response says which.
+            if isinstance(error.value, streams.StreamError_LastOperationFailed):
+                drop(error.value.value)
             drop(self._output, self._request_body)
             self._output = self._request_body = None
 
@@ -124,6 +126,7 @@ class Exchange:
                 self.close()
                 return b""
             code = http.http_error_code(error.value.value)
+            drop(error.value.value)
             raise self._fail(code or http.ErrorCode_HttpResponseIncomplete()) from None
 
     def subscribe(self) -> poll.Pollable:

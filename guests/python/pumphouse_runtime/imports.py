@@ -26,7 +26,7 @@ class Package:
     dependencies: set[str] = field(default_factory=set)
     #: The environment variables that it read. None of them was set.
     variables: set[str] = field(default_factory=set)
-    #: Whether it used something that differs between instances, such as random numbers.
+    #: Whether it used something that differs between instances, such as random numbers or the time.
     depends_on_instance: bool = False
 
 

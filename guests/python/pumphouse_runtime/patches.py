@@ -1,9 +1,6 @@
-"""Changes to libraries, mostly HTTP clients, applied when they are imported."""
+"""Changes that libraries need in a handler, applied when they are imported."""
 
 import asyncio
-import functools
-import os
-import urllib.parse
 
 from .connection import Connection
 from .env_file import patch_dotenv
@@ -23,42 +20,6 @@ def patch_urllib(request):
             raise
 
     request.AbstractHTTPHandler.do_open = open_or_wrap_error
-
-
-def patch_http_client(client):
-    """Skips the parser for emails, which takes longer than the rest of a response. The host has checked the headers."""
-    parse_lines = client._parse_header_lines
-
-    def parse_valid_lines(lines, _class=client.HTTPMessage):
-        message = _class()
-        for line in lines[:-1]:
-            name, separator, value = line.decode("latin-1").partition(": ")
-            if not separator or " " in name or "\t" in name:
-                return parse_lines(lines, _class)
-            message._headers.append((name, value.lstrip(" \t").rstrip("\r\n")))
-        message.set_payload("")
-        return message
-
-    client._parse_header_lines = parse_valid_lines
-
-
-def patch_requests(sessions):
-    """Skips the search for ~/.netrc and for proxies, which each request repeats, if it can't find anything."""
-    get_netrc_auth, get_environ_proxies = sessions.get_netrc_auth, sessions.get_environ_proxies
-    variables = os.environ._data
-
-    def find_netrc_auth(*args, **kwargs):
-        return get_netrc_auth(*args, **kwargs) if b"NETRC" in variables or b"HOME" in variables else None
-
-    def find_proxies(*args, **kwargs):
-        return get_environ_proxies(*args, **kwargs) if b"_proxy" in b" ".join(variables).lower() else {}
-
-    sessions.get_netrc_auth, sessions.get_environ_proxies = find_netrc_auth, find_proxies
-
-
-def cache_urls(module, function: str):
-    """requests and urllib3 parse the URL of each request more than ten times. The results are immutable."""
-    setattr(module, function, functools.lru_cache(32, typed=True)(getattr(module, function)))
 
 
 def patch_httpcore(httpcore):
@@ -106,15 +67,4 @@ def patch_httpcore(httpcore):
     httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
 
 
-BY_MODULE = {
-    "dotenv.main": patch_dotenv,
-    "http.client": patch_http_client,
-    "httpcore": patch_httpcore,
-    "requests.sessions": patch_requests,
-    "urllib.request": patch_urllib,
-    "urllib3.util.url": lambda module: cache_urls(module, "parse_url"),
-}
-
-
-def install():
-    cache_urls(urllib.parse, "urlparse")
+BY_MODULE = {"dotenv.main": patch_dotenv, "httpcore": patch_httpcore, "urllib.request": patch_urllib}

@@ -9,7 +9,8 @@ import tempfile
 import time
 import traceback
 
-from . import BUILD, LIBRARIES, aws, bytecode, event_loop, host, imports, patches, recorder, sockets, threads, tls
+from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
+from . import sockets, threads, tls
 
 #: Modules that the standard library imports only when it first needs them.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
@@ -26,7 +27,7 @@ def prepare():
     if request["needs_standard_library"]:
         bytecode.export_standard_library(f"{BUILD}/python")
 
-    with recorder.recording():
+    with recorder.recording(), clock.watching():
         for name in LATE_IMPORTS:
             importlib.import_module(name)
         failures = {statement: failure for statement in request["imports"] if (failure := try_import(statement))}
@@ -48,6 +49,7 @@ def prepare():
     # Instances share the snapshot's memory until they write to it, as the garbage collector would.
     gc.collect()
     gc.freeze()
+    handles.install()
 
 
 def install_stand_ins(native_modules: dict[str, str]):
@@ -57,8 +59,8 @@ def install_stand_ins(native_modules: dict[str, str]):
     sys.modules["pwd"] = None  # it doesn't exist, and `expanduser` would search the files for it every time
 
     imports.native_modules.update(native_modules)
-    sys.meta_path.insert(0, imports.Finder(patches.BY_MODULE))
-    for module in (event_loop, host, patches, sockets, threads):
+    sys.meta_path.insert(0, imports.Finder(patches.BY_MODULE | shortcuts.BY_MODULE))
+    for module in (event_loop, host, shortcuts, sockets, threads):
         module.install()
 
 
@@ -96,5 +98,7 @@ def describe(error: BaseException) -> str:
 def resume():
     """componentize-py has already filled `os.environ` and seeded the module `random`."""
     logging._startTime = time.time_ns()
+    clock.resume()
+    handles.resume()
     for generator in recorder.generators:
         generator.seed()

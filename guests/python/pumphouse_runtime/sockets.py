@@ -140,6 +140,12 @@ class Socket:
     accept = bind = connect_ex = getsockname = getsockopt = listen = recvfrom = sendto = refuse
 
 
+def peek(file: socket.SocketIO, _size: int) -> bytes:
+    """Without this method, `readline` reads single bytes from the unbuffered file that botocore uses."""
+    connection = file._sock and file._sock.connection
+    return connection.received if connection else b""
+
+
 def is_called_by_http_client() -> bool:
     frame = sys._getframe(2)
     while frame.f_globals is vars(socket):
@@ -181,6 +187,7 @@ def select_sockets(readers, writers, _errors, timeout=None):
 
 def install():
     socket.socket = socket.SocketType = Socket
+    socket.SocketIO.peek = peek
     socket.has_ipv6 = False
     socket.getaddrinfo = getaddrinfo
     socket.gethostbyname = socket.gethostbyname_ex = socket.gethostbyaddr = socket.getnameinfo = refuse_lookup

@@ -49,7 +49,15 @@ def raises(kind, text=""):
         raise AssertionError(f"no {kind.__name__}")
 
 
+def assert_from_snapshot(module):
+    """Otherwise every instance would import the library's files."""
+    from pumphouse_runtime.imports import packages
+
+    assert packages[module.__name__].modules[module.__name__] is module
+
+
 def use_boto3(event, context):
+    assert_from_snapshot(boto3)
     s3.create_bucket(Bucket=BUCKET)
     s3.put_object(Bucket=BUCKET, Key="a b/ä", Body=b"order")
     assert s3.get_object(Bucket=BUCKET, Key="a b/ä")["Body"].read() == b"order"
@@ -96,6 +104,7 @@ def use_botocore(event, context):
 
 
 def use_requests(event, context):
+    assert_from_snapshot(requests)
     assert requests.post(f"{HTTPBIN}/post", json={"a": 1}).json()["json"] == {"a": 1}
     assert requests.get(f"{HTTPBIN}/gzip").json()["gzipped"]
     assert requests.Session().get(f"{HTTPBIN}/cookies/set?a=1&b=2").json() == {"cookies": {"a": "1", "b": "2"}}

@@ -34,11 +34,13 @@ checks! {
     modules_encodings_and_time_zones_load_late: "late_imports",
     bundled_and_temporary_files_work: "files",
     a_library_comes_from_the_snapshot: "snapshot",
+    a_library_does_not_keep_the_time_of_the_build: "clock",
     a_function_for_lambda_must_return_json: "lambda_results",
     executors_work_and_threads_fail_clearly: "threads",
     a_connection_serves_every_kind_of_request: "one_connection_for_many_requests",
     bodies_are_streams: "bodies_larger_than_the_memory",
     network_errors_can_be_caught_and_say_what_to_do: "network_errors",
+    requests_and_timers_leak_no_handles: "handles_are_returned",
     fetch_has_large_bodies_gzip_and_a_timeout: "our_fetch",
 }
 
@@ -52,12 +54,18 @@ async fn probe_with_server() -> Probe {
         let piece = Ok::<_, Infallible>(Bytes::from(vec![0; 1 << 20]));
         Body::from_stream(stream::repeat(piece).take(mebibytes))
     };
+    let incomplete = async || {
+        // The pause lets the server send the head before it fails.
+        let failure = stream::once(tokio::task::yield_now()).map(|()| Err("the server failed"));
+        Body::from_stream(stream::iter([Ok("start")]).chain(failure))
+    };
     let router = Router::new()
         .route("/cookies", get(cookies))
         .route("/count", post(count))
         .route("/echo", post(async |body: Bytes| body))
         .route("/empty", get(StatusCode::NO_CONTENT))
         .route("/gzip", post(async |body: Bytes| ([("content-encoding", "gzip")], body)))
+        .route("/incomplete", get(incomplete))
         .route("/never", get(std::future::pending::<()>))
         .route("/zeros/{mebibytes}", get(zeros))
         .layer(DefaultBodyLimit::disable());
