@@ -90,8 +90,11 @@ const SDK: &Sdk = sdk! {
     "testing.js"
     "wit/javascript.wit"
     ;
+    "clocks.wit" = "wasi/clocks.wit"
     "config.wit" = "deps/config/config.wit"
     "handler.wit" = "handler.wit"
+    "http.wit" = "wasi/http.wit"
+    "io.wit" = "wasi/io.wit"
     "logging.wit" = "deps/logging/logging.wit"
     "native.wit" = "native/native.wit"
 };
