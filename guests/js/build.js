@@ -2,7 +2,7 @@
 //
 // The component's code is a snapshot of the runtime and the libraries. The handler's own code is a file next to it.
 import { BuildError } from "./build/errors.js";
-import { installDependencies, installTools } from "./build/install.js";
+import { installDependencies, installTools, removeIncompleteProvided } from "./build/install.js";
 
 const [project, work, tools, entry] = process.argv.slice(2);
 
@@ -10,6 +10,7 @@ try {
   if (parseInt(process.versions.node) < 20) throw new BuildError(`Node ${process.versions.node} is too old; install 20 or later`);
   installTools(tools);
   installDependencies(project);
+  removeIncompleteProvided(work);
 
   // These import the tools.
   const { findEntry } = await import("./build/entry.js");

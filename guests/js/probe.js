@@ -6,6 +6,7 @@ import { handle as s3 } from "./s3/handler.js";
 import { handle as webhook } from "./webhook/handler.js";
 import { useCrypto } from "./probe/crypto.js";
 import { useGlobals } from "./probe/globals.js";
+import { occupyHandles, useHandles } from "./probe/handles.js";
 import { useHttp } from "./probe/http.js";
 import { libraries } from "./probe/libraries.js";
 import { useModules } from "./probe/modules.js";
@@ -41,6 +42,8 @@ const cases = {
     for (let count = 0; count < 100; count++) fetch(`${process.env.SERVER_URL}/never`);
     return ack();
   },
+  occupy: (message) => (occupyHandles(message.json()), ack()),
+  handles: () => useHandles().then(() => ack()),
   random: () => reject(Math.random()),
   json: async (message) => reject(JSON.stringify(message.json()).length),
   parse: (message) => reject(JSON.parse(message.body).city),

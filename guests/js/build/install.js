@@ -18,6 +18,23 @@ function npm(folder, ...command) {
   if (status !== 0) throw new BuildError(`\`npm ${command[0]}\` failed in ${folder}`);
 }
 
+/** npm writes this file last, so packages without it may be incomplete. */
+const recordIn = (folder) => path.join(folder, "node_modules/.package-lock.json");
+
+/** Runs `npm install` in `folder`. `root` has the packages; in a workspace, it's a parent. */
+function install(folder, root, ...values) {
+  const modules = path.join(root, "node_modules");
+  const isNew = !fs.existsSync(modules);
+  fs.rmSync(recordIn(root), { force: true });
+  try {
+    npm(folder, "install", ...values);
+  } catch (error) {
+    // npm would keep a package that it has unpacked only in part. An older folder may have files from the user.
+    if (isNew) fs.rmSync(modules, { recursive: true, force: true });
+    throw error;
+  }
+}
+
 /** Installs our own packages once for all projects, and links them into the SDK's folder. */
 export function installTools(tools) {
   const lock = fs.readFileSync(path.join(SDK, "package-lock.json"));
@@ -52,7 +69,7 @@ export function readManifest(folder) {
   }
 }
 
-/** Installs what package.json lists, if something is missing or the list has changed. */
+/** Installs what package.json lists, if something is missing, the list has changed, or the last installation failed. */
 export function installDependencies(project) {
   const { dependencies, devDependencies } = readManifest(project);
   const names = Object.keys({ ...dependencies, ...devDependencies });
@@ -70,15 +87,13 @@ export function installDependencies(project) {
   }
 
   const changedAt = (file) => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs;
-  const recordIn = (folder) => path.join(folder, "node_modules/.package-lock.json");
   const root = parents(project).find((folder) => changedAt(recordIn(folder)) && (folder === project || readManifest(folder).workspaces)) ?? project;
   const record = recordIn(root);
   const isStale = [path.join(project, "package.json"), path.join(root, "package-lock.json")].some((file) => changedAt(file) > changedAt(record) + 1000);
-  if (!isStale && !names.some(isMissing)) return;
+  if (changedAt(record) && !isStale && !names.some(isMissing)) return;
 
   console.error("installing the packages of package.json, without their install scripts");
-  npm(project, "install", "--no-save", "--include=dev");
-  if (changedAt(record)) fs.utimesSync(record, new Date(), new Date());
+  install(project, root, "--no-save", "--include=dev");
 }
 
 const parents = (folder) => (folder === path.dirname(folder) ? [folder] : [folder, ...parents(path.dirname(folder))]);
@@ -92,10 +107,16 @@ export function lockFiles(project) {
 /** Where the packages are that Lambda provides, so that projects don't list them. */
 export const providedModules = (work) => path.join(work, "provided", "node_modules");
 
+/** After a failed installation, the build must find these packages missing. */
+export function removeIncompleteProvided(work) {
+  const folder = path.dirname(providedModules(work));
+  if (!fs.existsSync(recordIn(folder))) fs.rmSync(folder, { recursive: true, force: true });
+}
+
 export function installProvided(work, names) {
   console.error(`installing ${names.join(", ")}, as Lambda provides them; to choose a version, list them in package.json`);
   const folder = path.dirname(providedModules(work));
   fs.mkdirSync(folder, { recursive: true });
   if (!fs.existsSync(path.join(folder, "package.json"))) fs.writeFileSync(path.join(folder, "package.json"), "{}");
-  npm(folder, "install", ...names.map((name) => `${name}@3`));
+  install(folder, folder, ...names.map((name) => `${name}@3`));
 }

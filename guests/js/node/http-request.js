@@ -3,7 +3,7 @@ import EventEmitter from "events";
 
 import { startTimeout } from "../runtime/event-loop.js";
 import { Exchange } from "../runtime/http/exchange.js";
-import { checkName, checkValue } from "../runtime/http/headers.js";
+import { checkHost, checkName, checkValue } from "../runtime/http/headers.js";
 import { STATUS_CODES } from "../runtime/http/status.js";
 import { decodeLatin1 } from "../runtime/text.js";
 import { asBuffer } from "./buffer.js";
@@ -124,9 +124,7 @@ export class ClientRequest extends Stream {
   setHeader(name, value) {
     if (this.headersSent) throw Object.assign(new Error("Cannot set headers after they are sent"), { code: "ERR_HTTP_HEADERS_SENT" });
     if (value === undefined) throw Object.assign(new TypeError(`Invalid value "undefined" for header "${name}"`), { code: "ERR_HTTP_INVALID_HEADER_VALUE" });
-    if (checkName(name) === "host" && this.#withoutDefaultPort(String(value)).toLowerCase() !== this.#authority.toLowerCase()) {
-      throw new TypeError("the header `host` must name the server that gets the request");
-    }
+    if (checkName(name) === "host") checkHost(String(value), this.protocol, this.#authority);
 
     const texts = Array.isArray(value) ? value.map((item) => checkValue(name, item)) : [checkValue(name, value)];
     this.#headers.set(checkName(name), { value, texts });

@@ -1,6 +1,8 @@
 // The package `util`, and what Node has added since. Formatting is Node's own code.
 import util from "util";
 
+import { isProxy } from "../runtime/proxies.js";
+
 const CUSTOM = Symbol.for("nodejs.util.promisify.custom");
 
 let loaded;
@@ -46,8 +48,7 @@ export default {
   isDeepStrictEqual: (a, b) => require("assert/build/internal/util/comparisons.js").isDeepStrictEqual(a, b),
   types: {
     ...util.types,
-    // The engine can't tell. The package's version throws, and `got` asks it about its socket.
-    isProxy: () => false,
+    isProxy,
     isKeyObject: (value) => value?.[Symbol.toStringTag] === "KeyObject",
     isCryptoKey: (value) => value?.[Symbol.toStringTag] === "CryptoKey",
   },

@@ -75,6 +75,7 @@ async function nodeClient() {
     [response.statusCode, response.headers["set-cookie"], await text(response), response.complete],
     await text(await send("/echo", { method: "PUT" }, (request) => Readable.from(chunks).pipe(request))),
     (await text(await send("/large", {}))).length,
+    await text(await send("/echo", { headers: { host: "127.0.0.1" } })),
     await attempt(() => send("/never", { timeout: 10 }, (request) => request.on("timeout", () => request.destroy()).end())),
     await attempt(() => send("/never", { signal: AbortSignal.timeout(10) })),
     await attempt(async () => text(await send("/broken", {}))),

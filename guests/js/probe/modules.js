@@ -99,6 +99,7 @@ async function texts() {
   return [
     util.format("%s %d %j", "a", 1.5, { b: 1 }, new Map([[1, { c: [new Date(0)] }]])),
     [util.isDeepStrictEqual([new Set([1])], [new Set([1])]), util.types.isDate(new Date())],
+    [new Proxy({}, {}), Proxy.revocable(() => {}, {}).proxy, {}, 1, process.env, Date].map(util.types.isProxy),
     await attempt(() => assert.deepStrictEqual({ a: 1 }, { a: "1" })),
     [querystring.parse("a=1&a=2&b=%C3%A9+x&c&d=%zz"), querystring.stringify({ a: [1, 2], b: "é x", c: null })],
     [url.parse("https://u:p@example.com:8080/a?b[c]=1#c", true), url.resolve("http://a/b/c", "../d")],

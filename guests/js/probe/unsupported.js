@@ -13,6 +13,7 @@ const uses = {
   authority: () => https.request("https://example.com", { agent: new https.Agent({ ca: "…" }) }),
   insecure: () => https.request("https://example.com", { rejectUnauthorized: false }),
   host: () => fetch("https://example.com", { headers: { host: "example.org" } }),
+  port: () => https.request("https://example.com:9200", { headers: { host: "example.com:443" } }),
   hash: () => createHash("sha3-256"),
   cipher: () => createCipheriv("aes-128-cbc", Buffer.alloc(16), Buffer.alloc(16)),
   brotli: () => brotliCompressSync("a"),

@@ -12,6 +12,7 @@ import { fetch } from "./http/fetch.js";
 import { Blob, File, FormData } from "./http/forms.js";
 import { Headers } from "./http/headers.js";
 import { Promise, queueMicrotask, runAsync } from "./promise.js";
+import { trackProxies } from "./proxies.js";
 import { getRandomValues, random, randomUUID } from "./random.js";
 import { translateStackProperty } from "./stack.js";
 import { TextDecoder, TextEncoder } from "./text.js";
@@ -42,6 +43,7 @@ defineLazily(
 Math.random = random;
 Error.stackTraceLimit = 40;
 translateStackProperty();
+trackProxies();
 
 // The engine's versions use its own promises, so they would never finish.
 delete globalThis.AsyncDisposableStack;

@@ -5,7 +5,7 @@ import { parseUrl } from "../url.js";
 import { RECEIVED, Response, chunkToBytes, describeRequest } from "./body.js";
 import { Download } from "./download.js";
 import { Exchange } from "./exchange.js";
-import { pairsOf, receivedText } from "./headers.js";
+import { checkHost, pairsOf, receivedText } from "./headers.js";
 import { fitsShortcut, sendAndWait } from "./shortcut.js";
 
 const MAX_REDIRECTS = 20;
@@ -43,10 +43,8 @@ class Fetch {
     if (signal?.aborted) throw signal.reason;
 
     const own = pairsOf(headers);
-    const host = findHeader(own, "host")?.toLowerCase();
-    if (host !== undefined && host !== url[5] && host !== `${url[5]}:${url[2] === "https:" ? 443 : 80}`) {
-      throw new TypeError("fetch failed: a header `host` that names another server isn't supported; use that server's URL");
-    }
+    const host = findHeader(own, "host");
+    if (host !== undefined) checkHost(host, url[2], url[5]);
 
     this.pairs = own.slice();
     if (findHeader(own, "accept") === undefined) this.pairs.push(["accept", "*/*"]);

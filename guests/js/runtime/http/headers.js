@@ -22,6 +22,16 @@ export function checkValue(name, value) {
   return text;
 }
 
+/**
+ * The host sends the URL's name and port as the header `host`, so a handler's own may only repeat them. Some clients
+ * omit the port, which doesn't make it another server.
+ */
+export function checkHost(value, protocol, authority) {
+  const [given, own] = [value.toLowerCase(), authority.toLowerCase()];
+  if (given === own || given === own.replace(/:\d+$/, "") || given === `${own}:${protocol === "https:" ? 443 : 80}`) return;
+  throw new TypeError("a header `host` that names another server isn't supported; use that server's URL");
+}
+
 /** Returns the list inside: pairs of a lowercase name and a value. */
 export let pairsOf;
 export const receivedText = (value) => (typeof value === "string" ? value : decodeLatin1(value));

@@ -80,6 +80,7 @@ const SDK: &Sdk = sdk! {
     "runtime/main.js"
     "runtime/message.js"
     "runtime/promise.js"
+    "runtime/proxies.js"
     "runtime/pumphouse.js"
     "runtime/random.js"
     "runtime/snapshot.js"

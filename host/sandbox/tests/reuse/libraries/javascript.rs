@@ -1,5 +1,6 @@
 //! What the runtime for JavaScript adds to QuickJS.
 
+use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -154,6 +155,39 @@ async fn abandoned_requests_free_their_handles() {
     for _ in 0..40 {
         assert_eq!(probe.call("abandon", "").await.result, Ok(Outcome::Ack));
     }
+}
+
+/// The host replaces an instance that keeps more than 512 handles. It starts with 450, so one leak
+/// in each round is enough, and the count would start again.
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn more_than_a_thousand_requests_leak_no_handle() {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    assert_eq!(description(&probe.call("count", "").await), "1");
+    assert_eq!(probe.call("occupy", "450").await.result, Ok(Outcome::Ack));
+    for round in 0..110 {
+        assert_eq!(probe.call("handles", "").await.result, Ok(Outcome::Ack), "round {round}");
+    }
+    assert_eq!(description(&probe.call("count", "").await), "2");
+}
+
+#[test]
+#[ignore = "needs `cargo xtask guests --all`"]
+fn the_build_completes_an_installation_that_failed() {
+    let folder = tempfile::tempdir().unwrap();
+    let project = folder.path();
+    fs::create_dir_all(project.join("node_modules/prices")).unwrap();
+    fs::create_dir(project.join("prices")).unwrap();
+    fs::write(project.join("prices/package.json"), r#"{"version": "1.0.0"}"#).unwrap();
+    fs::write(project.join("package.json"), r#"{"dependencies": {"prices": "file:prices"}}"#)
+        .unwrap();
+
+    let script = "import('./install.js').then((it) => it.installDependencies(process.argv[1]))";
+    let mut node = Command::new("node");
+    node.args(["-e", script]).arg(project).current_dir(root().join("guests/js/build"));
+    assert!(node.status().unwrap().success());
+    assert!(project.join("node_modules/prices/package.json").exists());
 }
 
 #[tokio::test]

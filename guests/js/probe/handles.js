@@ -1,0 +1,34 @@
+// Uses the host's handles in all ways, for a test that finds leaks.
+import fs from "node:fs";
+import http from "node:http";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const at = (path) => process.env.SERVER_URL + path;
+const post = (path, options) => fetch(at(path), { method: "POST", body: "a", ...options });
+const put = (path, options) => new Promise((resolve, reject) => http.request(at(path), { method: "PUT", ...options }, resolve).on("error", reject).end("a"));
+
+const mustFail = (promise) => promise.then(() => Promise.reject(new Error("the request didn't fail")), () => {});
+
+/** Keeps some handles in use, so that a leak shows sooner. */
+export function occupyHandles(count) {
+  for (let opened = 0; opened < count; opened++) fs.openSync("/probe/bundled.json");
+}
+
+/** Sends ten requests. */
+export async function useHandles() {
+  await (await post("/echo")).text();
+  await (await post("/echo", { signal: AbortSignal.timeout(60_000) })).text();
+  await text(await put("/echo"));
+  await sleep(1);
+
+  await mustFail(post("/never", { signal: AbortSignal.timeout(1) }));
+  await mustFail(put("/never", { signal: AbortSignal.timeout(1) }));
+  await mustFail(fetch(at("/broken")).then((response) => response.text()));
+  await mustFail(fetch("http://not-granted.invalid"));
+
+  // Nothing reads these.
+  await fetch(at("/echo"));
+  await fetch(at("/unfinished"));
+  await put("/unfinished");
+}
