@@ -11,8 +11,9 @@ const PROBE = /(?<=[gG]etPrototypeOf\(\s*\(?\s*)function\s*\(\s*\)\s*\{\s*return
 
 /** Adjusts esbuild's output, without moving its lines. */
 export function finishLowering(code) {
-  // Our function that runs the generators is faster, and leaves no cycles for the garbage collector.
+  // Our function that runs the generators is faster, and leaves no cycles for the garbage collector. The
+  // runtime's own bundle runs this line before it defines the function.
   return code
-    .replace(/\bvar __async ?= ?\(/, "var __async = (a, b, c) => __run_async(a, b, c), __unused = (")
+    .replace(/\bvar __async ?= ?\(/, "var __async = globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c)), __unused = (")
     .replace(PROBE, (found) => `async function*(){${found.replace(/[^\n]/g, "")}}`);
 }

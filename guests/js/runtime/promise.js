@@ -9,10 +9,11 @@ export const scope = { current: undefined };
 /** Rejected promises that nothing waits for, with their errors. */
 export const unhandled = new Map();
 
-/** Objects with a method `run` and a `scope`. */
-let microtasks = [];
+/** Objects with a method `run` and a `scope`. The array keeps its length during a message, because changing it is slow. */
+const microtasks = [];
 let nextMicrotask = 0;
-let ticks = [];
+let microtaskCount = 0;
+const ticks = [];
 
 class Call {
   constructor(callback, values) {
@@ -27,24 +28,26 @@ class Call {
   }
 }
 
-export const queueMicrotask = (callback) => void microtasks.push(new Call(callback));
+const enqueue = (task) => void (microtasks[microtaskCount++] = task);
+
+export const queueMicrotask = (callback) => enqueue(new Call(callback));
 export const nextTick = (callback, ...values) => void ticks.push(new Call(callback, values));
 
-export const hasMicrotasks = () => ticks.length > 0 || nextMicrotask < microtasks.length;
+export const hasMicrotasks = () => ticks.length > 0 || nextMicrotask < microtaskCount;
 
 /** Runs until none are left. Without `onError`, an exception ends it early. */
 export function runMicrotasks(onError) {
-  while (ticks.length > 0 || nextMicrotask < microtasks.length) {
+  while (ticks.length > 0 || nextMicrotask < microtaskCount) {
     try {
       while (ticks.length > 0) {
         const tick = ticks.shift();
         scope.current = tick.scope;
         tick.run();
       }
-      while (nextMicrotask < microtasks.length) {
+      while (nextMicrotask < microtaskCount) {
         const task = microtasks[nextMicrotask];
         microtasks[nextMicrotask++] = undefined;
-        if (nextMicrotask === microtasks.length) microtasks.length = nextMicrotask = 0;
+        if (nextMicrotask === microtaskCount) microtaskCount = nextMicrotask = 0;
         scope.current = task.scope;
         task.run();
       }
@@ -56,7 +59,7 @@ export function runMicrotasks(onError) {
 }
 
 export function dropMicrotasks() {
-  microtasks.length = ticks.length = nextMicrotask = 0;
+  microtasks.length = ticks.length = microtaskCount = nextMicrotask = 0;
   unhandled.clear();
 }
 
@@ -65,8 +68,9 @@ const PENDING = () => {};
 
 /** Passes a promise's result to a task, through its fields `isRejected` and `value`, and then runs it. */
 let subscribe;
-export let fulfill;
-export let fail;
+/** Does the same with any value, as `await` does. */
+let wait;
+let settle;
 let isOwn;
 
 export const pending = () => new Promise(PENDING);
@@ -74,7 +78,7 @@ export const pending = () => new Promise(PENDING);
 export class Promise {
   /** 0 while it's pending, 1 when it's fulfilled and 2 when it's rejected. */
   #state = 0;
-  /** The result. Before that, the tasks that wait for it. */
+  /** The result. Before that, the task that waits for it, or an array of several. */
   #value;
 
   constructor(executor) {
@@ -102,33 +106,56 @@ export class Promise {
     isOwn = (value) => typeof value === "object" && value !== null && #state in value;
 
     subscribe = (promise, task) => {
-      if (promise.#state === 0) return void (promise.#value ? promise.#value.push(task) : (promise.#value = [task]));
-      if ((task.isRejected = promise.#state === 2)) unhandled.delete(promise);
-      task.value = promise.#value;
-      microtasks.push(task);
+      const state = promise.#state;
+      const value = promise.#value;
+      if (state === 0) {
+        if (value === undefined) promise.#value = task;
+        else if (value.run) promise.#value = [value, task];
+        else value.push(task);
+        return;
+      }
+
+      if ((task.isRejected = state === 2)) unhandled.delete(promise);
+      task.value = value;
+      microtasks[microtaskCount++] = task;
     };
 
-    const settle = (promise, state, value) => {
+    settle = (promise, state, value) => {
       if (promise.#state !== 0) return;
-      const tasks = promise.#value;
+      const waiting = promise.#value;
       promise.#state = state;
       promise.#value = value;
-      if (tasks) for (let at = 0; at < tasks.length; at++) subscribe(promise, tasks[at]);
+      if (waiting?.run) subscribe(promise, waiting);
+      else if (waiting) for (let at = 0; at < waiting.length; at++) subscribe(promise, waiting[at]);
       else if (state === 2) unhandled.set(promise, value);
     };
 
-    fail = (promise, error) => settle(promise, 2, error);
-
-    fulfill = (promise, value) => {
-      try {
-        if (value === promise) throw new TypeError("a promise can't wait for itself");
-        const then = typeof value === "object" || typeof value === "function" ? value?.then : undefined;
-        if (typeof then === "function") microtasks.push(new Call(follow, [promise, then.bind(value)]));
-        else settle(promise, 1, value);
-      } catch (error) {
-        settle(promise, 2, error);
+    wait = (value, task) => {
+      task.scope = scope.current;
+      if (typeof value === "object" ? value !== null : typeof value === "function") {
+        return subscribe(#state in value && value.constructor === Promise ? value : Promise.resolve(value), task);
       }
+
+      task.isRejected = false;
+      task.value = value;
+      microtasks[microtaskCount++] = task;
     };
+  }
+}
+
+const ownThen = Promise.prototype.then;
+
+export const fail = (promise, error) => settle(promise, 2, error);
+
+export function fulfill(promise, value) {
+  try {
+    const then = typeof value === "object" || typeof value === "function" ? value?.then : undefined;
+    if (typeof then !== "function") return settle(promise, 1, value);
+
+    if (value === promise) throw new TypeError("a promise can't wait for itself");
+    enqueue(then === ownThen && isOwn(value) ? new Adoption(promise, value) : new Call(follow, [promise, then.bind(value)]));
+  } catch (error) {
+    settle(promise, 2, error);
   }
 }
 
@@ -165,32 +192,45 @@ class Reaction {
   }
 }
 
+/** Gives a promise the result of another one. It takes two microtasks, as it would with `then`. */
+class Adoption {
+  constructor(promise, value) {
+    this.promise = promise;
+    this.value = value;
+  }
+
+  run() {
+    if (this.isRejected === undefined) subscribe(this.value, this);
+    else settle(this.promise, this.isRejected ? 2 : 1, this.value);
+  }
+}
+
 class AsyncCall {
-  constructor(generator) {
+  constructor(generator, result) {
     this.generator = generator;
-    this.result = new Promise(PENDING);
+    this.result = result;
   }
 
   run() {
     try {
-      const { done, value } = this.isRejected ? this.generator.throw(this.value) : this.generator.next(this.value);
-      if (done) return fulfill(this.result, value);
-
-      this.scope = scope.current;
-      subscribe(Promise.resolve(value), this);
+      const step = this.isRejected ? this.generator.throw(this.value) : this.generator.next(this.value);
+      if (step.done) fulfill(this.result, step.value);
+      else wait(step.value, this);
     } catch (error) {
       fail(this.result, error);
     }
   }
 }
 
-export function runAsync(receiver, values, generator) {
-  let call;
+export function runAsync(receiver, values, body) {
+  const result = new Promise(PENDING);
   try {
-    call = new AsyncCall(generator.apply(receiver, values));
+    const generator = body.apply(receiver, values);
+    const step = generator.next();
+    if (step.done) fulfill(result, step.value);
+    else wait(step.value, new AsyncCall(generator, result));
   } catch (error) {
-    return Promise.reject(error);
+    fail(result, error);
   }
-  call.run();
-  return call.result;
+  return result;
 }
