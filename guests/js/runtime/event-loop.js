@@ -25,7 +25,13 @@ export class Timer {
   constructor(callback, delay, values, repeats) {
     if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
     throwIfBuilding();
-    Object.assign(this, { id: ++lastTimer, callback, delay, values, repeats, scope: scope.current, message: currentMessage });
+    this.id = ++lastTimer;
+    this.callback = callback;
+    this.delay = delay;
+    this.values = values;
+    this.repeats = repeats;
+    this.scope = scope.current;
+    this.message = currentMessage;
     this.isReferenced = true;
     this.refresh();
   }
@@ -172,9 +178,11 @@ export function startMessage() {
 
 /** Libraries often release a lock in a timer without a delay, which must run before the next message needs the lock. */
 export function runShortTimers() {
+  if (timers.length === 0) return;
+
   let rounds = 20;
   const isShort = (timer) => timer.delay <= 1 && !timer.repeats && belongsToMessage(timer);
-  if (timers.length > 0) runUntil(() => rounds-- === 0 || !timers.some(isShort));
+  runUntil(() => rounds-- === 0 || !timers.some(isShort));
 }
 
 /** Completes the requests that nothing awaits, and those that follow from them. */

@@ -28,15 +28,19 @@ export function random() {
   return ((words[used++] >>> 11) * 2 ** 32 + words[used++]) / 2 ** 53;
 }
 
-/** Hexadecimal digits for several UUIDs, because each message for Lambda needs one. */
-let digits = "";
+/** Each message for Lambda needs one, and making several together is faster. */
+const uuids = [];
 
 export function randomUUID() {
-  digits ||= fillRandom(new Uint8Array(256)).toHex();
-  const hex = digits;
-  digits = digits.slice(32);
+  if (uuids.length === 0) {
+    const digits = fillRandom(new Uint8Array(256)).toHex();
+    for (let at = 0; at < digits.length; at += 32) uuids.push(toUuid(digits.slice(at, at + 32)));
+  }
+  return uuids.pop();
+}
 
-  // Version 4, variant 1.
+/** Version 4, variant 1. */
+function toUuid(hex) {
   const variant = "89ab"[parseInt(hex[16], 16) & 3];
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20, 32)}`;
 }

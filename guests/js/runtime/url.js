@@ -19,15 +19,19 @@ function forHost(value) {
 const tryParse = (url, base) => host.parse(forHost(url), base === undefined ? null : forHost(base))?.split("\n");
 
 /** Many handlers send every request to the same URL. */
-let last;
+let lastUrl, lastParts;
 
 /** Returns the values of `PARTS`. The error doesn't repeat the URL, which may contain a password. */
 export function parseUrl(url, base) {
-  if (base === undefined && last && last[0] === url) return last;
+  const isPlain = base === undefined && typeof url === "string";
+  if (isPlain && url === lastUrl) return lastParts;
 
   const parts = tryParse(url, base);
   if (!parts) throw Object.assign(new TypeError("Invalid URL"), { code: "ERR_INVALID_URL" });
-  last = parts;
+  if (isPlain) {
+    lastUrl = url;
+    lastParts = parts;
+  }
   return parts;
 }
 
@@ -80,6 +84,7 @@ const escapeField = (text) =>
   encodeURIComponent(text).replace(/%20|[!'()~]/g, (found) => (found === "%20" ? "+" : `%${found.charCodeAt(0).toString(16).toUpperCase()}`));
 
 export function parseQuery(query) {
+  if (query === "") return [];
   const fields = query.replaceAll("+", " ").split("&").filter(Boolean);
   return fields.map((field) => /^([^=]*)=?(.*)$/s.exec(field).slice(1).map(percentDecode));
 }
@@ -91,7 +96,8 @@ export class URLSearchParams {
   #url;
 
   constructor(fields = "") {
-    if (Object(fields) !== fields) this.#pairs = parseQuery(toText(fields).replace(/^\?/, ""));
+    if (fields === "") this.#pairs = [];
+    else if (Object(fields) !== fields) this.#pairs = parseQuery(toText(fields).replace(/^\?/, ""));
     else this.#pairs = Array.from(Symbol.iterator in fields ? fields : Object.entries(fields), ([name, value]) => [toText(name), toText(value)]);
   }
 

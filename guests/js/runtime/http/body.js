@@ -1,11 +1,11 @@
 // Request and Response, and the body that both have.
 import { AbortSignal } from "../events.js";
-import { Promise } from "../promise.js";
+import { fail, fulfill, pending } from "../promise.js";
 import { concat, decode, encode, toBytes } from "../text.js";
 import { URLSearchParams, parseUrl } from "../url.js";
 import { Download } from "./download.js";
 import { Blob, FormData, bytesOf, toMultipart } from "./forms.js";
-import { Headers, pairsOf, receivedHeaders } from "./headers.js";
+import { Headers, findHeader, pairsOf, receivedHeaders } from "./headers.js";
 import { STATUS_CODES } from "./status.js";
 
 const isStream = (body) => typeof body.getReader === "function";
@@ -26,7 +26,7 @@ export function extractBody(body, headers) {
     else if (body.toString === Object.prototype.toString) throw new TypeError("the body is an object: use JSON.stringify()");
   }
 
-  if (type && !headers.has("content-type")) pairsOf(headers).push(["content-type", type]);
+  if (type && findHeader(pairsOf(headers), "content-type") === undefined) pairsOf(headers).push(["content-type", type]);
   return body instanceof Blob ? bytesOf(body) : encode(String(body));
 }
 
@@ -37,6 +37,7 @@ function toText(bytes) {
   return text[0] === "\ufeff" ? text.slice(1) : text;
 }
 const toJson = (bytes) => JSON.parse(toText(bytes));
+const readStream = (stream, convert) => Array.fromAsync(stream, chunkToBytes).then((chunks) => convert(concat(chunks)));
 
 /** Returns the body's source, and marks it as used. */
 export let takeBody;
@@ -82,10 +83,14 @@ class Body {
   #read(convert) {
     if (this.#source instanceof Download && !this.#isUsed) return takeBody(this).readAll(convert);
 
-    return Promise.try(() => {
+    const promise = pending();
+    try {
       const source = takeBody(this) ?? new Uint8Array();
-      return isStream(source) ? Array.fromAsync(source, chunkToBytes).then((chunks) => convert(concat(chunks))) : convert(source);
-    });
+      fulfill(promise, isStream(source) ? readStream(source, convert) : convert(source));
+    } catch (error) {
+      fail(promise, error);
+    }
+    return promise;
   }
 
   text() {
@@ -115,6 +120,12 @@ class Body {
 
 const STANDARD_METHODS = new Set(["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS"]);
 
+function normalizeMethod(method) {
+  if (STANDARD_METHODS.has(method)) return method;
+  const text = String(method).toWellFormed();
+  return STANDARD_METHODS.has(text.toUpperCase()) ? text.toUpperCase() : text;
+}
+
 /** Checks the arguments of `fetch` or `new Request`, and returns a plain object. */
 export function describeRequest(input, options) {
   const base = input instanceof Request ? input : undefined;
@@ -122,9 +133,7 @@ export function describeRequest(input, options) {
   if (url[3] !== "" || url[4] !== "") throw new TypeError("the URL contains a user or a password; send an `authorization` header instead");
   if (options.integrity || options.dispatcher) throw new TypeError("the options `integrity` and `dispatcher` aren't supported");
 
-  let method = String(options.method ?? base?.method ?? "GET").toWellFormed();
-  if (STANDARD_METHODS.has(method.toUpperCase())) method = method.toUpperCase();
-
+  const method = normalizeMethod(options.method ?? base?.method ?? "GET");
   const headers = new Headers(options.headers ?? base?.headers);
   const body = options.body == null && base ? takeBody(base) : extractBody(options.body, headers);
   if (body !== null && (method === "GET" || method === "HEAD")) throw new TypeError(`a ${method} request can't have a body`);

@@ -28,7 +28,7 @@ export class Download {
   }
 
   end(rest) {
-    if (rest) this.#chunks.push(rest.slice());
+    if (rest) this.#chunks.push(rest);
     this.#isComplete = true;
     this.#exchange = undefined;
     this.#wake?.();

@@ -8,6 +8,7 @@ import { openResources, unwatch, watch } from "../event-loop.js";
 import { scope } from "../promise.js";
 import { encodeLatin1 } from "../text.js";
 import { networkError } from "./errors.js";
+import { rememberLast } from "./headers.js";
 
 const { Fields, OutgoingBody, OutgoingRequest } = types;
 const DROP = Symbol.dispose;
@@ -16,6 +17,7 @@ const DROP = Symbol.dispose;
 export const CONNECTION_HEADERS = new Set("connection expect host http2-settings keep-alive proxy-connection te transfer-encoding upgrade".split(" "));
 const METHODS = new Map("GET HEAD POST PUT DELETE OPTIONS PATCH".split(" ").map((name) => [name, { tag: name.toLowerCase() }]));
 const [HTTP, HTTPS] = [{ tag: "HTTP" }, { tag: "HTTPS" }];
+const encodeValue = rememberLast((_, value) => encodeLatin1(value));
 
 const CHUNK = 64 * 1024;
 const READ_SIZE = BigInt(CHUNK);
@@ -26,6 +28,9 @@ let unanswered = 0;
 const queue = new Set();
 
 export const countUnanswered = () => unanswered;
+
+/** The garbage collector doesn't count bytes from the host, so it would start too late. It counts a copy. */
+export const counted = (bytes) => (bytes.length > 4096 ? bytes.slice() : bytes);
 
 export class Exchange {
   #request;
@@ -141,7 +146,7 @@ export class Exchange {
     const fields = [];
     for (let at = 0; at < headers.length; at++) {
       const pair = headers[at];
-      if (!CONNECTION_HEADERS.has(pair[0])) fields.push([pair[0], encodeLatin1(pair[1])]);
+      if (!CONNECTION_HEADERS.has(pair[0])) fields.push([pair[0], encodeValue(pair[0], pair[1])]);
     }
 
     const request = new OutgoingRequest(Fields.fromList(fields));
@@ -223,8 +228,7 @@ export class Exchange {
       }
       if (bytes.length === 0) return this.#waitForData();
 
-      // The garbage collector doesn't count bytes from the host, so it would start too late. It counts a copy.
-      this.#listener.onData(bytes.length > 4096 ? bytes.slice() : bytes);
+      this.#listener.onData(counted(bytes));
     }
   }
 

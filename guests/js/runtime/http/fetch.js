@@ -4,12 +4,13 @@ import { fail, fulfill, pending } from "../promise.js";
 import { parseUrl } from "../url.js";
 import { RECEIVED, Response, chunkToBytes, describeRequest } from "./body.js";
 import { Download } from "./download.js";
-import { Exchange } from "./exchange.js";
-import { checkHost, pairsOf, receivedText } from "./headers.js";
+import { Exchange, counted } from "./exchange.js";
+import { checkHost, findHeader, pairsOf } from "./headers.js";
 import { fitsShortcut, sendAndWait } from "./shortcut.js";
 
 const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308];
+const [ACCEPT, USER_AGENT] = [["accept", "*/*"], ["user-agent", "pumphouse"]];
 const FOR_ONE_ORIGIN = ["authorization", "cookie", "host", "proxy-authorization"];
 const ABOUT_THE_BODY = ["content-type", "content-length", "content-encoding", "content-language", "content-location"];
 
@@ -24,10 +25,6 @@ export function fetch(input, options) {
 }
 
 const failure = (cause) => new TypeError(`fetch failed: ${cause.message}`, { cause });
-
-function findHeader(headers, name) {
-  for (let at = 0; at < headers.length; at++) if (headers[at][0] === name) return receivedText(headers[at][1]);
-}
 
 /** One request. A redirect starts another, with the same promise. */
 class Fetch {
@@ -47,8 +44,8 @@ class Fetch {
     if (host !== undefined) checkHost(host, url[2], url[5]);
 
     this.pairs = own.slice();
-    if (findHeader(own, "accept") === undefined) this.pairs.push(["accept", "*/*"]);
-    if (findHeader(own, "user-agent") === undefined) this.pairs.push(["user-agent", "pumphouse"]);
+    if (findHeader(own, "accept") === undefined) this.pairs.push(ACCEPT);
+    if (findHeader(own, "user-agent") === undefined) this.pairs.push(USER_AGENT);
     this.address = url[10] === "" ? url[0] : url[0].slice(0, -url[10].length);
 
     if (fitsShortcut(this.request, own)) unsentRequests.push(this);
@@ -80,11 +77,15 @@ class Fetch {
     if (location) return this.follow(status, location);
 
     const hasBody = method !== "HEAD" && status !== 204 && status !== 205 && status !== 304;
-    const download = (this.download = new Download(this.exchange));
     const encoding = hasBody && findHeader(headers, "content-encoding");
-    const body = !hasBody ? null : encoding ? require("./unpack.js").unpack(download, encoding) : download;
+    let body = whole && counted(whole);
+    if (!whole || encoding) {
+      this.download = new Download(this.exchange);
+      if (whole) this.download.end(body);
+      body = encoding ? require("./unpack.js").unpack(this.download, encoding) : this.download;
+    }
 
-    if (whole) download.end(whole);
+    if (!hasBody) body = null;
     fulfill(this.promise, new Response(RECEIVED, { status, headers, body, url: this.address, redirected: this.redirects > 0 }));
   }
 

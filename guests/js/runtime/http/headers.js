@@ -15,12 +15,25 @@ export function checkName(name) {
   return lowercase;
 }
 
+/** Most headers have the same value in each request. So this keeps the last result of `convert` for each name. */
+export function rememberLast(convert) {
+  const known = new Map();
+  return (name, value) => {
+    const last = known.get(name);
+    if (last !== undefined && last.value === value) return last.result;
+
+    const result = convert(name, value);
+    if (typeof value === "string" && (last || known.size < MAX_KNOWN_NAMES)) known.set(name, { value, result });
+    return result;
+  };
+}
+
 /** The error doesn't repeat the value, which may be a secret. */
-export function checkValue(name, value) {
+export const checkValue = rememberLast((name, value) => {
   const text = String(value).trim();
   if (!/^[\t -~\x80-\xff]*$/.test(text)) throw Object.assign(new TypeError(`invalid character in the header "${name}"`), { code: "ERR_INVALID_CHAR" });
   return text;
-}
+});
 
 /**
  * The host sends the URL's name and port as the header `host`, so a handler's own may only repeat them. Some clients
@@ -30,6 +43,11 @@ export function checkHost(value, protocol, authority) {
   const [given, own] = [value.toLowerCase(), authority.toLowerCase()];
   if (given === own || given === own.replace(/:\d+$/, "") || given === `${own}:${protocol === "https:" ? 443 : 80}`) return;
   throw new TypeError("a header `host` that names another server isn't supported; use that server's URL");
+}
+
+/** Returns the first value in a list of pairs with lowercase names. */
+export function findHeader(pairs, name) {
+  for (let at = 0; at < pairs.length; at++) if (pairs[at][0] === name) return receivedText(pairs[at][1]);
 }
 
 /** Returns the list inside: pairs of a lowercase name and a value. */
@@ -45,7 +63,7 @@ export class Headers {
     if (headers == null) return;
     if (#pairs in headers) this.#pairs = headers.#pairs.slice();
     else if (Symbol.iterator in headers) for (const [name, value] of headers) this.append(name, value);
-    else for (const name of Object.keys(headers)) this.append(name, headers[name]);
+    else for (let names = Object.keys(headers), at = 0; at < names.length; at++) this.append(names[at], headers[names[at]]);
   }
 
   static {

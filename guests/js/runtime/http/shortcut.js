@@ -5,19 +5,22 @@
 import host from "pumphouse:handler/http@1.0.0";
 
 import { CONNECTION_HEADERS } from "./exchange.js";
+import { rememberLast } from "./headers.js";
 
 const MAX_BODY_BYTES = 64 * 1024;
 
-/** The host would send other characters in headers as UTF-8. */
+/** The host would send characters outside of ASCII as UTF-8. */
+const fitsHeader = rememberLast((name, value) => !CONNECTION_HEADERS.has(name) && !/[\x80-\xff]/.test(value));
+
 export function fitsShortcut({ method, body, signal }, headers) {
   if (method !== "POST" || signal || !(body instanceof Uint8Array) || body.length > MAX_BODY_BYTES) return false;
 
-  let values = "";
+  let length = 0;
   for (let at = 0; at < headers.length; at++) {
-    if (CONNECTION_HEADERS.has(headers[at][0])) return false;
-    values += headers[at][1];
+    if (!fitsHeader(headers[at][0], headers[at][1])) return false;
+    length += headers[at][1].length;
   }
-  return values.length < MAX_BODY_BYTES && !/[\x80-\xff]/.test(values);
+  return length < MAX_BODY_BYTES;
 }
 
 /** The listener gets `onError(error)`, or `onResponse(status, pairs of name and text, body)`. */
