@@ -181,10 +181,7 @@ export class ClientRequest extends Stream {
     if (this.writableEnded) throw Object.assign(new Error("write after end"), { code: "ERR_STREAM_WRITE_AFTER_END" });
     if (this.destroyed) return false;
 
-    // The host would drop the body of a GET without a length.
-    if (/^(GET|HEAD)$/.test(this.method) && chunk.length > 0 && !this.hasHeader("content-length")) {
-      throw new TypeError(`a ${this.method} request with a body needs the header \`content-length\``);
-    }
+    this.#checkBody(chunk);
     this.#open(true);
     this.#exchange.write(typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk, () => {
       this.#timeout?.refresh();
@@ -200,6 +197,7 @@ export class ClientRequest extends Stream {
 
     const bytes = typeof values[0] === "string" ? Buffer.from(values[0], values[1]) : (values[0] ?? new Uint8Array());
     if (bytes.length > 0 && !this.headersSent && !this.hasHeader("content-length")) this.setHeader("content-length", bytes.length);
+    this.#checkBody(bytes);
     this.writableEnded = true;
     this.#open(bytes.length > 0);
 
@@ -208,6 +206,13 @@ export class ClientRequest extends Stream {
     else process.nextTick(finish);
     this.#exchange.end();
     return this;
+  }
+
+  /** The host would drop the body of a GET without a length. */
+  #checkBody(chunk) {
+    if ((this.method === "GET" || this.method === "HEAD") && chunk.length > 0 && !this.hasHeader("content-length")) {
+      throw new TypeError(`a ${this.method} request with a streamed body isn't supported; set the header \`content-length\``);
+    }
   }
 
   #open(hasBody) {

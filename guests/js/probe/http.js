@@ -29,8 +29,15 @@ async function bodies() {
     [response.bodyUsed, await attempt(() => response.text())],
     [length, (await (await fetch(at("/large"))).arrayBuffer()).byteLength],
     await (await fetch(at("/gzip"))).text(),
+    await startOfLargeGzip(),
     (await fetch(at("/echo"), { method: "HEAD" })).body,
   ];
+}
+
+/** The whole body wouldn't fit into the memory. */
+async function startOfLargeGzip() {
+  let length = 0;
+  for await (const chunk of (await fetch(at("/zeros"))).body) if ((length += chunk.length) > 3_000_000) return "streamed";
 }
 
 async function redirects() {

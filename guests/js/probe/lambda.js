@@ -1,4 +1,6 @@
 // A function for Lambda. The message's ID says how it answers.
+import { defer, reject } from "pumphouse";
+
 const failures = (record) => ({ batchItemFailures: [{ itemIdentifier: record.messageId }] });
 
 const send = () => fetch("http://127.0.0.1:1", { method: "POST", body: "not granted" });
@@ -21,6 +23,11 @@ const cases = {
   },
   callback: (record, _, callback) => void setTimeout(callback, 5, null, failures(record)),
   "callback-error": (_, __, callback) => void setTimeout(callback, 5, new Error("late")),
+  defers: async () => defer(),
+  rejects: () => reject("invalid"),
+  *generator() {},
+  async *"async-generator"() {},
+  "unawaited-callback": async (_, __, callback) => void send().catch(() => callback(new Error("not sent"))),
   "late-error": () => void setTimeout(() => JSON.parse("{"), 5),
 };
 

@@ -22,6 +22,8 @@ async function answer(request, response) {
       return response.writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") ?? request.url }).end();
     case "/gzip":
       return response.setHeader("content-encoding", "gzip").end(gzipSync("unpacked"));
+    case "/zeros":
+      return response.setHeader("content-encoding", "gzip").end(gzipSync(Buffer.alloc(100 * 2 ** 20)));
     case "/large":
       return response.end(Buffer.alloc(3_000_000, "abc"));
     case "/unfinished":

@@ -16,6 +16,11 @@ const uses = {
   port: () => https.request("https://example.com:9200", { headers: { host: "example.com:443" } }),
   hash: () => createHash("sha3-256"),
   cipher: () => createCipheriv("aes-128-cbc", Buffer.alloc(16), Buffer.alloc(16)),
+  streamedGet() {
+    const request = https.request("https://example.com").on("error", () => {});
+    request.flushHeaders();
+    request.end("body");
+  },
   brotli: () => brotliCompressSync("a"),
   ...sockets,
 };

@@ -7,8 +7,13 @@ import { randomUUID } from "./random.js";
 
 /** `wait` runs the event loop until a promise has its value. */
 export function callLambda(handler, wait) {
-  let answer;
-  const callback = (error, value) => void (answer ??= { error, value });
+  let answer, failure;
+  function callback(error, value) {
+    answer ??= { value };
+    // Lambda ignores an error after the first answer, but that could lose a message.
+    failure ??= error;
+  }
+
   const context = createContext(callback);
   const returned = handler(readEvent(), context, callback);
   if (typeof returned?.then === "function") {
@@ -18,17 +23,26 @@ export function callLambda(handler, wait) {
   } else {
     runUntil(() => {
       if (!answer) return isIdle() && !hasModuleTimers();
-      return answer.error != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
+      return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
     });
     // Lambda ignores what a plain function returns, but that could lose a message.
     answer ??= { value: returned };
   }
 
-  if (answer.error != null) throw answer.error;
+  if (failure != null) throw failure;
 
   // Lambda would continue them during the next call, so many functions get by without an `await`.
   finishRequests();
-  return hasFailed(answer.value) ? defer() : ack();
+  if (failure != null) throw failure;
+  return toOutcome(answer.value);
+}
+
+function toOutcome(value) {
+  if ((value?.tag === "defer" || value?.tag === "reject") && "val" in value) return value;
+
+  const isGenerator = typeof value?.next === "function" && (value[Symbol.iterator] || value[Symbol.asyncIterator]);
+  if (isGenerator) throw new TypeError("the function returned a generator, so its code didn't run; remove `*` and `yield`");
+  return hasFailed(value) ? defer() : ack();
 }
 
 function readEvent() {

@@ -105,6 +105,52 @@ def one_connection_for_many_requests():
     assert send("POST", "/echo", iter([b"a\r\n", LARGE, b"0\r\n\r\n"]))[1] == b"a\r\n" + LARGE + b"0\r\n\r\n"
 
 
+def write_request(method, path, body=None):
+    import http.client
+
+    connection = http.client.HTTPConnection(os.environ["SERVER"], timeout=60)
+    connection.request(method, path, body)
+    return connection
+
+
+def unread_requests():
+    global kept
+
+    write_request("POST", "/note", b"closed").close()
+    write_request("POST", "/note", b"dropped")
+    kept = write_request("POST", "/note", b"kept")
+
+
+def unread_request_without_grant():
+    write_request("PUT", "/echo").close()
+
+
+def concurrent_requests():
+    for connection in [write_request("GET", "/pair") for _ in range(2)]:
+        assert connection.getresponse().status == 200
+
+
+def read_timeouts():
+    def read_briefly(*request):
+        connection = write_request(*request)
+        connection.sock.settimeout(1e-9)
+        connection.getresponse()
+
+    with raises(TimeoutError):
+        read_briefly("POST", "/note", b"timed out")
+    with raises(ConnectionError, "may not have been sent"):
+        read_briefly("GET", "/never", bytes(20_000))
+
+
+def connect_timeout():
+    import http.client
+
+    connection = http.client.HTTPSConnection(os.environ["SILENT_SERVER"], timeout=0.01)
+    connection.request("GET", "/")
+    with raises(ConnectionError, "timed out while connecting"):
+        connection.getresponse()
+
+
 def bodies_larger_than_the_memory():
     from urllib.request import urlopen
 
@@ -121,8 +167,8 @@ def network_errors():
     from urllib.error import URLError
     from urllib.request import urlopen
 
-    with raises(TimeoutError):
-        urlopen(f"http://{os.environ['SERVER']}/never", timeout=0.05)
+    with raises(OSError, "needs the header Content-Length"):
+        write_request("GET", "/cookies", iter([b"streamed"]))
     with raises(URLError, 'needs a rule like `{ host = "example.com", methods = ["GET"] }`'):
         urlopen("https://example.com")
     with raises(URLError, "always verifies"):

@@ -1,6 +1,6 @@
 """Plays the server for a library that speaks HTTP/1.1, and passes its requests to the host.
 
-The host owns the real connections. No method blocks: callers wait for `exchange`.
+The host owns the real connections. Only `close` may block: callers wait for `exchange`.
 """
 
 import errno
@@ -44,9 +44,13 @@ class Connection:
         if self._error:
             raise self._error
         try:
-            return not self.exchange or not self._has_started or self.exchange.flush()
+            return not self.exchange or not self._has_started or self.exchange.accept()
         except OSError as error:
             self._fail(error)
+
+    def start_read(self, timeout: float | None) -> float | None:
+        """Call this before a read that blocks. Returns how long to wait for `exchange`."""
+        return self.exchange.start_read(timeout) if self.exchange else timeout
 
     def is_readable(self) -> bool:
         """Whether `take` has something to return or raise."""
@@ -66,7 +70,7 @@ class Connection:
 
     def close(self):
         if self.exchange:
-            self.exchange.close()
+            self.exchange.leave()
             self.exchange = None
 
     __del__ = close
@@ -113,6 +117,9 @@ class Connection:
         by_name = dict(headers)
         if "upgrade" in by_name:
             raise unsupported("a handler can't upgrade a connection, for example to a WebSocket")
+        if "transfer-encoding" in by_name and method in ("GET", "HEAD"):
+            # The host would drop the body.
+            raise unsupported(f"a {method} request with a body needs the header Content-Length")
 
         self.close()
         self._method, self._has_head, self._has_started = method, False, False

@@ -1,4 +1,4 @@
-"""One request and its response on `wasi:http`. No method blocks: callers use `wait`."""
+"""One request and its response on `wasi:http`. Only `leave` blocks: callers use `wait`."""
 
 import errno
 import socket
@@ -12,6 +12,10 @@ from . import tls
 READ_BYTES = 64 * 1024
 MAX_SECONDS = 10**9
 
+#: A connection takes this much in one write. So if the host's timer for the response expires, all of it was sent.
+MAX_SHORT_BODY = 16 * 1024
+MIN_READ_TIMEOUT = 0.001
+
 #: The host sets these, and `wasi:http` refuses them.
 CONNECTION_HEADERS = frozenset(["connection", "expect", "host", "keep-alive", "te", "transfer-encoding"])
 
@@ -20,6 +24,9 @@ SCHEMES = {"http": http.Scheme_Http(), "https": http.Scheme_Https()}
 #: False while the build makes the snapshot.
 is_host_available = False
 
+#: The errors of requests whose responses nobody reads. They fail the message.
+_unseen_errors: list[OSError] = []
+
 #: Nothing else drops their handles. The host requires children first.
 _open: set["Exchange"] = set()
 
@@ -27,6 +34,10 @@ _open: set["Exchange"] = set()
 class Exchange:
     _request = _options = _request_body = _output = _future = _response = _response_body = _input = None
     _unsent = b""
+
+    #: Whether the library takes the request as sent, but hasn't asked for the response.
+    _is_unread = False
+    _has_read_timeout = False
 
     def __init__(self, method, scheme, authority, path, headers, has_body, connect_timeout=None):
         """`headers` are pairs of str and bytes. The request starts with the first `flush`."""
@@ -63,6 +74,45 @@ class Exchange:
         """Adds a part of the body. Drops it if the request has ended early."""
         self._unsent = memoryview(bytes(self._unsent) + data if self._output and self._unsent else data)
         self.is_body_complete = is_last
+
+    def accept(self) -> bool:
+        """Like `flush`, but a short request doesn't start yet: the host needs its read timeout first."""
+        is_accepted = self._is_short_and_unstarted() or self.flush()
+        self._is_unread = is_accepted and self.is_body_complete
+        return is_accepted
+
+    def _is_short_and_unstarted(self) -> bool:
+        is_unstarted = self._request is not None and self in _open
+        return is_unstarted and self.is_body_complete and len(self._unsent) <= MAX_SHORT_BODY
+
+    def start_read(self, timeout: float | None) -> float | None:
+        """Returns how long to `wait`. If possible, the host keeps the time, because it knows when the request was sent."""
+        self._is_unread = False
+        if timeout and self._is_short_and_unstarted():
+            self._options = self._options or http.RequestOptions()
+            self._options.set_first_byte_timeout(to_nanoseconds(max(timeout, MIN_READ_TIMEOUT)))
+            self._has_read_timeout = True
+        return None if self._has_read_timeout and not self._response else timeout
+
+    def timeout_error(self) -> OSError:
+        """Returns the error for a read whose `wait` is over. Handlers take a `TimeoutError` as proof of sending."""
+        if self._response:
+            return TimeoutError("timed out")
+        problem = "timed out, and may not have been sent completely"
+        return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self._server} {problem}")
+
+    def leave(self):
+        """Closes the exchange. As a socket would, it first sends a request whose response nobody has asked for."""
+        if self._is_unread and not self._response and self in _open:
+            self.start_read(MIN_READ_TIMEOUT)
+            try:
+                while self.read_head() is None:
+                    poll_exchanges([self], None)
+            except TimeoutError:
+                pass  # sent, but not answered yet
+            except OSError as error:
+                _unseen_errors.append(error)
+        self.close()
 
     def flush(self) -> bool:
         """Passes as much of the request to the host as it accepts. Returns whether that was everything."""
@@ -148,6 +198,16 @@ class Exchange:
 
 def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
     """Waits until some of the exchanges can continue, and returns them. Returns none if the time is over first."""
+    # A handler may write several requests before it reads a response. They must run concurrently.
+    for other in [other for other in _open.copy() if other._is_unread and other._request]:
+        try:
+            other.flush()
+        except OSError as error:
+            _unseen_errors.append(error)
+    return poll_exchanges(exchanges, seconds)
+
+
+def poll_exchanges(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
     pollables = [exchange.subscribe() for exchange in exchanges]
     if seconds is not None:
         pollables.append(monotonic_clock.subscribe_duration(to_nanoseconds(seconds)))
@@ -157,8 +217,17 @@ def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
         drop(*pollables)
 
 
+def send_unread():
+    """Sends the requests whose responses nobody has asked for. Raises if one of this message's has failed."""
+    while _open:
+        next(iter(_open)).leave()
+    if _unseen_errors:
+        raise _unseen_errors[0]
+
+
 def close_all():
     """Requests end with the call that started them."""
+    _unseen_errors.clear()
     while _open:
         next(iter(_open)).close()
 
@@ -197,7 +266,8 @@ CONNECT_ERRORS = {
     "DnsError": (socket.gaierror, socket.EAI_NONAME, "failed: the name wasn't found"),
     "DnsTimeout": (socket.gaierror, socket.EAI_AGAIN, "failed: looking up the name timed out"),
     "ConnectionRefused": (ConnectionRefusedError, errno.ECONNREFUSED, "failed: connection refused"),
-    "ConnectionTimeout": (TimeoutError, errno.ETIMEDOUT, "timed out while connecting"),
+    # It arrives with the response, where libraries would turn a `TimeoutError` into a read timeout.
+    "ConnectionTimeout": (ConnectionError, errno.ETIMEDOUT, "timed out while connecting"),
     "DestinationUnavailable": (ConnectionError, errno.EHOSTUNREACH, "failed: the server is unreachable"),
     "DestinationIpUnroutable": (ConnectionError, errno.ENETUNREACH, "failed: the network is unreachable"),
     "TlsCertificateError": (tls.SSLCertVerificationError, 1, "failed: the host doesn't trust the certificate"),

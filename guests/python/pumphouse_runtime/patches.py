@@ -37,7 +37,10 @@ def patch_httpcore(httpcore):
 
         async def read(self, max_bytes, timeout=None):
             with convert({TimeoutError: httpcore.ReadTimeout, OSError: httpcore.ReadError}):
-                await self.complete(self.connection.is_readable, timeout)
+                try:
+                    await self.complete(self.connection.is_readable, self.connection.start_read(timeout))
+                except TimeoutError:
+                    raise self.connection.exchange.timeout_error() from None
                 return self.connection.take(max_bytes)
 
         async def write(self, buffer, timeout=None):

@@ -56,7 +56,8 @@ class Socket:
         connection = self._connected()
         connection.send(bytes(data))
         while not connection.flush():
-            self._wait()
+            if not self._wait(self.timeout):
+                raise TimeoutError("timed out")
 
     def send(self, data, flags=0):
         self.sendall(data)
@@ -64,8 +65,10 @@ class Socket:
 
     def recv(self, max_bytes, flags=0):
         connection = self._connected()
+        seconds = connection.start_read(self.timeout)
         while not connection.is_readable():
-            self._wait()
+            if not self._wait(seconds):
+                raise connection.exchange.timeout_error()
         return connection.take(max_bytes)
 
     def recv_into(self, buffer, max_bytes=0, flags=0):
@@ -78,11 +81,10 @@ class Socket:
             raise OSError(errno.EBADF, "the socket is closed") if self._closed else unsupported(ONLY_HTTP)
         return self.connection
 
-    def _wait(self):
+    def _wait(self, seconds) -> bool:
         if self.connection.exchange is None:
             raise unsupported("a handler must send a request before it can read")
-        if not exchange.wait([self.connection.exchange], self.timeout):
-            raise TimeoutError("timed out")
+        return bool(exchange.wait([self.connection.exchange], seconds))
 
     # A file keeps its socket open.
     makefile = socket.socket.makefile

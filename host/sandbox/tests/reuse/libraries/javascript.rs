@@ -198,14 +198,18 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
     let call = async |id| handler.version().call(common::invocation(id, "order")).await.result;
 
     assert_eq!(call("returns").await, Ok(Outcome::Ack));
-    for id in ["names", "plain", "malformed", "callback", "text"] {
+    for id in ["names", "plain", "malformed", "callback", "text", "defers"] {
         assert_eq!(call(id).await, Ok(Outcome::Defer(None)), "{id}");
     }
+    assert!(matches!(call("rejects").await, Ok(Outcome::Reject { .. })));
     for (id, start) in [
         ("throws", "Error: order true (probe/lambda.js:"),
         ("callback-error", "Error: late"),
         ("late-error", "SyntaxError"),
         ("unawaited", "TypeError: fetch failed"),
+        ("unawaited-callback", "Error: not sent"),
+        ("generator", "TypeError: the function returned a generator"),
+        ("async-generator", "TypeError: the function returned a generator"),
         ("interrupted", "SyntaxError"),
         ("after-interruption", "Error: connected"),
     ] {

@@ -2,6 +2,8 @@
 //! the handler.
 
 use std::convert::Infallible;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -12,6 +14,7 @@ use axum::routing::{get, post};
 use futures_util::{StreamExt as _, stream};
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, InstancePolicy};
+use tokio::sync::{Barrier, watch};
 
 use super::Probe;
 use crate::common::description;
@@ -38,13 +41,29 @@ checks! {
     a_function_for_lambda_must_return_json: "lambda_results",
     executors_work_and_threads_fail_clearly: "threads",
     a_connection_serves_every_kind_of_request: "one_connection_for_many_requests",
+    requests_that_are_written_first_run_concurrently: "concurrent_requests",
     bodies_are_streams: "bodies_larger_than_the_memory",
     network_errors_can_be_caught_and_say_what_to_do: "network_errors",
     requests_and_timers_leak_no_handles: "handles_are_returned",
     fetch_has_large_bodies_gzip_and_a_timeout: "our_fetch",
 }
 
+/// The bodies that the servers got at `/note`, where they never answer.
+static NOTES: LazyLock<watch::Sender<Vec<String>>> = LazyLock::new(watch::Sender::default);
+
+async fn wait_for_note(note: &str) {
+    let mut notes = NOTES.subscribe();
+    let arrival = notes.wait_for(|notes| notes.iter().any(|found| found == note));
+    assert!(tokio::time::timeout(Duration::from_secs(60), arrival).await.is_ok(), "{note}");
+}
+
 async fn probe_with_server() -> Probe {
+    let note = async |body: String| {
+        NOTES.send_modify(|notes| notes.push(body));
+        std::future::pending::<()>().await;
+    };
+    let barrier = Arc::new(Barrier::new(2));
+    let pair = async move || _ = barrier.wait().await;
     let cookies = async || (AppendHeaders([("set-cookie", "a=1"), ("set-cookie", "b=2")]), "two");
     let count = async |body: Body| {
         let sizes = body.into_data_stream().map(|piece| piece.unwrap().len());
@@ -67,6 +86,8 @@ async fn probe_with_server() -> Probe {
         .route("/gzip", post(async |body: Bytes| ([("content-encoding", "gzip")], body)))
         .route("/incomplete", get(incomplete))
         .route("/never", get(std::future::pending::<()>))
+        .route("/note", post(note))
+        .route("/pair", get(pair))
         .route("/zeros/{mebibytes}", get(zeros))
         .layer(DefaultBodyLimit::disable());
 
@@ -85,6 +106,48 @@ async fn probe_with_server() -> Probe {
         ..Grants::default()
     };
     Probe::load("python", grants, InstancePolicy::Reused).await
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_request_whose_response_nobody_reads_is_sent_or_fails_the_message() {
+    let probe = probe_with_server().await;
+    let fault = probe.fault("check", "unread_request_without_grant").await;
+    assert!(fault.detail.contains("is not granted"), "{fault:?}");
+
+    assert_eq!(probe.call("check", "unread_requests").await.result, Ok(Outcome::Ack));
+    for note in ["closed", "dropped", "kept"] {
+        wait_for_note(note).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_read_timeout_means_that_the_request_was_sent() {
+    let probe = probe_with_server().await;
+    assert_eq!(probe.call("check", "read_timeouts").await.result, Ok(Outcome::Ack));
+    wait_for_note("timed out").await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_connect_timeout_is_not_a_read_timeout() {
+    // It never answers the TLS handshake.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let rule = HttpRule {
+        methods: vec!["GET".into()],
+        private: true,
+        ..HttpRule::parse(&address).unwrap()
+    };
+    let grants = Grants {
+        config: Some([("SILENT_SERVER".into(), address)].into()),
+        http: Some(HttpGrant { rules: vec![rule], ..HttpGrant::default() }),
+        ..Grants::default()
+    };
+
+    let probe = Probe::load("python", grants, InstancePolicy::Reused).await;
+    assert_eq!(probe.call("check", "connect_timeout").await.result, Ok(Outcome::Ack));
 }
 
 #[tokio::test]
