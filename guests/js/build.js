@@ -21,6 +21,6 @@ try {
   await updateSnapshot(project, work, libraries);
 } catch (error) {
   if (!(error instanceof BuildError)) throw error;
-  console.error(error.message);
+  console.error(`error: ${error.message}`);
   process.exit(1);
 }

@@ -14,12 +14,14 @@ from builder import BuildError, libraries, snapshot, sources, tools, vendored
 
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
     copies = vendored.find(project)
-    code = sources.scan(project, entry, copies)
+    own_files = (work / "own-files.txt").read_text(encoding="utf-8").splitlines()
+    code = sources.scan(project, entry, copies, own_files)
     installed_tools = tools.install(tools_folder)
 
     files = work / "files"
     files.mkdir(exist_ok=True)
     installed = libraries.install(project, work, installed_tools, code, copies)
+    sources.check_left_out(code, project, installed.folder)
     snapshot.make(work, installed_tools, code, installed)
 
     entry_file = {"module": code.module, "function": code.function, "own_modules": sorted(code.own_modules)}

@@ -14,7 +14,7 @@ const FUNCTIONS = ["handle", ...LAMBDA_FUNCTIONS];
 /** Returns the file, relative to the project, and the name of the function. */
 export async function findEntry(project, entry) {
   const [, module, name] = /^(.+)\.([^./]+)$/.exec(entry ?? "") ?? [];
-  if (entry && !module) throw new BuildError(`invalid --entry "${entry}"; expected a file without its ending and a function, such as src/index.handler`);
+  if (entry && (!module || ENDINGS.includes(`.${name}`))) throw new BuildError(`invalid --entry "${entry}"; expected a file without its ending and a function, such as src/index.handler`);
 
   const files = (entry ? [module] : MODULES).flatMap((module) => ENDINGS.map((ending) => module + ending));
   const existing = files.filter((file) => fs.existsSync(path.join(project, file)));

@@ -30,6 +30,9 @@ async function bodies() {
     [length, (await (await fetch(at("/large"))).arrayBuffer()).byteLength],
     await (await fetch(at("/gzip"))).text(),
     await startOfLargeGzip(),
+    await (await fetch(at("/gzip/empty"))).text(),
+    // Node unpacks both layers, and we throw. Neither may return packed bytes.
+    await (await fetch(at("/gzip/twice"))).text().catch(() => "unpacked"),
     (await fetch(at("/echo"), { method: "HEAD" })).body,
   ];
 }

@@ -24,6 +24,10 @@ async function answer(request, response) {
       return response.setHeader("content-encoding", "gzip").end(gzipSync("unpacked"));
     case "/zeros":
       return response.setHeader("content-encoding", "gzip").end(gzipSync(Buffer.alloc(100 * 2 ** 20)));
+    case "/gzip/empty":
+      return response.setHeader("content-encoding", "gzip").end();
+    case "/gzip/twice":
+      return response.setHeader("content-encoding", ["gzip", "gzip"]).end(gzipSync(gzipSync("unpacked")));
     case "/large":
       return response.end(Buffer.alloc(3_000_000, "abc"));
     case "/unfinished":

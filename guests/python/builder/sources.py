@@ -6,7 +6,7 @@ import warnings
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from . import PYTHON_VERSION, BuildError
+from . import PYTHON_VERSION, BuildError, say
 
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
 #: In a project with a `lambda_handler`, functions with the other names are its helpers.
@@ -29,33 +29,76 @@ class Import:
         return self.statement.split()[1].partition(".")[0]
 
 
+@dataclass(frozen=True)
+class LeftOut:
+    """An import of a file that is in the project's folder, but won't be in the component."""
+
+    path: str
+    place: str
+    is_optional: bool
+
+
 @dataclass
 class Code:
     module: str
     function: str
     imports: list[Import] = field(default_factory=list)
+    left_out: list[LeftOut] = field(default_factory=list)
     #: The top-level names of the project's modules.
     own_modules: set[str] = field(default_factory=set)
     #: The names in calls such as `boto3.client("s3")`.
     aws_services: set[str] = field(default_factory=set)
 
 
-def scan(project: Path, entry: str | None, copies: set[str]) -> Code:
-    scanner = Scanner(project, copies)
+def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str]) -> Code:
+    scanner = Scanner(project, copies, own_files)
     scanner.code = Code(*(scanner.check_entry(entry) if entry else scanner.find_entry()))
-    scanner.follow(scanner.code.module, is_early=True, is_optional=False)
+    scanner.follow(scanner.code.module, "the entry", is_early=True, is_optional=False)
     return scanner.code
 
 
+def check_left_out(code: Code, project: Path, libraries: Path):
+    """Reports each imported file that the handler won't find, with the first import that needs it."""
+    problems = {}
+    for it in sorted(code.left_out, key=lambda it: it.is_optional):
+        is_standard = it.path.partition("/")[0].removesuffix(".py") in sys.stdlib_module_names
+        if not is_standard and not (libraries / it.path).exists():
+            problems.setdefault(it.path, it)
+
+    errors = []
+    for it in problems.values():
+        line = f"{it.place} needs {it.path}, which is left out of the handler: {explain_left_out(project, it.path)}"
+        if it.is_optional:
+            say(f"warning: {line}")
+        else:
+            errors.append(line)
+    if errors:
+        raise BuildError("\nerror: ".join(errors))
+
+
+def explain_left_out(project: Path, path: str) -> str:
+    """The rules are those of `own_files` in the command's project.rs."""
+    folder = path.partition("/")[0]
+    if (project / path).resolve() != project.resolve() / path:
+        return "a build doesn't follow links; replace the link with a copy"
+    if folder == "tmp" or (folder == "state" and not (project / "state/__init__.py").exists()):
+        return f"the folder name `{folder}` is reserved; rename the folder"
+    return ".gitignore or the host's configuration names it; remove it there, and keep secrets in `grants.secrets`"
+
+
 class Scanner:
-    def __init__(self, project: Path, copies: set[str]):
+    def __init__(self, project: Path, copies: set[str], own_files: list[str]):
         self.project = project
+        # On macOS, `from models import User` seems to name the file models/user.py.
+        self.own_files = {path.lower() for path in own_files}
         self.copies = copies
         self.copied_folders = {path.partition("/")[0] for path in copies}
         self.visited = set()
 
     def check_entry(self, entry: str) -> tuple[str, str]:
         module, _, function = entry.replace("/", ".").rpartition(".")
+        if function == "py":
+            raise BuildError(f"--entry {entry} names no function; write MODULE.FUNCTION, like {module}.handler")
         if not module or not self.file_of(module):
             raise BuildError(f"--entry {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
         if not {function, "*"} & self.names_in(module):
@@ -120,14 +163,16 @@ class Scanner:
                 nodes.extend(ast.iter_child_nodes(node))
         return names
 
-    def follow(self, module: str, is_early: bool, is_optional: bool):
+    def follow(self, module: str, place: str, is_early: bool, is_optional: bool):
         """Reads one of the project's modules, and the packages that contain it."""
         parent = module.rpartition(".")[0]
         if parent:
-            self.follow(parent, is_early, is_optional)
+            self.follow(parent, place, is_early, is_optional)
 
         path = self.file_of(module)
-        if path and (path, is_early, is_optional) not in self.visited:
+        if path and path.lower() not in self.own_files:
+            self.code.left_out.append(LeftOut(path, place, is_optional))
+        elif path and (path, is_early, is_optional) not in self.visited:
             self.visited.add((path, is_early, is_optional))
             if not parent:
                 self.code.own_modules.add(module)
@@ -137,11 +182,12 @@ class Scanner:
         nodes = [(root, is_early, is_optional)]
         for node, is_early, is_optional in nodes:
             for module, name in imported_names(node, path):
+                place = f"{path}:{node.lineno}"
                 if self.is_own(module) and module != "pumphouse":
-                    self.follow(f"{module}.{name}" if name else module, is_early, is_optional)
+                    self.follow(f"{module}.{name}" if name else module, place, is_early, is_optional)
                 else:
                     statement = f"from {module} import {name}" if name else f"import {module}"
-                    self.code.imports.append(Import(statement, f"{path}:{node.lineno}", is_early, is_optional))
+                    self.code.imports.append(Import(statement, place, is_early, is_optional))
             self.code.aws_services.update(service_names(node))
 
             is_early &= not isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))

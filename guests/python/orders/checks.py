@@ -171,6 +171,8 @@ def network_errors():
         write_request("GET", "/cookies", iter([b"streamed"]))
     with raises(URLError, 'needs a rule like `{ host = "example.com", methods = ["GET"] }`'):
         urlopen("https://example.com")
+    with raises(URLError, '`{ host = "http://127.0.0.1:1", methods = ["GET"], private = true }`'):
+        urlopen("http://127.0.0.1:1")
     with raises(URLError, "always verifies"):
         urlopen("https://example.com", context=ssl._create_unverified_context())
     with raises(ssl.SSLError, "host.http.ca_file"):

@@ -247,7 +247,8 @@ def to_error(code, method: str, server: str) -> OSError:
     name = type(code).__name__.removeprefix("ErrorCode_")
     kind, number, problem = ERRORS.get(name, (ConnectionError, errno.EIO, f"failed: {name}"))
     if name == "HttpRequestDenied":
-        problem += f' `{{ host = "{server.removeprefix("https://")}", methods = ["{method}"] }}`'
+        private = ", private = true" if looks_private(server) else ""
+        problem += f' `{{ host = "{server.removeprefix("https://")}", methods = ["{method}"]{private} }}`'
     if name == "InternalError" and code.value:
         problem = f"failed: {code.value}"
 
@@ -256,12 +257,25 @@ def to_error(code, method: str, server: str) -> OSError:
     return error
 
 
+def looks_private(server: str) -> bool:
+    # Few handlers need these modules, so they stay out of the snapshot.
+    from ipaddress import ip_address
+    from urllib.parse import urlsplit
+
+    try:
+        host = urlsplit(server).hostname
+        return host == "localhost" or not ip_address(host).is_global
+    except ValueError:
+        return False
+
+
 CONNECT_ERRORS = {
     "HttpRequestDenied": (PermissionError, errno.EACCES, "is not granted; `grants.http` needs a rule like"),
     "DestinationIpProhibited": (
         PermissionError,
         errno.EACCES,
-        "goes to a private or reserved address; a private one needs `private = true` in its rule in `grants.http`",
+        "goes to a private or reserved address; no rule allows a cloud's metadata service or the host's admin address, "
+        "and another private one needs `private = true` in its rule in `grants.http`",
     ),
     "DnsError": (socket.gaierror, socket.EAI_NONAME, "failed: the name wasn't found"),
     "DnsTimeout": (socket.gaierror, socket.EAI_AGAIN, "failed: looking up the name timed out"),

@@ -24,6 +24,9 @@ pub enum Error {
     /// Handlers or subscriptions can't be used. Has one line for each.
     #[error("{}", .0.join("\n"))]
     Unusable(Vec<String>),
+    /// Secrets or settings of a handler can't be read. Each text names one, and says why.
+    #[error("{}", .0.join("; "))]
+    Grants(Vec<String>),
     /// A secret can't be read.
     #[error("{key}")]
     Secret {

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pumphouse_config::{HandlerConfig, Secret, Setting};
+use pumphouse_config::{HandlerConfig, Secret, SecretError, Setting};
 use pumphouse_contract::ports::AwsRole;
+use pumphouse_contract::with_causes;
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, SecretText};
 
 use crate::error::{Error, Result};
@@ -11,12 +12,20 @@ use crate::error::{Error, Result};
 /// The grants of a handler, including the values of its secrets. Reads files, so don't call it in
 /// async code.
 pub(crate) fn resolve(handler: &HandlerConfig) -> Result<Grants> {
+    let mut problems = Vec::new();
+    let grants = resolve_readable(handler, &mut problems);
+    if problems.is_empty() { Ok(grants) } else { Err(Error::Grants(problems)) }
+}
+
+/// Like [`resolve`], but leaves out the values that can't be read, and adds a problem for each.
+pub(crate) fn resolve_readable(handler: &HandlerConfig, problems: &mut Vec<String>) -> Grants {
     let grants = &handler.grants;
-    Ok(Grants {
-        config: resolve_settings(&grants.config)?,
-        secrets: resolve_secrets(&grants.secrets)?,
+    let settings = read_values("config", &grants.config, Setting::resolve, problems);
+    Grants {
+        config: (!settings.is_empty()).then_some(settings),
+        secrets: read_secrets(&grants.secrets, problems),
         ..without_values(handler)
-    })
+    }
 }
 
 /// The grants of a handler whose secrets and settings can't be read yet.
@@ -40,18 +49,27 @@ pub(crate) fn has_files(handler: &HandlerConfig) -> bool {
         || grants.config.values().any(|setting| matches!(setting, Setting::Secret(Secret::File(_))))
 }
 
-/// `None` if there are no settings.
-fn resolve_settings(
-    settings: &BTreeMap<String, Setting>,
-) -> Result<Option<BTreeMap<String, String>>> {
-    let resolve = |(name, setting): (&String, &Setting)| {
-        let value = setting
-            .resolve()
-            .map_err(|source| Error::Secret { key: format!("grants.config.{name}"), source })?;
-        Ok((name.clone(), value))
-    };
-    let resolved: BTreeMap<String, String> = settings.iter().map(resolve).collect::<Result<_>>()?;
-    Ok((!resolved.is_empty()).then_some(resolved))
+fn read_values<T, V>(
+    table: &str,
+    sources: &BTreeMap<String, T>,
+    read: impl Fn(&T) -> std::result::Result<V, SecretError>,
+    problems: &mut Vec<String>,
+) -> BTreeMap<String, V> {
+    let mut values = BTreeMap::new();
+    for (name, source) in sources {
+        match read(source) {
+            Ok(value) => drop(values.insert(name.clone(), value)),
+            Err(error) => problems.push(format!("grants.{table}.{name}: {}", with_causes(&error))),
+        }
+    }
+    values
+}
+
+fn read_secrets(
+    secrets: &BTreeMap<String, Secret>,
+    problems: &mut Vec<String>,
+) -> BTreeMap<String, SecretText> {
+    read_values("secrets", secrets, |secret| secret.resolve().map(SecretText::new), problems)
 }
 
 fn list_references(settings: &BTreeMap<String, Setting>) -> BTreeSet<String> {
@@ -64,13 +82,9 @@ fn list_references(settings: &BTreeMap<String, Setting>) -> BTreeSet<String> {
 /// # Errors
 /// A variable or a file is missing.
 pub fn resolve_secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<String, SecretText>> {
-    let resolve = |(name, secret): (&String, &Secret)| {
-        let value = secret
-            .resolve()
-            .map_err(|source| Error::Secret { key: format!("grants.secrets.{name}"), source })?;
-        Ok((name.clone(), SecretText::new(value)))
-    };
-    secrets.iter().map(resolve).collect()
+    let mut problems = Vec::new();
+    let values = read_secrets(secrets, &mut problems);
+    if problems.is_empty() { Ok(values) } else { Err(Error::Grants(problems)) }
 }
 
 /// `None` if no host is allowed.

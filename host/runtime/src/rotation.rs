@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::with_causes;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::active::ActiveConfig;
+use crate::error::Error;
 use crate::grants;
 use crate::registry::Registry;
 
@@ -29,9 +29,13 @@ fn update_handlers(active: &ActiveConfig) {
         if !grants::has_files(config) {
             continue;
         }
-        match grants::resolve(config) {
-            Ok(grants) => handler.set_grants(grants),
-            Err(error) => handler.set_grants_problem(with_causes(&error)),
+
+        let mut problems = Vec::new();
+        let grants = grants::resolve_readable(config, &mut problems);
+        if problems.is_empty() {
+            handler.set_grants(grants);
+        } else {
+            handler.set_readable_grants(grants, Error::Grants(problems).to_string());
         }
     }
 }

@@ -2,7 +2,7 @@
 
 const ERRORS = {
   "HTTP-request-denied": ["EACCES", "is not granted; allow its host and method in `grants.http`"],
-  "destination-IP-prohibited": ["EACCES", "goes to a private or reserved address; a private one needs `private = true` in its rule in `grants.http`"],
+  "destination-IP-prohibited": ["EACCES", "goes to a private or reserved address; no rule allows a cloud's metadata service or the host's admin address, and another private one needs `private = true` in its rule in `grants.http`"],
   "DNS-error": ["ENOTFOUND", "failed: the name wasn't found"],
   "DNS-timeout": ["EAI_AGAIN", "failed: looking up the name took too long"],
   "connection-refused": ["ECONNREFUSED", "failed: connection refused"],

@@ -82,7 +82,7 @@ class Fetch {
     if (!whole || encoding) {
       this.download = new Download(this.exchange);
       if (whole) this.download.end(body);
-      body = encoding ? require("./unpack.js").unpack(this.download, encoding) : this.download;
+      body = encoding ? require("./unpack.js").unpack(this.download, headers) : this.download;
     }
 
     if (!hasBody) body = null;

@@ -1,15 +1,17 @@
 // Unpacks the body of a response.
 import { Readable, pipeline } from "readable-stream";
 
-import { createUnzip } from "../../node/zlib.js";
+import { createUnzip, gzipSync } from "../../node/zlib.js";
+import { receivedText } from "./headers.js";
 
 /** A piece is unpacked in one step, and can grow a thousand times. */
 const MAX_PIECE_BYTES = 2048;
 
 /** Returns a stream, or the download if nothing needs unpacking. */
-export function unpack(download, encoding) {
+export function unpack(download, headers) {
+  const encoding = headers.flatMap(([name, value]) => (name === "content-encoding" ? receivedText(value) : [])).join(", ");
   if (/^(br|zstd)$|,/i.test(encoding)) {
-    const error = new TypeError(`the response has the encoding "${encoding}", and only gzip and deflate are supported`);
+    const error = new TypeError(`the response has the encoding "${encoding}", and only one layer of gzip or deflate is supported`);
     return new ReadableStream({ start: (stream) => stream.error(error) });
   }
   if (!/^(gzip|x-gzip|deflate)$/i.test(encoding)) return download;
@@ -20,7 +22,11 @@ export function unpack(download, encoding) {
 }
 
 async function* split(chunks) {
+  let isEmpty = true;
   for await (const chunk of chunks) {
+    isEmpty &&= chunk.length === 0;
     for (let at = 0; at < chunk.length; at += MAX_PIECE_BYTES) yield chunk.subarray(at, at + MAX_PIECE_BYTES);
   }
+  // Some servers name an encoding for an empty body, which isn't valid gzip.
+  if (isEmpty) yield gzipSync("");
 }

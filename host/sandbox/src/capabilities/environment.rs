@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::guest::Services;
+use crate::settings::HandlerSpec;
 
 /// Python's SDK reads only the second, and JavaScript's only the first.
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
@@ -40,4 +41,19 @@ pub(super) fn region(services: &Services) -> Option<&str> {
 /// which remain available as settings and secrets.
 fn can_be_variable(name: &str, value: &str) -> bool {
     !name.is_empty() && !name.contains(['=', '\0']) && !value.contains('\0')
+}
+
+/// Otherwise, a handler that reads its environment would miss them without an explanation.
+pub(crate) fn warn_about_missing_variables(spec: &HandlerSpec) {
+    let settings = spec.grants.config.iter().flatten().map(|(name, value)| (&**name, &**value));
+    let secrets = spec.grants.secrets.iter().map(|(name, value)| (&**name, value.expose()));
+
+    let by_name: BTreeMap<_, _> = settings.chain(secrets).collect();
+    for (name, _) in by_name.iter().filter(|(name, value)| !can_be_variable(name, value)) {
+        tracing::warn!(
+            handler = spec.name,
+            name,
+            "secret or setting left out of the environment: remove zero bytes, and `=` from its name"
+        );
+    }
 }

@@ -8,13 +8,16 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use md5::{Digest as _, Md5};
-use pumphouse_contract::{Count, HeaderValue, Message, SqsDelivery};
+use pumphouse_contract::{Count, HeaderValue, Headers, Message, SqsDelivery};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions, WIT_VERSION, environment};
 use crate::guest::Guest;
 use crate::guest::bindings::pumphouse::handler::lambda;
+
+/// The transport for SQS keeps data types such as `String.Array` in this header, as a JSON object.
+const TYPES_HEADER: &str = "pumphouse-types";
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:handler/lambda"],
@@ -70,13 +73,12 @@ fn record(
         None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
     };
 
-    let headers = message.headers.iter().map(|(name, value)| (name, message_attribute(value)));
     Ok(json!({
         "messageId": message.id,
         "receiptHandle": sqs.map_or("", SqsDelivery::reveal_handle),
         "body": body,
         "attributes": attributes,
-        "messageAttributes": headers.collect::<BTreeMap<_, _>>(),
+        "messageAttributes": message_attributes(&message.headers),
         "md5OfBody": hex::encode(Md5::digest(body)),
         "eventSource": "aws:sqs",
         "eventSourceARN": arn,
@@ -84,12 +86,28 @@ fn record(
     }))
 }
 
-fn message_attribute(value: &HeaderValue) -> Value {
+fn message_attributes(headers: &Headers) -> BTreeMap<&str, Value> {
+    let custom_types: Option<BTreeMap<String, String>> =
+        headers.text(TYPES_HEADER).and_then(|text| serde_json::from_str(text).ok());
+    let custom_type = |name| Some(custom_types.as_ref()?.get(name)?.as_str());
+
+    headers
+        .iter()
+        .filter(|(name, _)| custom_types.is_none() || *name != TYPES_HEADER)
+        .map(|(name, value)| (name, message_attribute(value, custom_type(name))))
+        .collect()
+}
+
+fn message_attribute(value: &HeaderValue, custom_type: Option<&str>) -> Value {
     let (data_type, key, text) = match value {
         HeaderValue::Text(text) => ("String", "stringValue", text.to_string()),
         HeaderValue::Number(digits) => ("Number", "stringValue", digits.to_string()),
         HeaderValue::Binary(bytes) => ("Binary", "binaryValue", BASE64.encode(bytes)),
     };
+
+    // A sender can set the header too, so a custom type must fit the value.
+    let fits = |custom_type: &&str| custom_type.split('.').next() == Some(data_type);
+    let data_type = custom_type.filter(fits).unwrap_or(data_type);
     json!({ "dataType": data_type, key: text, "stringListValues": [], "binaryListValues": [] })
 }
 
@@ -98,6 +116,20 @@ mod tests {
     use super::*;
     use bytes::Bytes;
     use pumphouse_contract::Timestamp;
+
+    #[test]
+    fn attributes_have_their_custom_types() {
+        let headers = [
+            ("count", HeaderValue::Number("7".into())),
+            ("text", "seven".into()),
+            (TYPES_HEADER, r#"{"count":"Number.int","text":"Binary.png"}"#.into()),
+        ];
+        let headers = headers.into_iter().collect();
+
+        let attributes = message_attributes(&headers);
+        let types: Vec<_> = attributes.values().map(|value| &value["dataType"]).collect();
+        assert_eq!(types, ["Number.int", "String"]);
+    }
 
     #[test]
     fn a_record_has_the_fields_of_lambda() {

@@ -18,6 +18,7 @@ use wasmtime::component::Linker;
 
 use crate::guest::Guest;
 
+pub(crate) use environment::warn_about_missing_variables;
 pub(crate) use native::InputTooLarge;
 
 /// The supported version of the package `pumphouse:handler`.

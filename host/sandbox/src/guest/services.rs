@@ -9,6 +9,7 @@ use pumphouse_contract::sqs::REDACTED_HANDLE;
 use pumphouse_contract::{Fault, Outcome, SqsDelivery};
 use pumphouse_http::{HttpClient, HttpClients};
 
+use crate::capabilities::warn_about_missing_variables;
 use crate::files::Bundle;
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec, SecretText};
@@ -57,6 +58,7 @@ impl Services {
                 "secrets too short to be removed from logs: use at least 8 bytes"
             );
         }
+        warn_about_missing_variables(&spec);
 
         Ok(Self { spec, digest, bundle, owner, http, role, redactor, warnings: Mutex::default() })
     }

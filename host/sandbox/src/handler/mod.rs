@@ -51,6 +51,12 @@ struct GrantsState {
     problem: Option<String>,
 }
 
+impl GrantsState {
+    fn has_values(&self) -> bool {
+        !self.spec.grants.secrets.is_empty() || self.spec.grants.config.is_some()
+    }
+}
+
 #[derive(Debug, Default)]
 struct FileState {
     /// The state of the file at the last scan.
@@ -173,25 +179,42 @@ impl LoadedHandler {
     /// old ones. Does nothing if the values are the same.
     pub fn set_grants(&self, grants: Grants) {
         let mut state = self.grants.lock();
+        state.problem = self.replace_grants(&mut state, grants).err();
+    }
+
+    /// Like [`set_grants`](Self::set_grants), if `problem` says why some values are missing. These
+    /// keep their old values. A handler that has no values yet waits until it gets all of them.
+    pub fn set_readable_grants(&self, readable: Grants, problem: String) {
+        let mut state = self.grants.lock();
+        let mut grants = state.spec.grants.clone();
+        if state.has_values() {
+            grants.secrets.extend(readable.secrets);
+            if let Some(settings) = &mut grants.config {
+                settings.extend(readable.config.unwrap_or_default());
+            }
+        }
+
+        let failure = self.replace_grants(&mut state, grants).err();
+        drop(state);
+        self.set_grants_problem(failure.unwrap_or(problem));
+    }
+
+    fn replace_grants(&self, state: &mut GrantsState, grants: Grants) -> Result<(), String> {
         if state.spec.grants == grants {
-            state.problem = None;
-            return;
+            return Ok(());
         }
 
         let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&state.spec) });
         // A new version, because a reused instance may remember the old values.
         if let Some(current) = self.current() {
-            match LoadedVersion::new(current.component().clone(), &spec) {
-                Ok(version) => self.current.store(Some(version)),
-                Err(error) => {
-                    state.problem = Some(format!("with its new secrets, the component {error}"));
-                    return;
-                }
-            }
+            let version = LoadedVersion::new(current.component().clone(), &spec)
+                .map_err(|error| format!("with its new secrets, the component {error}"))?;
+            self.current.store(Some(version));
         }
 
-        *state = GrantsState { spec, problem: None };
+        state.spec = spec;
         tracing::info!(handler = self.name(), "secrets and settings updated");
+        Ok(())
     }
 
     /// Records that the handler's secrets or settings can't be read. It keeps the values that it
@@ -206,10 +229,9 @@ impl LoadedHandler {
     /// its secrets at least once.
     #[must_use]
     pub fn is_callable(&self) -> bool {
-        let GrantsState { spec, problem } = &*self.grants.lock();
-        let has_values = !spec.grants.secrets.is_empty() || spec.grants.config.is_some();
+        let state = self.grants.lock();
         let has_keys = self.context.role.as_ref().is_none_or(|role| role.is_usable());
-        self.current().is_some() && has_keys && (has_values || problem.is_none())
+        self.current().is_some() && has_keys && (state.has_values() || state.problem.is_none())
     }
 
     fn grants_problem(&self) -> Option<String> {

@@ -127,6 +127,7 @@ fn file_sizes(folder: &Path) -> u64 {
 
 #[tokio::test]
 async fn the_variables_are_the_current_settings_and_secrets() {
+    let log = common::log();
     let grants = |token: &str| {
         let settings = [("MODE", "fast"), ("TOKEN", "hidden"), ("A=B", "c"), ("ZERO", "a\0b")];
         Grants {
@@ -138,6 +139,9 @@ async fn the_variables_are_the_current_settings_and_secrets() {
     let spec = HandlerSpec { grants: grants("short"), ..spec("variables", &guest("files")) };
     let handler = common::shared().load(spec).await.unwrap();
     check(&handler, &[("variables", "MODE=fast TOKEN=short")]).await;
+    let warnings = log.lines_with("left out of the environment");
+    let count = |name| warnings.iter().filter(|line| line.contains(name)).count();
+    assert_eq!(["A=B", "ZERO", "MODE"].map(count), [1, 1, 0], "{warnings:?}");
 
     handler.set_grants(grants("a-long-token"));
     check(&handler, &[("variables", "MODE=fast TOKEN=[secret TOKEN]")]).await;

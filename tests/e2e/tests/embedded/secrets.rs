@@ -11,6 +11,7 @@ use crate::common::{header, work};
 
 pumphouse_e2e::tests! {
     a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect,
+    unreadable_files_keep_their_values_while_another_secret_is_rotated,
 }
 
 const BETA: &str = r#"
@@ -81,5 +82,38 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     host.wait_for_line("configuration reloaded");
     env.publish("beta", &json!("length"));
     wait_for_lengths(&env, &host, &["10", "12", "12"]);
+    assert_eq!(host.stop(), 0);
+}
+
+fn unreadable_files_keep_their_values_while_another_secret_is_rotated() {
+    let more = "grants.secrets.other.file = '{here}/other'\ngrants.config.url.file = '{here}/url'";
+    let env = TestEnv::new(&(work("") + &BETA.replace("reuse_instances = true", more)));
+    rotate(&env, "ten bytes.");
+    fs::write(env.path("other"), "the other secret").unwrap();
+
+    let host = env.spawn();
+    let wait_for_problem = |keys: &[&str]| {
+        host.wait_until(3 * TIMEOUT, &format!("a problem with {keys:?}"), || {
+            let problem = host.status_of("handlers", "beta/length")["problem"].to_string();
+            keys.iter().all(|key| problem.contains(key))
+        });
+    };
+    wait_for_problem(&["grants.config.url"]);
+    fs::write(env.path("url"), "https://example.com").unwrap();
+    env.publish("beta", &json!("length"));
+    wait_for_lengths(&env, &host, &["10"]);
+
+    fs::remove_file(env.path("other")).unwrap();
+    fs::remove_file(env.path("url")).unwrap();
+    wait_for_problem(&["grants.config.url", "grants.secrets.other"]);
+
+    rotate(&env, "twelve bytes");
+    host.wait_until(TIMEOUT, "the rotation", || {
+        host.log.with_message("secrets and settings updated").len() == 2
+    });
+    env.publish("beta", &json!("length"));
+    wait_for_lengths(&env, &host, &["10", "12"]);
+    env.publish("beta", &json!("other"));
+    wait_for_lengths(&env, &host, &["10", "12", "[secret other]"]);
     assert_eq!(host.stop(), 0);
 }

@@ -65,6 +65,11 @@ const SDK: &Sdk = &[
 ];
 
 pub(super) fn build(project: &Project) -> Result<Built> {
+    // The script reports imports of other files, which the handler wouldn't find.
+    let own_files = project.own_files()?;
+    let lines: Vec<_> = own_files.iter().map(|path| path.to_string_lossy()).collect();
+    fs::write(project.work_folder()?.join("own-files.txt"), lines.join("\n"))?;
+
     let mut built = script::build(project, "python3", "build.py", SDK)?;
 
     // Packages that were installed into the project's folder are now among the libraries.

@@ -1,6 +1,6 @@
 //! Assumes roles at moto, which checks signatures and the external id.
 
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use pumphouse_contract::ports::{AwsRole, Sts};
 use pumphouse_sqs::StsClient;
@@ -42,6 +42,41 @@ async fn a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant() {
 
     let error = sts.assume_role(&AwsRole::new(ARN, "evil/orders")).await.unwrap_err();
     assert!(error.starts_with("STS answered 403"), "{error}");
+}
+
+#[tokio::test]
+async fn the_hosts_rotated_key_takes_effect() {
+    if std::env::var(CHILD).is_err() {
+        let moto = Moto::start().await.expect("moto");
+        moto.boto3(CREATE_ROLE).expect("a role");
+        let [endpoint, region, _, (_, key_id), (_, secret)] = moto.variables();
+        let profile = |secret| {
+            format!("[default]\naws_access_key_id={key_id}\naws_secret_access_key={secret}")
+        };
+
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, profile("revoked")).expect("a profile");
+        let variables = [
+            (endpoint.0, endpoint.1.as_str()),
+            (region.0, &region.1),
+            ("AWS_SHARED_CREDENTIALS_FILE", file.path().to_str().expect("a path")),
+            ("PUMPHOUSE_TEST_PROFILE", &profile(&secret)),
+        ];
+        return run_path_in_child("roles::the_hosts_rotated_key_takes_effect", &variables);
+    }
+
+    let (sts, role) = (StsClient::default(), AwsRole::new(ARN, "acme/orders"));
+    let error = sts.assume_role(&role).await.unwrap_err();
+    assert!(error.starts_with("STS answered 403"), "{error}");
+
+    let variable = |name| std::env::var(name).expect("a variable");
+    std::fs::write(variable("AWS_SHARED_CREDENTIALS_FILE"), variable("PUMPHOUSE_TEST_PROFILE"))
+        .expect("a profile");
+    let start = Instant::now();
+    while let Err(error) = sts.assume_role(&role).await {
+        assert!(start.elapsed() < Duration::from_secs(60), "{error}");
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,39 @@
+"""Run in guests/python: python3 -B -m unittest builder.sources_test"""
+
+import contextlib
+import io
+import tempfile
+import unittest
+from pathlib import Path
+
+from . import BuildError, sources
+
+
+class Check(unittest.TestCase):
+    def check(self, code: str, entry: str = "app.handler") -> str:
+        """Returns the warnings for a project whose only bundled file has this code."""
+        with tempfile.TemporaryDirectory() as name, contextlib.redirect_stderr(io.StringIO()) as warnings:
+            project = Path(name)
+            (project / "libraries").mkdir()
+            for path in ["ignored.py", "six.py", "libraries/six.py"]:
+                (project / path).touch()
+            (project / "linked.py").symlink_to("ignored.py")
+            (project / "app.py").write_text(f"{code}\ndef handler(event, context): pass")
+
+            found = sources.scan(project, entry, set(), ["app.py"])
+            sources.check_left_out(found, project, project / "libraries")
+            return warnings.getvalue()
+
+    def test_each_imported_file_that_is_left_out_is_an_error(self):
+        with self.assertRaisesRegex(BuildError, "app.py:1 needs ignored.py.*gitignore.*\n.*:2 needs linked.py.*a copy"):
+            self.check("import ignored\nfrom linked import name")
+
+    def test_an_optional_import_is_a_warning(self):
+        self.assertIn("warning: app.py:1 needs ignored.py", self.check("try: import ignored\nexcept ImportError: pass"))
+
+    def test_a_library_can_replace_the_file(self):
+        self.assertEqual(self.check("import six"), "")
+
+    def test_an_entry_needs_a_function(self):
+        with self.assertRaisesRegex(BuildError, "write MODULE.FUNCTION, like app.handler"):
+            self.check("", entry="app.py")
