@@ -65,7 +65,14 @@ impl HttpClients {
     pub fn new(settings: HttpSettings, variable: impl Fn(&str) -> Option<String>) -> Self {
         let files = settings.max_open_files.and_then(|files| usize::try_from(files).ok());
         let max = files.map_or(MAX_CONNECTIONS, |files| (files / 4).clamp(2, MAX_CONNECTIONS));
-        let limits = || Limits::new(max, MAX_CONNECTIONS_PER_TENANT.min(max / 2));
+        let max_per_tenant = MAX_CONNECTIONS_PER_TENANT.min(max / 2);
+        let limits = || Limits::new(max, max_per_tenant);
+        if max_per_tenant < MAX_CONNECTIONS_PER_TENANT {
+            tracing::warn!(
+                connections_per_tenant = max_per_tenant,
+                "HTTP requests limited by the limit on open files: raise it to 8192 with `ulimit -Hn`"
+            );
+        }
 
         Self {
             ca_files: settings.ca_files,

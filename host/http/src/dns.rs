@@ -10,8 +10,8 @@ use wasmtime_wasi_http::Error;
 use crate::limit::{Limit, Limits};
 
 /// Maximum number of concurrent lookups, for all handlers and for one tenant.
-const MAX_LOOKUPS: usize = 32;
-const MAX_LOOKUPS_PER_TENANT: usize = 8;
+const MAX_LOOKUPS: usize = 256;
+const MAX_LOOKUPS_PER_TENANT: usize = 32;
 
 /// Maximum number of addresses used for one name.
 const MAX_ADDRESSES: usize = 16;

@@ -6,12 +6,16 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+/// This many permits of each tenant don't count towards the host's limit, so that other tenants
+/// together can't stall it. A tenant with a very low limit has fewer.
+const MAX_RESERVED: usize = 4;
+
 /// The limits of all tenants.
 #[derive(Debug)]
 pub(crate) struct Limits {
     host: Arc<Semaphore>,
     max_per_tenant: usize,
-    tenants: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    tenants: Mutex<BTreeMap<String, Limit>>,
 }
 
 impl Limits {
@@ -20,24 +24,27 @@ impl Limits {
     }
 
     pub(crate) fn for_tenant(&self, tenant: &str) -> Limit {
-        let mut tenants = self.tenants.lock();
-        let new = || Arc::new(Semaphore::new(self.max_per_tenant));
-        let tenant = tenants.entry(tenant.to_owned()).or_insert_with(new).clone();
-        Limit { host: self.host.clone(), tenant }
+        let new = || Limit {
+            host: self.host.clone(),
+            tenant: Arc::new(Semaphore::new(self.max_per_tenant)),
+            reserved: Arc::new(Semaphore::new(MAX_RESERVED.min(self.max_per_tenant / 8))),
+        };
+        self.tenants.lock().entry(tenant.to_owned()).or_insert_with(new).clone()
     }
 }
 
 /// The limit of one tenant.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Limit {
     host: Arc<Semaphore>,
     tenant: Arc<Semaphore>,
+    reserved: Arc<Semaphore>,
 }
 
-/// Counts towards both limits until it is dropped.
+/// Counts towards the limits until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
-    _host: OwnedSemaphorePermit,
+    _reserved_or_host: OwnedSemaphorePermit,
     _tenant: OwnedSemaphorePermit,
 }
 
@@ -46,14 +53,19 @@ impl Limit {
     /// tenants. Never returns `None`, because the semaphores are never closed.
     pub(crate) async fn acquire(&self) -> Option<Permit> {
         let _tenant = self.tenant.clone().acquire_owned().await.ok()?;
-        let _host = self.host.clone().acquire_owned().await.ok()?;
-        Some(Permit { _host, _tenant })
+        let _reserved_or_host = tokio::select! {
+            biased;
+            permit = self.reserved.clone().acquire_owned() => permit.ok()?,
+            permit = self.host.clone().acquire_owned() => permit.ok()?,
+        };
+        Some(Permit { _reserved_or_host, _tenant })
     }
 
     pub(crate) fn try_acquire(&self) -> Option<Permit> {
-        let _tenant = self.tenant.clone().try_acquire_owned().ok()?;
-        let _host = self.host.clone().try_acquire_owned().ok()?;
-        Some(Permit { _host, _tenant })
+        let take = |semaphore: &Arc<Semaphore>| semaphore.clone().try_acquire_owned().ok();
+        let _tenant = take(&self.tenant)?;
+        let _reserved_or_host = take(&self.reserved).or_else(|| take(&self.host))?;
+        Some(Permit { _reserved_or_host, _tenant })
     }
 }
 
@@ -71,5 +83,21 @@ mod tests {
 
         drop(permits);
         assert!(acquire("greedy").is_some());
+    }
+
+    #[tokio::test]
+    async fn other_tenants_together_can_not_take_a_tenants_reserve() {
+        let limits = Limits::new(32, 32);
+        let take_all = |tenant| {
+            let limit = limits.for_tenant(tenant);
+            std::iter::from_fn(|| limit.try_acquire()).collect::<Vec<_>>()
+        };
+
+        let held = ["greedy", "accomplice"].map(take_all);
+        assert_eq!(held.each_ref().map(Vec::len), [32, 8]);
+
+        let innocent = limits.for_tenant("innocent");
+        let permit = tokio::time::timeout(std::time::Duration::ZERO, innocent.acquire()).await;
+        assert!(permit.is_ok());
     }
 }

@@ -352,9 +352,13 @@ impl Instance {
         self.store.data()
     }
 
+    /// Memory never shrinks, so an instance that reached its limit may fail every later message,
+    /// even if the guest catches the error.
     fn is_leaking(&mut self) -> bool {
         let guest = self.store.data_mut();
-        guest.holds_many_handles() || (self.messages > WARM_UP_MESSAGES && guest.is_running_out())
+        guest.limiter.denied().is_some()
+            || guest.holds_many_handles()
+            || (self.messages > WARM_UP_MESSAGES && guest.is_running_out())
     }
 
     fn tenant(&self) -> usize {

@@ -31,6 +31,7 @@ const GRANTS_HINT: &str =
 pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let messages = input(arguments)?;
     pumphouse_telemetry::init_command_logs()?;
+    pumphouse_sandbox::raise_open_files();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
 
     runtime.block_on(async {

@@ -2,6 +2,7 @@
 //! answers.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -76,8 +77,8 @@ impl Services {
 
 /// Removes secrets from the texts that the host writes for a guest.
 ///
-/// It finds only exact copies, and copies in lower case, as in a host name. Secrets with several
-/// lines are matched line by line, because logs are written that way.
+/// It finds only the usual [`spellings`]. Secrets with several lines are matched line by line,
+/// because logs are written that way.
 #[derive(Debug, Default)]
 pub(crate) struct Redactor {
     /// The values with their replacements, the longest first.
@@ -109,12 +110,8 @@ impl Redactor {
                 redactor.too_short.push(name.to_owned());
             }
             let placeholder = format!("[secret {name}]");
-            for line in long {
-                redactor.replacements.push((SecretText::new(line), placeholder.clone()));
-                let lowercase = line.to_ascii_lowercase();
-                if lowercase != line {
-                    redactor.replacements.push((SecretText::new(lowercase), placeholder.clone()));
-                }
+            for copy in long.into_iter().flat_map(spellings) {
+                redactor.replacements.push((SecretText::new(copy), placeholder.clone()));
             }
         }
 
@@ -173,6 +170,27 @@ impl Redactor {
     }
 }
 
+/// A secret as it is, in lower case as in a host name, and as it appears in JSON or in a string that
+/// Python or JavaScript prints.
+fn spellings(secret: &str) -> BTreeSet<String> {
+    let printed = secret.replace('\\', r"\\").replace('\t', r"\t");
+    let json = printed.replace('"', r#"\""#);
+    let ascii_json = json.encode_utf16().map(|unit| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+        _ => format!(r"\u{unit:04x}"),
+    });
+
+    [
+        secret.to_owned(),
+        secret.to_ascii_lowercase(),
+        printed.replace('\'', r"\'"),
+        ascii_json.collect(),
+        printed,
+        json,
+    ]
+    .into()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -191,6 +209,14 @@ mod tests {
         }
         assert_eq!(redactor.max_secret_len(), 13);
         assert!(!format!("{redactor:?}").contains("abcdefgh"));
+    }
+
+    #[test]
+    fn a_secret_is_redacted_in_json_and_in_printed_strings() {
+        let redactor = Redactor::new([("key", r#"ab"cd\ef'gü"#)]);
+        for text in [r#"ab\"cd\\ef'gü"#, r#"ab\"cd\\ef'g\u00fc"#, r#"ab"cd\\ef\'gü"#] {
+            assert_eq!(redactor.redact(text), "[secret key]");
+        }
     }
 
     #[test]

@@ -17,7 +17,8 @@ use crate::common::{
 
 /// Returns a guest that defers by the number of messages that its instance handled, in
 /// milliseconds. It loops at a message's second delivery, traps at the third, allocates memory
-/// without releasing it at the fourth, and returns an error at the fifth.
+/// without releasing it at the fourth, returns an error at the fifth, and ignores that it gets no
+/// memory at the sixth.
 fn counter(by: u32) -> String {
     let guest = r#"(core module $guest
       (memory (export "memory") 1)
@@ -30,6 +31,7 @@ fn counter(by: u32) -> String {
         (if (i32.eq (local.get $count) (i32.const 2)) (then (unreachable)))
         (if (i32.eq (local.get $count) (i32.const 3))
           (then (if (i32.lt_s (memory.grow (i32.const 16)) (i32.const 0)) (then (unreachable)))))
+        (if (i32.eq (local.get $count) (i32.const 5)) (then (drop (memory.grow (i32.const 9999)))))
         (global.set $calls (i32.add (global.get $calls) (i32.const BY)))
         (i32.store8 (i32.const 32) (i32.const 1))
         (i32.store8 (i32.const 40) (i32.const 1))
@@ -48,6 +50,7 @@ const LOOPS: u32 = 1;
 const TRAPS: u32 = 2;
 const GROWS: u32 = 3;
 const FAILS: u32 = 4;
+const IGNORES_LIMIT: u32 = 5;
 
 fn reused(name: &str, component: &std::path::Path, instances: InstancePolicy) -> HandlerSpec {
     HandlerSpec { instances: Some(instances), ..common::spec(name, component) }
@@ -131,6 +134,17 @@ async fn an_instance_that_leaks_is_dropped_before_it_fails() {
         let expected = Outcome::Defer(Some(Duration::from_millis(n)));
         assert_eq!(redeliver(&handler, GROWS).await, Ok(expected));
     }
+}
+
+#[tokio::test]
+async fn an_instance_that_reached_its_limit_is_dropped_although_it_answered() {
+    let component = counter_component();
+    let spec = reused("reused-full", &component, InstancePolicy::Reused);
+    let handler = common::shared().load(spec).await.unwrap();
+
+    assert_eq!(count(&handler).await, 1);
+    assert!(redeliver(&handler, IGNORES_LIMIT).await.is_ok());
+    assert_eq!(count(&handler).await, 1);
 }
 
 /// Each call leaks 500 handles, so the third would fail.

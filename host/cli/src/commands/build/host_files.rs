@@ -5,29 +5,39 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use ignore::Walk;
 use toml_span::Value;
 
-/// Whether a file has the usual name of a host's configuration.
-pub(super) fn is_configuration(name: &str) -> bool {
-    name.starts_with("pumphouse") && name.ends_with(".toml")
+/// Returns the real paths of the host's configurations among these files, of their default state
+/// folders, and of what they name.
+pub(super) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
+    let mut paths = Vec::new();
+    for file in files.flatten() {
+        let is_toml = file.path().extension().is_some_and(|extension| extension == "toml");
+        if is_toml && file.path().is_file() {
+            paths.extend(belonging_to(file.path())?);
+        }
+    }
+    Ok(paths.iter().filter_map(|path| path.canonicalize().ok()).collect())
 }
 
-/// Returns the real paths of the files and folders that the configurations in a folder name.
-pub(super) fn named_in(folder: &Path) -> Result<HashSet<PathBuf>> {
-    let mut paths = HashSet::new();
-    for file in fs::read_dir(folder)? {
-        let file = file?;
-        if !is_configuration(&file.file_name().to_string_lossy()) {
-            continue;
-        }
-
-        let context = || format!("can't read {}, which may name secrets", file.path().display());
-        let text = fs::read_to_string(file.path()).with_context(context)?;
-        let configuration = toml_span::parse(&text).with_context(context)?;
-        let named = find_paths(&configuration).into_iter();
-        paths.extend(named.filter_map(|path| folder.join(path).canonicalize().ok()));
+/// Returns nothing if the file is no configuration of a host.
+fn belonging_to(file: &Path) -> Result<Vec<PathBuf>> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let text = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
+    let text = String::from_utf8_lossy(&text);
+    let has_section = |section| text.lines().any(|line| line.trim_start().starts_with(section));
+    if !name.starts_with("pumphouse") && !has_section("[tenants.") {
+        return Ok(Vec::new());
     }
-    Ok(paths)
+
+    let configuration = toml_span::parse(&text)
+        .with_context(|| format!("can't read {}, which may name secrets", file.display()))?;
+    let mut named = find_paths(&configuration);
+    if !file.with_file_name("state/__init__.py").exists() {
+        named.push("state");
+    }
+    Ok(named.into_iter().map(|path| file.with_file_name(path)).chain([file.to_owned()]).collect())
 }
 
 /// Reads any TOML instead of a valid configuration, because this build may lack its brokers.

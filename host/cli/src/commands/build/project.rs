@@ -108,7 +108,10 @@ impl Project {
         walk.standard_filters(false).git_ignore(true);
         walk.parents(is_in_repository).require_git(is_in_repository);
 
-        let host_paths = host_files::named_in(&self.folder)?;
+        // A configuration that Git ignores may name a secret that it doesn't.
+        let mut all_files = WalkBuilder::new(&self.folder);
+        all_files.standard_filters(false).filter_entry(should_bundle);
+        let host_paths = host_files::find(all_files.build())?;
         walk.filter_entry(move |entry| should_bundle(entry) && !host_paths.contains(entry.path()));
 
         let mut files = Vec::new();
@@ -148,7 +151,7 @@ fn should_bundle(entry: &DirEntry) -> bool {
         let is_installed = name == "node_modules" || path.join("pyvenv.cfg").exists();
         return !is_reserved && !is_installed && name != "__pycache__";
     }
-    !host_files::is_configuration(&name) && !name.ends_with(".wasm")
+    !name.ends_with(".wasm")
 }
 
 #[cfg(test)]
@@ -178,7 +181,7 @@ mod tests {
             fs::write(path, text).unwrap();
         };
 
-        let own = ["handler.py", "mail/state/order.html"];
+        let own = ["handler.py", "mail/state/order.html", "settings.toml"];
         let others = [
             ".env",
             "key.pem",
@@ -186,6 +189,8 @@ mod tests {
             "secrets/token",
             "google.json",
             "state/admin.token",
+            "deploy/token",
+            "deploy/state/admin.token",
             "orders.wasm",
             "venv/pyvenv.cfg",
             "node_modules/a/index.js",
@@ -197,6 +202,10 @@ mod tests {
         let configuration = "host.admin.token = { file = './secrets/token' }\n\
                              pubsub.credentials_file = 'google.json'";
         write(project.join("pumphouse.toml"), configuration);
+        write(
+            project.join("deploy/prod.toml"),
+            "[tenants.a.handlers.b.grants.secrets.c]\nfile = 'token'",
+        );
         std::os::unix::fs::symlink(".env", project.join("link")).unwrap();
 
         let mut files = Project::open(&project, None).unwrap().own_files().unwrap();
