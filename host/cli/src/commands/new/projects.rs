@@ -227,14 +227,10 @@ mod tests {
 
     #[test]
     fn the_last_step_calls_the_component_that_the_others_make() {
-        for (language, component) in [
-            (Language::Rust, "my-orders.wasm"),
-            (Language::Go, "my-orders.wasm"),
-            (Language::Python, "my-orders.wasm"),
-        ] {
+        for language in ALL {
             let steps = Project::of(language).steps("my-orders");
             let (last, _) = steps.last().unwrap();
-            assert_eq!(last, &format!("pumphouse invoke {name}.wasm message.json"));
+            assert_eq!(last, "pumphouse invoke my-orders.wasm message.json");
         }
     }
 }
