@@ -187,7 +187,7 @@ def handles_are_returned():
     import gc
     from urllib.request import urlopen
 
-    from wit_world.imports.wasi_http_types import Fields
+    from wit_world.imports.monotonic_clock import subscribe_duration
 
     url = f"http://{os.environ['SERVER']}"
 
@@ -207,10 +207,10 @@ def handles_are_returned():
         lambda: asyncio.run(asyncio.sleep(0.001)),
     ]
 
-    # An instance has 1,024 handles. With few of them left, a leak shows after a few requests.
+    # An instance has 1,024 handles, and a timer needs two. With few left, a leak shows after a few requests.
     with ExitStack() as undo:
-        for _ in range(1000):
-            undo.enter_context(Fields())
+        for _ in range(500):
+            undo.enter_context(subscribe_duration(0))
         gc.disable()
         undo.callback(gc.enable)
 

@@ -4,6 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+/// The header with the custom types of a message's attributes, such as `Number.int`.
+pub const TYPES_HEADER: &str = "pumphouse-types";
+
 /// Replaces a receipt handle in logs and dead letters.
 pub const REDACTED_HANDLE: &str = "[receipt handle]";
 

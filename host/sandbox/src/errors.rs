@@ -64,7 +64,9 @@ pub enum ComponentError {
     #[error("changed while it was read; the host reads it again when it stops changing")]
     FileChanged,
     /// The file exceeds the maximum size of a component.
-    #[error("is too large: {size} bytes, limit {limit}; build it without debugging information")]
+    #[error(
+        "is too large: {size} bytes, limit {limit}; leave out files, dependencies or debugging information"
+    )]
     TooLarge {
         /// The size in bytes.
         size: u64,

@@ -8,6 +8,7 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use md5::{Digest as _, Md5};
+use pumphouse_contract::sqs::TYPES_HEADER;
 use pumphouse_contract::{Count, HeaderValue, Headers, Message, SqsDelivery};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
@@ -15,9 +16,6 @@ use wasmtime::component::HasSelf;
 use super::{Capability, Versions, WIT_VERSION, environment};
 use crate::guest::Guest;
 use crate::guest::bindings::pumphouse::handler::lambda;
-
-/// The transport for SQS keeps data types such as `String.Array` in this header, as a JSON object.
-const TYPES_HEADER: &str = "pumphouse-types";
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:handler/lambda"],

@@ -147,7 +147,7 @@ async fn an_instance_that_reached_its_limit_is_dropped_although_it_answered() {
     assert_eq!(count(&handler).await, 1);
 }
 
-/// Each call leaks 500 handles, so the third would fail.
+/// Each call leaks nearly all handles, so the second would fail.
 #[tokio::test]
 async fn an_instance_that_leaks_handles_is_dropped_before_it_fails() {
     let spec = reused("reused-handles", &guest("hostile"), InstancePolicy::Reused);
