@@ -70,7 +70,7 @@ class Connection:
 
     def close(self):
         if self.exchange:
-            self.exchange.leave()
+            self.exchange.send_and_close()
             self.exchange = None
 
     __del__ = close

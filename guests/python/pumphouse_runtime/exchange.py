@@ -1,4 +1,4 @@
-"""One request and its response on `wasi:http`. Only `leave` blocks: callers use `wait`."""
+"""One request and its response on `wasi:http`. Only `send_and_close` blocks: callers use `wait`."""
 
 import errno
 import socket
@@ -15,6 +15,8 @@ MAX_SECONDS = 10**9
 #: A connection takes this much in one write. So if the host's timer for the response expires, all of it was sent.
 MAX_SHORT_BODY = 16 * 1024
 MIN_READ_TIMEOUT = 0.001
+#: How long a request whose response nobody reads waits for an error, such as the reset of a kept connection.
+UNREAD_TIMEOUT = 0.25
 
 #: The host sets these, and `wasi:http` refuses them.
 CONNECTION_HEADERS = frozenset(["connection", "expect", "host", "keep-alive", "te", "transfer-encoding"])
@@ -42,6 +44,7 @@ class Exchange:
     def __init__(self, method, scheme, authority, path, headers, has_body, connect_timeout=None):
         """`headers` are pairs of str and bytes. The request starts with the first `flush`."""
         self._method, self._server = method, f"{scheme}://{authority}"
+        self._connect_timeout = connect_timeout
         self.is_body_complete = not has_body
 
         try:
@@ -86,7 +89,7 @@ class Exchange:
         return is_unstarted and self.is_body_complete and len(self._unsent) <= MAX_SHORT_BODY
 
     def start_read(self, timeout: float | None) -> float | None:
-        """Returns how long to `wait`. If possible, the host keeps the time, because it knows when the request was sent."""
+        """Returns how long to `wait`. If possible, the host enforces it, because it knows when the request was sent."""
         self._is_unread = False
         if timeout and self._is_short_and_unstarted():
             self._options = self._options or http.RequestOptions()
@@ -101,13 +104,15 @@ class Exchange:
         problem = "timed out, and may not have been sent completely"
         return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self._server} {problem}")
 
-    def leave(self):
+    def send_and_close(self):
         """Closes the exchange. As a socket would, it first sends a request whose response nobody has asked for."""
         if self._is_unread and not self._response and self in _open:
-            self.start_read(MIN_READ_TIMEOUT)
+            self.start_read(UNREAD_TIMEOUT)
+            timeout = None if self._has_read_timeout else self._connect_timeout or None
             try:
                 while self.read_head() is None:
-                    poll_exchanges([self], None)
+                    if not poll_exchanges([self], timeout):
+                        raise self.timeout_error()
             except TimeoutError:
                 pass  # sent, but not answered yet
             except OSError as error:
@@ -220,7 +225,7 @@ def poll_exchanges(exchanges: list[Exchange], seconds: float | None) -> list[Exc
 def send_unread():
     """Sends the requests whose responses nobody has asked for. Raises if one of this message's has failed."""
     while _open:
-        next(iter(_open)).leave()
+        next(iter(_open)).send_and_close()
     if _unseen_errors:
         raise _unseen_errors[0]
 

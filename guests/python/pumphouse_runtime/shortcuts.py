@@ -9,7 +9,7 @@ from collections.abc import ItemsView
 
 
 def skip_email_parser(client):
-    """It takes longer than the rest of a response. The host has checked the headers, and most of them repeat."""
+    """The email parser costs more than the rest of a response. The host has checked the headers, and most of them repeat."""
     parse_lines = client._parse_header_lines
 
     @functools.lru_cache(64)

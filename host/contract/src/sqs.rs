@@ -10,8 +10,8 @@ pub const TYPES_HEADER: &str = "pumphouse-types";
 /// Replaces a receipt handle in logs and dead letters.
 pub const REDACTED_HANDLE: &str = "[receipt handle]";
 
-/// SQS's names for a delivery and its queue. They aren't part of the message, so a sender can't set
-/// them, and no copy of the message has them.
+/// The receipt handle and queue ARN of a delivery. They aren't part of the message, so a sender
+/// can't set them, and no copy of the message has them.
 pub struct SqsDelivery {
     queue_arn: Option<Arc<str>>,
     handle: String,
@@ -38,7 +38,7 @@ impl SqsDelivery {
         &self.handle
     }
 
-    /// The receipt handle, if a handler has got it.
+    /// The receipt handle, if the handler has read it.
     #[must_use]
     pub fn revealed_handle(&self) -> Option<&str> {
         self.is_revealed.load(Ordering::SeqCst).then_some(&self.handle)

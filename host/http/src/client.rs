@@ -70,7 +70,7 @@ impl HttpClients {
         if max_per_tenant < MAX_CONNECTIONS_PER_TENANT {
             tracing::warn!(
                 connections_per_tenant = max_per_tenant,
-                "HTTP requests limited by the limit on open files: raise it to 8192 with `ulimit -Hn`"
+                "open file limit reduces HTTP concurrency: raise the hard limit to 8192"
             );
         }
 

@@ -82,7 +82,7 @@ impl Connector {
     }
 }
 
-/// No tick interrupts the parsing of a response. Without this, a server that sends endlessly would
+/// The engine can't interrupt the host's parser. Without this, a server that sends endlessly would
 /// keep a thread from other guests for 128 full buffers at a time.
 fn count_steps(received: &[u8]) {
     let mut cx = Context::from_waker(Waker::noop());

@@ -22,7 +22,7 @@ use crate::open_requests::OpenRequests;
 pub(crate) const BODY_CHUNK: usize = 32 * 1024;
 const BODY: usize = 2 * BODY_CHUNK;
 
-/// Headers that a guest can change. Their map keeps the room of those that it has removed.
+/// Headers that a guest can change. Their map keeps its capacity after headers are removed.
 const FIELDS: usize = 4 * MAX_HEADER_BYTES;
 /// The room for one header in a map, without its text.
 const FIELD_SLOT: usize = 128;
@@ -34,19 +34,19 @@ pub(crate) const READ_BUFFER: usize = MAX_HEADER_BYTES;
 const REQUEST_OVERHEAD: usize = 4 * 1024;
 
 /// Counts towards an instance's memory until it is dropped.
-pub(crate) struct Reservation {
+pub(crate) struct MemoryGuard {
     requests: Arc<OpenRequests>,
     bytes: usize,
 }
 
-impl Reservation {
+impl MemoryGuard {
     pub(crate) fn new(requests: &Arc<OpenRequests>, bytes: usize) -> Self {
         requests.reserved_bytes.fetch_add(bytes, Relaxed);
         Self { requests: requests.clone(), bytes }
     }
 }
 
-impl Drop for Reservation {
+impl Drop for MemoryGuard {
     fn drop(&mut self) {
         self.requests.reserved_bytes.fetch_sub(self.bytes, Relaxed);
     }
@@ -61,7 +61,7 @@ pub(crate) fn of_request(request: &Request<WasiBody>) -> usize {
     REQUEST_OVERHEAD + total_length(texts) + fields + body
 }
 
-/// The bytes of an entry in a guest's table. Those of other capabilities have none.
+/// The bytes of an entry in a guest's table. Entries of other capabilities count as zero.
 pub(crate) fn of_handle(entry: &dyn Any) -> usize {
     if let Some(request) = entry.downcast_ref::<HostOutgoingRequest>() {
         let body = if request.body.is_some() { BODY } else { 0 };

@@ -1,4 +1,4 @@
-//! The open requests of one instance. The guest's call runs them, so their processor time is its own.
+//! The open requests of one instance. The guest's call runs them, so they count as its time.
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -25,7 +25,7 @@ pub struct OpenRequests {
 
 impl OpenRequests {
     /// Lets the requests make progress. Call it after each poll of the guest, because a new request
-    /// wakes nobody.
+    /// has no waker yet.
     pub fn poll(&self, cx: &mut Context<'_>) {
         if let Some(running) = &mut *self.running.lock() {
             while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}

@@ -16,7 +16,7 @@ use wasmtime_wasi_http::Error;
 
 use crate::call::Call;
 use crate::errors;
-use crate::memory::{READ_BUFFER, Reservation};
+use crate::memory::{MemoryGuard, READ_BUFFER};
 
 /// A response of up to this size frees its connection before the guest reads it. Otherwise calls
 /// that await all responses first could hold all of a tenant's connections, and wait for each other.
@@ -80,7 +80,7 @@ pub(crate) struct ResponseBody {
     /// Runs only while the guest waits for the server.
     timer: Option<Pin<Box<Sleep>>>,
     call: Arc<Call>,
-    _memory: Reservation,
+    _memory: MemoryGuard,
 }
 
 impl ResponseBody {
@@ -93,7 +93,7 @@ impl ResponseBody {
             Source::Complete(_) => READ_BUFFER,
             Source::ReadAhead(_) => READ_BUFFER + MAX_READ_AHEAD,
         };
-        let _memory = Reservation::new(&call.requests, bytes);
+        let _memory = MemoryGuard::new(&call.requests, bytes);
         Self { source: Some(source), between_bytes_timeout, timer: None, call, _memory }
     }
 

@@ -1,5 +1,5 @@
-//! Limits the parts of a request that `memory` doesn't count. The library already limits a request's
-//! scheme, path and headers.
+//! Limits an unsent request's method and authority, and refuses trailers. The library already limits
+//! its scheme, path and headers.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::{LinkerInstance, Resource};

@@ -22,7 +22,7 @@ use crate::client::HttpClient;
 use crate::errors;
 use crate::exchange::{self, Driver};
 use crate::fetch::{self, FetchRequest, FetchResponse};
-use crate::memory::{self, BODY_CHUNK, Reservation};
+use crate::memory::{self, BODY_CHUNK, MemoryGuard};
 use crate::open_requests::OpenRequests;
 use crate::unsent;
 
@@ -115,14 +115,14 @@ struct Hooks {
 type SendResult = Result<(Response<WasiBody>, Driver), Error>;
 
 impl WasiHttpHooks for Hooks {
-    /// The library runs the returned futures in tasks that no tenant pays for. So they only wait.
+    /// The library runs the returned futures in unmetered tasks, so they only wait for the result.
     fn send_request(
         &mut self,
         request: Request<WasiBody>,
         options: Option<RequestOptions>,
         _response_read: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = SendResult> + Send> {
-        let memory = Reservation::new(&self.call.requests, memory::of_request(&request));
+        let memory = MemoryGuard::new(&self.call.requests, memory::of_request(&request));
         let (respond, response) = oneshot::channel();
         let send = send(self.call.clone(), request, options.unwrap_or_default(), respond, memory);
         self.call.requests.start(Box::pin(send.instrument(self.span.clone())));
@@ -144,7 +144,7 @@ async fn send(
     request: Request<WasiBody>,
     options: RequestOptions,
     mut respond: oneshot::Sender<SendResult>,
-    _memory: Reservation,
+    _memory: MemoryGuard,
 ) {
     let result = tokio::select! {
         biased;

@@ -119,7 +119,7 @@ impl Outcomes {
                 if action == Action::Ack {
                     self.record_removal(message, decision);
                 }
-                // The next message with its key may go on: SQS delivers it only after a deletion.
+                // The next message with its key can start: SQS delivers it only after this one is gone.
                 return Disposition::Acked;
             }
             Ok(Err(error)) => self.record_unsettled(message, action, error.failure, &error.text),

@@ -135,7 +135,7 @@ impl<'a> Received<'a> {
     }
 
     /// Whether the handler may have deleted the message, or changed its visibility. If so,
-    /// [`SettleFailure::Gone`] is no failure. After the end of the lease, it always is one.
+    /// [`SettleFailure::Gone`] is expected, unless the lease has expired.
     pub(crate) fn may_be_settled_by_handler(&self) -> bool {
         self.sqs.as_ref().is_some_and(|sqs| sqs.revealed_handle().is_some())
             && !self.delivery.lease.left(self.context.now()).is_zero()

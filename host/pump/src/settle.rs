@@ -28,11 +28,11 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
 /// Each further delay is longer by this factor.
 const RETRY_FACTOR: u32 = 3;
 
-/// Who has ended a delivery.
+/// Which side settled a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Settled {
     ByPump,
-    /// With its receipt handle.
+    /// The handler probably deleted the message, or changed its visibility.
     ByHandler,
 }
 

@@ -303,7 +303,7 @@ impl WarmPool {
     /// leaks is dropped before it fails a message.
     pub(crate) fn release(&self, mut instance: Instance) {
         instance.store.data_mut().end_call();
-        if self.policy == InstancePolicy::Reused && !instance.is_leaking() {
+        if self.policy == InstancePolicy::Reused && !instance.should_be_replaced() {
             self.pool.release(instance);
         }
     }
@@ -354,7 +354,7 @@ impl Instance {
 
     /// Memory never shrinks, so an instance that reached its limit may fail every later message,
     /// even if the guest catches the error.
-    fn is_leaking(&mut self) -> bool {
+    fn should_be_replaced(&mut self) -> bool {
         let guest = self.store.data_mut();
         guest.limiter.denied().is_some()
             || guest.holds_many_handles()

@@ -30,7 +30,7 @@ const queue = new Set();
 export const countUnanswered = () => unanswered;
 
 /** The garbage collector doesn't count bytes from the host, so it would start too late. It counts a copy. */
-export const counted = (bytes) => (bytes.length > 4096 ? bytes.slice() : bytes);
+export const copyForGc = (bytes) => (bytes.length > 4096 ? bytes.slice() : bytes);
 
 export class Exchange {
   #request;
@@ -228,7 +228,7 @@ export class Exchange {
       }
       if (bytes.length === 0) return this.#waitForData();
 
-      this.#listener.onData(counted(bytes));
+      this.#listener.onData(copyForGc(bytes));
     }
   }
 

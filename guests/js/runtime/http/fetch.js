@@ -4,7 +4,7 @@ import { fail, fulfill, pending } from "../promise.js";
 import { parseUrl } from "../url.js";
 import { RECEIVED, Response, chunkToBytes, describeRequest } from "./body.js";
 import { Download } from "./download.js";
-import { Exchange, counted } from "./exchange.js";
+import { Exchange, copyForGc } from "./exchange.js";
 import { checkHost, findHeader, pairsOf } from "./headers.js";
 import { fitsShortcut, sendAndWait } from "./shortcut.js";
 
@@ -78,7 +78,7 @@ class Fetch {
 
     const hasBody = method !== "HEAD" && status !== 204 && status !== 205 && status !== 304;
     const encoding = hasBody && findHeader(headers, "content-encoding");
-    let body = whole && counted(whole);
+    let body = whole && copyForGc(whole);
     if (!whole || encoding) {
       this.download = new Download(this.exchange);
       if (whole) this.download.end(body);

@@ -23,7 +23,7 @@ pub(crate) trait Input {
     /// The delivery count that the handler sees.
     fn count(&self) -> Count;
 
-    /// What the handler gets if the source is on SQS.
+    /// The receipt handle and queue ARN, on SQS.
     fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>>;
 
     /// Whether the transport could decode the message.

@@ -9,13 +9,16 @@ use crate::settings::HandlerSpec;
 /// Python's SDK reads only the second, and JavaScript's only the first.
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
-/// Returns the names and values. A secret hides a setting with the same name.
-pub(super) fn variables(services: &Services) -> Vec<(&str, &str)> {
-    let grants = &services.spec.grants;
-    let settings = grants.config.iter().flatten().map(|(name, value)| (&**name, &**value));
-    let secrets = grants.secrets.iter().map(|(name, value)| (&**name, value.expose()));
+/// The settings and secrets by name. A secret hides a setting with the same name.
+fn granted(spec: &HandlerSpec) -> BTreeMap<&str, &str> {
+    let settings = spec.grants.config.iter().flatten().map(|(name, value)| (&**name, &**value));
+    let secrets = spec.grants.secrets.iter().map(|(name, value)| (&**name, value.expose()));
+    settings.chain(secrets).collect()
+}
 
-    let mut by_name: BTreeMap<&str, &str> = settings.chain(secrets).collect();
+/// Returns the names and values.
+pub(super) fn variables(services: &Services) -> Vec<(&str, &str)> {
+    let mut by_name = granted(&services.spec);
     if let Some(role) = &services.role {
         by_name.extend(role.endpoint().variables());
         if let Some(region) = region(services) {
@@ -43,13 +46,9 @@ fn can_be_variable(name: &str, value: &str) -> bool {
     !name.is_empty() && !name.contains(['=', '\0']) && !value.contains('\0')
 }
 
-/// Otherwise, a handler that reads its environment would miss them without an explanation.
+/// Warns about secrets and settings that can't be environment variables.
 pub(crate) fn warn_about_missing_variables(spec: &HandlerSpec) {
-    let settings = spec.grants.config.iter().flatten().map(|(name, value)| (&**name, &**value));
-    let secrets = spec.grants.secrets.iter().map(|(name, value)| (&**name, value.expose()));
-
-    let by_name: BTreeMap<_, _> = settings.chain(secrets).collect();
-    for (name, _) in by_name.iter().filter(|(name, value)| !can_be_variable(name, value)) {
+    for (name, _) in granted(spec).iter().filter(|(name, value)| !can_be_variable(name, value)) {
         tracing::warn!(
             handler = spec.name,
             name,

@@ -146,8 +146,12 @@ impl GuestLog {
     /// How many bytes of a printed line are kept: enough for the visible part and a whole secret
     /// or receipt handle that starts in it.
     fn line_capacity(&self, call: &LogContext) -> usize {
+        MAX_TAIL_LINE_BYTES + 1 + self.max_redacted_len(call)
+    }
+
+    fn max_redacted_len(&self, call: &LogContext) -> usize {
         let handle = call.sqs.as_deref().and_then(SqsDelivery::revealed_handle).map_or(0, str::len);
-        MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len() + handle
+        self.services.redactor.max_secret_len().max(handle)
     }
 
     fn finish_line(&self, state: &mut State, stream: Stream) {
@@ -160,7 +164,8 @@ impl GuestLog {
         let mut text = redactor.redact_in_call(&String::from_utf8_lossy(&line), sqs).into_owned();
         if line.len() >= self.line_capacity(&state.context) {
             // The line was truncated, so it may end with the beginning of a secret.
-            let end = text.len().saturating_sub(redactor.max_secret_len().saturating_sub(1));
+            let end =
+                text.len().saturating_sub(self.max_redacted_len(&state.context).saturating_sub(1));
             text.truncate(text.floor_char_boundary(end));
         }
 

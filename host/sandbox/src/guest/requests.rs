@@ -10,8 +10,8 @@ use pumphouse_http::OpenRequests;
 use crate::memory::MemoryBudget;
 
 /// This much memory for requests doesn't count. A linear memory never shrinks, and an instance that
-/// has once reached its limit must still be able to send some.
-pub(super) const FREE_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
+/// has once reached its limit must still be able to send requests.
+pub(super) const UNCOUNTED_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
 
 /// A guest's requests and responses don't fit into the rest of its memory limit.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -35,7 +35,7 @@ pub(crate) async fn run_with_requests<T>(
         let answer = call.as_mut().poll(cx);
         if answer.is_pending() {
             requests.poll(cx);
-            if !memory.has_room_for(requests.memory().saturating_sub(FREE_REQUEST_BYTES)) {
+            if !memory.has_room_for(requests.memory().saturating_sub(UNCOUNTED_REQUEST_BYTES)) {
                 return Poll::Ready(Err(RequestsTooLarge.into()));
             }
         }

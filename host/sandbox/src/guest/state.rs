@@ -12,7 +12,7 @@ use wasmtime_wasi::WasiCtx;
 
 use super::limiter::Limiter;
 use super::log::GuestLog;
-use super::requests::FREE_REQUEST_BYTES;
+use super::requests::UNCOUNTED_REQUEST_BYTES;
 use super::services::Services;
 use crate::engine::Profile;
 use crate::files::FileSystem;
@@ -131,7 +131,7 @@ impl Guest {
     /// calls, that is a leak.
     pub(crate) fn holds_many_handles(&mut self) -> bool {
         self.table.iter_mut().count() > MAX_HANDLES / 2
-            || self.requests.memory() > FREE_REQUEST_BYTES
+            || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }
 
     /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.

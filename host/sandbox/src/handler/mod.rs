@@ -182,8 +182,8 @@ impl LoadedHandler {
         state.problem = self.replace_grants(&mut state, grants).err();
     }
 
-    /// Like [`set_grants`](Self::set_grants), if `problem` says why some values are missing. These
-    /// keep their old values. A handler that has no values yet waits until it gets all of them.
+    /// Updates the readable values, keeps the others, and records `problem`. A handler that has no
+    /// values yet waits until it gets all of them.
     pub fn set_readable_grants(&self, readable: Grants, problem: String) {
         let mut state = self.grants.lock();
         let mut grants = state.spec.grants.clone();

@@ -15,19 +15,20 @@ pub(super) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
     for file in files.flatten() {
         let is_toml = file.path().extension().is_some_and(|extension| extension == "toml");
         if is_toml && file.path().is_file() {
-            paths.extend(belonging_to(file.path())?);
+            paths.extend(list_host_paths(file.path())?);
         }
     }
     Ok(paths.iter().filter_map(|path| path.canonicalize().ok()).collect())
 }
 
-/// Returns nothing if the file is no configuration of a host.
-fn belonging_to(file: &Path) -> Result<Vec<PathBuf>> {
+/// Returns nothing if the file isn't a host configuration.
+fn list_host_paths(file: &Path) -> Result<Vec<PathBuf>> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let text = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
     let text = String::from_utf8_lossy(&text);
     let has_section = |section| text.lines().any(|line| line.trim_start().starts_with(section));
-    if !name.starts_with("pumphouse") && !has_section("[tenants.") {
+    let is_host_format = has_section("[tenants.") && text.contains("component");
+    if !name.starts_with("pumphouse") && !is_host_format {
         return Ok(Vec::new());
     }
 

@@ -108,7 +108,7 @@ impl Project {
         walk.standard_filters(false).git_ignore(true);
         walk.parents(is_in_repository).require_git(is_in_repository);
 
-        // A configuration that Git ignores may name a secret that it doesn't.
+        // A configuration that Git ignores may name a secret file that Git tracks.
         let mut all_files = WalkBuilder::new(&self.folder);
         all_files.standard_filters(false).filter_entry(should_bundle);
         let host_paths = host_files::find(all_files.build())?;
@@ -137,7 +137,7 @@ fn detect_language(names: &[String]) -> Option<Language> {
         .map(|(language, _)| *language)
 }
 
-/// Whether something in a project is neither hidden, nor installed, nor built, nor the host's.
+/// Whether something in a project isn't hidden, installed, built or in a reserved folder.
 fn should_bundle(entry: &DirEntry) -> bool {
     let name = entry.file_name().to_string_lossy();
     let path = entry.path();
@@ -204,7 +204,7 @@ mod tests {
         write(project.join("pumphouse.toml"), configuration);
         write(
             project.join("deploy/prod.toml"),
-            "[tenants.a.handlers.b.grants.secrets.c]\nfile = 'token'",
+            "[tenants.a.handlers.b]\ncomponent = 'b.wasm'\ngrants.secrets.c.file = 'token'",
         );
         std::os::unix::fs::symlink(".env", project.join("link")).unwrap();
 
