@@ -85,14 +85,14 @@ fn a_new_javascript_project_builds_and_runs() {
     assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
 
     let printed = rebuild("export { exec as handler } from 'node:child_process';");
-    assert!(printed.starts_with("node:child_process isn't supported; "), "{printed}");
+    assert!(printed.starts_with("error: node:child_process isn't supported; "), "{printed}");
 
     fs::create_dir_all(env.path("orders/node_modules/fast")).unwrap();
     for name in ["binding.gyp", "index.js"] {
         fs::write(env.path("orders/node_modules/fast").join(name), "").unwrap();
     }
     let printed = rebuild("export { handler } from 'fast';");
-    assert!(printed.starts_with("fast is a native addon; "), "{printed}");
+    assert!(printed.starts_with("error: fast is a native addon; "), "{printed}");
 }
 
 fn a_new_typescript_project_builds_and_runs() {
