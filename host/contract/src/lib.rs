@@ -45,6 +45,7 @@ pub mod findings;
 mod future;
 pub mod hold;
 pub mod http_rule;
+pub mod lambda;
 pub mod lease;
 pub mod message;
 pub mod observe;
@@ -52,7 +53,6 @@ pub mod outcome;
 pub mod policy;
 pub mod ports;
 pub mod settings;
-pub mod sqs;
 pub mod state;
 pub mod time;
 pub mod trace;
@@ -66,13 +66,13 @@ pub use decide::{
     short_backoff,
 };
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
+pub use lambda::ReceiptHandle;
 pub use lease::{Lease, LeaseBudget};
 pub use message::{Delivery, HeaderValue, Headers, Message, Receipt, is_content_type};
 pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Rejection};
 pub use policy::{
     Backoff, Budget, Destination, Destinations, Jitter, JitterSample, OnFault, Policy,
 };
-pub use sqs::SqsDelivery;
 pub use time::{Clock, Mono, Timestamp};
 pub use trace::TraceContext;
 pub use usage::{HandlerUsage, TenantStatus, Usage};

@@ -9,7 +9,7 @@ use futures_util::FutureExt;
 use pumphouse_contract::copy::{count_in_copy, rejected_at};
 use pumphouse_contract::ports::{Event, SettleFailure};
 use pumphouse_contract::{
-    Count, Decision, Delivery, DeliveryInfo, Message, SqsDelivery, estimate_age, full_backoff,
+    Count, Decision, Delivery, DeliveryInfo, Message, ReceiptHandle, estimate_age, full_backoff,
     short_backoff,
 };
 use tokio::sync::oneshot;
@@ -37,7 +37,7 @@ pub(crate) struct Received<'a> {
     count: Count,
     /// Whether the subscription reads the message as a dead letter.
     is_dead_letter: bool,
-    sqs: Option<Arc<SqsDelivery>>,
+    receipt_handle: Option<Arc<ReceiptHandle>>,
 }
 
 impl Input for Received<'_> {
@@ -51,8 +51,8 @@ impl Input for Received<'_> {
         self.count
     }
 
-    fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>> {
-        self.sqs.clone()
+    fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>> {
+        self.receipt_handle.clone()
     }
 
     fn is_decodable(&self) -> bool {
@@ -118,8 +118,9 @@ impl<'a> Received<'a> {
         } else {
             delivery.broker_count.count()
         };
-        let sqs = context.subscription.source.sqs_delivery(Some(&delivery.receipt)).map(Arc::new);
-        Self { context, delivery, count, is_dead_letter, sqs }
+        let receipt_handle =
+            context.subscription.source.receipt_handle(Some(&delivery.receipt)).map(Arc::new);
+        Self { context, delivery, count, is_dead_letter, receipt_handle }
     }
 
     pub(crate) fn id(&self) -> &str {
@@ -137,7 +138,7 @@ impl<'a> Received<'a> {
     /// Whether the handler may have deleted the message, or changed its visibility. If so,
     /// [`SettleFailure::Gone`] is expected, unless the lease has expired.
     pub(crate) fn may_be_settled_by_handler(&self) -> bool {
-        self.sqs.as_ref().is_some_and(|sqs| sqs.revealed_handle().is_some())
+        self.receipt_handle.as_ref().is_some_and(|it| it.revealed_handle().is_some())
             && !self.delivery.lease.left(self.context.now()).is_zero()
     }
 

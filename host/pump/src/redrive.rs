@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::ports::Event;
 use pumphouse_contract::{
-    Count, Decision, DeliveryInfo, Message, Mono, Outcome, RejectionCause, SqsDelivery,
+    Count, Decision, DeliveryInfo, Message, Mono, Outcome, ReceiptHandle, RejectionCause,
 };
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -149,8 +149,8 @@ impl Input for Redriven<'_> {
         Count(0)
     }
 
-    fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>> {
-        self.context.subscription.source.sqs_delivery(None).map(Arc::new)
+    fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>> {
+        self.context.subscription.source.receipt_handle(None).map(Arc::new)
     }
 
     fn is_decodable(&self) -> bool {

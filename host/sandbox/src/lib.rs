@@ -25,7 +25,7 @@
 //!     source: "orders".into(),
 //!     subscription: "orders".into(),
 //!     count: Count(0),
-//!     sqs: None,
+//!     receipt_handle: None,
 //! };
 //! let report = handler.version().call(invocation).await;
 //! println!("{:?}", report.result);

@@ -48,6 +48,6 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        sqs: None,
+        receipt_handle: None,
     }
 }

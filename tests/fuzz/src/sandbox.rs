@@ -90,6 +90,6 @@ fn invocation() -> Invocation {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        sqs: None,
+        receipt_handle: None,
     }
 }

@@ -285,7 +285,7 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         source: "in".into(),
         subscription: "in".into(),
         count: Count(0),
-        sqs: None,
+        receipt_handle: None,
     }
 }
 

@@ -86,7 +86,7 @@ fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
         message: for_handler(&Arc::new(message), &source, keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
-        sqs: None,
+        receipt_handle: None,
     }
 }
 

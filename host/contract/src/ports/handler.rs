@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use crate::future::BoxFuture;
-use crate::{CallReport, Count, Fault, FaultKind, Message, SqsDelivery};
+use crate::{CallReport, Count, Fault, FaultKind, Message, ReceiptHandle};
 
 /// The arguments of a handler's call.
 #[derive(Debug, Clone)]
@@ -18,7 +18,7 @@ pub struct Invocation {
     /// The delivery count that the handler sees.
     pub count: Count,
     /// The receipt handle and the queue, if the source is on SQS.
-    pub sqs: Option<Arc<SqsDelivery>>,
+    pub receipt_handle: Option<Arc<ReceiptHandle>>,
 }
 
 /// A message handler.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::future::BoxFuture;
-use crate::{Delivery, Message, Receipt, SqsDelivery};
+use crate::{Delivery, Message, Receipt, ReceiptHandle};
 
 /// The arguments of [`Source::receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -169,7 +169,7 @@ pub trait Source: Send + Sync {
 
     /// Describes a delivery for the event of AWS Lambda. Only SQS implements this. A redriven
     /// message has no receipt.
-    fn sqs_delivery(&self, _receipt: Option<&Receipt>) -> Option<SqsDelivery> {
+    fn receipt_handle(&self, _receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
         None
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::{Count, Decision, DeliveryInfo, Message, SqsDelivery};
+use pumphouse_contract::{Count, Decision, DeliveryInfo, Message, ReceiptHandle};
 use tracing::Span;
 
 /// The owner takes the message back, because the pump stops or is paused, or the lease can't be
@@ -24,7 +24,7 @@ pub(crate) trait Input {
     fn count(&self) -> Count;
 
     /// The receipt handle and queue ARN, on SQS.
-    fn sqs_delivery(&self) -> Option<Arc<SqsDelivery>>;
+    fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>>;
 
     /// Whether the transport could decode the message.
     fn is_decodable(&self) -> bool;

@@ -270,7 +270,7 @@ impl Binding {
             source,
             subscription,
             count: input.count(),
-            sqs: input.sqs_delivery(),
+            receipt_handle: input.receipt_handle(),
         }
     }
 

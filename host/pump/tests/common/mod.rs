@@ -87,7 +87,7 @@ impl Version for FakeHandler {
         let call = move |invocation: Invocation| async move {
             let id = invocation.message.id.clone();
             if handler.reads_handle {
-                invocation.sqs.unwrap().reveal_handle();
+                invocation.receipt_handle.unwrap().reveal_handle();
             }
             handler.calls.lock().unwrap().push((id.clone(), invocation.count.0));
             let ended = (handler.behaviour)(id, invocation.count.0).await;

@@ -10,7 +10,7 @@ use pumphouse_contract::ports::{
     SettleFailure, Settlement, Source,
 };
 use pumphouse_contract::{
-    BrokerCount, Clock, Count, Delivery, Lease, Message, Receipt, SqsDelivery, Timestamp,
+    BrokerCount, Clock, Count, Delivery, Lease, Message, Receipt, ReceiptHandle, Timestamp,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -239,8 +239,8 @@ impl Source for FakeSource {
         &self.capabilities
     }
 
-    fn sqs_delivery(&self, receipt: Option<&Receipt>) -> Option<SqsDelivery> {
-        Some(SqsDelivery::new(None, &receipt.map(Receipt::as_text).unwrap_or_default()))
+    fn receipt_handle(&self, receipt: Option<&Receipt>) -> Option<ReceiptHandle> {
+        Some(ReceiptHandle::new(None, &receipt.map(Receipt::as_text).unwrap_or_default()))
     }
 
     fn receive(

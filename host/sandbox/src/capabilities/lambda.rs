@@ -8,8 +8,8 @@ use std::time::Instant;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use md5::{Digest as _, Md5};
-use pumphouse_contract::sqs::TYPES_HEADER;
-use pumphouse_contract::{Count, HeaderValue, Headers, Message, SqsDelivery};
+use pumphouse_contract::lambda::TYPES_HEADER;
+use pumphouse_contract::{Count, HeaderValue, Headers, Message, ReceiptHandle};
 use serde_json::{Value, json};
 use wasmtime::component::HasSelf;
 
@@ -28,7 +28,8 @@ impl lambda::Host for Guest {
     fn sqs_event(&mut self) -> wasmtime::Result<Result<String, String>> {
         let region = environment::region(self.services()).unwrap_or_default();
         let call = self.log.context();
-        let record = record(&call.message, &call.source, call.count, call.sqs.as_deref(), region);
+        let record =
+            record(&call.message, &call.source, call.count, call.receipt_handle.as_deref(), region);
         Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))
     }
 
@@ -50,7 +51,7 @@ fn record(
     message: &Message,
     source: &str,
     count: Count,
-    sqs: Option<&SqsDelivery>,
+    receipt_handle: Option<&ReceiptHandle>,
     region: &str,
 ) -> Result<Value, String> {
     let body = str::from_utf8(&message.body)
@@ -65,7 +66,7 @@ fn record(
         attributes.insert("MessageGroupId", key.clone());
     }
 
-    let (arn, region) = match sqs.and_then(SqsDelivery::queue_arn) {
+    let (arn, region) = match receipt_handle.and_then(ReceiptHandle::queue_arn) {
         Some(arn) => (arn.to_owned(), arn.split(':').nth(3).unwrap_or(region)),
         // The source may be on any broker. Functions usually read only the name at the end.
         None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
@@ -73,7 +74,7 @@ fn record(
 
     Ok(json!({
         "messageId": message.id,
-        "receiptHandle": sqs.map_or("", SqsDelivery::reveal_handle),
+        "receiptHandle": receipt_handle.map_or("", ReceiptHandle::reveal_handle),
         "body": body,
         "attributes": attributes,
         "messageAttributes": message_attributes(&message.headers),

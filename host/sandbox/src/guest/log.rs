@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::TraceContext;
-use pumphouse_contract::{Count, Message, SqsDelivery};
+use pumphouse_contract::{Count, Message, ReceiptHandle};
 
 use super::bindings::wasi::logging::logging::Level;
 use super::services::Services;
@@ -38,7 +38,7 @@ pub(crate) struct LogContext {
     pub(crate) message: Arc<Message>,
     pub(crate) source: Arc<str>,
     pub(crate) count: Count,
-    pub(crate) sqs: Option<Arc<SqsDelivery>>,
+    pub(crate) receipt_handle: Option<Arc<ReceiptHandle>>,
 }
 
 impl LogContext {
@@ -85,9 +85,11 @@ impl GuestLog {
     pub(crate) fn log(&self, level: Level, context: &str, text: &str) {
         let mut state = self.state.lock();
         state.usage.written_bytes += (context.len() + text.len()) as u64;
-        let (redactor, sqs) = (&self.services.redactor, state.context.sqs.as_deref());
-        let context = escape(&redactor.redact_in_call(context, sqs), MAX_TAIL_LINE_BYTES);
-        let text = escape(&redactor.redact_in_call(text, sqs), MAX_LINE_BYTES);
+        let (redactor, receipt_handle) =
+            (&self.services.redactor, state.context.receipt_handle.as_deref());
+        let context =
+            escape(&redactor.redact_in_call(context, receipt_handle), MAX_TAIL_LINE_BYTES);
+        let text = escape(&redactor.redact_in_call(text, receipt_handle), MAX_LINE_BYTES);
         let separator = if context.is_empty() { "" } else { " " };
         state.remember_line(&format!("{}{separator}{context}: {text}", level_name(level)));
         if self.admit(&mut state.usage, level, context.len() + text.len()) {
@@ -150,7 +152,11 @@ impl GuestLog {
     }
 
     fn max_redacted_len(&self, call: &LogContext) -> usize {
-        let handle = call.sqs.as_deref().and_then(SqsDelivery::revealed_handle).map_or(0, str::len);
+        let handle = call
+            .receipt_handle
+            .as_deref()
+            .and_then(ReceiptHandle::revealed_handle)
+            .map_or(0, str::len);
         self.services.redactor.max_secret_len().max(handle)
     }
 
@@ -160,8 +166,10 @@ impl GuestLog {
             return;
         }
 
-        let (redactor, sqs) = (&self.services.redactor, state.context.sqs.as_deref());
-        let mut text = redactor.redact_in_call(&String::from_utf8_lossy(&line), sqs).into_owned();
+        let (redactor, receipt_handle) =
+            (&self.services.redactor, state.context.receipt_handle.as_deref());
+        let mut text =
+            redactor.redact_in_call(&String::from_utf8_lossy(&line), receipt_handle).into_owned();
         if line.len() >= self.line_capacity(&state.context) {
             // The line was truncated, so it may end with the beginning of a secret.
             let end =
@@ -224,12 +232,20 @@ impl GuestLog {
 }
 
 impl State {
-    fn new(Invocation { subscription, source, message, count, sqs }: &Invocation) -> Self {
+    fn new(
+        Invocation { subscription, source, message, count, receipt_handle }: &Invocation,
+    ) -> Self {
         let subscription = subscription.clone();
         let source = source.clone();
         let message = message.clone();
         Self {
-            context: LogContext { subscription, message, source, count: *count, sqs: sqs.clone() },
+            context: LogContext {
+                subscription,
+                message,
+                source,
+                count: *count,
+                receipt_handle: receipt_handle.clone(),
+            },
             last_lines: VecDeque::new(),
             last_lines_bytes: 0,
             partial_lines: Default::default(),
@@ -288,7 +304,7 @@ mod tests {
             subscription: "orders".into(),
             message: Arc::new(Message::default()),
             count: Count(0),
-            sqs: None,
+            receipt_handle: None,
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
         let owner = TenantRegistry::new(1).owner(&spec.name);
@@ -327,11 +343,12 @@ mod tests {
 
     #[test]
     fn a_receipt_handle_is_redacted_also_where_a_printed_line_is_cut() {
-        let (log, sqs) = (log(), Arc::new(SqsDelivery::new(None, &"AQEB".repeat(100))));
-        log.state.lock().context.sqs = Some(sqs.clone());
+        let (log, receipt_handle) =
+            (log(), Arc::new(ReceiptHandle::new(None, &"AQEB".repeat(100))));
+        log.state.lock().context.receipt_handle = Some(receipt_handle.clone());
 
         let start = "x".repeat(MAX_TAIL_LINE_BYTES - 100);
-        log.print(Stream::Out, format!("{start}{}", sqs.reveal_handle()).as_bytes());
+        log.print(Stream::Out, format!("{start}{}", receipt_handle.reveal_handle()).as_bytes());
         assert_eq!(log.last_lines(), [format!("{start}[receipt handle]")]);
     }
 

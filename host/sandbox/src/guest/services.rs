@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::sqs::REDACTED_HANDLE;
-use pumphouse_contract::{Fault, Outcome, SqsDelivery};
+use pumphouse_contract::lambda::REDACTED_HANDLE;
+use pumphouse_contract::{Fault, Outcome, ReceiptHandle};
 use pumphouse_http::{HttpClient, HttpClients};
 
 use crate::capabilities::warn_about_missing_variables;
@@ -144,9 +144,12 @@ impl Redactor {
     pub(crate) fn redact_in_call<'a>(
         &self,
         text: &'a str,
-        sqs: Option<&SqsDelivery>,
+        receipt_handle: Option<&ReceiptHandle>,
     ) -> Cow<'a, str> {
-        match sqs.and_then(SqsDelivery::revealed_handle).filter(|handle| text.contains(handle)) {
+        match receipt_handle
+            .and_then(ReceiptHandle::revealed_handle)
+            .filter(|handle| text.contains(handle))
+        {
             Some(handle) => self.redact(&text.replace(handle, REDACTED_HANDLE)).into_owned().into(),
             None => self.redact(text),
         }
@@ -157,14 +160,14 @@ impl Redactor {
     pub(crate) fn redact_result(
         &self,
         result: &mut Result<Outcome, Fault>,
-        sqs: Option<&SqsDelivery>,
+        receipt_handle: Option<&ReceiptHandle>,
     ) {
         let text = match result {
             Ok(Outcome::Reject(rejection)) => &mut rejection.description,
             Err(fault) => &mut fault.detail,
             Ok(Outcome::Ack | Outcome::Defer(_)) => return,
         };
-        if let Cow::Owned(redacted) = self.redact_in_call(text, sqs) {
+        if let Cow::Owned(redacted) = self.redact_in_call(text, receipt_handle) {
             *text = redacted;
         }
     }
@@ -240,11 +243,11 @@ mod tests {
             let description = description.to_owned();
             Outcome::Reject(Rejection { reason: Reason::None, description })
         };
-        let sqs = SqsDelivery::new(None, "AQEB+/==");
-        let description = format!("abcdefgh-1234 {}", sqs.reveal_handle());
+        let receipt_handle = ReceiptHandle::new(None, "AQEB+/==");
+        let description = format!("abcdefgh-1234 {}", receipt_handle.reveal_handle());
 
         let mut results = [Ok(rejection(&description)), Ok(Outcome::Ack)];
-        results.iter_mut().for_each(|result| redactor.redact_result(result, Some(&sqs)));
+        results.iter_mut().for_each(|result| redactor.redact_result(result, Some(&receipt_handle)));
         assert_eq!(results, [Ok(rejection("[secret token] [receipt handle]")), Ok(Outcome::Ack)]);
     }
 

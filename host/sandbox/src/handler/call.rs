@@ -96,7 +96,7 @@ impl Call {
             denied: guest.limiter.denied(),
             meter: &slicer.meter,
             redactor: &services.redactor,
-            sqs: invocation.sqs.as_deref(),
+            receipt_handle: invocation.receipt_handle.as_deref(),
             last_logs: guest.log.last_lines(),
         };
 
@@ -108,7 +108,7 @@ impl Call {
             Ok(Err(CpuLimitExceeded)) => Err(context().cpu_fault()),
             Err(_timeout) => Err(context().timeout_fault()),
         };
-        services.redactor.redact_result(&mut result, invocation.sqs.as_deref());
+        services.redactor.redact_result(&mut result, invocation.receipt_handle.as_deref());
 
         let mut usage = guest.usage();
         let log_usage = guest.log.finish();

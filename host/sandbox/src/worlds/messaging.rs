@@ -259,7 +259,7 @@ mod tests {
             source: "orders".into(),
             subscription: "orders".into(),
             count: Count(2),
-            sqs: None,
+            receipt_handle: None,
         };
         let pairs = metadata(&invocation);
         let pairs: Vec<_> = pairs.iter().map(|(a, b)| (a.as_str(), b.as_str())).collect();

@@ -74,7 +74,7 @@ fn invocation(spec: MessageSpec) -> Invocation {
         source: spec.source.into(),
         subscription: "shared".into(),
         count: Count(spec.delivery_count),
-        sqs: None,
+        receipt_handle: None,
     }
 }
 

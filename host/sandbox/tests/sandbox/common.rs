@@ -111,7 +111,7 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(0),
-        sqs: None,
+        receipt_handle: None,
     }
 }
 

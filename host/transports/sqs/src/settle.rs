@@ -8,8 +8,8 @@ use aws_sdk_sqs::types::{
 };
 use futures_util::future::{join, join_all};
 use pumphouse_contract::Mono;
+use pumphouse_contract::lambda::REDACTED_HANDLE;
 use pumphouse_contract::ports::{Action, SettleError, SettleFailure, Settlement};
-use pumphouse_contract::sqs::REDACTED_HANDLE;
 use pumphouse_transport::{ErrorKind, ceil_seconds, saturating_i32};
 
 use crate::Sqs;

@@ -10,7 +10,7 @@ use pumphouse_transport::packed::data_type;
 
 /// The header that keeps custom data types, such as `String.uuid`, as a JSON object of names and
 /// types. It is never sent as an attribute.
-pub(crate) const TYPES: &str = pumphouse_contract::sqs::TYPES_HEADER;
+pub(crate) const TYPES: &str = pumphouse_contract::lambda::TYPES_HEADER;
 /// SQS's maximum number of attributes per message.
 pub(crate) const MAX_ATTRIBUTES: usize = 10;
 

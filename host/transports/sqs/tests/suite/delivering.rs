@@ -111,7 +111,7 @@ async fn a_handler_can_delete_its_message_with_the_receipt_handle(endpoint: &str
     send(endpoint, &queue, json!({ "MessageBody": "hello" })).await;
     let got = receive_one(source.as_ref(), LEASE).await;
 
-    let delivery = source.sqs_delivery(Some(&got.receipt)).expect("a delivery");
+    let delivery = source.receipt_handle(Some(&got.receipt)).expect("a delivery");
     let (arn, handle) = (delivery.queue_arn().expect("an ARN"), delivery.reveal_handle());
     assert!(arn.starts_with("arn:aws:sqs:") && arn.ends_with(&queue), "{arn}");
     let url = common::url(endpoint, &queue).await;

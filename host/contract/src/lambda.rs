@@ -12,13 +12,13 @@ pub const REDACTED_HANDLE: &str = "[receipt handle]";
 
 /// The receipt handle and queue ARN of a delivery. They aren't part of the message, so a sender
 /// can't set them, and no copy of the message has them.
-pub struct SqsDelivery {
+pub struct ReceiptHandle {
     queue_arn: Option<Arc<str>>,
     handle: String,
     is_revealed: AtomicBool,
 }
 
-impl SqsDelivery {
+impl ReceiptHandle {
     /// The handle is empty for a redriven message, which isn't in the queue.
     #[must_use]
     pub fn new(queue_arn: Option<Arc<str>>, handle: &str) -> Self {
@@ -46,10 +46,10 @@ impl SqsDelivery {
 }
 
 /// Omits the handle.
-impl fmt::Debug for SqsDelivery {
+impl fmt::Debug for ReceiptHandle {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
-            .debug_struct("SqsDelivery")
+            .debug_struct("ReceiptHandle")
             .field("queue_arn", &self.queue_arn)
             .finish_non_exhaustive()
     }
