@@ -119,10 +119,6 @@ impl Settler {
 
             let worker = self.worker.clone();
             tokio::spawn(async move {
-                // Lets the receive for the freed slots go first, because the handler waits for it.
-                if !worker.source.capabilities().receive_linger.is_zero() {
-                    yield_now().await;
-                }
                 worker.settle(batch).await;
                 drop(permit);
             });
