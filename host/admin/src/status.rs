@@ -177,7 +177,7 @@ fn last_error(errors: &[&RecentError]) -> Option<Value> {
     Some(json!({ "fault": kind.label(), "detail": detail, "times": times, "at": at.rfc3339() }))
 }
 
-/// Pauses a subscription, also across restarts
+/// Pauses a subscription on all hosts, also across restarts
 #[utoipa::path(put, path = "/v1/subscriptions/{name}/pause",
     responses((status = NO_CONTENT, description = "Paused"), Problem))]
 pub(crate) async fn pause(
@@ -185,7 +185,7 @@ pub(crate) async fn pause(
     Extension(operator): Extension<Operator>,
     Path(name): Path<String>,
 ) -> ApiResult<StatusCode> {
-    set_paused(&ports, &name, true, &operator)
+    set_paused(&ports, &name, true, &operator).await
 }
 
 /// Resumes a subscription, and closes its circuit breaker
@@ -196,10 +196,10 @@ pub(crate) async fn resume(
     Extension(operator): Extension<Operator>,
     Path(name): Path<String>,
 ) -> ApiResult<StatusCode> {
-    set_paused(&ports, &name, false, &operator)
+    set_paused(&ports, &name, false, &operator).await
 }
 
-fn set_paused(
+async fn set_paused(
     ports: &AdminPorts,
     subscription: &str,
     is_paused: bool,
@@ -212,11 +212,11 @@ fn set_paused(
 
     let event = if is_paused { "subscription paused" } else { "subscription resumed" };
     tracing::info!(target: "pumphouse::audit", subscription, operator, "{event}");
-    ports.subscriptions.set_paused(subscription, is_paused).map_err(|error| {
+    ports.subscriptions.set_paused(subscription, is_paused).await.map_err(|error| {
         let error = format!(
-            "{event}, but only until the host restarts: can't write to host.state: {error}"
+            "{event}, but only on this host and until it restarts; repeat the command when the store works: {error}"
         );
-        ApiError(StatusCode::INTERNAL_SERVER_ERROR, error)
+        ApiError(StatusCode::SERVICE_UNAVAILABLE, error)
     })?;
     Ok(StatusCode::NO_CONTENT)
 }

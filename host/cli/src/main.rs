@@ -9,6 +9,7 @@ mod args;
 mod commands;
 mod exit;
 mod host;
+mod store;
 mod transports;
 
 use std::process::ExitCode;

@@ -53,7 +53,7 @@ pub mod outcome;
 pub mod policy;
 pub mod ports;
 pub mod settings;
-pub mod state;
+pub mod store;
 pub mod time;
 pub mod trace;
 pub mod usage;

@@ -47,7 +47,9 @@ impl Health {
     pub(crate) fn status(&self) -> (Condition, Option<String>) {
         let state = self.state();
         match (state.condition, &state.state_store_error) {
-            (Condition::Running, Some(error)) => (Condition::Waiting, Some(error.clone())),
+            (Condition::Starting | Condition::Running, Some(error)) => {
+                (Condition::Waiting, Some(error.clone()))
+            }
             (condition, _) => (condition, state.receive_error.as_ref().map(ToString::to_string)),
         }
     }

@@ -80,7 +80,7 @@ impl Outcomes {
     pub(crate) fn record_decision(
         &self,
         message: &Received<'_>,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Attempt,
         decision: &Decision,
         action: Action,
     ) {

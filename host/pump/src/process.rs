@@ -88,11 +88,7 @@ impl Processor {
 
     /// Lets the binding handle the message, and again after each hold that the handler asks for.
     /// If the binding is interrupted, the message is released.
-    async fn decide<'a>(
-        &'a self,
-        message: &mut Received<'_>,
-        attempt: &mut Attempt<'a>,
-    ) -> Decision {
+    async fn decide(&self, message: &mut Received<'_>, attempt: &mut Attempt) -> Decision {
         let binding = &self.context.binding;
 
         while let Ok(decision) = binding.handle(message, attempt).await {
@@ -132,7 +128,7 @@ impl Processor {
     async fn publish_copy(
         &self,
         message: &mut Received<'_>,
-        attempt: &Attempt<'_>,
+        attempt: &Attempt,
         reason: Reason,
         cause: &RejectionCause,
     ) -> Action {

@@ -120,8 +120,7 @@ impl Pump {
     ///
     /// The old pump finishes its calls, however long that takes. The new one starts immediately,
     /// with the slots that the old one doesn't use. Together, they stay within the new
-    /// `concurrency`, and never handle two messages with the same deduplication key concurrently. A
-    /// hold continues, and so do the counts and the problems in the status.
+    /// `concurrency`. A hold continues, and so do the counts and the problems in the status.
     #[must_use]
     pub fn start_replacement(&self, subscription: Subscription, is_paused: bool) -> Self {
         let Context { binding, stalls, progress, .. } = &*self.context;
@@ -174,6 +173,11 @@ impl Pump {
         self.subscription().source.set_paused(false);
         pause.resume();
         binding.hold().end();
+    }
+
+    /// Starts no calls for this long, because the handler asked for a hold on another host.
+    pub fn hold_for(&self, duration: Duration) {
+        self.context.binding.hold_for(duration);
     }
 
     /// Calls the handler once with a message that doesn't come from the source. The subscription's

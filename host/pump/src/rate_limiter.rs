@@ -1,5 +1,7 @@
 //! `messages_rate`: limits how many calls start in a second or a minute.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -22,8 +24,10 @@ const MAX_COMPETING_RECEIVES: u32 = 16;
 #[derive(Debug)]
 pub struct RateLimiter {
     rate: Rate,
-    /// The time between two calls.
-    interval: Duration,
+    /// The time between two calls of a single host.
+    base_interval: Duration,
+    /// The number of hosts that share the rate.
+    hosts: Arc<AtomicU32>,
     /// When the calls of all received messages will have started.
     busy_until: Mutex<Instant>,
     /// When the next call may start. Calls queue for this lock.
@@ -40,15 +44,21 @@ impl RateLimiter {
     /// A rate of 0 counts as 1.
     #[must_use]
     pub fn new(rate: Rate) -> Self {
+        Self::divided_by(rate, Arc::new(AtomicU32::new(1)))
+    }
+
+    /// Allows one host's share of the rate. The number of hosts may change at any time.
+    #[must_use]
+    pub fn divided_by(rate: Rate, hosts: Arc<AtomicU32>) -> Self {
         let (messages, period) = match rate {
             Rate::PerSecond(messages) => (messages, Duration::from_secs(1)),
             Rate::PerMinute(messages) => (messages, Duration::from_mins(1)),
         };
         // Rounded up, so that the rate is never too high.
-        let interval = (period + CATCH_UP) / messages.max(1) + Duration::from_nanos(1);
+        let base_interval = (period + CATCH_UP) / messages.max(1) + Duration::from_nanos(1);
 
         let now = Instant::now();
-        Self { rate, interval, busy_until: now.into(), next_call: now.into() }
+        Self { rate, base_interval, hosts, busy_until: now.into(), next_call: now.into() }
     }
 
     /// The configured rate.
@@ -59,12 +69,12 @@ impl RateLimiter {
 
     /// The number of calls that may start within this time.
     pub(crate) fn calls_within(&self, time: Duration) -> usize {
-        usize::try_from(time.as_nanos() / self.interval.as_nanos() + 1).unwrap_or(usize::MAX)
+        usize::try_from(time.as_nanos() / self.interval().as_nanos() + 1).unwrap_or(usize::MAX)
     }
 
     /// How long a received message may have to wait for its call.
     pub(crate) fn max_wait(&self) -> Duration {
-        (LOOKAHEAD + self.interval) * MAX_COMPETING_RECEIVES
+        (LOOKAHEAD + self.interval()) * MAX_COMPETING_RECEIVES
     }
 
     /// Waits until at least one message may be received, and returns how many. Reserves nothing, so
@@ -82,7 +92,7 @@ impl RateLimiter {
 
     /// Counts messages that will need a call.
     pub fn add_received(&self, messages: usize) {
-        let time = self.interval.saturating_mul(u32::try_from(messages).unwrap_or(u32::MAX));
+        let time = self.interval().saturating_mul(u32::try_from(messages).unwrap_or(u32::MAX));
         let mut busy_until = self.busy_until();
         *busy_until = (*busy_until).max(Instant::now()) + time;
     }
@@ -94,7 +104,12 @@ impl RateLimiter {
         if *next_call > Instant::now() {
             sleep_until(*next_call).await;
         }
-        CallPermit { interval: self.interval, next_call }
+        CallPermit { interval: self.interval(), next_call }
+    }
+
+    /// The time between two calls on this host.
+    fn interval(&self) -> Duration {
+        self.base_interval * self.hosts.load(Ordering::Relaxed).max(1)
     }
 
     fn busy_until(&self) -> MutexGuard<'_, Instant> {
@@ -130,6 +145,21 @@ mod tests {
                 let took = calls[rate as usize] - calls[0];
                 assert!((1_000..=1_025).contains(&took.as_millis()), "{rate}/s: {took:?}");
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_host_gets_its_share_of_the_rate() {
+        let hosts = Arc::new(AtomicU32::new(0));
+        let limiter = RateLimiter::divided_by(Rate::PerSecond(30), hosts.clone());
+
+        for (living, seconds) in [(3, 10), (1, 3)] {
+            hosts.store(living, Ordering::Relaxed);
+            let start = Instant::now();
+            for _ in 0..100 {
+                limiter.wait_to_call().await.start_call();
+            }
+            assert_eq!(start.elapsed().as_secs(), seconds, "{living} hosts");
         }
     }
 }

@@ -68,7 +68,7 @@ impl Sinks {
 /// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
-    /// Where handled messages are marked.
+    /// Where keys are leased, and handled messages are marked.
     pub state: Arc<dyn State>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
@@ -113,6 +113,8 @@ pub struct Subscription {
     pub limits: Vec<Arc<SharedLimit>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,
+    /// Called when the handler asks for a hold, to tell other hosts. Must not block.
+    pub on_hold: Option<Arc<dyn Fn(Duration) + Send + Sync>>,
     /// Records events.
     pub observer: Arc<dyn Observer>,
     /// Records deliveries while someone watches.

@@ -47,6 +47,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     }
 
     let stuck = context.stalls.stuck_message(context.now());
+    let stuck = context.binding.suspect_problem().or(stuck);
     let stall = long_hold.or_else(|| context.stalls.stall_reason(context.now()));
     match stall.or_else(|| blocked_reason(context)) {
         // A stuck message is the more specific cause.

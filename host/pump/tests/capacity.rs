@@ -210,7 +210,7 @@ async fn c_17_a_call_that_cannot_be_recorded_does_not_block_its_tenant() {
     sleep(Duration::from_secs(10)).await;
     other.source.publish("m", None);
     eventually("the other subscription is done", || other.source.left() == 0).await;
-    assert_eq!(suspect.state.unfinished.lock().unwrap()["m00"], 1, "the write isn't repeated");
+    assert!(suspect.state.unfinished.lock().unwrap().is_empty(), "the failed write is undone");
     *suspect.state.fail.lock().unwrap() = false;
     eventually("the suspect is handled", || suspect.source.left() == 0).await;
     assert!(suspect.dead_letter.copies.lock().unwrap().is_empty());

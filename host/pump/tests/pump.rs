@@ -396,6 +396,49 @@ async fn s_5_of_two_copies_at_the_same_time_one_is_handled() {
     assert_eq!(setup.events.count("Duplicate"), 1);
 }
 
+/// The host loses its lease during the call, for example in an outage of the store.
+#[tokio::test(start_paused = true)]
+async fn s_5_a_lost_lease_causes_neither_a_second_call_nor_a_second_mark() {
+    for is_marked_by_another_host in [false, true] {
+        let setup = setup(CAPABILITIES, CONCURRENT, slow(3)).with_deduplication();
+        setup.source.publish("m", None);
+        let pump = setup.start();
+        eventually("called", || setup.handler.calls().len() == 1).await;
+
+        setup.state.leases.lock().unwrap().clear();
+        if is_marked_by_another_host {
+            setup.state.handled.lock().unwrap().push("m".into());
+        }
+        eventually("acknowledged", || setup.source.left() == 0).await;
+        stop(&pump).await;
+        assert_eq!(setup.handler.calls().len(), 1);
+        assert_eq!(*setup.state.handled.lock().unwrap(), ["m"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_17_without_deduplication_only_suspect_messages_need_the_store() {
+    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack)).with_crash_guard();
+    *setup.state.fail.lock().unwrap() = true;
+    setup.source.publish("first", None);
+    let pump = setup.start();
+    eventually("handled", || setup.source.left() == 0).await;
+    assert_eq!(setup.state.requests.load(Ordering::Relaxed), 0);
+
+    setup.source.publish("a-suspect", None);
+    setup.source.add_lost_deliveries("a-suspect", 50);
+    setup.source.publish("second", None);
+    sleep(Duration::from_secs(100)).await;
+    assert_eq!(setup.source.left(), 1);
+    assert!(pump.status().problem.unwrap().contains("may have crashed a host wait: state store"));
+
+    *setup.state.fail.lock().unwrap() = false;
+    eventually("the suspect is handled", || setup.source.left() == 0).await;
+    assert_eq!(setup.handler.calls().last(), Some(&("a-suspect".to_owned(), 50)));
+    assert_eq!(pump.status().problem, None);
+    stop(&pump).await;
+}
+
 /// Meanwhile, the subscription receives nothing, and nothing is acknowledged.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_failed_state_store_costs_no_deliveries() {

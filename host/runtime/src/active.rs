@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_config::{Config, Endpoint, RejectionDestination, Subscription};
-use pumphouse_contract::ports::State;
+use pumphouse_contract::store::Store;
 use pumphouse_contract::{Clock, SubscriptionInfo};
 use pumphouse_pump::{RateLimiter, SharedLimit, Tail};
 use pumphouse_sandbox::Sandbox;
-use pumphouse_state::SqliteIndex;
 use pumphouse_telemetry::Metrics;
 
+use crate::cluster::Membership;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
 
@@ -24,8 +24,8 @@ pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send
 pub(crate) struct Services {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
-    pub(crate) state: Arc<dyn State>,
-    pub(crate) index: Arc<SqliteIndex>,
+    pub(crate) store: Store,
+    pub(crate) membership: Arc<Membership>,
     pub(crate) metrics: Metrics,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
@@ -62,6 +62,7 @@ impl ActiveConfig {
         config: Config,
         connections: Connections,
         handlers: LoadedHandlers,
+        membership: &Membership,
         old: Option<&Self>,
     ) -> Arc<Self> {
         let of_tenants =
@@ -75,7 +76,7 @@ impl ActiveConfig {
             limit.set_max(max);
             Some((name.clone(), limit))
         });
-        let (limits, rate_limiters) = (limits.collect(), rate_limiters(&config, old));
+        let (limits, rate_limiters) = (limits.collect(), rate_limiters(&config, membership, old));
         let (facts, destinations) = (config.facts(), config.rejection_destinations());
         Arc::new(Self { config, connections, handlers, limits, rate_limiters, facts, destinations })
     }
@@ -97,6 +98,7 @@ impl ActiveConfig {
 
 fn rate_limiters(
     config: &Config,
+    membership: &Membership,
     old: Option<&ActiveConfig>,
 ) -> BTreeMap<RateOwner, Arc<RateLimiter>> {
     let tenants = config.tenants.iter();
@@ -110,7 +112,7 @@ fn rate_limiters(
         let Some(rate) = rate else { continue };
         let limiter = match old.and_then(|old| old.rate_limiters.get(&owner)) {
             Some(limiter) if limiter.rate() == rate => limiter.clone(),
-            Some(_) | None => Arc::new(RateLimiter::new(rate)),
+            Some(_) | None => Arc::new(RateLimiter::divided_by(rate, membership.living_hosts())),
         };
         limiters.insert(owner, limiter);
     }

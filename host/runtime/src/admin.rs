@@ -46,7 +46,7 @@ impl AdminListener {
     ) {
         let ports = AdminPorts {
             dead_letters,
-            readiness: readiness::watch(services.state.clone(), registry.clone()),
+            readiness: readiness::watch(&services, registry.clone()),
             token: self.token.subscribe(),
             subscriptions: registry.clone(),
             deliveries: services.tail.clone(),

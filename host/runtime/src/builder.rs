@@ -5,55 +5,23 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{State, Sts};
+use pumphouse_contract::ports::Sts;
+use pumphouse_contract::store::Store;
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{CompileMode, CompileWorker, Sandbox, SandboxSettings};
-use pumphouse_state::{MemoryState, SqliteIndex, SqliteState};
 use pumphouse_telemetry::Metrics;
 
 use crate::active::{ActiveConfig, Customize, Services};
 use crate::admin::AdminListener;
+use crate::cluster::{self, Membership};
 use crate::connections::Connections;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::handlers;
 use crate::host::Host;
 use crate::lock::StateLock;
 use crate::open::open_all;
-use crate::pauses::Pauses;
+use crate::pauses::KnownPauses;
 use crate::registry::Registry;
-
-/// What a host remembers, apart from the messages of embedded queues.
-#[derive(Clone)]
-pub struct Store {
-    /// The messages that were handled, and the calls in progress.
-    pub state: Arc<dyn State>,
-    /// The index of dead letters.
-    pub index: Arc<SqliteIndex>,
-}
-
-impl Store {
-    /// A store that writes nothing to the disk.
-    ///
-    /// # Errors
-    /// The thread of the index can't be started.
-    pub fn in_memory() -> Result<Self> {
-        Ok(Self { state: Arc::new(MemoryState::new()), index: Arc::new(SqliteIndex::open(None)?) })
-    }
-
-    /// Opens the state and the index now, because a reload may need them.
-    fn open(config: &Config) -> Result<Self> {
-        // If all messages are in memory, the store needn't survive a restart either.
-        if config.is_volatile() {
-            return Self::in_memory();
-        }
-
-        let directory = &config.host.state;
-        Ok(Self {
-            state: Arc::new(SqliteState::open(directory)?),
-            index: Arc::new(SqliteIndex::open(Some(directory))?),
-        })
-    }
-}
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
 #[must_use = "call `start` to run the host"]
@@ -83,7 +51,8 @@ impl Host {
 }
 
 impl Builder {
-    /// Uses this store instead of the files in `host.state`.
+    /// Uses this store instead of the files in `host.state`. For `host.store`, pass the result of
+    /// `pumphouse_postgres::open`. The first start moves the contents of those files into it.
     pub fn store(mut self, store: Store) -> Self {
         self.store = Some(store);
         self
@@ -145,10 +114,7 @@ impl Builder {
 
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
-        let store = match self.store {
-            Some(store) => store,
-            None => Store::open(&config)?,
-        };
+        let store = open_store(&config, self.store).await?;
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
             None => create_sandbox(&config, self.compile_worker, self.sts)?,
@@ -162,24 +128,44 @@ impl Builder {
             config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
         let attempts = open_all(&subscriptions, &config, &connections).await;
 
+        let membership = Arc::new(Membership::default());
+        let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
+        let active = ActiveConfig::new(config, connections, loaded, &membership, None);
+        let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
+
         let services = Services {
             clock,
             sandbox,
-            state: store.state,
-            index: store.index,
+            store,
+            membership,
             metrics: Metrics::new(),
             tail: Arc::default(),
             customize: self.customize,
-            shutdown_timeout: config.host.shutdown_timeout,
+            shutdown_timeout: registry.active().config.host.shutdown_timeout,
             suspect_lock: Arc::default(),
             warned_uncounted: Arc::default(),
         };
-        let pauses = Pauses::new(&config.host.state, self.is_paused);
-        let registry = Registry::new(ActiveConfig::new(config, connections, loaded, None), pauses);
+        cluster::join(&services, &registry).await;
         registry.start(attempts, &services);
         registry.warn_about_unread_queues();
 
         Ok(Host::new(services, registry, lock, admin))
+    }
+}
+
+/// Opens the store even if no subscription needs it yet, because a reload may change that.
+async fn open_store(config: &Config, given: Option<Store>) -> Result<Store> {
+    let directory = &config.host.state;
+    match given {
+        Some(store) if store.cluster.is_some() => {
+            pumphouse_state::move_to(directory, &store).await.map_err(Error::Move)?;
+            Ok(store)
+        }
+        Some(store) => Ok(store),
+        None if config.host.store.is_some() => Err(Error::NoSharedStore),
+        // If all messages are in memory, the store needn't survive a restart either.
+        None if config.is_volatile() => Ok(pumphouse_state::open_temporary(directory)?),
+        None => Ok(pumphouse_state::open(directory)?),
     }
 }
 

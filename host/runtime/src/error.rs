@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use pumphouse_config::{Diagnostics, SecretError};
+use pumphouse_contract::store::StateError;
 use pumphouse_sandbox::{DeployError, SandboxError};
 use pumphouse_state::StateOpenError;
 use pumphouse_transport::OpenError;
@@ -53,6 +54,17 @@ pub enum Error {
     /// The store can't be opened.
     #[error(transparent)]
     Store(#[from] StateOpenError),
+    /// The configuration has `host.store`, but the program hasn't opened it.
+    #[error("host.store is set, but this program was built without the feature `postgres`")]
+    NoSharedStore,
+    /// The pauses of a single host can't be read.
+    #[error("can't read which subscriptions are paused")]
+    Pauses(#[source] StateError),
+    /// The state of a single host can't be moved into the shared store.
+    #[error(
+        "can't move the state in host.state to host.store; start the host again when both work"
+    )]
+    Move(#[source] StateError),
     /// The sandbox can't be created.
     #[error("the sandbox can't start")]
     Sandbox(#[from] SandboxError),

@@ -20,7 +20,7 @@ use crate::admin::AdminListener;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
-use crate::{reload, rotation, usage};
+use crate::{cluster, reload, rotation, usage};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,12 +48,11 @@ pub struct Host {
 impl Host {
     pub(crate) fn new(
         services: Services,
-        registry: Registry,
+        registry: Arc<Registry>,
         lock: StateLock,
         admin: Option<AdminListener>,
     ) -> Self {
-        let registry = Arc::new(registry);
-        let (index, clock) = (services.index.clone(), services.clock.clone());
+        let (index, clock) = (services.store.dead_letters.clone(), services.clock.clone());
         let dead_letters = Arc::new(DeadLetterService::new(index, registry.clone(), clock));
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
@@ -63,6 +62,7 @@ impl Host {
         }
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(rotation::poll_files(registry.clone()));
+        tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
         tasks.close();
 
         tracing::info!(
@@ -137,7 +137,8 @@ impl Host {
         let _changing = self.changing.lock().await;
         let is_settled = self.drain().await;
 
-        self.services.index.flush().await;
+        let store = &self.services.store;
+        join(store.state.flush(), store.dead_letters.flush()).await;
         self.stopped.cancel();
         let _ = timeout(TASK_TIMEOUT, self.tasks.wait()).await;
 

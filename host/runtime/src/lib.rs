@@ -22,12 +22,13 @@
 //! [`Builder::compile_worker`] if it doesn't trust the components.
 //!
 //! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
-//! its pump, and `reload.rs` replaces them.
+//! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.
 
 mod active;
 mod admin;
 mod builder;
 mod catalog;
+mod cluster;
 mod connections;
 mod depths;
 mod error;
@@ -49,13 +50,14 @@ mod usage;
 mod validation;
 mod watch;
 
-pub use builder::{Builder, Store};
+pub use builder::Builder;
 pub use connections::Connections;
 pub use error::{Error, Result};
 pub use handlers::to_spec;
 pub use host::Host;
 pub use private::make_private;
 pub use pumphouse_broker::EmbeddedTransport;
+pub use pumphouse_contract::store::Store;
 pub use pumphouse_pump::Stopped;
 pub use pumphouse_transport::Transports;
 pub use watch::FileWatcher;

@@ -6,21 +6,30 @@ use std::time::Duration;
 use pumphouse_admin::Readiness;
 use pumphouse_contract::ports::State;
 
+use crate::active::Services;
 use crate::registry::Registry;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns a function that reports the readiness without touching the disk, because anyone may ask.
 pub(super) fn watch(
-    state: Arc<dyn State>,
+    services: &Services,
     registry: Arc<Registry>,
 ) -> Arc<dyn Fn() -> Readiness + Send + Sync> {
-    tokio::spawn(registry.closing.clone().run_until_cancelled_owned(check_store(state.clone())));
+    let Services { store, membership, .. } = services.clone();
+    let checks = check_store(store.state.clone());
+    tokio::spawn(registry.closing.clone().run_until_cancelled_owned(checks));
+
+    // An outage of a shared store would make all hosts unready together, although they go on.
+    let has_store_failed = move || match store.cluster {
+        Some(_) => membership.pauses_unknown_because().is_some(),
+        None => store.state.has_failed(),
+    };
 
     Arc::new(move || {
         if registry.closing.is_cancelled() {
             Readiness::Stopping
-        } else if state.has_failed() {
+        } else if has_store_failed() {
             Readiness::StateStoreFailed
         } else if registry.active().connections.has_embedded_failed() {
             Readiness::EmbeddedBrokerFailed

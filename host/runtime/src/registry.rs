@@ -11,12 +11,13 @@ use pumphouse_contract::ports::{
     BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
+use pumphouse_contract::store::{PauseState, Pauses, StoreResult};
 use tokio_util::sync::CancellationToken;
 
 use crate::active::{ActiveConfig, Services};
 use crate::depths;
 use crate::open::Attempt;
-use crate::pauses::Pauses;
+use crate::pauses::KnownPauses;
 use crate::starter;
 use crate::subscription::SubscriptionState;
 
@@ -28,18 +29,24 @@ pub(crate) struct Registry {
     active: Mutex<Arc<ActiveConfig>>,
     /// Why the last reload failed.
     reload_error: Mutex<Option<String>>,
-    pauses: Mutex<Pauses>,
+    stored_pauses: Arc<dyn Pauses>,
+    pauses: Mutex<KnownPauses>,
     /// Cancelled when the host stops.
     pub(crate) closing: CancellationToken,
 }
 
 impl Registry {
-    pub(crate) fn new(active: Arc<ActiveConfig>, pauses: Pauses) -> Self {
+    pub(crate) fn new(
+        active: Arc<ActiveConfig>,
+        stored_pauses: Arc<dyn Pauses>,
+        pauses: KnownPauses,
+    ) -> Self {
         Self {
             subscriptions: Mutex::default(),
             retired: Arc::default(),
             active: Mutex::new(active),
             reload_error: Mutex::default(),
+            stored_pauses,
             pauses: Mutex::new(pauses),
             closing: CancellationToken::new(),
         }
@@ -120,6 +127,36 @@ impl Registry {
         subscriptions.values().chain(self.retired.lock().iter()).cloned().collect()
     }
 
+    /// Whether this host has ever learned which subscriptions are paused.
+    pub(crate) fn knows_pauses(&self) -> bool {
+        self.pauses.lock().is_known()
+    }
+
+    /// Applies the pauses, resumes and holds of other hosts.
+    pub(crate) fn apply_pauses(&self, stored: &[PauseState]) {
+        let mut pauses = self.pauses.lock();
+        for PauseState { subscription, is_paused, .. } in pauses.update(stored) {
+            let event = if *is_paused { "subscription paused" } else { "subscription resumed" };
+            tracing::info!(subscription, "{event} through another host");
+            self.set_paused_here(subscription, *is_paused);
+        }
+
+        // An outdated answer may still have a hold that a resume has ended.
+        for held in stored.iter().filter(|it| !it.held_for.is_zero() && pauses.is_current(it)) {
+            if let Some(pump) = self.get(&held.subscription).and_then(|state| state.pump()) {
+                pump.hold_for(held.held_for);
+            }
+        }
+    }
+
+    fn set_paused_here(&self, name: &str, is_paused: bool) {
+        for subscription in self.all_with_retired() {
+            if subscription.name() == name {
+                subscription.set_paused(is_paused);
+            }
+        }
+    }
+
     pub(crate) fn warn_about_unread_queues(&self) {
         for queue in self.unread_queues().iter().filter(|queue| !queue.is_destination) {
             tracing::warn!(
@@ -169,14 +206,22 @@ impl Subscriptions for Registry {
         depths::unread_queues(&self.active())
     }
 
-    fn set_paused(&self, name: &str, is_paused: bool) -> std::io::Result<()> {
-        let mut pauses = self.pauses.lock();
-        for subscription in self.all_with_retired() {
-            if subscription.name() == name {
-                subscription.set_paused(is_paused);
+    fn set_paused<'a>(&'a self, name: &'a str, is_paused: bool) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            // Don't wait for the store, because it may be slow or away.
+            {
+                let mut pauses = self.pauses.lock();
+                pauses.set(name, is_paused);
+                self.set_paused_here(name, is_paused);
             }
-        }
-        pauses.set(name, is_paused)
+
+            let revision = self.stored_pauses.set(name, is_paused).await?;
+            let mut pauses = self.pauses.lock();
+            if pauses.confirm(name, is_paused, revision) {
+                self.set_paused_here(name, is_paused);
+            }
+            Ok(())
+        })
     }
 }
 

@@ -35,7 +35,8 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
     config.host.max_instances = old.config.host.max_instances;
 
     let (new, attempts) = prepare(config, &changes, services, registry).await?;
-    if old.config.is_volatile() && !new.config.is_volatile() {
+    let is_temporary = old.config.is_volatile() && services.store.cluster.is_none();
+    if is_temporary && !new.config.is_volatile() {
         tracing::warn!(
             "state kept in memory, because the host started with only a broker in memory; restart it to use the disk"
         );
@@ -67,7 +68,10 @@ async fn prepare(
     let mut handlers = old.handlers.clone();
     handlers.retain(|name, _| config.handlers.contains_key(name));
     handlers.extend(loaded);
-    Ok((ActiveConfig::new(config, connections, handlers, Some(old)), attempts))
+    Ok((
+        ActiveConfig::new(config, connections, handlers, &services.membership, Some(old)),
+        attempts,
+    ))
 }
 
 /// Fails if the reload would stop a subscription that works. Any other subscription that can't be

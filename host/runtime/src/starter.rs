@@ -21,8 +21,8 @@ const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
 /// Delay between checks for a missing source, and between attempts to create it again.
 const RECREATE_BACKOFF: Backoff = Backoff { base: Duration::from_secs(2), ..OPEN_BACKOFF };
-/// How often to check whether a handler has been loaded.
-const HANDLER_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to check whether the handler and the pauses are available.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time that a receive waits for messages.
 const RECEIVE_WAIT: Duration = Duration::from_secs(20);
 /// How much longer than its wait a receive may take. Shorter than every transport's own timeout, so
@@ -60,6 +60,7 @@ impl Starter {
         let endpoints = self.wait_for_broker(result).await?;
         log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
         self.wait_for_handler().await?;
+        self.wait_for_pauses().await?;
         self.warn_if_uncounted(&endpoints);
         depths::spawn(self.name(), &endpoints, &self.services.metrics, &self.state.stopping);
         validation::spawn(&self.subscription, &self.state, &self.active);
@@ -101,7 +102,17 @@ impl Starter {
             let problem = handler.status().problem;
             let problem = problem.as_deref().unwrap_or("its component is still being loaded");
             self.state.set_problem(format!("handler {name} can't be called: {problem}"));
-            self.sleep(HANDLER_INTERVAL).await?;
+            self.sleep(POLL_INTERVAL).await?;
+        }
+        Some(())
+    }
+
+    /// A new host can't know whether the subscription is paused until it has reached the store.
+    async fn wait_for_pauses(&self) -> Option<()> {
+        while let Some(error) = self.services.membership.pauses_unknown_because() {
+            self.state
+                .set_problem(format!("this host doesn't know yet whether it is paused: {error}"));
+            self.sleep(POLL_INTERVAL).await?;
         }
         Some(())
     }
@@ -174,12 +185,13 @@ impl Starter {
             sinks: self.with_index(endpoints.sinks),
             deduplicate: self.deduplicate(&scope),
             crash_guard: Some(CrashGuard {
-                state: services.state.clone(),
+                state: services.store.state.clone(),
                 scope,
                 suspect_lock: services.suspect_lock.clone(),
             }),
             limits: limits.cloned().collect(),
             rate_limiters: rate_limiters.cloned().collect(),
+            on_hold: services.store.cluster.is_some().then(|| services.membership.on_hold(name)),
             observer: services.metrics.subscription_with_native_limit(labels, native_limit),
             tail: services.tail.clone(),
             clock: services.clock.clone(),
@@ -190,7 +202,7 @@ impl Starter {
     fn with_index(&self, sinks: Sinks) -> Sinks {
         let wrap = |(sink, config): (Arc<dyn Sink>, &SinkConfig)| -> Arc<dyn Sink> {
             let Some(name) = self.active.destination_name(&config.endpoint) else { return sink };
-            let index = self.services.index.clone();
+            let index = self.services.store.dead_letters.clone();
             Arc::new(IndexingSink { sink, destination: name.clone(), index })
         };
 
@@ -220,7 +232,7 @@ impl Starter {
     fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {
         let settings = self.subscription.deduplicate.as_ref()?;
         Some(Deduplicate {
-            state: self.services.state.clone(),
+            state: self.services.store.state.clone(),
             scope: scope.clone(),
             key: settings.key.clone(),
             ttl: settings.ttl,

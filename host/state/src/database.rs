@@ -187,11 +187,22 @@ impl Database {
         Ok(Self { connection, path: path.to_owned(), file, wal: read_file_id(&wal_path(path)) })
     }
 
+    /// Creates a database that SQLite deletes when it's closed.
+    pub(crate) fn temporary() -> rusqlite::Result<Self> {
+        let mut connection = Connection::open("")?;
+        migrate(&mut connection)?;
+        Ok(Self { connection, path: PathBuf::new(), file: None, wal: None })
+    }
+
+    pub(crate) fn is_temporary(&self) -> bool {
+        self.path.as_os_str().is_empty()
+    }
+
     /// Whether the database file is still at its path. SQLite doesn't notice if someone deletes or
     /// empties the file.
     pub(crate) fn is_in_place(&self) -> bool {
-        std::fs::metadata(&self.path)
-            .is_ok_and(|file| file.len() > 0 && Some(file_id(&file)) == self.file)
+        let is_same = |file: Metadata| file.len() > 0 && Some(file_id(&file)) == self.file;
+        self.is_temporary() || std::fs::metadata(&self.path).is_ok_and(is_same)
     }
 
     /// Closes the database without writing, after an error or because its file is missing.

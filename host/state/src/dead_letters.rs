@@ -143,11 +143,6 @@ impl SqliteIndex {
         }
     }
 
-    /// Waits until the requests so far are done, for at most a second.
-    pub async fn flush(&self) {
-        let _ = timeout(Duration::from_secs(1), self.send(|_| ())).await;
-    }
-
     async fn send<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Database) -> T + Send + 'static,
@@ -175,7 +170,7 @@ impl SqliteIndex {
                 Ok(Some(Err(error))) => describe(&error),
                 Ok(None) | Err(_) => "no answer within 30 s".to_owned(),
             };
-            Err(StateError { path: self.path.display().to_string(), text })
+            Err(StateError { location: self.path.display().to_string(), text })
         })
     }
 }
@@ -246,6 +241,10 @@ impl Index for SqliteIndex {
             }
             Ok(rows > 0)
         })
+    }
+
+    fn flush(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async { _ = timeout(Duration::from_secs(1), self.send(|_| ())).await })
     }
 }
 

@@ -1,40 +1,79 @@
-//! Stores what a host remembers: handled messages, for deduplication (S-5), and dead letters.
+//! The store of a single host, in its state directory. Hosts that share a store use
+//! `pumphouse-postgres` instead.
 //!
-//! [`SqliteState`] survives a restart, [`MemoryState`] doesn't. Both implement
-//! [`State`](pumphouse_contract::ports::State), and report a message as handled only after its mark
-//! was stored.
-//!
-//! [`SqliteIndex`] is the index of dead letters, in a separate file.
+//! Handled messages and unfinished calls are in one SQLite file, and the index of dead letters is
+//! in another. Leases are in memory, because no other process uses the directory.
 //!
 //! # Example
 //!
 //! ```
-//! use pumphouse_contract::Timestamp;
-//! use pumphouse_contract::ports::{Commit, MarkKey, State};
-//! use pumphouse_state::SqliteState;
+//! use std::time::Duration;
+//!
+//! use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, LeaseResult};
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let directory = tempfile::tempdir()?;
-//! let state = SqliteState::open(directory.path())?;
-//! let mark = MarkKey { scope: "acme/orders/acme/orders".into(), key: "order-17".into() };
-//! state.commit(Commit { mark: mark.clone(), until: Timestamp(2_000) }).await?;
+//! let state = pumphouse_state::open(directory.path())?.state;
+//! let scope = "acme/orders/acme/orders".into();
+//! let key = Key { kind: KeyKind::Deduplication, scope, name: "order-17".into() };
 //!
-//! assert!(state.seen(&mark, Timestamp(1_000)).await?);
-//! assert!(!state.seen(&mark, Timestamp(3_000)).await?, "the mark has expired");
+//! if let LeaseResult::Granted(lease) = state.lease(&key).await? {
+//!     // Handle the message here.
+//!     let mark = Change::Mark(Duration::from_secs(3600));
+//!     assert_eq!(state.commit(&lease, mark).await?, CommitResult::Stored);
+//! }
+//! assert!(matches!(state.lease(&key).await?, LeaseResult::Handled));
 //! # Ok(())
 //! # }
 //! ```
 
 mod database;
 mod dead_letters;
-mod memory;
+mod leases;
+mod pauses;
 mod space;
 mod sqlite;
 mod store;
+mod transfer;
 mod writer;
+
+use std::path::Path;
+use std::sync::Arc;
 
 pub use database::{DATABASE_FILE, StateOpenError};
 pub use dead_letters::SqliteIndex;
-pub use memory::MemoryState;
+use pumphouse_contract::store::Store;
 pub use sqlite::SqliteState;
+pub use transfer::move_to;
+
+use crate::pauses::PauseFiles;
+
+/// Opens the store in `directory`, which is created if it doesn't exist. Blocks, so call it during
+/// startup. If a file is locked or damaged, or the disk is full, requests fail until the problem is
+/// solved.
+///
+/// # Errors
+/// Fails if the directory can't be created, or if a file can't be opened, belongs to another
+/// program or was written by a newer version.
+pub fn open(directory: &Path) -> Result<Store, StateOpenError> {
+    Ok(Store {
+        state: Arc::new(SqliteState::open(Some(directory))?),
+        dead_letters: Arc::new(SqliteIndex::open(Some(directory))?),
+        pauses: Arc::new(PauseFiles::new(directory)),
+        cluster: None,
+    })
+}
+
+/// Like [`open`], for a host whose messages are all in memory. Only the pauses outlast it.
+///
+/// # Errors
+/// A thread can't be started.
+pub fn open_temporary(directory: &Path) -> Result<Store, StateOpenError> {
+    Ok(Store {
+        state: Arc::new(SqliteState::open(None)?),
+        dead_letters: Arc::new(SqliteIndex::open(None)?),
+        pauses: Arc::new(PauseFiles::new(directory)),
+        cluster: None,
+    })
+}

@@ -1,15 +1,19 @@
-//! Deduplication state that survives a restart.
+//! The leases, handled messages and unfinished calls of a single host.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StateError, StoreResult,
+};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::database::StateOpenError;
+use crate::leases::Leases;
 use crate::store::{Store, Write};
 use crate::writer::{self, MAX_QUEUED_REQUESTS, Request};
 
@@ -24,27 +28,24 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// duplicate, which is correct because the message was handled.
 ///
 /// Each transaction removes some expired marks. If marks are only read, this happens once a second.
-/// The time that callers pass decides which marks have expired.
 ///
 /// Dropping the store ends the thread after the pending requests. [`close`](Self::close) waits for
 /// that.
 #[derive(Debug)]
 pub struct SqliteState {
+    leases: Leases,
     requests: mpsc::Sender<Request>,
     path: Arc<str>,
     has_failed: AtomicBool,
 }
 
 impl SqliteState {
-    /// Opens the store in `directory`, which is created if it doesn't exist. Blocks, so call it
-    /// during startup. If the file is locked or damaged, or the disk is full, requests fail until
-    /// the problem is solved.
+    /// Opens the database in `directory`, or a temporary one without a directory.
     ///
     /// # Errors
-    /// Fails if the directory can't be created, or if the file can't be opened, belongs to another
-    /// program or was written by a newer version.
-    pub fn open(directory: &Path) -> Result<Self, StateOpenError> {
-        let store = Store::open(directory)?;
+    /// Those of [`open`](crate::open).
+    pub fn open(directory: Option<&Path>) -> Result<Self, StateOpenError> {
+        let store = directory.map_or_else(Store::temporary, Store::open)?;
         let file = store.path().to_owned();
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_REQUESTS);
         std::thread::Builder::new()
@@ -53,6 +54,7 @@ impl SqliteState {
             .map_err(|source| StateOpenError::Thread { path: file.clone(), source })?;
 
         Ok(Self {
+            leases: Leases::default(),
             requests: sender,
             path: file.display().to_string().into(),
             has_failed: false.into(),
@@ -89,36 +91,51 @@ impl SqliteState {
     }
 
     fn error(&self, text: &str) -> StateError {
-        StateError { path: self.path.to_string(), text: text.to_owned() }
+        StateError { location: self.path.to_string(), text: text.to_owned() }
     }
 }
 
 impl State for SqliteState {
-    fn seen<'a>(
-        &'a self,
-        key: &'a MarkKey,
-        now: Timestamp,
-    ) -> BoxFuture<'a, Result<bool, StateError>> {
-        Box::pin(self.send(move |reply| Request::Seen(key.clone(), now, reply)))
+    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
+        Box::pin(async {
+            // Lease before reading the mark: the previous holder may be committing it.
+            let Some(lease) = self.leases.acquire(key) else { return Ok(LeaseResult::Busy) };
+            let is_handled = key.kind == KeyKind::Deduplication
+                && self
+                    .send(|reply| Request::Seen(key.clone(), after(Duration::ZERO), reply))
+                    .await?;
+
+            Ok(if is_handled { LeaseResult::Handled } else { LeaseResult::Granted(lease) })
+        })
     }
 
-    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(self.send(move |reply| Request::Write(Write::Mark(commit), reply)))
+    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
+        Box::pin(async move {
+            if !self.leases.is_held(lease) {
+                return Ok(CommitResult::LeaseLost);
+            }
+
+            let write = match change {
+                Change::Mark(ttl) => Write::Mark(lease.key().clone(), after(ttl)),
+                Change::UnfinishedCalls(calls) => {
+                    Write::UnfinishedCalls(lease.key().clone(), calls)
+                }
+            };
+            self.send(|reply| Request::Write(write, reply)).await?;
+
+            if matches!(change, Change::Mark(_)) {
+                self.leases.release(lease.key(), lease.token());
+            }
+            Ok(CommitResult::Stored)
+        })
     }
 
-    fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
+    fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
         Box::pin(self.send(move |reply| Request::UnfinishedCalls(key.clone(), reply)))
     }
 
-    fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        Box::pin(self.send(move |reply| Request::Write(Write::CallBegan(key.clone()), reply)))
-    }
-
-    fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        Box::pin(self.send(move |reply| Request::Write(Write::CallEnded(key.clone()), reply)))
-    }
-
-    fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
+    /// Also opens the database again if its file was replaced.
+    fn check(&self) -> StoreResult<'_, ()> {
         Box::pin(async {
             self.send(Request::Check).await?;
             self.has_failed.store(false, Ordering::Relaxed);
@@ -129,4 +146,14 @@ impl State for SqliteState {
     fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Relaxed)
     }
+
+    fn flush(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {}) // its leases end immediately
+    }
+}
+
+/// The time at which this duration ends, if it starts now.
+fn after(duration: Duration) -> Timestamp {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    Timestamp(now.saturating_add(duration).as_millis().try_into().unwrap_or(u64::MAX))
 }

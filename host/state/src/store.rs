@@ -4,7 +4,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{Commit, MarkKey, StateError};
+use pumphouse_contract::store::{Key, KeyKind, StateError};
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, ffi, params};
 
@@ -36,11 +36,11 @@ const UNFINISHED_CALLS: &str = "
     SELECT count FROM unfinished_calls
     WHERE scope = ?1 AND key = ?2 AND last_began >= unixepoch('now', '-14 days')";
 
-const CALL_BEGAN: &str = "
-    INSERT INTO unfinished_calls (scope, key, count, last_began) VALUES (?1, ?2, 1, unixepoch())
-    ON CONFLICT (scope, key) DO UPDATE SET count = count + 1, last_began = excluded.last_began";
+const SET_CALLS: &str = "
+    INSERT OR REPLACE INTO unfinished_calls (scope, key, count, last_began)
+    VALUES (?1, ?2, ?3, unixepoch())";
 
-const CALL_ENDED: &str = "DELETE FROM unfinished_calls WHERE scope = ?1 AND key = ?2";
+const DELETE_CALLS: &str = "DELETE FROM unfinished_calls WHERE scope = ?1 AND key = ?2";
 
 /// Unfinished calls are rare, so the table needs no index by time.
 const PURGE_CALLS: &str =
@@ -48,11 +48,9 @@ const PURGE_CALLS: &str =
 
 #[derive(Debug)]
 pub(crate) enum Write {
-    /// The message was handled.
-    Mark(Commit),
-    /// A call for the message began.
-    CallBegan(MarkKey),
-    CallEnded(MarkKey),
+    /// The message counts as handled until this time.
+    Mark(Key, Timestamp),
+    UnfinishedCalls(Key, u32),
 }
 
 /// The state store. Its database may be closed. Only one thread uses it.
@@ -97,6 +95,19 @@ impl Store {
         Ok(Self { path, database, previous: None, now: Timestamp(0), failure: None })
     }
 
+    pub(crate) fn temporary() -> Result<Self, StateOpenError> {
+        let path = std::env::temp_dir();
+        let database = Database::temporary()
+            .map_err(|source| StateOpenError::Database { path: path.clone(), source })?;
+        Ok(Self {
+            path,
+            database: Some(database),
+            previous: None,
+            now: Timestamp(0),
+            failure: None,
+        })
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -116,7 +127,7 @@ impl Store {
     }
 
     /// Whether the message's mark is still valid at `now`.
-    pub(crate) fn seen(&mut self, key: &MarkKey, now: Timestamp) -> Result<bool, StateError> {
+    pub(crate) fn seen(&mut self, key: &Key, now: Timestamp) -> Result<bool, StateError> {
         self.now = now;
         let until: Option<i64> =
             self.with_connection(|connection| select(connection, SELECT_MARK, key))?;
@@ -124,7 +135,7 @@ impl Store {
     }
 
     /// The number of calls for the message that began but never ended.
-    pub(crate) fn unfinished_calls(&mut self, key: &MarkKey) -> Result<u32, StateError> {
+    pub(crate) fn unfinished_calls(&mut self, key: &Key) -> Result<u32, StateError> {
         let count = self.with_connection(|connection| select(connection, UNFINISHED_CALLS, key))?;
         Ok(count.unwrap_or(0))
     }
@@ -148,12 +159,13 @@ impl Store {
     /// Checks that marks can be stored.
     pub(crate) fn check(&mut self) -> Result<(), StateError> {
         self.with_connection(|connection| {
-            let key = MarkKey { scope: "".into(), key: "x".repeat(PROBE_KEY_BYTES) };
+            let name = "x".repeat(PROBE_KEY_BYTES);
+            let key = Key { kind: KeyKind::Deduplication, scope: "".into(), name };
             select::<u32>(connection, UNFINISHED_CALLS, &key)?;
             // Use two transactions. A single one that adds and removes the same row writes nothing
             // to the disk.
-            connection.execute(UPSERT_MARK, params![&*key.scope, key.key, 0])?;
-            connection.execute(DELETE_MARK, params![&*key.scope, key.key])?;
+            connection.execute(UPSERT_MARK, params![&*key.scope, key.name, 0])?;
+            connection.execute(DELETE_MARK, params![&*key.scope, key.name])?;
             Ok(())
         })
     }
@@ -183,7 +195,7 @@ impl Store {
 
         let result = work(&mut database.connection);
         match &result {
-            Err(error) if !is_rolled_back(error) => {
+            Err(error) if !is_rolled_back(error) && !database.is_temporary() => {
                 self.previous = Some(database.abandon(is_corruption(error)));
             }
             _ => self.database = Some(database),
@@ -193,7 +205,7 @@ impl Store {
     }
 
     fn record_failure(&mut self, text: String) -> StateError {
-        let error = StateError { path: self.path.display().to_string(), text };
+        let error = StateError { location: self.path.display().to_string(), text };
         self.failure.insert(error).clone()
     }
 
@@ -206,11 +218,11 @@ impl Store {
 fn select<T: FromSql>(
     connection: &Connection,
     statement: &str,
-    key: &MarkKey,
+    key: &Key,
 ) -> rusqlite::Result<Option<T>> {
     connection
         .prepare_cached(statement)?
-        .query_row(params![&*key.scope, key.key], |row| row.get(0))
+        .query_row(params![&*key.scope, key.name], |row| row.get(0))
         .optional()
 }
 
@@ -221,18 +233,23 @@ fn purge(connection: &Connection, now: Timestamp, max: usize) -> rusqlite::Resul
 
 impl Write {
     fn apply(&self, transaction: &Transaction<'_>) -> rusqlite::Result<()> {
-        let (statement, key) = match self {
-            Self::Mark(Commit { mark, until }) => {
-                let parameters = params![&*mark.scope, mark.key, to_sql(*until)];
-                return transaction.prepare_cached(UPSERT_MARK)?.execute(parameters).map(drop);
+        match self {
+            Self::Mark(key, until) => {
+                let parameters = params![&*key.scope, key.name, to_sql(*until)];
+                transaction.prepare_cached(UPSERT_MARK)?.execute(parameters)?;
             }
-            Self::CallBegan(key) => {
+            Self::UnfinishedCalls(key, 0) => {
+                transaction
+                    .prepare_cached(DELETE_CALLS)?
+                    .execute(params![&*key.scope, key.name])?;
+            }
+            Self::UnfinishedCalls(key, calls) => {
+                let parameters = params![&*key.scope, key.name, calls];
                 transaction.prepare_cached(PURGE_CALLS)?.execute([])?;
-                (CALL_BEGAN, key)
+                transaction.prepare_cached(SET_CALLS)?.execute(parameters)?;
             }
-            Self::CallEnded(key) => (CALL_ENDED, key),
-        };
-        transaction.prepare_cached(statement)?.execute(params![&*key.scope, key.key]).map(drop)
+        }
+        Ok(())
     }
 }
 
@@ -253,8 +270,9 @@ pub(crate) fn to_sql(at: Timestamp) -> i64 {
 mod tests {
     use super::*;
 
-    fn key(n: u64) -> MarkKey {
-        MarkKey { scope: "acme/orders/acme/orders".into(), key: format!("message-{n}") }
+    fn key(n: u64) -> Key {
+        let scope = "acme/orders/acme/orders".into();
+        Key { kind: KeyKind::Deduplication, scope, name: format!("message-{n}") }
     }
 
     fn limit_pages(store: &Store, pages: i64) {
@@ -272,7 +290,7 @@ mod tests {
     }
 
     fn mark(n: u64, until: u64) -> Write {
-        Write::Mark(Commit { mark: key(n), until: Timestamp(until) })
+        Write::Mark(key(n), Timestamp(until))
     }
 
     /// S-5: a store that fails never acknowledges. It works again when the disk has space.
@@ -284,7 +302,7 @@ mod tests {
         let many: Vec<_> = (0..1000).map(|n| mark(n, 10)).collect();
         let error = store.write(&many).unwrap_err();
         assert!(error.text.contains("full"), "{error}");
-        assert!(error.path.ends_with(DATABASE_FILE), "{error}");
+        assert!(error.location.ends_with(DATABASE_FILE), "{error}");
         store.begin_batch();
         assert!(!store.seen(&key(0), Timestamp(1)).unwrap());
         assert!(store.check().unwrap_err().text.contains("full"));

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{MarkKey, StateError};
+use pumphouse_contract::store::{Key, StateError};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::store::{Store, Write};
@@ -21,9 +21,9 @@ pub(crate) type Reply<T> = oneshot::Sender<Result<T, StateError>>;
 #[derive(Debug)]
 pub(crate) enum Request {
     /// Whether a message was handled.
-    Seen(MarkKey, Timestamp, Reply<bool>),
+    Seen(Key, Timestamp, Reply<bool>),
     /// The number of calls for a message that never ended.
-    UnfinishedCalls(MarkKey, Reply<u32>),
+    UnfinishedCalls(Key, Reply<u32>),
     Write(Write, Reply<()>),
     /// Checks that marks can be stored.
     Check(Reply<()>),

@@ -3,16 +3,19 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod common;
+
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once};
 
-use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{Commit, MarkKey, State};
+use pumphouse_contract::store::State;
 use pumphouse_state::{DATABASE_FILE, SqliteState};
 use rusqlite::Connection;
+
+use crate::common::{is_handled, key, mark};
 
 /// The log output of all tests in this file.
 static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
@@ -41,18 +44,18 @@ impl Fixture {
         static SUBSCRIBER: Once = Once::new();
         SUBSCRIBER.call_once(|| tracing_subscriber::fmt().with_writer(|| Log).init());
         let directory = tempfile::tempdir().unwrap();
-        let state = SqliteState::open(directory.path()).unwrap();
+        let state = SqliteState::open(Some(directory.path())).unwrap();
         let store = Self { directory, state };
         store.commit("m-1").await;
         store
     }
 
-    async fn commit(&self, key: &str) {
-        self.state.commit(Commit { mark: mark(key), until: Timestamp(5000) }).await.unwrap();
+    async fn commit(&self, name: &str) {
+        mark(&self.state, name).await.unwrap();
     }
 
-    async fn seen(&self, key: &str) -> bool {
-        self.state.seen(&mark(key), Timestamp(1)).await.unwrap()
+    async fn seen(&self, name: &str) -> bool {
+        is_handled(&self.state, name).await
     }
 
     fn file(&self) -> PathBuf {
@@ -63,7 +66,7 @@ impl Fixture {
     async fn restart(self, change: impl FnOnce(&Path)) -> Self {
         self.state.close().await;
         change(&self.file());
-        let state = SqliteState::open(self.directory.path()).unwrap();
+        let state = SqliteState::open(Some(self.directory.path())).unwrap();
         Self { state, ..self }
     }
 
@@ -86,10 +89,6 @@ impl Fixture {
         let is_ours = |line: &&str| line.contains(path.to_str().unwrap());
         log.lines().filter(is_ours).filter(|line| line.contains("may be handled again")).count()
     }
-}
-
-fn mark(key: &str) -> MarkKey {
-    MarkKey { scope: "acme/orders/acme/orders".into(), key: key.to_owned() }
 }
 
 /// Overwrites the first page of the `marks` table.
@@ -135,7 +134,7 @@ async fn a_store_that_is_locked_at_the_start_is_opened_later() {
 #[tokio::test]
 async fn a_damaged_store_fails_until_its_file_is_deleted() {
     let store = Fixture::new().await.restart(damage).await;
-    let error = store.state.seen(&mark("m-1"), Timestamp(1)).await.unwrap_err().to_string();
+    let error = store.state.lease(&key("m-1")).await.unwrap_err().to_string();
     assert!(error.contains("malformed") && error.contains("replace the damaged file"), "{error}");
     for _ in 0..2 {
         let error = store.expect_check_failure().await;
@@ -154,7 +153,7 @@ async fn a_damaged_store_works_again_once_its_file_is_replaced_by_a_backup() {
     let store = Fixture::new().await;
     let copy = store.back_up();
     let store = store.restart(damage).await;
-    store.state.seen(&mark("m-1"), Timestamp(1)).await.unwrap_err();
+    store.state.lease(&key("m-1")).await.unwrap_err();
     store.expect_check_failure().await;
     fs::copy(copy, store.file()).unwrap();
     store.state.check().await.unwrap();

@@ -67,6 +67,7 @@ impl PumpRun {
             crash_guard: None,
             limits: Vec::new(),
             rate_limiters: Vec::new(),
+            on_hold: None,
             tail: Arc::default(),
             observer,
             clock: self.clock,

@@ -171,6 +171,14 @@ pub async fn rocketmq() -> Result<PathBuf, Error> {
     install_once(&ROCKETMQ).await
 }
 
+/// Returns the folder of PostgreSQL's programs.
+///
+/// # Errors
+/// PostgreSQL isn't installed.
+pub async fn postgres() -> Result<PathBuf, Error> {
+    Ok(find("initdb", "postgres", "postgresql")?.with_file_name(""))
+}
+
 /// The Java class path of an installed server.
 pub(crate) fn class_path(folder: &Path) -> OsString {
     let mut path = folder.join("classes").into_os_string();

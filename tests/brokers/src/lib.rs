@@ -22,6 +22,7 @@
 //! - [`ElasticMq`]: SQS, in memory.
 //! - [`PubsubEmulator`]: Google Pub/Sub, in memory.
 //! - [`RocketMq`]: Apache RocketMQ, on disk.
+//! - [`Postgres`]: PostgreSQL, for the store that hosts share.
 //! - [`Moto`]: other services of AWS and httpbin, for handlers to call.
 //! - [`JavaClient`]: RocketMQ's official client, to send and receive as other programs do.
 //! - [`proxy::Proxy`]: a proxy for SQS and SNS that counts requests, closes connections and changes
@@ -42,6 +43,7 @@ mod java;
 mod moto;
 mod names;
 mod port;
+mod postgres;
 mod process;
 pub mod proxy;
 mod pubsub;
@@ -59,5 +61,6 @@ pub use fauxqs::Fauxqs;
 pub use java::{JavaClient, JavaMessage, Received, Sent};
 pub use moto::Moto;
 pub use names::unique;
+pub use postgres::Postgres;
 pub use pubsub::PubsubEmulator;
 pub use rocketmq::{RocketMq, Setup, TopicKind};

@@ -35,10 +35,19 @@ pub(crate) struct Process {
 
 impl Process {
     pub(crate) fn spawn(launch: &ServerCommand) -> Result<Self, Error> {
+        Self::spawn_as(launch, None)
+    }
+
+    /// Runs the server with this user and group id, or else with ours.
+    pub(crate) fn spawn_as(launch: &ServerCommand, user: Option<u32>) -> Result<Self, Error> {
         let log = File::options().create(true).append(true).open(&launch.log);
         let log = log.map_err(Error::path("opening", &launch.log))?;
         let errors = log.try_clone().map_err(Error::path("opening", &launch.log))?;
-        let child = Command::new("sh")
+        let mut command = Command::new("sh");
+        if let Some(user) = user {
+            command.uid(user).gid(user);
+        }
+        let child = command
             .args([OsStr::new("-c"), OsStr::new(WITH_WATCHDOG), OsStr::new("sh")])
             .arg(&launch.program)
             .args(&launch.arguments)
@@ -50,6 +59,16 @@ impl Process {
             .spawn()
             .map_err(Error::path("starting", &launch.program))?;
         Ok(Self { child })
+    }
+
+    pub(crate) fn id(&self) -> Pid {
+        Pid::from_child(&self.child)
+    }
+
+    /// Waits until the server has ended. `Child::wait` would trigger the watchdog.
+    pub(crate) fn wait(&mut self) {
+        let _watchdog = self.child.stdin.take();
+        let _ = self.child.wait();
     }
 
     pub(crate) fn has_ended(&mut self) -> bool {

@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
-    Action, MarkKey, Ordering as Order, ReceiveRequest, Settlement, Sink, Source,
+    Action, Ordering as Order, ReceiveRequest, Settlement, Sink, Source,
 };
+use pumphouse_contract::store::{Key, KeyKind};
 use pumphouse_contract::{Address, Delivery, Outgoing};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -247,10 +248,10 @@ impl Queues {
         format!("{}-{reads:?}", self.names.prefix).to_lowercase()
     }
 
-    /// The key under which hosts store a message's state.
-    pub(crate) fn mark_key(&self, reads: Role, message_id: &str) -> MarkKey {
+    /// The key under which hosts count a message's unfinished calls.
+    pub(crate) fn suspect_key(&self, reads: Role, message_id: &str) -> Key {
         let scope = format!("test/{0}/test/{0}", self.subscription(reads)).into();
-        MarkKey { scope, key: message_id.to_owned() }
+        Key { kind: KeyKind::Suspect, scope, name: message_id.to_owned() }
     }
 
     /// Receives and releases the only message of a queue `times` times without handling it. Returns

@@ -9,7 +9,6 @@ use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_config::Config;
 use pumphouse_contract::ports::{Capabilities, Condition, Source, SubscriptionStatus};
 use pumphouse_pump::Subscription;
-use pumphouse_runtime::Store;
 use pumphouse_transport::Transports;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
@@ -51,7 +50,7 @@ impl Host {
         let faults = Arc::<Faults>::default();
         let config = read_config(queues, &options, &directory, &faults)?;
 
-        let mut store = Store::in_memory()?;
+        let mut store = pumphouse_state::open_temporary(directory.path())?;
         if let Some(state) = &options.state {
             store.state = state.clone();
         }

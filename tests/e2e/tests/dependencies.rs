@@ -20,6 +20,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-features", &[]),
     ("pumphouse-sandbox", &["pumphouse-contract", "pumphouse-features", "pumphouse-http"]),
     ("pumphouse-state", &["pumphouse-contract"]),
+    ("pumphouse-postgres", &["pumphouse-contract"]),
     ("pumphouse-reader", &["pumphouse-contract"]),
     ("pumphouse-transport", &["pumphouse-contract", "pumphouse-reader"]),
     ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-transport"]),
@@ -35,6 +36,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-broker",
             "pumphouse-config",
             "pumphouse-contract",
+            "pumphouse-postgres",
             "pumphouse-pubsub",
             "pumphouse-pump",
             "pumphouse-rocketmq",
@@ -63,13 +65,14 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 /// Dependencies that only some crates may have.
-const RESTRICTED: [(&str, &[&str]); 9] = [
+const RESTRICTED: [(&str, &[&str]); 10] = [
     ("wasmtime", &["pumphouse-http", "pumphouse-sandbox"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
     ("google-cloud-pubsub", &["pumphouse-pubsub"]),
     ("tonic", &["pumphouse-pubsub"]),
     ("rocketmq-client-rust", &["pumphouse-rocketmq"]),
     ("rocketmq-runtime", &["pumphouse-rocketmq"]),
+    ("tokio-postgres", &["pumphouse-postgres"]),
     ("axum", &["pumphouse-admin"]),
     ("anyhow", &["pumphouse", "pumphouse-features"]),
     (
@@ -81,6 +84,7 @@ const RESTRICTED: [(&str, &[&str]); 9] = [
             "pumphouse-http",
             "pumphouse-sandbox",
             "pumphouse-state",
+            "pumphouse-postgres",
             "pumphouse-admin",
             "pumphouse-transport",
             "pumphouse-sqs",

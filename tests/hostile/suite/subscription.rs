@@ -58,6 +58,7 @@ impl TestSubscription {
             crash_guard: None,
             limits: Vec::new(),
             rate_limiters: Vec::new(),
+            on_hold: None,
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             clock,

@@ -21,6 +21,7 @@ use pumphouse_contract::ports::{
     EffectiveTenant, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
     Tenants, UnreadQueue,
 };
+use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -54,8 +55,8 @@ impl Subscriptions for FakeHost {
         Box::pin(async { [("orders".to_owned(), 12)].into() })
     }
 
-    fn set_paused(&self, _: &str, _: bool) -> std::io::Result<()> {
-        Ok(())
+    fn set_paused<'a>(&'a self, _: &'a str, _: bool) -> StoreResult<'a, ()> {
+        Box::pin(async { Ok(()) })
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {

@@ -5,14 +5,14 @@ use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use pumphouse_config::{Code, Loaded};
+use pumphouse_config::{Code, Config, Loaded};
 use pumphouse_contract::Rule;
 use pumphouse_runtime::{FileWatcher, Host};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
 use crate::exit::Exit;
-use crate::{host, transports};
+use crate::{host, store, transports};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
     let path = arguments.config.path();
@@ -39,12 +39,8 @@ async fn run_until_stopped(arguments: &Run, loaded: Loaded, watcher: FileWatcher
     let hang_up = listen(SignalKind::hangup())?;
     log_warnings(&loaded);
 
-    let builder = Host::builder(loaded.config)
-        .compile_worker(host::compile_worker())
-        .sts(transports::sts())
-        .paused(arguments.paused);
     let host = tokio::select! {
-        started = builder.start() => started?,
+        started = start(arguments, loaded.config) => started?,
         () = stop.recv() => return Ok(Exit::Done),
     };
 
@@ -61,6 +57,19 @@ async fn run_until_stopped(arguments: &Run, loaded: Loaded, watcher: FileWatcher
             () = stop.recv() => host.abort(),
         }
     }
+}
+
+async fn start(arguments: &Run, config: Config) -> Result<Host> {
+    let store_url = config.host.store.clone();
+    let mut builder = Host::builder(config)
+        .compile_worker(host::compile_worker())
+        .sts(transports::sts())
+        .paused(arguments.paused);
+
+    if let Some(url) = store_url {
+        builder = builder.store(store::open(&url).await?);
+    }
+    Ok(builder.start().await?)
 }
 
 fn log_warnings(loaded: &Loaded) {

@@ -21,6 +21,8 @@ const MAX_HEAVY_INSTANCES: usize = 1_500;
 pub struct Host {
     /// The state directory.
     pub state: PathBuf,
+    /// The URL of the PostgreSQL database that several hosts share.
+    pub store: Option<Secret>,
     /// `admin.listen`. `None` if it's `off`.
     pub admin_listen: Option<SocketAddr>,
     /// `admin.token`.
@@ -39,6 +41,7 @@ impl Host {
     pub(super) fn read(table: &Table<'_>) -> Self {
         Self {
             state: table.optional_path("state").unwrap_or_else(|| table.directory().join("state")),
+            store: table.optional("store", Secret::parser(table.directory())),
             admin_listen: table
                 .table("admin")
                 .optional("listen", listen_address())
@@ -63,6 +66,7 @@ impl Host {
     pub(crate) fn compare(&self, new: &Self) -> Vec<(&'static str, bool)> {
         let Self {
             state,
+            store,
             admin_listen,
             admin_token,
             shutdown_timeout,
@@ -72,6 +76,7 @@ impl Host {
         } = self;
         vec![
             ("host.state", *state != new.state),
+            ("host.store", *store != new.store),
             ("host.admin.listen", *admin_listen != new.admin_listen),
             ("host.admin.token", *admin_token != new.admin_token),
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),

@@ -71,6 +71,9 @@ pub trait Index: Send + Sync {
 
     /// Records whether this host may hold leases in a destination. Returns the previous value.
     fn set_leased(&self, destination: String, is_leased: bool) -> IndexResult<'_, bool>;
+
+    /// Waits until the recorded messages are stored, for at most a second.
+    fn flush(&self) -> BoxFuture<'_, ()>;
 }
 
 /// The dead letters of a running host, for the admin API.

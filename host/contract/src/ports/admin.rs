@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::sink::PublishError;
 use crate::activity::{Activity, UnreadQueue};
 use crate::future::BoxFuture;
+use crate::store::StoreResult;
 use crate::{Message, Outgoing};
 
 /// The condition of a pump.
@@ -93,12 +94,12 @@ pub trait Subscriptions: Send + Sync {
     /// The embedded queues whose messages no subscription reads, sorted by name.
     fn unread_queues(&self) -> Vec<UnreadQueue>;
 
-    /// Pauses or resumes a subscription. A pause lasts across restarts. Resuming also closes the
-    /// circuit breaker.
+    /// Pauses or resumes a subscription. A pause lasts across restarts, and applies to all hosts
+    /// that share the store. Resuming also closes the circuit breaker.
     ///
     /// # Errors
-    /// The change is in effect, but couldn't be saved.
-    fn set_paused(&self, subscription: &str, is_paused: bool) -> std::io::Result<()>;
+    /// The change is in effect on this host, but couldn't be saved.
+    fn set_paused<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, ()>;
 }
 
 /// The status of a handler.

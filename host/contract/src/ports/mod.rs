@@ -24,5 +24,5 @@ pub use crate::effective_limits::{
 };
 pub use crate::future::BoxFuture;
 pub use crate::observe::{Event, Observer};
-pub use crate::state::{Commit, MarkKey, State, StateError};
+pub use crate::store::{State, StateError};
 pub use crate::usage::{TenantStatus, Tenants};

@@ -59,6 +59,7 @@ impl Host {
             crash_guard: None,
             limits: Vec::new(),
             rate_limiters: Vec::new(),
+            on_hold: None,
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             clock: clock.clone(),

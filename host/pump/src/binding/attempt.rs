@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::ports::Version;
+use pumphouse_contract::store::KeyLease;
 
-use super::deduplicate::KeyLock;
 use super::limits::Slot;
 
 /// A binding's attempt to handle one message.
-pub(crate) struct Attempt<'a> {
+pub(crate) struct Attempt {
     /// Makes duplicates wait.
-    pub(super) key_lock: Option<KeyLock<'a>>,
+    pub(super) key_lease: Option<KeyLease>,
     pub(crate) slot: Slot,
     /// The handler's version, from when the limits allow a call.
     pub(super) version: Option<Arc<dyn Version>>,
@@ -19,9 +19,9 @@ pub(crate) struct Attempt<'a> {
     pub(super) retries_after_hold: bool,
 }
 
-impl Attempt<'_> {
+impl Attempt {
     pub(crate) fn new(slot: Slot) -> Self {
-        Self { key_lock: None, slot, version: None, call: None, retries_after_hold: false }
+        Self { key_lease: None, slot, version: None, call: None, retries_after_hold: false }
     }
 
     /// The handler's call, if it has ended.

@@ -14,7 +14,7 @@ use crate::shared_limit::SharedLimit;
 #[derive(Debug, Default)]
 pub(crate) struct Slot {
     /// `None` for a redriven message.
-    _own: Option<OwnedSemaphorePermit>,
+    own: Option<OwnedSemaphorePermit>,
     /// A permit of [`Limits::calls`], from just before the call.
     call: Option<OwnedSemaphorePermit>,
     /// One permit of each shared limit. `None` while they are lent.
@@ -26,13 +26,18 @@ impl Slot {
         own: OwnedSemaphorePermit,
         shared: Option<Vec<OwnedSemaphorePermit>>,
     ) -> Self {
-        Self { _own: Some(own), call: None, shared }
+        Self { own: Some(own), call: None, shared }
     }
 
     /// Lets other subscriptions use the shared permits until [`Limits::prepare_call`]. A message
     /// that waits for another one must lend its slot, because the other one may need it.
     pub(crate) fn lend(&mut self) {
         (self.shared, self.call) = (None, None);
+    }
+
+    /// Lets the pump receive another message. `permit` limits the number of such messages.
+    pub(super) fn exchange_for(&mut self, permit: OwnedSemaphorePermit) {
+        self.own = Some(permit);
     }
 }
 

@@ -20,14 +20,14 @@ use futures_util::FutureExt;
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::hold::retries_after_hold;
-use pumphouse_contract::ports::{Call, Event, Invocation, MarkKey, Version};
+use pumphouse_contract::ports::{Call, Event, Invocation, Version};
+use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
 };
 
 pub(crate) use self::attempt::Attempt;
 use self::breaker::Breaker;
-use self::deduplicate::LockedKeys;
 use self::hold::Hold;
 pub(crate) use self::input::{Input, MustRelease};
 pub(crate) use self::limits::{Limits, Slot};
@@ -56,7 +56,6 @@ pub(crate) struct Binding {
 pub(crate) struct Carryover {
     /// The subscription's `concurrency`.
     calls: Arc<SharedLimit>,
-    locked_keys: LockedKeys,
     hold: Hold,
     activity: ActivityRecorder,
 }
@@ -65,10 +64,10 @@ impl Binding {
     /// Checks a message, calls the handler and decides. A duplicate is acknowledged without a call.
     ///
     /// Keep the attempt until the message is settled: it makes duplicates wait.
-    pub(crate) async fn handle<'a, I: Input>(
-        &'a self,
+    pub(crate) async fn handle<I: Input>(
+        &self,
         input: &mut I,
-        attempt: &mut Attempt<'a>,
+        attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
         let mut decision = match &self.subscription.deduplicate {
             Some(settings) if input.is_decodable() => {
@@ -86,37 +85,37 @@ impl Binding {
     }
 
     /// Handles a message unless it's a duplicate, and marks it as handled (S-5).
-    async fn call_unless_duplicate<'a>(
-        &'a self,
+    async fn call_unless_duplicate(
+        &self,
         settings: &Deduplicate,
         input: &mut impl Input,
-        attempt: &mut Attempt<'a>,
+        attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
-        let Subscription { name, observer, clock, .. } = &*self.subscription;
+        let Subscription { name, observer, .. } = &*self.subscription;
+        let (store, state) = (&self.store, &*settings.state);
         let key = deduplicate::key(settings, input.message());
 
-        // Lock before reading the mark: another copy may still be in progress.
-        let lock = self.carryover.locked_keys.lock(&key);
-        attempt.key_lock = Some(wait_for_others(input, &mut attempt.slot, lock).await?);
-        let was_handled = || settings.state.seen(&key, clock.wall());
-        if self.store.read(input, &mut attempt.slot, was_handled).await? {
+        let lease = store.before_call(input, &mut attempt.slot, store.lease(state, &key)).await?;
+        let Some(mut lease) = lease else {
             observer.record(Event::Duplicate);
             return Ok(Decision::Ack);
-        }
+        };
 
         let decision = self.admit_and_call(input, attempt).await?;
         if decision == Decision::Ack {
-            let mark = || deduplicate::mark_handled(settings, &key, clock.wall());
-            let marked = self.store.write(input, &mut attempt.slot, mark).await;
+            let mark = store.commit(state, &mut lease, Change::Mark(settings.ttl));
+            let marked = store.after_call(input, &mut attempt.slot, mark).await;
             marked.inspect_err(|MustRelease| log::unmarked(name, input.message()))?;
         }
+
+        attempt.key_lease = Some(lease);
         Ok(decision)
     }
 
     async fn admit_and_call(
         &self,
         input: &mut impl Input,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
         let unfinished_calls = 0; // only looked up for suspect messages
         if let Some(rejection) = self.check_admission(input, unfinished_calls) {
@@ -154,37 +153,47 @@ impl Binding {
         &self,
         guard: &CrashGuard,
         input: &mut impl Input,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
-        let CrashGuard { state, scope, suspect_lock } = guard;
-        let key = MarkKey { scope: scope.clone(), key: input.message().id.clone() };
+        let (store, state) = (&self.store, &*guard.state);
+        let name = input.message().id.clone();
+        let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };
 
-        let count_unfinished = || state.unfinished_calls(&key);
-        let unfinished = self.store.read(input, &mut attempt.slot, count_unfinished).await?;
+        let read = async {
+            let lease = store.lease(state, &key).await;
+            (lease, store.retry(|| state.unfinished_calls(&key)).await)
+        };
+        let (lease, unfinished) = store.before_call(input, &mut attempt.slot, read).await?;
+        let mut lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
         if let Some(rejection) = self.check_admission(input, unfinished) {
             return Ok(rejection);
         }
         let _lock = match unfinished {
             0 => None,
-            _ => Some(wait_for_others(input, &mut attempt.slot, suspect_lock.lock()).await?),
+            _ => Some(wait_for_others(input, &mut attempt.slot, guard.suspect_lock.lock()).await?),
         };
 
         let instance = loop {
             let instance = self.wait_for_instance(input, attempt).await?;
-            if self.store.try_once(&|| state.call_began(&key)).await.is_some() {
+            let began = Change::UnfinishedCalls(unfinished + 1);
+            if state.commit(&lease, began).await == Ok(CommitResult::Stored) {
                 break instance;
             }
 
-            // Wait for the store to recover first: each `call_began` that times out may still count
-            // as a crash.
+            // The store may have counted the call although it reported an error.
             drop(instance);
-            self.store.retry_before_call(input, &mut attempt.slot, || state.check()).await?;
+            let undo = async {
+                store.commit(state, &mut lease, Change::UnfinishedCalls(unfinished)).await;
+                store.wait_and_check(state).await;
+            };
+            store.before_call(input, &mut attempt.slot, undo).await?;
         };
         let decision = self.call(instance, input, attempt).await;
 
         // If this fails, the record counts as one unfinished call. That alone doesn't reject the
         // message.
-        let _ = self.store.write(input, &mut attempt.slot, || state.call_ended(&key)).await;
+        let ended = store.commit(state, &mut lease, Change::UnfinishedCalls(0));
+        let _ = store.after_call(input, &mut attempt.slot, ended).await;
         Ok(decision)
     }
 
@@ -192,7 +201,7 @@ impl Binding {
     async fn wait_for_instance<I: Input>(
         &self,
         input: &mut I,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Attempt,
     ) -> Result<Instance, MustRelease> {
         let ready = pin!(async {
             let permits = self.wait_for_limits::<I>(&mut attempt.slot).await;
@@ -230,7 +239,7 @@ impl Binding {
         &self,
         instance: Instance,
         input: &mut impl Input,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Attempt,
     ) -> Decision {
         let Subscription { observer, clock, .. } = &*self.subscription;
         let invocation = self.invocation(input);
@@ -275,18 +284,16 @@ impl Binding {
     }
 
     /// Applies the policy to the result of a call, and starts the hold that the handler asks for.
-    fn decide(
-        &self,
-        report: &CallReport,
-        input: &impl Input,
-        attempt: &mut Attempt<'_>,
-    ) -> Decision {
-        let Subscription { settings, clock, .. } = &*self.subscription;
+    fn decide(&self, report: &CallReport, input: &impl Input, attempt: &mut Attempt) -> Decision {
+        let Subscription { settings, on_hold, .. } = &*self.subscription;
         // Read after the call, because its duration changes the message's age and maximum delay.
         let info = input.info();
 
         if let Some(hold) = report.hold {
-            self.hold().extend(hold, self.activity().handled.get(), clock.mono());
+            self.hold_for(hold);
+            if let Some(on_hold) = on_hold {
+                on_hold(hold);
+            }
             if retries_after_hold(&report.result, hold, &info, &settings.policy) {
                 attempt.retries_after_hold = true;
                 return Decision::Release { delay: hold, is_shortened: false };
@@ -301,7 +308,7 @@ impl Binding {
         took: Duration,
         decision: &Decision,
         input: &impl Input,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Attempt,
     ) {
         let Subscription { observer, clock, .. } = &*self.subscription;
         let CallReport { result, usage, output, .. } = report;
@@ -324,8 +331,8 @@ impl Binding {
     }
 
     /// Forgets a call that the handler ended with a hold, so that the message can be handled again.
-    pub(crate) fn prepare_retry(&self, input: &impl Input, attempt: &mut Attempt<'_>) {
-        attempt.key_lock = None;
+    pub(crate) fn prepare_retry(&self, input: &impl Input, attempt: &mut Attempt) {
+        attempt.key_lease = None;
         self.show_in_tail(input, attempt, Outcome::Defer(None));
         self.limits.add_received(1);
 
@@ -333,12 +340,7 @@ impl Binding {
         attempt.retries_after_hold = false;
     }
 
-    pub(crate) fn show_in_tail(
-        &self,
-        input: &impl Input,
-        attempt: &mut Attempt<'_>,
-        outcome: Outcome,
-    ) {
+    pub(crate) fn show_in_tail(&self, input: &impl Input, attempt: &mut Attempt, outcome: Outcome) {
         let Subscription { name, tail, clock, .. } = &*self.subscription;
         if tail.is_watching(name) {
             tail.push(DeliveryRecord {
@@ -354,11 +356,22 @@ impl Binding {
     }
 
     /// The version that got the message. The current one if the message didn't get that far.
-    pub(crate) fn version_of(&self, attempt: &Attempt<'_>) -> Arc<dyn Version> {
+    pub(crate) fn version_of(&self, attempt: &Attempt) -> Arc<dyn Version> {
         attempt.version.clone().unwrap_or_else(|| self.subscription.handler.version())
     }
 
-    /// Waits until the state store works, if it has failed. Cancel-safe.
+    /// Starts no calls for this long.
+    pub(crate) fn hold_for(&self, duration: Duration) {
+        let now = self.subscription.clock.mono();
+        self.hold().extend(duration, self.activity().handled.get(), now);
+    }
+
+    /// Why suspect messages wait for the state store, if they do.
+    pub(crate) fn suspect_problem(&self) -> Option<String> {
+        self.store.suspect_problem()
+    }
+
+    /// Waits until the state store works, if every message needs it. Cancel-safe.
     pub(crate) async fn wait_for_state_store(&self) {
         self.store.wait_until_working().await;
     }
@@ -403,7 +416,6 @@ impl Default for Carryover {
     fn default() -> Self {
         Self {
             calls: Arc::new(SharedLimit::new(1)), // `Limits::new` sets the real limit
-            locked_keys: LockedKeys::default(),
             hold: Hold::default(),
             activity: ActivityRecorder::default(),
         }

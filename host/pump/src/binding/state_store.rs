@@ -1,102 +1,190 @@
-//! Reads and writes the state store. While it fails, messages wait and the subscription receives
-//! nothing.
+//! Waits for the state store. While it fails, a subscription that deduplicates receives nothing.
+//! In other subscriptions, only suspect messages wait.
 
-use std::sync::Arc;
+use std::pin::pin;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{BoxFuture, State, StateError};
-use tokio::time::sleep;
+use parking_lot::Mutex;
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+};
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
 
 use super::input::{Input, MustRelease};
 use super::limits::Slot;
 use crate::health::Health;
 use crate::settings::Subscription;
 
-/// Delay between attempts.
+/// Delay between attempts after an error.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// The first delay between attempts to lease a busy key. It doubles up to [`RETRY_PAUSE`].
+const MIN_BUSY_PAUSE: Duration = Duration::from_millis(5);
+/// How long a message keeps its tenant's slots while it waits for the store.
+const LEND_AFTER: Duration = Duration::from_millis(50);
+/// How long a suspect message keeps its subscription's slot while it waits for the store.
+const SET_ASIDE_AFTER: Duration = Duration::from_secs(1);
+/// How many suspect messages can wait without a slot. Further ones keep theirs.
+const MAX_SET_ASIDE: usize = 256;
 
-/// Runs the operations of deduplication and of the crash guard.
+/// Runs the requests of deduplication and of the crash guard.
 pub(super) struct StateStore {
     subscription: Arc<str>,
-    /// `None` if the subscription uses no store.
-    state: Option<Arc<dyn State>>,
+    /// The store, if every message needs it.
+    required: Option<Arc<dyn State>>,
     health: Arc<Health>,
+    set_aside: Arc<Semaphore>,
+    /// Why suspect messages wait. They own the text, so it disappears with the last of them.
+    suspect_problem: Mutex<Weak<String>>,
 }
 
 impl StateStore {
     pub(super) fn new(subscription: &Subscription, health: Arc<Health>) -> Self {
-        let Subscription { name, deduplicate, crash_guard, .. } = subscription;
-        let state = deduplicate.as_ref().map(|settings| &settings.state);
-        let state = state.or(crash_guard.as_ref().map(|guard| &guard.state));
-        Self { subscription: name.clone(), state: state.cloned(), health }
-    }
-
-    /// Reads before the handler's call.
-    pub(super) async fn read<'a, T>(
-        &self,
-        input: &mut impl Input,
-        slot: &mut Slot,
-        read: impl Fn() -> BoxFuture<'a, Result<T, StateError>>,
-    ) -> Result<T, MustRelease> {
-        if let Some(value) = self.try_once(&read).await {
-            return Ok(value);
-        }
-        self.retry_before_call(input, slot, read).await
-    }
-
-    /// Retries an operation until the store works again. Others can use the slot meanwhile.
-    pub(super) async fn retry_before_call<'a, T>(
-        &self,
-        input: &mut impl Input,
-        slot: &mut Slot,
-        operation: impl Fn() -> BoxFuture<'a, Result<T, StateError>>,
-    ) -> Result<T, MustRelease> {
-        slot.lend();
-        Box::pin(input.wait_before_call(self.retry(operation))).await
-    }
-
-    /// Writes after the handler's call.
-    pub(super) async fn write<'a>(
-        &self,
-        input: &mut impl Input,
-        slot: &mut Slot,
-        write: impl Fn() -> BoxFuture<'a, Result<(), StateError>>,
-    ) -> Result<(), MustRelease> {
-        slot.lend(); // the call has ended, so others can use the slot
-        match self.try_once(&write).await {
-            Some(()) => Ok(()),
-            None => Box::pin(input.wait_during_call(self.retry(write))).await,
+        Self {
+            subscription: subscription.name.clone(),
+            required: subscription.deduplicate.as_ref().map(|settings| settings.state.clone()),
+            health,
+            set_aside: Arc::new(Semaphore::new(MAX_SET_ASIDE)),
+            suspect_problem: Mutex::default(),
         }
     }
 
-    /// Waits until the store works, if it has failed. Cancel-safe.
-    pub(super) async fn wait_until_working(&self) {
-        if self.health.has_state_store_failed()
-            && let Some(state) = &self.state
-        {
-            self.retry(|| state.check()).await;
-        }
-    }
-
-    /// Tries an operation once. If it fails, the subscription stops receiving.
-    pub(super) async fn try_once<'a, T>(
-        &self,
-        operation: &impl Fn() -> BoxFuture<'a, Result<T, StateError>>,
-    ) -> Option<T> {
-        let result = operation().await;
-        result.map_err(|error| self.health.state_store_failed(&self.subscription, &error)).ok()
-    }
-
-    async fn retry<'a, T>(
-        &self,
-        operation: impl Fn() -> BoxFuture<'a, Result<T, StateError>>,
-    ) -> T {
+    /// Waits until no other message has the key, on any host. Returns `None` if the key is marked
+    /// as handled.
+    pub(super) async fn lease(&self, state: &dyn State, key: &Key) -> Option<KeyLease> {
+        let mut pause = MIN_BUSY_PAUSE;
         loop {
-            sleep(RETRY_PAUSE).await;
-            if let Some(value) = self.try_once(&operation).await {
-                self.health.state_store_works(&self.subscription);
-                return value;
+            match self.retry(|| state.lease(key)).await {
+                LeaseResult::Granted(lease) => return Some(lease),
+                LeaseResult::Handled => return None,
+                LeaseResult::Busy => sleep(pause).await,
+            }
+            pause = RETRY_PAUSE.min(pause * 2);
+        }
+    }
+
+    /// Stores a change. If the lease is lost, waits for a new one, so that an outage doesn't cause
+    /// another call. Stores nothing if another host has handled the message meanwhile.
+    pub(super) async fn commit(&self, state: &dyn State, lease: &mut KeyLease, change: Change) {
+        loop {
+            let held = &*lease;
+            if self.retry(|| state.commit(held, change)).await == CommitResult::Stored {
+                return;
+            }
+
+            match Box::pin(self.lease(state, held.key())).await {
+                Some(new) => *lease = new,
+                None => return,
             }
         }
+    }
+
+    /// Repeats a request until it succeeds. The status shows its error meanwhile.
+    pub(super) async fn retry<'a, T>(&self, request: impl Fn() -> StoreResult<'a, T>) -> T {
+        let mut error = match request().await {
+            Ok(value) => return value,
+            Err(error) => error,
+        };
+
+        let mut _shown;
+        loop {
+            _shown = self.report(&error);
+            sleep(RETRY_PAUSE).await;
+            match request().await {
+                Ok(value) => {
+                    self.health.state_store_works(&self.subscription);
+                    return value;
+                }
+                Err(next) => error = next,
+            }
+        }
+    }
+
+    /// Runs requests before the handler's call. If they take long, others can use the slot.
+    pub(super) async fn before_call<T>(
+        &self,
+        input: &mut impl Input,
+        slot: &mut Slot,
+        requests: impl Future<Output = T>,
+    ) -> Result<T, MustRelease> {
+        let mut requests = pin!(requests);
+        if let Ok(value) = timeout(LEND_AFTER, &mut requests).await {
+            return Ok(value);
+        }
+
+        slot.lend();
+        Box::pin(input.wait_before_call(self.set_aside_if_slow(slot, requests))).await
+    }
+
+    /// Runs requests after the handler's call. They get a moment even if the message must be
+    /// released.
+    pub(super) async fn after_call(
+        &self,
+        input: &mut impl Input,
+        slot: &mut Slot,
+        requests: impl Future<Output = ()>,
+    ) -> Result<(), MustRelease> {
+        slot.lend(); // the call has ended, so others can use the slot
+        let mut requests = pin!(requests);
+        if timeout(RETRY_PAUSE, &mut requests).await.is_ok() {
+            return Ok(());
+        }
+
+        Box::pin(input.wait_during_call(self.set_aside_if_slow(slot, requests))).await
+    }
+
+    /// Waits until the store works, if it has failed and every message needs it. Cancel-safe.
+    pub(super) async fn wait_until_working(&self) {
+        if let Some(state) = &self.required
+            && (state.has_failed() || self.health.has_state_store_failed())
+        {
+            self.wait_and_check(&**state).await;
+            self.health.state_store_works(&self.subscription);
+        }
+    }
+
+    /// Waits until the store passes its check. Pauses first, because the check may pass although
+    /// other requests fail.
+    pub(super) async fn wait_and_check(&self, state: &dyn State) {
+        sleep(RETRY_PAUSE).await;
+        self.retry(|| state.check()).await;
+    }
+
+    /// Why suspect messages wait, if they do.
+    pub(super) fn suspect_problem(&self) -> Option<String> {
+        self.suspect_problem.lock().upgrade().map(|problem| problem.to_string())
+    }
+
+    /// Lets the subscription receive another message instead of this one, unless that would have to
+    /// wait too.
+    async fn set_aside_if_slow<T>(&self, slot: &mut Slot, requests: impl Future<Output = T>) -> T {
+        let mut requests = pin!(requests);
+        if self.required.is_none() {
+            if let Ok(value) = timeout(SET_ASIDE_AFTER, &mut requests).await {
+                return value;
+            }
+            if let Ok(permit) = self.set_aside.clone().try_acquire_owned() {
+                slot.exchange_for(permit);
+            }
+        }
+        requests.await
+    }
+
+    /// Shows an error in the status. For a suspect message, that lasts as long as the result.
+    fn report(&self, error: &StateError) -> Option<Arc<String>> {
+        if self.required.is_some() {
+            self.health.state_store_failed(&self.subscription, error);
+            return None;
+        }
+
+        let mut shown = self.suspect_problem.lock();
+        if shown.strong_count() == 0 {
+            let subscription = &*self.subscription;
+            tracing::error!(subscription, problem = %error, "state store failed; suspect messages wait");
+        }
+        let problem = Arc::new(format!("messages that may have crashed a host wait: {error}"));
+        *shown = Arc::downgrade(&problem);
+        Some(problem)
     }
 }

@@ -213,6 +213,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         crash_guard: None,
         limits: Vec::new(),
         rate_limiters: Vec::new(),
+        on_hold: None,
         tail: Arc::default(),
         observer: events.clone(),
         clock,

@@ -1,66 +1,90 @@
 //! An in-memory state store that can fail.
 
-use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex};
 
-use pumphouse_contract::Timestamp;
-use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+};
 
 #[derive(Default)]
 pub struct FakeState {
     pub handled: Mutex<Vec<String>>,
     pub unfinished: Mutex<BTreeMap<String, u32>>,
+    /// The token of each lease.
+    pub leases: Arc<Mutex<HashMap<Key, i64>>>,
     pub fail: Mutex<bool>,
-    /// Whether `unfinished_calls` works although the rest fails.
+    /// Whether only commits and checks fail.
     pub is_readable: Mutex<bool>,
+    pub requests: AtomicI64,
 }
 
 impl FakeState {
-    fn works(&self) -> Result<(), StateError> {
+    fn write(&self) -> Result<(), StateError> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
         if *self.fail.lock().unwrap() {
-            return Err(StateError { path: "state".into(), text: "disk full".into() });
+            return Err(StateError { location: "state".into(), text: "disk full".into() });
         }
         Ok(())
+    }
+
+    fn read(&self) -> Result<(), StateError> {
+        self.write().or_else(|error| self.is_readable.lock().unwrap().then_some(()).ok_or(error))
     }
 }
 
 impl State for FakeState {
-    fn seen<'a>(
-        &'a self,
-        key: &'a MarkKey,
-        _: Timestamp,
-    ) -> BoxFuture<'a, Result<bool, StateError>> {
+    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
         Box::pin(async move {
-            self.works()?;
-            Ok(self.handled.lock().unwrap().contains(&key.key))
+            self.read()?;
+            if self.handled.lock().unwrap().contains(&key.name) {
+                return Ok(LeaseResult::Handled);
+            }
+
+            let token = self.requests.load(Ordering::Relaxed);
+            if *self.leases.lock().unwrap().entry(key.clone()).or_insert(token) != token {
+                return Ok(LeaseResult::Busy);
+            }
+            let leases = self.leases.clone();
+            let release = move || leases.lock().unwrap().retain(|_, other| *other != token);
+            Ok(LeaseResult::Granted(KeyLease::new(key.clone(), token, release)))
         })
     }
 
-    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
+    /// Stores a number of calls even if it fails, like a request whose answer is lost.
+    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
         Box::pin(async move {
-            self.works()?;
-            self.handled.lock().unwrap().push(commit.mark.key);
-            Ok(())
+            if self.leases.lock().unwrap().get(lease.key()) != Some(&lease.token()) {
+                return self.write().map(|()| CommitResult::LeaseLost);
+            }
+
+            let name = lease.key().name.clone();
+            match change {
+                Change::UnfinishedCalls(0) => drop(self.unfinished.lock().unwrap().remove(&name)),
+                Change::UnfinishedCalls(n) => drop(self.unfinished.lock().unwrap().insert(name, n)),
+                Change::Mark(_) if *self.fail.lock().unwrap() => {}
+                Change::Mark(_) => self.handled.lock().unwrap().push(name),
+            }
+            self.write().map(|()| CommitResult::Stored)
         })
     }
 
-    fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
-        let unfinished = self.unfinished.lock().unwrap().get(&key.key).copied().unwrap_or(0);
-        let works = if *self.is_readable.lock().unwrap() { Ok(()) } else { self.works() };
-        Box::pin(async move { works.map(|()| unfinished) })
+    fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
+        let unfinished = self.unfinished.lock().unwrap().get(&key.name).copied().unwrap_or(0);
+        Box::pin(async move { self.read().map(|()| unfinished) })
     }
 
-    fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        *self.unfinished.lock().unwrap().entry(key.key.clone()).or_default() += 1;
-        Box::pin(async move { self.works() })
+    fn check(&self) -> StoreResult<'_, ()> {
+        Box::pin(async move { self.write() })
     }
 
-    fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        self.unfinished.lock().unwrap().remove(&key.key);
-        Box::pin(async move { self.works() })
+    fn has_failed(&self) -> bool {
+        false
     }
 
-    fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
-        Box::pin(async move { self.works() })
+    fn flush(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
     }
 }

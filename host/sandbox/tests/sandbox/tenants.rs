@@ -248,6 +248,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         crash_guard: None,
         limits: Vec::new(),
         rate_limiters: Vec::new(),
+        on_hold: None,
         tail: Arc::default(),
         observer: counters.clone(),
         clock: clock(),

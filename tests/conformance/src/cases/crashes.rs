@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::ports::State;
-use pumphouse_state::MemoryState;
+use pumphouse_contract::store::{Change, CommitResult, Key, LeaseResult, State};
+use pumphouse_state::SqliteState;
 
 use super::{Case, Holds, NotApplicable, Verdict, ack, case, defer, metadata};
 use crate::backend::Role;
@@ -34,16 +34,21 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
+/// The state of a host that was killed during this many calls for a message.
+async fn state_after_crashes(key: &Key, calls: u32) -> Result<Arc<dyn State>> {
+    let state = SqliteState::open(None)?;
+    let LeaseResult::Granted(lease) = state.lease(key).await? else { bail!("no lease") };
+    let result = state.commit(&lease, Change::UnfinishedCalls(calls)).await?;
+    ensure_eq("the commit", result, CommitResult::Stored)?;
+    Ok(Arc::new(state))
+}
+
 async fn killed(fixture: Fixture) -> Result<Verdict> {
     let run_after_crashes = async |calls: u32| {
         let queues = fixture.create_queues().await?;
         queues.send("m", ack()).await?;
         let id = queues.receive_and_release(Role::Source, 1).await?;
-        let state = Arc::new(MemoryState::new());
-        let key = queues.mark_key(Role::Source, &id);
-        for _ in 0..calls {
-            state.call_began(&key).await?;
-        }
+        let state = state_after_crashes(&queues.suspect_key(Role::Source, &id), calls).await?;
         let host =
             queues.start_host(HostOptions { state: Some(state), ..HostOptions::budget(1) }).await?;
         queues.wait_for_depth(Role::Source, 0).await?;
@@ -68,9 +73,7 @@ async fn released(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     queues.send("m", ack()).await?;
     queues.receive_and_release(Role::Source, 6).await?;
-    let state: Arc<dyn State> = Arc::new(MemoryState::new());
-    let host =
-        queues.start_host(HostOptions { state: Some(state), ..HostOptions::budget(1) }).await?;
+    let host = queues.start_host(HostOptions::budget(1)).await?;
     host.wait_for_ack("m").await?;
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
@@ -85,10 +88,7 @@ async fn copies(fixture: Fixture) -> Result<Verdict> {
     queues.wait_for_depth(Role::DeadLetter, 1).await?;
     host.stop().await?;
     let id = queues.receive_and_release(Role::DeadLetter, 1).await?;
-    let state = Arc::new(MemoryState::new());
-    for _ in 0..3 {
-        state.call_began(&queues.mark_key(Role::DeadLetter, &id)).await?;
-    }
+    let state = state_after_crashes(&queues.suspect_key(Role::DeadLetter, &id), 3).await?;
     let options = HostOptions {
         reads: Role::DeadLetter,
         dead_letter: Some(Role::Invalid),

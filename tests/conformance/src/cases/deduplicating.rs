@@ -4,8 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Result, ensure};
-use pumphouse_contract::ports::{BoxFuture, Commit, MarkKey, State, StateError};
-use pumphouse_contract::{Headers, Outgoing, Timestamp};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyLease, LeaseResult, State, StateError, StoreResult,
+};
+use pumphouse_contract::{Headers, Outgoing};
 use pumphouse_state::SqliteState;
 use serde_json::json;
 use tempfile::TempDir;
@@ -48,7 +51,7 @@ struct Store {
 impl Store {
     fn open() -> Result<Self> {
         let directory = tempfile::tempdir()?;
-        let inner = SqliteState::open(directory.path())?;
+        let inner = SqliteState::open(Some(directory.path()))?;
         let state = Arc::new(FaultyState { inner, failures_left: AtomicUsize::new(0) });
         Ok(Self { state, _directory: directory })
     }
@@ -69,37 +72,33 @@ struct FaultyState {
 }
 
 impl State for FaultyState {
-    fn seen<'a>(
-        &'a self,
-        key: &'a MarkKey,
-        now: Timestamp,
-    ) -> BoxFuture<'a, Result<bool, StateError>> {
-        self.inner.seen(key, now)
+    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
+        self.inner.lease(key)
     }
 
-    fn commit(&self, commit: Commit) -> BoxFuture<'_, Result<(), StateError>> {
+    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
         let decrement = |left: usize| left.checked_sub(1);
         if self.failures_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement).is_ok() {
-            let error = StateError { path: "state".to_owned(), text: "scripted".to_owned() };
+            let error = StateError { location: "state".to_owned(), text: "scripted".to_owned() };
             return Box::pin(std::future::ready(Err(error)));
         }
-        self.inner.commit(commit)
+        self.inner.commit(lease, change)
     }
 
-    fn unfinished_calls<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<u32, StateError>> {
+    fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
         self.inner.unfinished_calls(key)
     }
 
-    fn call_began<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        self.inner.call_began(key)
-    }
-
-    fn call_ended<'a>(&'a self, key: &'a MarkKey) -> BoxFuture<'a, Result<(), StateError>> {
-        self.inner.call_ended(key)
-    }
-
-    fn check(&self) -> BoxFuture<'_, Result<(), StateError>> {
+    fn check(&self) -> StoreResult<'_, ()> {
         self.inner.check()
+    }
+
+    fn has_failed(&self) -> bool {
+        self.inner.has_failed()
+    }
+
+    fn flush(&self) -> BoxFuture<'_, ()> {
+        self.inner.flush()
     }
 }
 

@@ -24,21 +24,29 @@ pub(super) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
 /// Returns nothing if the file isn't a host configuration.
 fn list_host_paths(file: &Path) -> Result<Vec<PathBuf>> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let has_host_name = name.starts_with("pumphouse");
     let text = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
     let text = String::from_utf8_lossy(&text);
-    let has_section = |section| text.lines().any(|line| line.trim_start().starts_with(section));
-    let is_host_format = has_section("[tenants.") && text.contains("component");
-    if !name.starts_with("pumphouse") && !is_host_format {
-        return Ok(Vec::new());
-    }
+    let configuration = match toml_span::parse(&text) {
+        Ok(toml) if has_host_name || has_handlers(&toml) => toml,
+        Err(error) if has_host_name || text.contains("tenants.") => {
+            let problem = format!("can't read {}, which may name secrets", file.display());
+            return Err(error).context(problem);
+        }
+        Ok(_) | Err(_) => return Ok(Vec::new()),
+    };
 
-    let configuration = toml_span::parse(&text)
-        .with_context(|| format!("can't read {}, which may name secrets", file.display()))?;
     let mut named = find_paths(&configuration);
     if !file.with_file_name("state/__init__.py").exists() {
         named.push("state");
     }
     Ok(named.into_iter().map(|path| file.with_file_name(path)).chain([file.to_owned()]).collect())
+}
+
+/// A project's own settings may have tenants too, but those have no handlers.
+fn has_handlers(toml: &Value<'_>) -> bool {
+    let tenants = toml.pointer("/tenants").and_then(Value::as_table);
+    tenants.is_some_and(|tenants| tenants.values().any(|tenant| tenant.has_key("handlers")))
 }
 
 /// Reads any TOML instead of a valid configuration, because this build may lack its brokers.

@@ -204,7 +204,7 @@ mod tests {
         write(project.join("pumphouse.toml"), configuration);
         write(
             project.join("deploy/prod.toml"),
-            "[tenants.a.handlers.b]\ncomponent = 'b.wasm'\ngrants.secrets.c.file = 'token'",
+            "tenants.a.handlers.b = { component = 'b.wasm', grants.secrets.c.file = 'token' }",
         );
         std::os::unix::fs::symlink(".env", project.join("link")).unwrap();
 

@@ -1,0 +1,21 @@
+//! Opens the store that several hosts share.
+
+use anyhow::Result;
+use pumphouse_config::Secret;
+use pumphouse_runtime::Store;
+
+/// Connects to the database at `host.store`. If it is away, the store's requests fail until it
+/// returns.
+#[cfg(feature = "postgres")]
+pub(crate) async fn open(url: &Secret) -> Result<Store> {
+    use anyhow::Context;
+
+    let url = url.clone();
+    let read_url = move || url.resolve().map_err(|error| pumphouse_contract::with_causes(&error));
+    pumphouse_postgres::open(read_url).await.context("host.store")
+}
+
+#[cfg(not(feature = "postgres"))]
+pub(crate) async fn open(_url: &Secret) -> Result<Store> {
+    Err(pumphouse_runtime::Error::NoSharedStore.into())
+}

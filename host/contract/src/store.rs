@@ -1,0 +1,205 @@
+//! The store: what a host remembers, apart from the messages themselves.
+//!
+//! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
+//! through it. No function takes a point in time, because only the store's own clock counts.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::dead_letters::Index;
+use crate::future::BoxFuture;
+
+/// A host counts as dead if its last heartbeat is older than this.
+pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The parts of a store.
+#[derive(Clone)]
+pub struct Store {
+    /// Leases, handled messages and unfinished calls.
+    pub state: Arc<dyn State>,
+    /// The index of dead letters.
+    pub dead_letters: Arc<dyn Index>,
+    /// The paused subscriptions.
+    pub pauses: Arc<dyn Pauses>,
+    /// The other hosts. `None` if the store can't be shared.
+    pub cluster: Option<Arc<dyn Cluster>>,
+}
+
+/// The store failed. A write may still have been applied.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("state store {location}: {text}")]
+pub struct StateError {
+    /// The store's file, or its address without credentials.
+    pub location: String,
+    /// The store's error message.
+    pub text: String,
+}
+
+/// The result of a request to the store. Every request has a timeout.
+pub type StoreResult<'a, T> = BoxFuture<'a, Result<T, StateError>>;
+
+/// Something that only one task of one host may work on at a time.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Key {
+    /// What the key stands for.
+    pub kind: KeyKind,
+    /// For messages, `tenant/subscription/handler`: each consumer remembers its own.
+    pub scope: Arc<str>,
+    /// Any text, of any length.
+    pub name: String,
+}
+
+/// What a [`Key`] stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum KeyKind {
+    /// A message and its duplicates, by message id or idempotency key (S-5).
+    Deduplication,
+    /// A message that may have crashed a host, by its id (C-17).
+    Suspect,
+    /// A destination of dead letters that a job reads, by its name.
+    Destination,
+}
+
+/// The answer to [`State::lease`].
+#[derive(Debug)]
+pub enum LeaseResult {
+    /// The caller may work on the key.
+    Granted(KeyLease),
+    /// Another task has the lease, on this host or another. Ask again later.
+    Busy,
+    /// The key is marked as handled.
+    Handled,
+}
+
+/// The exclusive right to work on a key. The store renews it until it's dropped. It is lost if the
+/// host can't reach the store for several seconds, for example because it is frozen.
+pub struct KeyLease {
+    key: Key,
+    token: i64,
+    release: Option<Box<dyn FnOnce() + Send + Sync>>,
+}
+
+impl KeyLease {
+    /// Calls `release` when it's dropped. That must not block.
+    pub fn new(key: Key, token: i64, release: impl FnOnce() + Send + Sync + 'static) -> Self {
+        Self { key, token, release: Some(Box::new(release)) }
+    }
+
+    /// The leased key.
+    #[must_use]
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// The fencing token. It distinguishes this lease from all others of the key.
+    #[must_use]
+    pub fn token(&self) -> i64 {
+        self.token
+    }
+}
+
+impl Drop for KeyLease {
+    fn drop(&mut self) {
+        if let Some(release) = self.release.take() {
+            release();
+        }
+    }
+}
+
+impl fmt::Debug for KeyLease {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { key, token, .. } = self;
+        formatter.debug_struct("KeyLease").field("key", key).field("token", token).finish()
+    }
+}
+
+/// A write that needs the lease of its key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    /// Marks a message as handled for this long, and ends the lease.
+    Mark(Duration),
+    /// Sets the number of calls for a suspect message that have begun but not ended. The store
+    /// keeps it for 14 days, the longest time that SQS keeps a message.
+    UnfinishedCalls(u32),
+}
+
+/// The answer to [`State::commit`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[must_use = "nothing was stored if the lease is lost"]
+pub enum CommitResult {
+    /// The change is on disk.
+    Stored,
+    /// Nothing was stored, because the lease has ended.
+    LeaseLost,
+}
+
+/// Remembers which messages were handled, and which ones may have crashed a host.
+pub trait State: Send + Sync {
+    /// Tries to lease a key. Doesn't wait for its current holder.
+    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult>;
+
+    /// Stores a change, unless the lease has ended. It is safe to repeat after an error.
+    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult>;
+
+    /// The number of calls for a message that began and never ended, because the host was killed
+    /// (C-17).
+    fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32>;
+
+    /// Checks that the store can be read and written.
+    fn check(&self) -> StoreResult<'_, ()>;
+
+    /// Whether a request has failed since the last successful [`check`](Self::check).
+    fn has_failed(&self) -> bool;
+
+    /// Waits until the leases that were dropped are released, for at most a second.
+    fn flush(&self) -> BoxFuture<'_, ()>;
+}
+
+/// Whether a subscription may call its handler.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PauseState {
+    /// The subscription's name.
+    pub subscription: String,
+    /// Whether an operator has paused it.
+    pub is_paused: bool,
+    /// Increases with each pause and each resume.
+    pub revision: u64,
+    /// The rest of its [hold](Cluster::hold). Zero if it has none.
+    pub held_for: Duration,
+}
+
+/// Remembers which subscriptions are paused.
+pub trait Pauses: Send + Sync {
+    /// All paused or held subscriptions, and possibly some that were resumed. In any order.
+    fn list(&self) -> StoreResult<'_, Vec<PauseState>>;
+
+    /// Pauses or resumes a subscription, and returns its new revision. Resuming ends a hold. The
+    /// name must come from a configuration, which allows only safe file names.
+    fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64>;
+}
+
+/// The last heartbeat of another host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Heartbeat {
+    /// What the host said about itself.
+    pub report: String,
+    /// The time since then. Compare it with [`HOST_TIMEOUT`].
+    pub age: Duration,
+}
+
+/// The hosts that share a store.
+pub trait Cluster: Send + Sync {
+    /// Records that this host is alive, with a report for the others. Returns the number of living
+    /// hosts, including this one.
+    fn heartbeat(&self, report: String) -> StoreResult<'_, u32>;
+
+    /// The other hosts that have sent a heartbeat in the last minute, and haven't left.
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
+
+    /// Asks all hosts to start no calls for a subscription for this long. Never shortens a hold.
+    fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
+
+    /// Removes this host, so that the others needn't wait for [`HOST_TIMEOUT`].
+    fn leave(&self) -> StoreResult<'_, ()>;
+}

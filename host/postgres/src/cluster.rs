@@ -1,0 +1,135 @@
+//! The hosts, and the pauses and holds of their subscriptions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::store::{
+    Cluster, HOST_TIMEOUT, Heartbeat, PauseState, Pauses, StoreResult,
+};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::database::{Database, Result};
+
+/// Keeps the old value of an unchanged report, so that a large one isn't written again.
+const HEARTBEAT: &str = "
+    WITH own AS (
+        INSERT INTO pumphouse.hosts VALUES ($1, $2, now())
+        ON CONFLICT (id) DO UPDATE
+        SET seen_at = now(), report = CASE WHEN hosts.report = $2 THEN hosts.report ELSE $2 END
+    )
+    SELECT count(*) AS others, (SELECT max(version) FROM pumphouse.migrations) AS schema_version
+    FROM pumphouse.hosts WHERE id != $1 AND seen_at > now() - make_interval(secs => $3)";
+
+const SELECT_OTHER_HOSTS: &str = "
+    SELECT report, date_part('epoch', now() - seen_at) AS age FROM pumphouse.hosts
+    WHERE id != $1 AND seen_at > now() - interval '1 minute'";
+
+const LEAVE: &str = "DELETE FROM pumphouse.hosts WHERE id = $1";
+
+const HOLD: &str = "
+    INSERT INTO pumphouse.pauses (subscription, held_until)
+    VALUES ($1, now() + make_interval(secs => $2))
+    ON CONFLICT (subscription) DO UPDATE
+    SET held_until = greatest(pauses.held_until, excluded.held_until)";
+
+const SELECT_PAUSES: &str = "
+    SELECT subscription, is_paused, revision,
+        coalesce(date_part('epoch', held_until - now()), 0) AS held_for
+    FROM pumphouse.pauses";
+
+const SET_PAUSED: &str = "
+    INSERT INTO pumphouse.pauses VALUES ($1, $2, date_part('epoch', now()) * 1000000)
+    ON CONFLICT (subscription) DO UPDATE
+    SET is_paused = $2,
+        revision = greatest(pauses.revision + 1, excluded.revision),
+        held_until = CASE WHEN $2 THEN pauses.held_until END
+    RETURNING revision";
+
+pub(crate) struct PostgresCluster {
+    database: Arc<Database>,
+    host_id: i64,
+}
+
+impl PostgresCluster {
+    pub(crate) fn new(database: Arc<Database>) -> Self {
+        Self { database, host_id: rand::random() }
+    }
+
+    fn read_pause(&self, row: &Row) -> Result<PauseState> {
+        Ok(PauseState {
+            subscription: self.database.get(row, "subscription")?,
+            is_paused: self.database.get(row, "is_paused")?,
+            revision: self.database.get::<i64>(row, "revision")?.unsigned_abs(),
+            held_for: self.read_seconds(row, "held_for")?,
+        })
+    }
+
+    fn read_heartbeat(&self, row: &Row) -> Result<Heartbeat> {
+        let report = self.database.get(row, "report")?;
+        Ok(Heartbeat { report, age: self.read_seconds(row, "age")? })
+    }
+
+    /// A negative number becomes zero.
+    fn read_seconds(&self, row: &Row, column: &str) -> Result<Duration> {
+        Ok(Duration::try_from_secs_f64(self.database.get(row, column)?).unwrap_or_default())
+    }
+}
+
+impl Cluster for PostgresCluster {
+    /// Also notices if a newer host has migrated the database. All later requests then fail.
+    fn heartbeat(&self, report: String) -> StoreResult<'_, u32> {
+        Box::pin(async move {
+            let Self { database, host_id } = self;
+            let seconds = HOST_TIMEOUT.as_secs_f64();
+            let parameters = [
+                (host_id as _, Type::INT8),
+                (&report as _, Type::TEXT),
+                (&seconds as _, Type::FLOAT8),
+            ];
+
+            let row = database.query_one(HEARTBEAT, &parameters).await?;
+            database.connector().set_schema_version(database.get(&row, "schema_version")?);
+            Ok(u32::try_from(database.get::<i64>(&row, "others")? + 1).unwrap_or(u32::MAX))
+        })
+    }
+
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
+        Box::pin(async {
+            let rows =
+                self.database.query(SELECT_OTHER_HOSTS, &[(&self.host_id, Type::INT8)]).await?;
+            rows.iter().map(|row| self.read_heartbeat(row)).collect()
+        })
+    }
+
+    fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            let seconds = duration.as_secs_f64();
+            let parameters = [(&subscription as _, Type::TEXT), (&seconds as _, Type::FLOAT8)];
+            self.database.query(HOLD, &parameters).await.map(drop)
+        })
+    }
+
+    fn leave(&self) -> StoreResult<'_, ()> {
+        Box::pin(async {
+            self.database.query(LEAVE, &[(&self.host_id, Type::INT8)]).await.map(drop)
+        })
+    }
+}
+
+impl Pauses for PostgresCluster {
+    fn list(&self) -> StoreResult<'_, Vec<PauseState>> {
+        Box::pin(async {
+            let rows = self.database.query(SELECT_PAUSES, &[]).await?;
+            rows.iter().map(|row| self.read_pause(row)).collect()
+        })
+    }
+
+    fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64> {
+        Box::pin(async move {
+            let parameters = [(&subscription as _, Type::TEXT), (&is_paused as _, Type::BOOL)];
+            let row = self.database.query_one(SET_PAUSED, &parameters).await?;
+            Ok(self.database.get::<i64>(&row, "revision")?.unsigned_abs())
+        })
+    }
+}

@@ -1,0 +1,137 @@
+//! Opens connections for the pool.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI32, Ordering};
+use std::time::Duration;
+
+use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
+use pumphouse_contract::with_causes;
+use tokio::task::spawn_blocking;
+use tokio_postgres::{Client, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::url::Url;
+use crate::{OpenError, schema};
+
+/// After this time, a connection is replaced. So a changed URL takes effect without a restart.
+const MAX_CONNECTION_AGE: Duration = Duration::from_mins(5);
+
+pub(crate) type ReadUrl = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
+
+/// Knows where the database is. All pools of a store share it.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    read_url: ReadUrl,
+    /// The server and the database, for errors.
+    pub(crate) location: Arc<str>,
+    /// The last schema version that a connection or a heartbeat found.
+    schema_version: Arc<AtomicI32>,
+}
+
+pub(crate) struct Connection {
+    pub(crate) client: Client,
+    /// Closes the socket on drop, even if the server is silent.
+    _io: AbortOnDropHandle<Result<(), tokio_postgres::Error>>,
+}
+
+impl Connector {
+    /// Checks the URL, without connecting.
+    pub(crate) async fn new(read_url: ReadUrl) -> Result<Self, OpenError> {
+        let (url, _) = read_settings(read_url.clone()).await.map_err(OpenError::Url)?;
+        Ok(Self { read_url, location: url.location().into(), schema_version: Arc::default() })
+    }
+
+    pub(crate) fn set_schema_version(&self, version: i32) {
+        self.schema_version.store(version, Ordering::Relaxed);
+    }
+
+    /// Fails if a newer host has migrated the database.
+    pub(crate) fn check_schema(&self) -> Result<(), OpenError> {
+        match self.schema_version.load(Ordering::Relaxed) {
+            ..=schema::VERSION => Ok(()),
+            found => Err(OpenError::NewerSchema { found, supported: schema::VERSION }),
+        }
+    }
+
+    async fn connect(&self, timeout: Duration) -> Result<Connection, String> {
+        let (Url { mut config, .. }, tls) = read_settings(self.read_url.clone()).await?;
+        set_defaults(&mut config, timeout);
+        let (mut client, io) = config.connect(tls).await.map_err(|error| describe(&error))?;
+        let io = AbortOnDropHandle::new(tokio::spawn(io));
+
+        // The server gives up first, so that abandoned statements don't pile up behind a lock.
+        let limit = (timeout * 4 / 5).as_millis();
+        let settings = format!(
+            "SET statement_timeout = {limit};
+             SET idle_in_transaction_session_timeout = {limit};
+             SET default_transaction_isolation = 'read committed';
+             SET jit = off"
+        );
+        client.batch_execute(&settings).await.map_err(|error| describe(&error))?;
+
+        self.set_schema_version(schema::migrate(&mut client).await.map_err(|it| describe(&it))?);
+        self.check_schema().map_err(|error| error.to_string())?;
+        Ok(Connection { client, _io: io })
+    }
+}
+
+/// Creates the connections of one pool.
+pub(crate) struct PoolManager {
+    pub(crate) connector: Connector,
+    /// The time limit of a request.
+    pub(crate) timeout: Duration,
+}
+
+impl Manager for PoolManager {
+    type Type = Connection;
+    type Error = String;
+
+    async fn create(&self) -> Result<Connection, String> {
+        self.connector.connect(self.timeout).await
+    }
+
+    async fn recycle(&self, connection: &mut Connection, used: &Metrics) -> RecycleResult<String> {
+        let is_usable = !connection.client.is_closed()
+            && used.age() < MAX_CONNECTION_AGE
+            && self.connector.check_schema().is_ok();
+        if is_usable { Ok(()) } else { Err(RecycleError::message("replaced")) }
+    }
+}
+
+async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect), String> {
+    let read = move || {
+        let url = Url::parse(&read_url()?)?;
+        let tls = MakeRustlsConnect::new(url.tls_config()?);
+        Ok((url, tls))
+    };
+    spawn_blocking(read).await.map_err(|error| error.to_string())?
+}
+
+fn set_defaults(config: &mut Config, timeout: Duration) {
+    if config.get_application_name().is_none() {
+        config.application_name("pumphouse");
+    }
+    // Leaves time for the next server, if the URL lists several.
+    if config.get_connect_timeout().is_none() {
+        config.connect_timeout(timeout / 2);
+    }
+}
+
+/// One line, with advice for the usual mistakes. Omits the server's details, which may quote rows.
+pub(crate) fn describe(error: &tokio_postgres::Error) -> String {
+    let text = match error.as_db_error() {
+        Some(error) => error.message().to_owned(),
+        None => with_causes(error),
+    };
+
+    // tokio-postgres has no kinds of errors for these.
+    let advice = if text.contains("UnknownIssuer") {
+        "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"
+    } else if text.contains("server does not support TLS") {
+        "; enable TLS on the server, or add `sslmode=disable` to the URL"
+    } else {
+        ""
+    };
+    text + advice
+}

@@ -1,0 +1,137 @@
+//! Keeps a host in step with the others that share its store. Once a second, it sends a heartbeat
+//! and reads the pauses and holds. If the store fails, it goes on with what it knew last.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use futures_util::future::{join as join_both, join_all};
+use parking_lot::Mutex;
+use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::active::Services;
+use crate::registry::Registry;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Limits the writes of handlers that ask for holds all the time.
+const MIN_HOLD_INTERVAL: Duration = Duration::from_millis(100);
+
+/// What a host knows about the other hosts, and what it still has to tell them.
+#[derive(Default)]
+pub(crate) struct Membership {
+    /// Includes this host. 0 until the first heartbeat, and for a single host.
+    living_hosts: Arc<AtomicU32>,
+    /// The end of each hold that the store doesn't have yet, by subscription.
+    new_holds: Mutex<BTreeMap<String, Instant>>,
+    has_new_holds: Notify,
+    contact: Mutex<Contact>,
+}
+
+/// How the exchanges with the store have gone.
+#[derive(Default)]
+struct Contact {
+    /// Why the last one failed.
+    error: Option<StateError>,
+    last_failure: Option<Instant>,
+    knows_pauses: bool,
+}
+
+impl Membership {
+    pub(crate) fn living_hosts(&self) -> Arc<AtomicU32> {
+        self.living_hosts.clone()
+    }
+
+    /// The store's error, if this host has never learned which subscriptions are paused.
+    pub(crate) fn pauses_unknown_because(&self) -> Option<StateError> {
+        let contact = self.contact.lock();
+        if contact.knows_pauses { None } else { contact.error.clone() }
+    }
+
+    /// Returns the function that passes the holds of a subscription to the other hosts.
+    pub(crate) fn on_hold(
+        self: &Arc<Self>,
+        subscription: &str,
+    ) -> Arc<dyn Fn(Duration) + Send + Sync> {
+        let (membership, subscription) = (self.clone(), subscription.to_owned());
+        Arc::new(move |duration| {
+            let end = Instant::now() + duration;
+            let mut holds = membership.new_holds.lock();
+            let latest = holds.entry(subscription.clone()).or_insert(end);
+            *latest = end.max(*latest);
+            membership.has_new_holds.notify_one();
+        })
+    }
+
+    fn set_living_hosts(&self, hosts: u32) {
+        // After an outage, the other hosts look dead until their next heartbeat.
+        let last_failure = self.contact.lock().last_failure;
+        if last_failure.is_some_and(|failure| failure.elapsed() < HOST_TIMEOUT) {
+            self.living_hosts.fetch_max(hosts, Ordering::Relaxed);
+        } else if self.living_hosts.swap(hosts, Ordering::Relaxed) != hosts {
+            tracing::info!(hosts, "number of hosts changed");
+        }
+    }
+
+    fn record(&self, error: Option<StateError>, knows_pauses: bool) {
+        let mut contact = self.contact.lock();
+        match (&contact.error, &error) {
+            (None, Some(error)) => tracing::error!(problem = %error, "shared store unavailable"),
+            (Some(_), None) => tracing::info!("shared store available again"),
+            _ => {}
+        }
+
+        if error.is_some() {
+            contact.last_failure = Some(Instant::now());
+        }
+        contact.error = error;
+        contact.knows_pauses = knows_pauses;
+    }
+}
+
+/// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
+pub(crate) async fn join(services: &Services, registry: &Registry) {
+    if let Some(cluster) = &services.store.cluster {
+        exchange(&**cluster, services, registry).await;
+    }
+}
+
+/// Runs until `stop` is cancelled, and then leaves. Does nothing for a single host.
+pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: CancellationToken) {
+    let Some(cluster) = services.store.cluster.as_deref() else { return };
+    let exchanges = async {
+        loop {
+            sleep(INTERVAL).await;
+            exchange(cluster, &services, &registry).await;
+        }
+    };
+
+    stop.run_until_cancelled(join_both(exchanges, send_holds(cluster, &services.membership))).await;
+    let _ = timeout(INTERVAL, cluster.leave()).await;
+}
+
+/// Two requests, because a store that is full or read-only can still report the pauses.
+async fn exchange(cluster: &dyn Cluster, services: &Services, registry: &Registry) {
+    let membership = &services.membership;
+    let (hosts, pauses) =
+        join_both(cluster.heartbeat(String::new()), services.store.pauses.list()).await;
+
+    let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
+    let pauses = pauses.map(|pauses| registry.apply_pauses(&pauses));
+    membership.record(pauses.and(hosts).err(), registry.knows_pauses());
+}
+
+/// Drops a hold that can't be stored. The other hosts' handlers then ask for their own.
+async fn send_holds(cluster: &dyn Cluster, membership: &Membership) {
+    loop {
+        membership.has_new_holds.notified().await;
+        let holds = std::mem::take(&mut *membership.new_holds.lock());
+
+        let now = Instant::now();
+        join_all(holds.iter().map(|(name, end)| cluster.hold(name, end.duration_since(now)))).await;
+        sleep(MIN_HOLD_INTERVAL).await;
+    }
+}

@@ -1,0 +1,148 @@
+//! Moves the state of a single host into a shared store.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyKind, LeaseResult, Pauses, State, StateError, Store,
+};
+use rusqlite::{Connection, Row, params};
+use tokio::task::spawn_blocking;
+
+use crate::database::{DATABASE_FILE, Database, describe};
+use crate::pauses::{self, PauseFiles};
+
+/// Where the files go afterwards. They stay there in case the operator chose the wrong database.
+const MOVED_DIRECTORY: &str = "moved-to-store";
+
+/// The main database comes last: while it is in place, the next start repeats the move.
+const FILES: [&str; 9] = [
+    pauses::DIRECTORY,
+    "dead-letters.db",
+    "dead-letters.db-wal",
+    "dead-letters.db-shm",
+    "dead-letters.reserve",
+    "state.opening",
+    "state.db-wal",
+    "state.db-shm",
+    DATABASE_FILE,
+];
+
+/// A table whose rows become changes in the shared store.
+#[derive(Clone, Copy)]
+struct Table {
+    kind: KeyKind,
+    /// Selects the scope, the name and a number of the rows after a given scope and name.
+    next_page: &'static str,
+    to_change: fn(u64) -> Change,
+}
+
+const MARKS: Table = Table {
+    kind: KeyKind::Deduplication,
+    next_page: "
+        SELECT scope, key, until - unixepoch() * 1000 AS milliseconds FROM marks
+        WHERE (scope, key) > (?, ?) AND milliseconds > 0 ORDER BY scope, key LIMIT 1000",
+    to_change: |milliseconds| Change::Mark(Duration::from_millis(milliseconds)),
+};
+
+const UNFINISHED_CALLS: Table = Table {
+    kind: KeyKind::Suspect,
+    next_page: "
+        SELECT scope, key, count FROM unfinished_calls
+        WHERE (scope, key) > (?, ?) ORDER BY scope, key LIMIT 1000",
+    to_change: |calls| Change::UnfinishedCalls(calls.try_into().unwrap_or(u32::MAX)),
+};
+
+/// Adds everything in the store in `directory` to `shared`, and then moves its files into a
+/// subdirectory. Does nothing if there is no store. Safe to repeat after an interruption.
+///
+/// # Errors
+/// One of the stores fails.
+pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError> {
+    let path = directory.join(DATABASE_FILE);
+    if !path.exists() {
+        return Ok(());
+    }
+    tracing::info!(directory = %directory.display(), "moving state to the shared store");
+
+    for pause in PauseFiles::new(directory).list().await? {
+        shared.pauses.set(&pause.subscription, true).await?;
+    }
+    let marks = copy_table(&path, MARKS, &*shared.state).await?;
+    copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
+
+    let moved = directory.join(MOVED_DIRECTORY);
+    move_files(directory, &moved).map_err(|error| failure(&moved, error.to_string()))?;
+    tracing::info!(marks, old_files = %moved.display(), "state moved; you can delete the old files");
+    Ok(())
+}
+
+/// Returns the number of rows.
+async fn copy_table(path: &Path, table: Table, shared: &dyn State) -> Result<usize, StateError> {
+    let database = Database::open(path, None).map_err(|error| failure(path, error.cause()))?;
+    let mut connection = database.connection;
+    let mut last = Key { kind: table.kind, scope: "".into(), name: String::new() };
+    let mut rows = 0;
+
+    loop {
+        let read = spawn_blocking(move || (read_page(&connection, table, &last), connection));
+        let page;
+        (page, connection) = read.await.map_err(|error| failure(path, error.to_string()))?;
+        let page = page.map_err(|error| failure(path, describe(&error)))?;
+
+        try_join_all(page.iter().map(|(key, change)| copy_row(key, *change, shared))).await?;
+        rows += page.len();
+        match page.last() {
+            Some((key, _)) => last = key.clone(),
+            None => return Ok(rows),
+        }
+    }
+}
+
+fn read_page(
+    connection: &Connection,
+    table: Table,
+    after: &Key,
+) -> rusqlite::Result<Vec<(Key, Change)>> {
+    let read_row = |row: &Row<'_>| {
+        let (scope, name, number): (String, String, i64) = row.try_into()?;
+        let key = Key { kind: table.kind, scope: scope.into(), name };
+        Ok((key, (table.to_change)(number.unsigned_abs())))
+    };
+    let mut statement = connection.prepare_cached(table.next_page)?;
+    statement.query_map(params![&*after.scope, after.name], read_row)?.collect()
+}
+
+async fn copy_row(key: &Key, change: Change, shared: &dyn State) -> Result<(), StateError> {
+    loop {
+        match shared.lease(key).await? {
+            LeaseResult::Granted(lease) => {
+                if shared.commit(&lease, change).await? == CommitResult::Stored {
+                    return Ok(());
+                }
+            }
+            // It may be the lease of an interrupted move, which expires soon.
+            LeaseResult::Busy => tokio::time::sleep(Duration::from_secs(1)).await,
+            LeaseResult::Handled => return Ok(()),
+        }
+    }
+}
+
+fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {
+    fs::create_dir_all(to)?;
+    if from.join(pauses::DIRECTORY).exists() {
+        // A rename can't replace the directory of an earlier move.
+        let _ = fs::remove_dir_all(to.join(pauses::DIRECTORY));
+    }
+
+    for name in FILES.into_iter().filter(|name| from.join(name).exists()) {
+        fs::rename(from.join(name), to.join(name))?;
+    }
+    Ok(())
+}
+
+fn failure(path: &Path, text: String) -> StateError {
+    StateError { location: path.display().to_string(), text }
+}

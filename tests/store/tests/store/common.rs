@@ -1,0 +1,104 @@
+use std::any::Any;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, Store};
+use pumphouse_test_brokers::Postgres;
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout};
+
+pub(crate) const HOUR: Duration = Duration::from_hours(1);
+
+/// Two hosts on one store. Only one process can use SQLite, so there they are two tasks.
+pub(crate) struct Hosts {
+    pub(crate) a: Store,
+    pub(crate) b: Store,
+    _storage: Box<dyn Any>,
+}
+
+impl Hosts {
+    pub(crate) fn on_sqlite() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let store = pumphouse_state::open(directory.path()).unwrap();
+        Self { a: store.clone(), b: store, _storage: Box::new(directory) }
+    }
+
+    pub(crate) async fn on_postgres() -> Self {
+        let server = shared_server().await;
+        let url = server.create_database().await.unwrap();
+        Self { a: open(&url).await, b: open(&url).await, _storage: Box::new(server) }
+    }
+}
+
+/// A server for tests that don't disturb it. It stops with the last of them.
+pub(crate) async fn shared_server() -> Arc<Postgres> {
+    static SERVER: Mutex<Weak<Postgres>> = Mutex::const_new(Weak::new());
+    let mut running = SERVER.lock().await;
+    let server = match running.upgrade() {
+        Some(server) => server,
+        None => Arc::new(Postgres::start().await.unwrap()),
+    };
+    *running = Arc::downgrade(&server);
+    server
+}
+
+/// Returns when the store works.
+pub(crate) async fn open(url: &str) -> Store {
+    let store = try_open(url).await.unwrap();
+    eventually("the store works", async || store.state.check().await.ok()).await;
+    store
+}
+
+pub(crate) async fn try_open(url: &str) -> Result<Store, pumphouse_postgres::OpenError> {
+    let url = url.to_owned();
+    pumphouse_postgres::open(move || Ok(url.clone())).await
+}
+
+pub(crate) fn key(name: impl Into<String>) -> Key {
+    Key { kind: KeyKind::Deduplication, scope: "acme/orders/acme/orders".into(), name: name.into() }
+}
+
+pub(crate) fn suspect(name: &str) -> Key {
+    Key { kind: KeyKind::Suspect, ..key(name) }
+}
+
+/// Waits until the key is free. Returns `None` if it is marked.
+pub(crate) async fn wait_for(store: &Store, key: &Key) -> Option<KeyLease> {
+    let ask = async || match store.state.lease(key).await.unwrap() {
+        LeaseResult::Granted(lease) => Some(Some(lease)),
+        LeaseResult::Handled => Some(None),
+        LeaseResult::Busy => None,
+    };
+    eventually("the key is free", ask).await
+}
+
+pub(crate) async fn lease(store: &Store, key: &Key) -> KeyLease {
+    wait_for(store, key).await.unwrap_or_else(|| panic!("{key:?} is marked"))
+}
+
+pub(crate) async fn commit(store: &Store, key: &Key, change: Change) {
+    let lease = lease(store, key).await;
+    assert_eq!(store.state.commit(&lease, change).await, Ok(CommitResult::Stored));
+}
+
+pub(crate) async fn is_handled(store: &Store, key: &Key) -> bool {
+    wait_for(store, key).await.is_none()
+}
+
+pub(crate) async fn is_busy(store: &Store, key: &Key) -> bool {
+    matches!(store.state.lease(key).await.unwrap(), LeaseResult::Busy)
+}
+
+/// Repeats `attempt` until it returns something, for a minute at most.
+pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    let attempts = async {
+        loop {
+            match attempt().await {
+                Some(value) => return value,
+                None => sleep(Duration::from_millis(20)).await,
+            }
+        }
+    };
+    let value = timeout(Duration::from_mins(1), attempts).await;
+    value.unwrap_or_else(|_| panic!("not within a minute: {what}"))
+}

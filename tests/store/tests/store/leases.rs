@@ -1,0 +1,99 @@
+//! Leases, marks (S-5) and unfinished calls (C-17).
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, Store};
+
+use crate::common::{
+    HOUR, Hosts, commit, eventually, is_busy, is_handled, key, lease, suspect, wait_for,
+};
+
+on_every_store![
+    a_key_has_one_lease_at_a_time,
+    an_ended_lease_commits_nothing,
+    s_5_a_message_is_a_duplicate_until_its_mark_expires,
+    s_5_of_many_duplicates_on_two_hosts_one_is_handled,
+    keys_differ_in_kind_scope_and_every_byte,
+    c_17_unfinished_calls_are_known_to_every_host,
+];
+
+async fn a_key_has_one_lease_at_a_time(hosts: Hosts) {
+    let first = lease(&hosts.a, &key("m")).await;
+    assert!(is_busy(&hosts.a, &key("m")).await);
+    assert!(is_busy(&hosts.b, &key("m")).await);
+
+    drop(first);
+    hosts.a.state.flush().await;
+    assert!(!is_busy(&hosts.b, &key("m")).await);
+}
+
+async fn an_ended_lease_commits_nothing(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    for (key, change) in
+        [(key("m"), Change::Mark(HOUR)), (suspect("m"), Change::UnfinishedCalls(1))]
+    {
+        let ended = KeyLease::new(key.clone(), lease(a, &key).await.token(), || {});
+        let current = lease(b, &key).await;
+
+        assert_eq!(a.state.commit(&ended, change).await, Ok(CommitResult::LeaseLost));
+        assert_eq!(b.state.unfinished_calls(&key).await, Ok(0));
+        assert!(is_busy(a, &key).await);
+        assert_eq!(b.state.commit(&current, change).await, Ok(CommitResult::Stored));
+    }
+}
+
+async fn s_5_a_message_is_a_duplicate_until_its_mark_expires(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let held = lease(a, &key("long")).await;
+    let mark = Change::Mark(Duration::MAX);
+    assert_eq!(a.state.commit(&held, mark).await, Ok(CommitResult::Stored));
+    assert_eq!(a.state.commit(&held, mark).await, Ok(CommitResult::LeaseLost), "only once");
+    drop(held);
+
+    commit(a, &key("short"), Change::Mark(Duration::from_millis(100))).await;
+    eventually("the mark expires", async || wait_for(b, &key("short")).await).await;
+    assert!(is_handled(b, &key("long")).await);
+}
+
+/// The hosts ask in opposite orders, which would deadlock without an order of locks.
+async fn s_5_of_many_duplicates_on_two_hosts_one_is_handled(hosts: Hosts) {
+    const KEYS: usize = 500;
+    let handle = async |store: &Store, n: usize| {
+        let lease = wait_for(store, &key(n.to_string())).await?;
+        assert_eq!(store.state.commit(&lease, Change::Mark(HOUR)).await, Ok(CommitResult::Stored));
+        Some(n)
+    };
+
+    let on_a = (0..2 * KEYS).map(|n| handle(&hosts.a, n / 2));
+    let on_b = (0..KEYS).rev().map(|n| handle(&hosts.b, n));
+    let (on_a, on_b) = tokio::join!(join_all(on_a), join_all(on_b));
+
+    let mut handled: Vec<_> = on_a.into_iter().chain(on_b).flatten().collect();
+    handled.sort_unstable();
+    assert_eq!(handled, Vec::from_iter(0..KEYS));
+}
+
+async fn keys_differ_in_kind_scope_and_every_byte(hosts: Hosts) {
+    let long = "m".repeat(100_000);
+    let names = ["m-1", "", "M-1", "m-1 ", "'; DROP TABLE marks; --", "m\u{0}1", "ключ", &long];
+    let in_scope = |scope: &str, name| Key { scope: scope.into(), ..key(name) };
+    let scopes =
+        [in_scope("umbra/orders/umbra/orders", "m-1"), in_scope("a", "bc"), in_scope("ab", "c")];
+
+    for key in names.map(key).into_iter().chain(scopes) {
+        commit(&hosts.a, &key, Change::Mark(HOUR)).await;
+        assert!(is_handled(&hosts.b, &key).await);
+    }
+    for kind in [KeyKind::Suspect, KeyKind::Destination] {
+        assert!(!is_handled(&hosts.b, &Key { kind, ..key("m-1") }).await);
+    }
+}
+
+async fn c_17_unfinished_calls_are_known_to_every_host(hosts: Hosts) {
+    for calls in [1, 1, 2, 0] {
+        commit(&hosts.a, &suspect("m-1"), Change::UnfinishedCalls(calls)).await;
+        assert_eq!(hosts.b.state.unfinished_calls(&suspect("m-1")).await, Ok(calls));
+        assert_eq!(hosts.b.state.unfinished_calls(&suspect("m-2")).await, Ok(0));
+    }
+}

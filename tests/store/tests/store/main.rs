@@ -1,0 +1,29 @@
+//! What every store guarantees, tested on SQLite and on PostgreSQL with two competing hosts.
+//! `shared.rs` has what only PostgreSQL can do.
+
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+
+/// Runs each of these functions on both stores.
+macro_rules! on_every_store {
+    ($($test:ident),+ $(,)?) => {
+        mod sqlite {
+            $(#[tokio::test]
+            async fn $test() {
+                super::$test(crate::common::Hosts::on_sqlite()).await;
+            })+
+        }
+
+        mod postgres {
+            $(#[tokio::test]
+            async fn $test() {
+                super::$test(crate::common::Hosts::on_postgres().await).await;
+            })+
+        }
+    };
+}
+
+mod common;
+mod leases;
+mod pauses;
+mod shared;
+mod transfer;

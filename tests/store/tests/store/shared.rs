@@ -1,0 +1,210 @@
+//! What only the store in PostgreSQL does: hosts, holds, expiry, migrations, TLS and outages.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use pumphouse_contract::store::{Change, CommitResult, HOST_TIMEOUT, Store};
+use pumphouse_test_brokers::Postgres;
+
+use crate::common::{
+    HOUR, Hosts, commit, eventually, is_busy, is_handled, key, lease, open, shared_server, suspect,
+    try_open,
+};
+
+/// An empty database, and the server that must keep running.
+async fn database() -> (String, Arc<Postgres>) {
+    let server = shared_server().await;
+    (server.create_database().await.unwrap(), server)
+}
+
+async fn execute(url: &str, sql: &str) {
+    Postgres::connect(url).await.unwrap().batch_execute(sql).await.unwrap();
+}
+
+async fn count(url: &str, rows: &str) -> i64 {
+    let client = Postgres::connect(url).await.unwrap();
+    client.query_one(&format!("SELECT count(*) FROM {rows}"), &[]).await.unwrap().get(0)
+}
+
+async fn heartbeat(store: &Store, report: &str) -> u32 {
+    store.cluster.as_ref().unwrap().heartbeat(report.to_owned()).await.unwrap()
+}
+
+async fn check_error(store: &Store) -> String {
+    store.state.check().await.unwrap_err().to_string()
+}
+
+#[tokio::test]
+async fn a_host_lives_until_it_leaves_or_falls_silent() {
+    let (url, _server) = database().await;
+    let (a, b) = (open(&url).await, open(&url).await);
+    let others_of_a = async || a.cluster.as_ref().unwrap().other_hosts().await.unwrap();
+    assert_eq!(heartbeat(&a, "a").await, 1);
+    assert_eq!(heartbeat(&b, "old").await, 2);
+    assert_eq!(heartbeat(&b, "new").await, 2);
+
+    execute(&url, "UPDATE pumphouse.hosts SET seen_at = seen_at - interval '11 s'").await;
+    assert_eq!(heartbeat(&a, "a").await, 1);
+    let silent = others_of_a().await.pop().unwrap();
+    assert!(silent.report == "new" && silent.age > HOST_TIMEOUT, "{silent:?}");
+
+    heartbeat(&b, "new").await;
+    b.cluster.as_ref().unwrap().leave().await.unwrap();
+    assert_eq!((heartbeat(&a, "a").await, others_of_a().await), (1, Vec::new()));
+}
+
+#[tokio::test]
+async fn the_longest_hold_applies_until_a_resume() {
+    let hosts = Hosts::on_postgres().await;
+    let orders = async || hosts.b.pauses.list().await.unwrap().pop().unwrap();
+    for duration in [HOUR, Duration::from_secs(1)] {
+        hosts.a.cluster.as_ref().unwrap().hold("orders", duration).await.unwrap();
+    }
+    let held = orders().await;
+    assert!(!held.is_paused && held.held_for > HOUR / 2, "{held:?}");
+
+    hosts.b.pauses.set("orders", false).await.unwrap();
+    assert_eq!(orders().await.held_for, Duration::ZERO);
+}
+
+/// The host is "frozen" by moving its leases into the past.
+#[tokio::test]
+async fn an_expired_lease_commits_nothing_and_is_never_renewed() {
+    let (url, _server) = database().await;
+    let (frozen, other) = (open(&url).await, open(&url).await);
+    let (mark, calls) = (lease(&frozen, &key("m")).await, lease(&frozen, &suspect("m")).await);
+    execute(&url, "UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'").await;
+
+    // Shows that the host has renewed its leases since.
+    let _valid = lease(&frozen, &key("valid")).await;
+    execute(&url, "CREATE TABLE before AS SELECT max(expires_at) FROM pumphouse.keys").await;
+    let renewed = "pumphouse.keys WHERE expires_at > (TABLE before) + interval '1 s'";
+    eventually("a renewal", async || (count(&url, renewed).await > 0).then_some(())).await;
+
+    let lost = Ok(CommitResult::LeaseLost);
+    assert_eq!(frozen.state.commit(&mark, Change::Mark(HOUR)).await, lost);
+    assert_eq!(frozen.state.commit(&calls, Change::UnfinishedCalls(1)).await, lost);
+
+    let _taken_over = lease(&other, &suspect("m")).await;
+    drop(calls);
+    frozen.state.flush().await;
+    assert!(is_busy(&frozen, &suspect("m")).await, "the old holder can't release it");
+}
+
+#[tokio::test]
+async fn expired_rows_are_deleted() {
+    let (url, _server) = database().await;
+    commit(&open(&url).await, &key("valid"), Change::Mark(HOUR)).await;
+    let old_rows = "
+        INSERT INTO pumphouse.keys SELECT int4send(n), NULL, now() FROM generate_series(1, 12000) n;
+        INSERT INTO pumphouse.unfinished_calls VALUES ('old', 1, now());
+        INSERT INTO pumphouse.hosts VALUES (1, '', now() - interval '1 hour')";
+    execute(&url, old_rows).await;
+
+    let store = try_open(&url).await.unwrap();
+    let rows = "(SELECT FROM pumphouse.keys UNION ALL SELECT FROM pumphouse.unfinished_calls
+        UNION ALL SELECT FROM pumphouse.hosts) AS all_rows";
+    eventually("one row is left", async || (count(&url, rows).await == 1).then_some(())).await;
+    assert!(is_handled(&store, &key("valid")).await);
+}
+
+#[tokio::test]
+async fn ten_hosts_can_start_on_an_empty_database_together() {
+    let (url, _server) = database().await;
+    for store in join_all([&*url; 10].map(try_open)).await {
+        store.unwrap().state.check().await.unwrap();
+    }
+    let rollbacks = "pg_stat_database WHERE datname = current_database() AND xact_rollback > 0";
+    assert_eq!(count(&url, rollbacks).await, 0);
+}
+
+#[tokio::test]
+async fn a_newer_schema_is_refused_by_new_and_running_hosts() {
+    let (url, _server) = database().await;
+    let running = open(&url).await;
+    execute(&url, "INSERT INTO pumphouse.migrations VALUES (99)").await;
+
+    let at_start = try_open(&url).await.err().unwrap().to_string();
+    heartbeat(&running, "").await;
+    for error in [at_start, check_error(&running).await] {
+        assert!(error.contains("schema version 99") && error.contains("upgrade"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn tls_verifies_the_server() {
+    let (url, server) = database().await;
+    let untrusted = try_open(&format!("{url}?sslmode=require")).await.unwrap();
+    let error = check_error(&untrusted).await;
+    assert!(error.contains("add `sslrootcert=PATH`"), "{error}");
+
+    let trusting = format!("{url}?sslrootcert={}", server.ca_file().display());
+    let other_name = try_open(&trusting.replace("127.0.0.1", "localhost")).await.unwrap();
+    let error = check_error(&other_name).await;
+    assert!(error.contains("not valid for name"), "{error}");
+
+    let _store = open(&trusting).await;
+    let encrypted =
+        "pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE datname = current_database() AND ssl";
+    assert!(count(&url, encrypted).await > 0);
+}
+
+/// The role may use one schema and nothing else.
+#[tokio::test]
+async fn a_new_password_is_used_without_a_restart_and_never_shown() {
+    let (url, _server) = database().await;
+    execute(
+        &url,
+        "CREATE ROLE hosts LOGIN PASSWORD 'right'; CREATE SCHEMA pumphouse AUTHORIZATION hosts",
+    )
+    .await;
+    let with_password = |password| url.replace("postgres@", &format!("hosts:{password}@"));
+
+    let current = Arc::new(Mutex::new(with_password("wrong")));
+    let file = current.clone();
+    let store = pumphouse_postgres::open(move || Ok(file.lock().unwrap().clone())).await.unwrap();
+    let error = check_error(&store).await;
+    assert!(
+        error.contains("password authentication failed") && !error.contains("wrong"),
+        "{error}"
+    );
+
+    *current.lock().unwrap() = with_password("right");
+    eventually("the store works", async || store.state.check().await.ok()).await;
+}
+
+#[tokio::test]
+async fn the_store_fails_while_the_database_is_away_silent_or_read_only() {
+    let mut server = Postgres::start().await.unwrap();
+    let url = server.create_database().await.unwrap();
+    let store = open(&url).await;
+    commit(&store, &key("m"), Change::Mark(HOUR)).await;
+    let fails_with = async |expected: &str| {
+        let has_error = async || check_error(&store).await.contains(expected).then_some(());
+        eventually(expected, has_error).await;
+        assert!(store.state.has_failed());
+    };
+    let recovers = async || {
+        eventually("the store works", async || store.state.check().await.ok()).await;
+        assert!(is_handled(&store, &key("m")).await);
+    };
+
+    server.crash();
+    fails_with("refused").await;
+    server.restart().await.unwrap();
+    recovers().await;
+
+    server.freeze();
+    fails_with("no answer within 5 s").await;
+    server.thaw();
+    recovers().await;
+
+    execute(&url, "ALTER SYSTEM SET default_transaction_read_only = on").await;
+    server.restart().await.unwrap();
+    fails_with("read-only").await;
+    assert!(store.pauses.list().await.is_ok());
+    execute(&url, "ALTER SYSTEM RESET default_transaction_read_only").await;
+    execute(&url, "SELECT pg_reload_conf()").await;
+    recovers().await;
+}
