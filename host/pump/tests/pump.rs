@@ -418,7 +418,8 @@ async fn s_5_a_lost_lease_causes_neither_a_second_call_nor_a_second_mark() {
 
 #[tokio::test(start_paused = true)]
 async fn c_17_without_deduplication_only_suspect_messages_need_the_store() {
-    let setup = setup(CAPABILITIES, 1, always(Outcome::Ack)).with_crash_guard();
+    let mut setup = setup(CAPABILITIES, 1, always(Outcome::Ack)).with_crash_guard();
+    setup.subscription.settings.policy.budget = Budget::Deliveries(3);
     *setup.state.fail.lock().unwrap() = true;
     setup.source.publish("first", None);
     let pump = setup.start();

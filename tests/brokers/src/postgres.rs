@@ -56,8 +56,6 @@ impl Postgres {
 
         let port = Port::reserve()?;
         let settings = [
-            format!("data_directory={}", data.display()),
-            format!("config_file={}", data.join("postgresql.conf").display()),
             format!("hba_file={}", access.display()),
             format!("port={}", port.number),
             "listen_addresses=127.0.0.1".to_owned(),
@@ -69,10 +67,12 @@ impl Postgres {
             format!("ssl_cert_file={}", certificate.certificate),
             format!("ssl_key_file={}", certificate.key),
         ];
+        let mut arguments = vec![OsString::from("-D"), data.into()];
+        arguments.extend(settings.map(|setting| format!("--{setting}").into()));
         let launch = ServerCommand {
             server: NAME,
             program: programs.join("postgres"),
-            arguments: settings.map(|setting| OsString::from(format!("--{setting}"))).into(),
+            arguments,
             log: folder.path().join("output.log"),
             folder: folder.path().to_owned(),
         };

@@ -12,6 +12,7 @@ use pumphouse_transport::{Section, Transport, TransportInfo, Transports};
 
 use super::*;
 use crate::active::ActiveConfig;
+use crate::cluster::Membership;
 use crate::depths;
 use crate::open::with_broker_info;
 
@@ -144,7 +145,8 @@ async fn a_silent_connection_does_not_hide_the_depths_of_the_others() {
 
     let silent = config.subscriptions[1].clone();
     config.subscriptions.splice(..0, vec![silent; 100]);
-    let active = ActiveConfig::new(config, connections, BTreeMap::new(), None);
+    let active =
+        ActiveConfig::new(config, connections, BTreeMap::new(), &Membership::default(), None);
     assert_eq!(depths::of_sources(&active).await, [("a".to_owned(), 0)].into());
 }
 
