@@ -57,7 +57,9 @@ impl Url {
             return Err(INVALID);
         }
 
-        let is_plain = config.get_hosts().iter().all(is_local) && root_certificates.is_none();
+        let stays_on_machine = config.get_hosts().iter().all(is_local)
+            && config.get_hostaddrs().iter().all(IpAddr::is_loopback);
+        let is_plain = stays_on_machine && root_certificates.is_none();
         config.ssl_mode(ssl_mode.unwrap_or(if is_plain {
             SslMode::Disable
         } else {
@@ -123,6 +125,7 @@ mod tests {
         for (url, expected) in [
             ("postgres://u:p@db.example/app", SslMode::Require),
             ("postgres://u:p@localhost,db.example/app", SslMode::Require),
+            ("postgres://u:p@localhost/app?hostaddr=10.0.0.5", SslMode::Require),
             ("postgres://u:p@db.example/app?sslmode=disable", SslMode::Disable),
             ("postgresql://u:p@localhost/app", SslMode::Disable),
             ("postgres://u:p@[::1]:5433/app", SslMode::Disable),

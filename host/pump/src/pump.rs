@@ -180,6 +180,11 @@ impl Pump {
         self.context.binding.hold_for(duration);
     }
 
+    /// Ends a hold, but not a pause.
+    pub fn end_hold(&self) {
+        self.context.binding.hold().end();
+    }
+
     /// Calls the handler once with a message that doesn't come from the source. The subscription's
     /// limits, order and deduplication apply. Not cancel-safe.
     ///

@@ -117,10 +117,9 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 async fn exchange(cluster: &dyn Cluster, services: &Services, registry: &Registry) {
     let membership = &services.membership;
     let (hosts, pauses) =
-        join_both(cluster.heartbeat(String::new()), services.store.pauses.list()).await;
+        join_both(cluster.heartbeat(String::new()), registry.refresh_pauses()).await;
 
     let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
-    let pauses = pauses.map(|pauses| registry.apply_pauses(&pauses));
     membership.record(pauses.and(hosts).err(), registry.knows_pauses());
 }
 

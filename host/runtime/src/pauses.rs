@@ -12,21 +12,23 @@ use crate::error::{Error, Result};
 /// revision, `true` or `false`, and the name of a subscription.
 const CACHE_FILE: &str = "last-known-pauses";
 
+/// A subscription is paused if the store, its configuration or `run --paused` says so. A pause or a
+/// resume while the host runs overrides all three.
 #[derive(Default)]
 pub(crate) struct KnownPauses {
-    /// The store's answer for each subscription. `None` until the first answer.
+    /// What the store said last. `None` if it has never answered, and there is no copy.
     stored: Option<BTreeMap<String, StoredPause>>,
+    has_store_answered: bool,
     /// `None` unless the store is shared.
     cache: Option<PathBuf>,
-    /// `run --paused`. It isn't saved.
-    starts_paused: bool,
-    /// The changes since the start, by subscription.
-    changes: HashMap<String, bool>,
+    paused_by_flag: bool,
     /// The subscriptions that last started with `paused = true`.
-    configured: HashSet<String>,
+    paused_in_config: HashSet<String>,
+    overrides: HashMap<String, bool>,
+    own_writes: u64,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 struct StoredPause {
     is_paused: bool,
     revision: u64,
@@ -34,15 +36,12 @@ struct StoredPause {
 
 impl KnownPauses {
     /// Reads the pauses from the store. If a shared store fails, uses the last known ones.
-    pub(crate) async fn load(store: &Store, state: &Path, starts_paused: bool) -> Result<Self> {
+    pub(crate) async fn load(store: &Store, state: &Path, paused_by_flag: bool) -> Result<Self> {
         let cache = store.cluster.is_some().then(|| state.join(CACHE_FILE));
-        let mut pauses = Self { cache, starts_paused, ..Self::default() };
+        let mut pauses = Self { cache, paused_by_flag, ..Self::default() };
 
         match (store.pauses.list().await, &pauses.cache) {
-            (Ok(stored), _) => {
-                pauses.update(&stored);
-                pauses.changes.clear();
-            }
+            (Ok(stored), _) => drop(pauses.merge_from_store(&stored)),
             (Err(_), Some(cache)) => pauses.stored = read_cache(cache),
             (Err(error), None) => return Err(Error::Pauses(error)),
         }
@@ -53,78 +52,72 @@ impl KnownPauses {
         self.stored.is_some()
     }
 
-    /// Whether a subscription starts paused. `is_configured` is its key `paused`. A `resume`
-    /// overrides that key only if it came later.
-    pub(crate) fn starts_paused(&mut self, subscription: &str, is_configured: bool) -> bool {
-        if !is_configured {
-            self.configured.remove(subscription);
-        } else if self.configured.insert(subscription.to_owned()) {
-            self.changes.retain(|name, is_paused| *is_paused || name != subscription);
-        }
+    pub(crate) fn is_paused(&self, subscription: &str) -> bool {
+        let stored = self.stored.as_ref().and_then(|stored| stored.get(subscription));
+        self.overrides.get(subscription).copied().unwrap_or_else(|| {
+            self.paused_by_flag
+                || self.paused_in_config.contains(subscription)
+                || stored.is_some_and(|pause| pause.is_paused)
+        })
+    }
 
-        let is_stored = self.stored_pause(subscription).is_some_and(|pause| pause.is_paused);
-        let at_start = is_configured || self.starts_paused || is_stored;
-        self.changes.get(subscription).copied().unwrap_or(at_start)
+    /// Records a subscription's key `paused`. Setting it cancels an earlier resume.
+    pub(crate) fn set_in_config(&mut self, subscription: &str, is_paused: bool) {
+        if !is_paused {
+            self.paused_in_config.remove(subscription);
+        } else if self.paused_in_config.insert(subscription.to_owned()) {
+            self.overrides.retain(|name, is_paused| *is_paused || name != subscription);
+        }
     }
 
     /// Records a pause or a resume on this host, before the store has it.
-    pub(crate) fn set(&mut self, subscription: &str, is_paused: bool) {
-        self.changes.insert(subscription.to_owned(), is_paused);
+    pub(crate) fn set_locally(&mut self, subscription: &str, is_paused: bool) {
+        self.overrides.insert(subscription.to_owned(), is_paused);
     }
 
-    /// Records that the store has a change of this host. Returns whether the change must be applied
-    /// again, because an older one from another host has arrived meanwhile.
-    pub(crate) fn confirm(&mut self, subscription: &str, is_paused: bool, revision: u64) -> bool {
-        if !self.is_newer(subscription, revision) {
-            return false;
-        }
-
+    /// Records that the store has a pause or a resume of this host.
+    pub(crate) fn record_own_write(&mut self, subscription: &str, is_paused: bool, revision: u64) {
+        self.own_writes += 1;
+        self.set_locally(subscription, is_paused);
         if let Some(stored) = &mut self.stored {
             stored.insert(subscription.to_owned(), StoredPause { is_paused, revision });
             self.write_cache();
         }
-        self.changes.insert(subscription.to_owned(), is_paused) != Some(is_paused)
     }
 
-    /// Takes over the store's answer. Returns the pauses and resumes that are new to this host.
-    pub(crate) fn update<'a>(&mut self, answer: &'a [PauseState]) -> Vec<&'a PauseState> {
-        let is_first = !self.is_known();
-        let mut new: Vec<_> = answer
-            .iter()
-            .filter(|it| is_first || self.is_newer(&it.subscription, it.revision))
-            .collect();
-        if new.is_empty() && !is_first {
-            return new;
+    /// If this number changes while the store is read, the answer may be outdated.
+    pub(crate) fn own_writes(&self) -> u64 {
+        self.own_writes
+    }
+
+    /// Takes over the store's answer. Returns the subscriptions that were paused or resumed.
+    pub(crate) fn merge_from_store<'a>(&mut self, answer: &'a [PauseState]) -> Vec<&'a str> {
+        let is_first = !std::mem::replace(&mut self.has_store_answered, true);
+        let mut changed = Vec::new();
+
+        // A row without a revision has only a hold.
+        for pause in answer.iter().filter(|pause| pause.is_paused || pause.revision > 0) {
+            let PauseState { subscription, is_paused, revision, .. } = pause;
+            let new = StoredPause { is_paused: *is_paused, revision: *revision };
+            let was_paused = self.is_paused(subscription);
+            if self.stored.get_or_insert_default().insert(subscription.clone(), new) == Some(new) {
+                continue;
+            }
+
+            // What the first answer says happened before the start, so it overrides nothing.
+            if !is_first {
+                self.set_locally(subscription, *is_paused);
+            }
+            if !is_first || was_paused != self.is_paused(subscription) {
+                changed.push(subscription.as_str());
+            }
         }
 
-        let stored = self.stored.get_or_insert_default();
-        for &PauseState { subscription, is_paused, revision, .. } in &new {
-            let pause = StoredPause { is_paused: *is_paused, revision: *revision };
-            stored.insert(subscription.clone(), pause);
+        if is_first || !changed.is_empty() {
+            self.stored.get_or_insert_default();
+            self.write_cache();
         }
-        self.write_cache();
-
-        // The resumes in the first answer are old, so they don't override `paused = true`.
-        new.retain(|pause| pause.is_paused || !is_first);
-        new.iter().for_each(|pause| self.set(&pause.subscription, pause.is_paused));
-        new
-    }
-
-    /// Whether this host knows of no later pause or resume.
-    pub(crate) fn is_current(&self, pause: &PauseState) -> bool {
-        self.revision(&pause.subscription) <= pause.revision
-    }
-
-    fn is_newer(&self, subscription: &str, revision: u64) -> bool {
-        revision > self.revision(subscription)
-    }
-
-    fn revision(&self, subscription: &str) -> u64 {
-        self.stored_pause(subscription).map_or(0, |pause| pause.revision)
-    }
-
-    fn stored_pause(&self, subscription: &str) -> Option<&StoredPause> {
-        self.stored.as_ref()?.get(subscription)
+        changed
     }
 
     fn write_cache(&self) {
@@ -169,40 +162,40 @@ mod tests {
     #[test]
     fn the_later_of_a_configured_pause_and_a_resume_applies() {
         let mut pauses = KnownPauses::default();
-        pauses.set("work", false);
-        assert!(pauses.starts_paused("work", true));
-        assert!(!pauses.starts_paused("work", false));
-        assert!(pauses.starts_paused("work", true));
+        pauses.set_locally("work", false);
+        for is_paused in [true, false, true] {
+            pauses.set_in_config("work", is_paused);
+            assert_eq!(pauses.is_paused("work"), is_paused);
+        }
 
-        pauses.set("work", false);
-        assert!(!pauses.starts_paused("work", true));
+        pauses.set_locally("work", false);
+        pauses.set_in_config("work", true);
+        assert!(!pauses.is_paused("work"));
     }
 
     #[test]
-    fn only_a_resume_since_the_start_overrides_a_configured_pause() {
-        let mut pauses = KnownPauses::default();
-        assert!(pauses.starts_paused("work", true));
-        assert!(pauses.update(&answer(false, 5)).is_empty());
-        assert!(pauses.starts_paused("work", true));
+    fn only_a_resume_since_the_start_overrides_the_flag() {
+        for paused_by_flag in [false, true] {
+            let cached = [("work".to_owned(), StoredPause { is_paused: true, revision: 4 })];
+            let stored = Some(cached.into());
+            let mut pauses = KnownPauses { stored, paused_by_flag, ..KnownPauses::default() };
 
-        assert_eq!(pauses.update(&answer(false, 6)).len(), 1);
-        assert!(!pauses.starts_paused("work", true));
+            assert_eq!(pauses.merge_from_store(&answer(false, 5)).is_empty(), paused_by_flag);
+            assert_eq!(pauses.is_paused("work"), paused_by_flag);
+
+            assert_eq!(pauses.merge_from_store(&answer(false, 6)), ["work"]);
+            assert!(!pauses.is_paused("work"));
+        }
     }
 
     #[test]
-    fn the_change_that_the_store_got_last_wins() {
+    fn a_host_follows_the_store_also_back_to_a_backup() {
         let mut pauses = KnownPauses::default();
-        pauses.update(&[]);
+        pauses.merge_from_store(&[]);
+        pauses.record_own_write("work", false, 7);
+        assert!(pauses.merge_from_store(&answer(false, 7)).is_empty(), "its own change");
 
-        pauses.set("work", true);
-        pauses.update(&answer(false, 1));
-        assert!(pauses.confirm("work", true, 2));
-        assert!(pauses.update(&answer(false, 1)).is_empty(), "an outdated answer");
-        assert!(pauses.update(&answer(true, 2)).is_empty(), "its own change");
-
-        pauses.set("work", true);
-        pauses.update(&answer(false, 4));
-        assert!(!pauses.confirm("work", true, 3));
-        assert!(!pauses.starts_paused("work", false));
+        assert_eq!(pauses.merge_from_store(&answer(true, 2)), ["work"]);
+        assert!(pauses.is_paused("work"));
     }
 }

@@ -11,7 +11,8 @@ use pumphouse_contract::ports::{
     BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
-use pumphouse_contract::store::{PauseState, Pauses, StoreResult};
+use pumphouse_contract::store::{Pauses, StateError, StoreResult};
+use pumphouse_pump::Pump;
 use tokio_util::sync::CancellationToken;
 
 use crate::active::{ActiveConfig, Services};
@@ -66,7 +67,8 @@ impl Registry {
         let mut subscriptions = self.subscriptions.lock();
         for attempt in attempts {
             let Subscription { name, handler, paused, .. } = &attempt.subscription;
-            let is_paused = pauses.starts_paused(name, *paused);
+            pauses.set_in_config(name, *paused);
+            let is_paused = pauses.is_paused(name);
             let old = subscriptions.remove(name);
             if let Some(old) = &old {
                 // A retired pump would still call the handler for the messages that it has
@@ -132,21 +134,32 @@ impl Registry {
         self.pauses.lock().is_known()
     }
 
-    /// Applies the pauses, resumes and holds of other hosts.
-    pub(crate) fn apply_pauses(&self, stored: &[PauseState]) {
+    /// Reads and applies the pauses, resumes and holds of other hosts.
+    pub(crate) async fn refresh_pauses(&self) -> Result<(), StateError> {
+        let own_writes = self.pauses.lock().own_writes();
+        let stored = self.stored_pauses.list().await?;
         let mut pauses = self.pauses.lock();
-        for PauseState { subscription, is_paused, .. } in pauses.update(stored) {
-            let event = if *is_paused { "subscription paused" } else { "subscription resumed" };
-            tracing::info!(subscription, "{event} through another host");
-            self.set_paused_here(subscription, *is_paused);
+        if pauses.own_writes() != own_writes {
+            return Ok(());
         }
 
-        // An outdated answer may still have a hold that a resume has ended.
-        for held in stored.iter().filter(|it| !it.held_for.is_zero() && pauses.is_current(it)) {
-            if let Some(pump) = self.get(&held.subscription).and_then(|state| state.pump()) {
+        for subscription in pauses.merge_from_store(&stored) {
+            let is_paused = pauses.is_paused(subscription);
+            let event = if is_paused { "subscription paused" } else { "subscription resumed" };
+            tracing::info!(subscription, "{event} through another host");
+            self.set_paused_here(subscription, is_paused);
+        }
+
+        for held in stored.iter().filter(|pause| !pause.held_for.is_zero()) {
+            if let Some(pump) = self.pump(&held.subscription) {
                 pump.hold_for(held.held_for);
             }
         }
+        Ok(())
+    }
+
+    fn pump(&self, subscription: &str) -> Option<Arc<Pump>> {
+        self.get(subscription)?.pump()
     }
 
     fn set_paused_here(&self, name: &str, is_paused: bool) {
@@ -211,15 +224,20 @@ impl Subscriptions for Registry {
             // Don't wait for the store, because it may be slow or away.
             {
                 let mut pauses = self.pauses.lock();
-                pauses.set(name, is_paused);
+                pauses.set_locally(name, is_paused);
                 self.set_paused_here(name, is_paused);
             }
 
             let revision = self.stored_pauses.set(name, is_paused).await?;
             let mut pauses = self.pauses.lock();
-            if pauses.confirm(name, is_paused, revision) {
+
+            // An older pause, resume or hold from the store may have been applied meanwhile.
+            if pauses.is_paused(name) != is_paused {
                 self.set_paused_here(name, is_paused);
+            } else if !is_paused && let Some(pump) = self.pump(name) {
+                pump.end_hold();
             }
+            pauses.record_own_write(name, is_paused, revision);
             Ok(())
         })
     }

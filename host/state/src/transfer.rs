@@ -17,6 +17,9 @@ use crate::pauses::{self, PauseFiles};
 /// Where the files go afterwards. They stay there in case the operator chose the wrong database.
 const MOVED_DIRECTORY: &str = "moved-to-store";
 
+/// Long enough for the leases of an interrupted move to expire.
+const MAX_BUSY_SECONDS: u32 = 20;
+
 /// The main database comes last: while it is in place, the next start repeats the move.
 const FILES: [&str; 9] = [
     pauses::DIRECTORY,
@@ -67,15 +70,25 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
     }
     tracing::info!(directory = %directory.display(), "moving state to the shared store");
 
-    for pause in PauseFiles::new(directory).list().await? {
-        shared.pauses.set(&pause.subscription, true).await?;
-    }
+    copy_pauses(directory, &*shared.pauses).await?;
     let marks = copy_table(&path, MARKS, &*shared.state).await?;
     copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
 
     let moved = directory.join(MOVED_DIRECTORY);
     move_files(directory, &moved).map_err(|error| failure(&moved, error.to_string()))?;
     tracing::info!(marks, old_files = %moved.display(), "state moved; you can delete the old files");
+    Ok(())
+}
+
+/// Skips the subscriptions that an operator has paused or resumed in the shared store, because that
+/// happened later.
+async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StateError> {
+    let known = shared.list().await?;
+    for pause in PauseFiles::new(directory).list().await? {
+        if !known.iter().any(|it| it.subscription == pause.subscription && it.revision > 0) {
+            shared.set(&pause.subscription, true).await?;
+        }
+    }
     Ok(())
 }
 
@@ -115,19 +128,23 @@ fn read_page(
     statement.query_map(params![&*after.scope, after.name], read_row)?.collect()
 }
 
-async fn copy_row(key: &Key, change: Change, shared: &dyn State) -> Result<(), StateError> {
-    loop {
+/// Skips a key that stays busy, because another host is handling its message.
+async fn copy_row(key: &Key, mut change: Change, shared: &dyn State) -> Result<(), StateError> {
+    for _ in 0..MAX_BUSY_SECONDS {
         match shared.lease(key).await? {
             LeaseResult::Granted(lease) => {
+                if let Change::UnfinishedCalls(calls) = &mut change {
+                    *calls = shared.unfinished_calls(key).await?.max(*calls);
+                }
                 if shared.commit(&lease, change).await? == CommitResult::Stored {
-                    return Ok(());
+                    break;
                 }
             }
-            // It may be the lease of an interrupted move, which expires soon.
             LeaseResult::Busy => tokio::time::sleep(Duration::from_secs(1)).await,
-            LeaseResult::Handled => return Ok(()),
+            LeaseResult::Handled => break,
         }
     }
+    Ok(())
 }
 
 fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {

@@ -1,5 +1,6 @@
 //! A subscription's handler, with its limits, policy, circuit breaker, deduplication and crash
-//! guard. A binding decides what happens to a message, but knows nothing of receipts and leases.
+//! guard. A binding decides what happens to a message, but knows nothing of the broker's
+//! receipts and leases. The leases here are those of keys in the state store.
 //!
 //! Start at [`Binding::handle`]. Rare paths are boxed so they don't enlarge every message's future.
 
@@ -95,7 +96,9 @@ impl Binding {
         let (store, state) = (&self.store, &*settings.state);
         let key = deduplicate::key(settings, input.message());
 
-        let lease = store.before_call(input, &mut attempt.slot, store.lease(state, &key)).await?;
+        let lease = store
+            .before_call(input, &mut attempt.slot, store.lease_unless_handled(state, &key))
+            .await?;
         let Some(mut lease) = lease else {
             observer.record(Event::Duplicate);
             return Ok(Decision::Ack);
@@ -122,7 +125,11 @@ impl Binding {
             return Ok(rejection);
         }
         if let Some(guard) = self.crash_guard_for(input) {
-            return Box::pin(self.call_suspect(guard, input, attempt)).await;
+            loop {
+                if let Some(decision) = Box::pin(self.call_suspect(guard, input, attempt)).await? {
+                    return Ok(decision);
+                }
+            }
         }
 
         let instance = self.wait_for_instance(input, attempt).await?;
@@ -148,53 +155,51 @@ impl Binding {
     }
 
     /// Calls the handler with a suspect message, or rejects the message if it has killed the host
-    /// too often (C-17).
+    /// too often (C-17). Returns `None` if the store didn't record the call; start again then.
     async fn call_suspect(
         &self,
         guard: &CrashGuard,
         input: &mut impl Input,
         attempt: &mut Attempt,
-    ) -> Result<Decision, MustRelease> {
+    ) -> Result<Option<Decision>, MustRelease> {
         let (store, state) = (&self.store, &*guard.state);
         let name = input.message().id.clone();
         let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };
 
         let read = async {
-            let lease = store.lease(state, &key).await;
+            let lease = store.lease_unless_handled(state, &key).await;
             (lease, store.retry(|| state.unfinished_calls(&key)).await)
         };
         let (lease, unfinished) = store.before_call(input, &mut attempt.slot, read).await?;
         let mut lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
         if let Some(rejection) = self.check_admission(input, unfinished) {
-            return Ok(rejection);
+            return Ok(Some(rejection));
         }
         let _lock = match unfinished {
             0 => None,
             _ => Some(wait_for_others(input, &mut attempt.slot, guard.suspect_lock.lock()).await?),
         };
 
-        let instance = loop {
-            let instance = self.wait_for_instance(input, attempt).await?;
-            let began = Change::UnfinishedCalls(unfinished + 1);
-            if state.commit(&lease, began).await == Ok(CommitResult::Stored) {
-                break instance;
-            }
-
-            // The store may have counted the call although it reported an error.
+        let instance = self.wait_for_instance(input, attempt).await?;
+        let began = Change::UnfinishedCalls(unfinished + 1);
+        if state.commit(&lease, began).await != Ok(CommitResult::Stored) {
             drop(instance);
+            // The store may have counted the call although it reported an error.
             let undo = async {
-                store.commit(state, &mut lease, Change::UnfinishedCalls(unfinished)).await;
+                let before = Change::UnfinishedCalls(unfinished);
+                let _ = store.retry(|| state.commit(&lease, before)).await;
                 store.wait_and_check(state).await;
             };
             store.before_call(input, &mut attempt.slot, undo).await?;
-        };
+            return Ok(None);
+        }
         let decision = self.call(instance, input, attempt).await;
 
         // If this fails, the record counts as one unfinished call. That alone doesn't reject the
         // message.
         let ended = store.commit(state, &mut lease, Change::UnfinishedCalls(0));
         let _ = store.after_call(input, &mut attempt.slot, ended).await;
-        Ok(decision)
+        Ok(Some(decision))
     }
 
     /// Waits until the handler can be called.

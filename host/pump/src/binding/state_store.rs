@@ -18,9 +18,9 @@ use crate::health::Health;
 use crate::settings::Subscription;
 
 /// Delay between attempts after an error.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// The first delay between attempts to lease a busy key. It doubles up to [`RETRY_PAUSE`].
-const MIN_BUSY_PAUSE: Duration = Duration::from_millis(5);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The first delay between attempts to lease a busy key. It doubles up to [`RETRY_DELAY`].
+const MIN_BUSY_DELAY: Duration = Duration::from_millis(5);
 /// How long a message keeps its tenant's slots while it waits for the store.
 const LEND_AFTER: Duration = Duration::from_millis(50);
 /// How long a suspect message keeps its subscription's slot while it waits for the store.
@@ -52,15 +52,19 @@ impl StateStore {
 
     /// Waits until no other message has the key, on any host. Returns `None` if the key is marked
     /// as handled.
-    pub(super) async fn lease(&self, state: &dyn State, key: &Key) -> Option<KeyLease> {
-        let mut pause = MIN_BUSY_PAUSE;
+    pub(super) async fn lease_unless_handled(
+        &self,
+        state: &dyn State,
+        key: &Key,
+    ) -> Option<KeyLease> {
+        let mut delay = MIN_BUSY_DELAY;
         loop {
             match self.retry(|| state.lease(key)).await {
                 LeaseResult::Granted(lease) => return Some(lease),
                 LeaseResult::Handled => return None,
-                LeaseResult::Busy => sleep(pause).await,
+                LeaseResult::Busy => sleep(delay).await,
             }
-            pause = RETRY_PAUSE.min(pause * 2);
+            delay = RETRY_DELAY.min(delay * 2);
         }
     }
 
@@ -73,7 +77,7 @@ impl StateStore {
                 return;
             }
 
-            match Box::pin(self.lease(state, held.key())).await {
+            match Box::pin(self.lease_unless_handled(state, held.key())).await {
                 Some(new) => *lease = new,
                 None => return,
             }
@@ -90,7 +94,7 @@ impl StateStore {
         let mut _shown;
         loop {
             _shown = self.report(&error);
-            sleep(RETRY_PAUSE).await;
+            sleep(RETRY_DELAY).await;
             match request().await {
                 Ok(value) => {
                     self.health.state_store_works(&self.subscription);
@@ -127,7 +131,7 @@ impl StateStore {
     ) -> Result<(), MustRelease> {
         slot.lend(); // the call has ended, so others can use the slot
         let mut requests = pin!(requests);
-        if timeout(RETRY_PAUSE, &mut requests).await.is_ok() {
+        if timeout(RETRY_DELAY, &mut requests).await.is_ok() {
             return Ok(());
         }
 
@@ -144,10 +148,10 @@ impl StateStore {
         }
     }
 
-    /// Waits until the store passes its check. Pauses first, because the check may pass although
+    /// Waits until the store passes its check. Sleeps first, because the check may pass although
     /// other requests fail.
     pub(super) async fn wait_and_check(&self, state: &dyn State) {
-        sleep(RETRY_PAUSE).await;
+        sleep(RETRY_DELAY).await;
         self.retry(|| state.check()).await;
     }
 
@@ -171,7 +175,8 @@ impl StateStore {
         requests.await
     }
 
-    /// Shows an error in the status. For a suspect message, that lasts as long as the result.
+    /// Shows an error in the status. For a suspect message, it is shown until the returned text is
+    /// dropped.
     fn report(&self, error: &StateError) -> Option<Arc<String>> {
         if self.required.is_some() {
             self.health.state_store_failed(&self.subscription, error);

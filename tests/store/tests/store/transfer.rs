@@ -14,10 +14,12 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     join_all(keys.iter().map(|key| commit(&single, key, Change::Mark(HOUR)))).await;
     commit(&single, &suspect("m"), Change::UnfinishedCalls(2)).await;
     single.pauses.set("orders", true).await.unwrap();
+    single.pauses.set("resumed-since", true).await.unwrap();
     drop(single);
 
     let hosts = Hosts::on_postgres().await;
     let Hosts { a, b, .. } = &hosts;
+    b.pauses.set("resumed-since", false).await.unwrap();
     commit(b, &key("7"), Change::Mark(HOUR)).await;
     pumphouse_state::move_to(directory.path(), a).await.unwrap();
 
