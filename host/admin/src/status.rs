@@ -214,7 +214,7 @@ async fn set_paused(
     tracing::info!(target: "pumphouse::audit", subscription, operator, "{event}");
     ports.subscriptions.set_paused(subscription, is_paused).await.map_err(|error| {
         let error = format!(
-            "{event}, but only on this host and until it restarts; repeat the command when the store works: {error}"
+            "{event} on this host, but the store didn't confirm it; repeat the command when the store works: {error}"
         );
         ApiError(StatusCode::SERVICE_UNAVAILABLE, error)
     })?;

@@ -1,11 +1,12 @@
 //! Runs single statements on a pool of connections.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use deadpool::managed::{Object, Pool, PoolError};
 use pumphouse_contract::store::StateError;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
 
@@ -18,16 +19,22 @@ pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
 pub(crate) struct Database {
     pool: Pool<PoolManager>,
-    has_failed: AtomicBool,
+    has_failed: Arc<AtomicBool>,
 }
 
 impl Database {
-    /// Opens connections only when they are needed. `timeout` includes the wait for one.
+    /// Opens connections only when they are needed. `timeout` limits the wait for one, and then
+    /// the statement.
     pub(crate) fn new(connector: Connector, max_connections: usize, timeout: Duration) -> Self {
         let pool = Pool::builder(PoolManager { connector, timeout }).max_size(max_connections);
         #[expect(clippy::expect_used, reason = "only a pool with its own timeouts can fail")]
         let pool = pool.build().expect("the pool has no timeouts");
-        Self { pool, has_failed: AtomicBool::new(false) }
+        Self { pool, has_failed: Arc::default() }
+    }
+
+    /// Lets the failures of this pool count as those of `other`.
+    pub(crate) fn reporting_to(self, other: &Self) -> Self {
+        Self { has_failed: other.has_failed.clone(), ..self }
     }
 
     /// Runs a statement in its own transaction, with one round trip.
@@ -35,16 +42,15 @@ impl Database {
     /// Statements aren't prepared. PostgreSQL would keep the plan that it chose for a nearly empty
     /// table, and scan the whole table for each message until it analyzes it again.
     pub(crate) async fn query(&self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>> {
-        let deadline = Instant::now() + self.pool.manager().timeout;
-        let connection = match timeout_at(deadline, self.pool.get()).await {
+        let limit = self.pool.manager().timeout;
+        let connection = match timeout(limit, self.pool.get()).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(PoolError::Backend(text))) => return Err(self.failure(text)),
             Ok(Err(error)) => return Err(self.failure(error.to_string())),
             Err(_) => return Err(self.timed_out()),
         };
 
-        let error = match timeout_at(deadline, connection.client.query_typed(sql, parameters)).await
-        {
+        let error = match timeout(limit, connection.client.query_typed(sql, parameters)).await {
             Ok(Ok(rows)) => return Ok(rows),
             Ok(Err(error)) => self.failure(describe(&error)),
             Err(_) => self.timed_out(),

@@ -34,8 +34,12 @@ use crate::connect::Connector;
 use crate::database::Database;
 use crate::state::PostgresState;
 
-/// One each for leases, commits and heartbeats, and one for everything else.
-const MAX_CONNECTIONS: usize = 4;
+// Each kind of work has its own pool, so that it can't keep the others waiting.
+/// For leases, commits, renewals and the purge.
+const KEY_CONNECTIONS: usize = 4;
+const SUSPECT_CONNECTIONS: usize = 1;
+/// For heartbeats, pauses and the status.
+const CLUSTER_CONNECTIONS: usize = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -68,16 +72,19 @@ pub async fn open(
     read_url: impl Fn() -> Result<String, String> + Send + Sync + 'static,
 ) -> Result<Store, OpenError> {
     let connector = Connector::new(Arc::new(read_url)).await?;
-    let database = Arc::new(Database::new(connector.clone(), MAX_CONNECTIONS, REQUEST_TIMEOUT));
+    let pool = |connections| Database::new(connector.clone(), connections, REQUEST_TIMEOUT);
+    let database = Arc::new(pool(KEY_CONNECTIONS));
 
     // The first connection migrates the schema.
     let _ = database.query("SELECT", &[]).await;
     connector.check_schema()?;
 
     tokio::spawn(purge::run(Arc::downgrade(&database)));
-    let cluster = Arc::new(PostgresCluster::new(database.clone()));
+    // A failed heartbeat stops the subscriptions that deduplicate before they receive more.
+    let for_cluster = pool(CLUSTER_CONNECTIONS).reporting_to(&database);
+    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster)));
     Ok(Store {
-        state: Arc::new(PostgresState::new(database)),
+        state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
         dead_letters: Arc::new(
             pumphouse_state::SqliteIndex::open(None)
                 .map_err(|error| OpenError::Url(error.to_string()))?,

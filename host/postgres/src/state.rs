@@ -91,13 +91,14 @@ struct Update {
 
 pub(crate) struct PostgresState {
     database: Arc<Database>,
+    for_suspects: Database,
     held: Arc<HeldLeases>,
     leases: Batcher<Key, LeaseResult>,
     updates: Batcher<Update, CommitResult>,
 }
 
 impl PostgresState {
-    pub(crate) fn new(database: Arc<Database>) -> Self {
+    pub(crate) fn new(database: Arc<Database>, for_suspects: Database) -> Self {
         let held = Arc::<HeldLeases>::default();
         tokio::spawn(renew(database.clone(), Arc::downgrade(&held)));
 
@@ -107,7 +108,7 @@ impl PostgresState {
             Granter { database: database.clone(), held: held.clone(), updates: updates.clone() };
         let leases = Batcher::spawn(move |keys| granter.clone().lease(keys));
 
-        Self { database, held, leases, updates }
+        Self { database, for_suspects, held, leases, updates }
     }
 
     async fn mark(&self, lease: &KeyLease, ttl: Duration) -> Result<CommitResult> {
@@ -126,7 +127,7 @@ impl PostgresState {
             (&calls as _, Type::INT8),
         ];
 
-        let rows = self.database.query(SET_CALLS, &parameters).await?;
+        let rows = self.for_suspects.query(SET_CALLS, &parameters).await?;
         Ok(if rows.is_empty() { CommitResult::LeaseLost } else { CommitResult::Stored })
     }
 
@@ -150,7 +151,8 @@ impl State for PostgresState {
     fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
         Box::pin(async {
             let key = hash(key);
-            let rows = self.database.query(SELECT_CALLS, &[(&key.as_slice(), Type::BYTEA)]).await?;
+            let rows =
+                self.for_suspects.query(SELECT_CALLS, &[(&key.as_slice(), Type::BYTEA)]).await?;
             let Some(row) = rows.first() else { return Ok(0) };
             Ok(self.database.get::<i64>(row, "calls")?.try_into().unwrap_or(u32::MAX))
         })

@@ -28,9 +28,10 @@ impl Url {
     /// text. Without `sslmode`, only connections within this machine have no TLS.
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         let (base, query) = text.trim().split_once('?').unwrap_or((text.trim(), ""));
-        // With a second `@`, a part of the password would become the host, and appear in errors.
         let has_scheme = base.starts_with("postgres://") || base.starts_with("postgresql://");
-        if !has_scheme || base.matches('@').count() > 1 {
+        // With these, a part of the password could become the host, and appear in errors.
+        let is_ambiguous = base.matches('@').count() > 1 || query.contains('@');
+        if !has_scheme || is_ambiguous {
             return Err(INVALID);
         }
 
@@ -53,7 +54,9 @@ impl Url {
         }
 
         let mut config: Config = format!("{base}?{}", others.join("&")).parse().or(Err(INVALID))?;
-        if config.get_hosts().is_empty() {
+        let has_mistyped_parameters =
+            config.get_dbname().is_some_and(|name| name.contains(['=', '\n']));
+        if config.get_hosts().is_empty() || has_mistyped_parameters {
             return Err(INVALID);
         }
 
@@ -139,12 +142,13 @@ mod tests {
 
     #[test]
     fn no_part_of_a_password_is_shown() {
-        for password in
-            ["secret", "se@secret", "se?secret", "se/secret", "se?secret=1", "se#secret"]
-        {
-            let url = Url::parse(&format!("postgres://user:{password}@db.example/app"));
-            let shown = url.map_or_else(str::to_owned, |url| url.location());
-            assert!(!shown.contains("secret"), "{password}: {shown}");
+        let passwords = ["secret", "a@secret", "a?secret", "a/secret", "a?secret=1", "a#secret"];
+        let urls = passwords.map(|password| format!("postgres://user:{password}@db/app"));
+        let mistakes = ["?password=a@secret", "&password=secret", "\nsecret"];
+
+        for url in urls.into_iter().chain(mistakes.map(|end| format!("postgres://db/app{end}"))) {
+            let shown = Url::parse(&url).map_or_else(str::to_owned, |url| url.location());
+            assert!(!shown.contains("secret"), "{url}: {shown}");
         }
     }
 

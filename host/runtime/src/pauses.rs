@@ -26,6 +26,8 @@ pub(crate) struct KnownPauses {
     paused_in_config: HashSet<String>,
     overrides: HashMap<String, bool>,
     own_writes: u64,
+    /// The subscriptions that were paused on this host while the store failed.
+    unsaved: HashSet<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,15 +37,15 @@ struct StoredPause {
 }
 
 impl KnownPauses {
-    /// Reads the pauses from the store. If a shared store fails, uses the last known ones.
+    /// Reads the pauses of a single host, or the last known ones of a shared store.
     pub(crate) async fn load(store: &Store, state: &Path, paused_by_flag: bool) -> Result<Self> {
-        let cache = store.cluster.is_some().then(|| state.join(CACHE_FILE));
-        let mut pauses = Self { cache, paused_by_flag, ..Self::default() };
-
-        match (store.pauses.list().await, &pauses.cache) {
-            (Ok(stored), _) => drop(pauses.merge_from_store(&stored)),
-            (Err(_), Some(cache)) => pauses.stored = read_cache(cache),
-            (Err(error), None) => return Err(Error::Pauses(error)),
+        let mut pauses = Self { paused_by_flag, ..Self::default() };
+        if store.cluster.is_some() {
+            let cache = state.join(CACHE_FILE);
+            pauses.stored = read_cache(&cache);
+            pauses.cache = Some(cache);
+        } else {
+            pauses.merge_from_store(&store.pauses.list().await.map_err(Error::Pauses)?);
         }
         Ok(pauses)
     }
@@ -78,11 +80,31 @@ impl KnownPauses {
     /// Records that the store has a pause or a resume of this host.
     pub(crate) fn record_own_write(&mut self, subscription: &str, is_paused: bool, revision: u64) {
         self.own_writes += 1;
+        self.unsaved.remove(subscription);
         self.set_locally(subscription, is_paused);
         if let Some(stored) = &mut self.stored {
             stored.insert(subscription.to_owned(), StoredPause { is_paused, revision });
             self.write_cache();
         }
+    }
+
+    /// Records that the store didn't confirm a change. A pause is written again later. A resume
+    /// lasts only until the store answers, because repeating it could undo a later pause.
+    pub(crate) fn record_failed_write(&mut self, subscription: &str, is_paused: bool) {
+        if is_paused {
+            self.unsaved.insert(subscription.to_owned());
+            return;
+        }
+
+        self.unsaved.remove(subscription);
+        if let Some(pause) = self.stored.as_mut().and_then(|stored| stored.get_mut(subscription)) {
+            pause.revision = 0; // so that the next answer counts as a change
+        }
+    }
+
+    /// The pauses that the store still has to get.
+    pub(crate) fn unsaved(&self) -> Vec<String> {
+        self.unsaved.iter().cloned().collect()
     }
 
     /// If this number changes while the store is read, the answer may be outdated.
@@ -106,7 +128,7 @@ impl KnownPauses {
 
             // What the first answer says happened before the start, so it overrides nothing.
             if !is_first {
-                self.set_locally(subscription, *is_paused);
+                self.set_locally(subscription, *is_paused || self.unsaved.contains(subscription));
             }
             if !is_first || was_paused != self.is_paused(subscription) {
                 changed.push(subscription.as_str());
@@ -185,6 +207,21 @@ mod tests {
 
             assert_eq!(pauses.merge_from_store(&answer(false, 6)), ["work"]);
             assert!(!pauses.is_paused("work"));
+        }
+    }
+
+    #[test]
+    fn after_a_failed_write_a_pause_stays_and_a_resume_does_not() {
+        for is_paused in [true, false] {
+            let mut pauses = KnownPauses::default();
+            pauses.merge_from_store(&answer(true, 1));
+            pauses.set_locally("work", is_paused);
+            pauses.record_failed_write("work", is_paused);
+
+            // In the first case, an earlier resume has reached the store late.
+            pauses.merge_from_store(&if is_paused { answer(false, 2) } else { answer(true, 1) });
+            assert!(pauses.is_paused("work"));
+            assert_eq!(pauses.unsaved().len(), usize::from(is_paused));
         }
     }
 

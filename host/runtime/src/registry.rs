@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use pumphouse_config::Subscription;
@@ -12,7 +13,6 @@ use pumphouse_contract::ports::{
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
 use pumphouse_contract::store::{Pauses, StateError, StoreResult};
-use pumphouse_pump::Pump;
 use tokio_util::sync::CancellationToken;
 
 use crate::active::{ActiveConfig, Services};
@@ -32,6 +32,8 @@ pub(crate) struct Registry {
     reload_error: Mutex<Option<String>>,
     stored_pauses: Arc<dyn Pauses>,
     pauses: Mutex<KnownPauses>,
+    /// When the holds in the store end, for subscriptions that start later.
+    holds: Mutex<BTreeMap<String, Instant>>,
     /// Cancelled when the host stops.
     pub(crate) closing: CancellationToken,
 }
@@ -49,6 +51,7 @@ impl Registry {
             reload_error: Mutex::default(),
             stored_pauses,
             pauses: Mutex::new(pauses),
+            holds: Mutex::default(),
             closing: CancellationToken::new(),
         }
     }
@@ -81,6 +84,7 @@ impl Registry {
 
             let new = Arc::new(SubscriptionState::new(name, handler, old.as_deref()));
             new.set_paused(is_paused);
+            new.set_hold(self.holds.lock().get(name).copied());
             subscriptions.insert(name.clone(), new.clone());
             starter::start(attempt, &new, services, &active);
         }
@@ -136,6 +140,13 @@ impl Registry {
 
     /// Reads and applies the pauses, resumes and holds of other hosts.
     pub(crate) async fn refresh_pauses(&self) -> Result<(), StateError> {
+        let unsaved = self.pauses.lock().unsaved();
+        for subscription in unsaved {
+            if self.set_paused(&subscription, true).await.is_err() {
+                break;
+            }
+        }
+
         let own_writes = self.pauses.lock().own_writes();
         let stored = self.stored_pauses.list().await?;
         let mut pauses = self.pauses.lock();
@@ -150,16 +161,14 @@ impl Registry {
             self.set_paused_here(subscription, is_paused);
         }
 
-        for held in stored.iter().filter(|pause| !pause.held_for.is_zero()) {
-            if let Some(pump) = self.pump(&held.subscription) {
-                pump.hold_for(held.held_for);
-            }
+        let held = stored.into_iter().filter(|pause| !pause.held_for.is_zero());
+        let holds: BTreeMap<_, _> =
+            held.map(|pause| (pause.subscription, Instant::now() + pause.held_for)).collect();
+        for subscription in self.all() {
+            subscription.set_hold(holds.get(subscription.name()).copied());
         }
+        *self.holds.lock() = holds;
         Ok(())
-    }
-
-    fn pump(&self, subscription: &str) -> Option<Arc<Pump>> {
-        self.get(subscription)?.pump()
     }
 
     fn set_paused_here(&self, name: &str, is_paused: bool) {
@@ -228,13 +237,18 @@ impl Subscriptions for Registry {
                 self.set_paused_here(name, is_paused);
             }
 
-            let revision = self.stored_pauses.set(name, is_paused).await?;
+            let written = self.stored_pauses.set(name, is_paused).await;
             let mut pauses = self.pauses.lock();
+            // A later command may have replaced this one.
+            if written.is_err() && pauses.is_paused(name) == is_paused {
+                pauses.record_failed_write(name, is_paused);
+            }
+            let revision = written?;
 
             // An older pause, resume or hold from the store may have been applied meanwhile.
             if pauses.is_paused(name) != is_paused {
                 self.set_paused_here(name, is_paused);
-            } else if !is_paused && let Some(pump) = self.pump(name) {
+            } else if !is_paused && let Some(pump) = self.get(name).and_then(|state| state.pump()) {
                 pump.end_hold();
             }
             pauses.record_own_write(name, is_paused, revision);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::ports::{Activity, Condition, Source, SubscriptionStatus};
@@ -26,6 +26,8 @@ pub(crate) struct SubscriptionState {
     broker_problem: Mutex<Option<String>>,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
+    /// The end of a hold from the shared store.
+    held_until: Mutex<Option<Instant>>,
     /// Cancelled when the subscription stops.
     pub(crate) stopping: CancellationToken,
 }
@@ -40,6 +42,7 @@ impl SubscriptionState {
             predecessor: Mutex::new(predecessor),
             broker_problem: Mutex::default(),
             is_paused: AtomicBool::new(false),
+            held_until: Mutex::default(),
             stopping: CancellationToken::new(),
         }
     }
@@ -81,6 +84,7 @@ impl SubscriptionState {
                 None if is_paused => Pump::start_paused(subscription),
                 None => Pump::start(subscription),
             };
+            self.apply_hold(&pump);
             *phase = Phase::Running(Arc::new(pump), source);
         }
     }
@@ -92,6 +96,21 @@ impl SubscriptionState {
             Phase::Running(pump, _) if is_paused => pump.pause(),
             Phase::Running(pump, _) => pump.resume(),
             Phase::Waiting(_) | Phase::Stopped => {}
+        }
+    }
+
+    /// Starts no calls until this time, also if the pump starts later. Never shortens a hold.
+    pub(crate) fn set_hold(&self, until: Option<Instant>) {
+        *self.held_until.lock() = until;
+        if let Some(pump) = self.pump() {
+            self.apply_hold(&pump);
+        }
+    }
+
+    fn apply_hold(&self, pump: &Pump) {
+        let until = *self.held_until.lock();
+        if let Some(rest) = until.and_then(|until| until.checked_duration_since(Instant::now())) {
+            pump.hold_for(rest);
         }
     }
 

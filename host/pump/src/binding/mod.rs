@@ -106,7 +106,7 @@ impl Binding {
 
         let decision = self.admit_and_call(input, attempt).await?;
         if decision == Decision::Ack {
-            let mark = store.commit(state, &mut lease, Change::Mark(settings.ttl));
+            let mark = store.mark(state, &mut lease, settings.ttl);
             let marked = store.after_call(input, &mut attempt.slot, mark).await;
             marked.inspect_err(|MustRelease| log::unmarked(name, input.message()))?;
         }
@@ -171,7 +171,7 @@ impl Binding {
             (lease, store.retry(|| state.unfinished_calls(&key)).await)
         };
         let (lease, unfinished) = store.before_call(input, &mut attempt.slot, read).await?;
-        let mut lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
+        let lease = lease.ok_or(MustRelease)?; // nobody marks a key of this kind
         if let Some(rejection) = self.check_admission(input, unfinished) {
             return Ok(Some(rejection));
         }
@@ -195,9 +195,9 @@ impl Binding {
         }
         let decision = self.call(instance, input, attempt).await;
 
-        // If this fails, the record counts as one unfinished call. That alone doesn't reject the
-        // message.
-        let ended = store.commit(state, &mut lease, Change::UnfinishedCalls(0));
+        // If this fails or the lease is lost, the call counts as unfinished. That alone doesn't
+        // reject the message.
+        let ended = store.retry(|| state.commit(&lease, Change::UnfinishedCalls(0))).map(drop);
         let _ = store.after_call(input, &mut attempt.slot, ended).await;
         Ok(Some(decision))
     }

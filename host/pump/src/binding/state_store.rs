@@ -68,12 +68,12 @@ impl StateStore {
         }
     }
 
-    /// Stores a change. If the lease is lost, waits for a new one, so that an outage doesn't cause
-    /// another call. Stores nothing if another host has handled the message meanwhile.
-    pub(super) async fn commit(&self, state: &dyn State, lease: &mut KeyLease, change: Change) {
+    /// Marks a message as handled. If the lease is lost, waits for a new one, so that an outage
+    /// doesn't cause another call. Stores nothing if another host has handled the message meanwhile.
+    pub(super) async fn mark(&self, state: &dyn State, lease: &mut KeyLease, ttl: Duration) {
         loop {
             let held = &*lease;
-            if self.retry(|| state.commit(held, change)).await == CommitResult::Stored {
+            if self.retry(|| state.commit(held, Change::Mark(ttl))).await == CommitResult::Stored {
                 return;
             }
 
