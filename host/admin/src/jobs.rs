@@ -180,7 +180,8 @@ pub(crate) async fn cancel_job(
     State(ports): State<AdminPorts>,
     Path(id): Path<String>,
 ) -> ApiResult<StatusCode> {
-    ports.dead_letters.cancel(&id).then_some(StatusCode::NO_CONTENT).ok_or_else(|| unknown(&id))
+    let exists = ports.dead_letters.cancel(&id).await?;
+    exists.then_some(StatusCode::NO_CONTENT).ok_or_else(|| unknown(&id))
 }
 
 /// Refuses null and empty values in the filter. They usually come from a script's unset variable,
@@ -220,7 +221,7 @@ async fn start(
     request: JobRequest,
     query: WaitQuery,
 ) -> ApiResult<JobResponse> {
-    let Some(id) = ports.dead_letters.start(request) else {
+    let Some(id) = ports.dead_letters.start(request).await? else {
         let error = "too many jobs are running, or the host is stopping; try again";
         return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
     };
@@ -229,7 +230,7 @@ async fn start(
 
 async fn wait(ports: &AdminPorts, id: &str, query: WaitQuery) -> ApiResult<JobResponse> {
     let wait = query.wait_ms.map_or(MAX_WAIT, Duration::from_millis).min(MAX_WAIT);
-    let job = ports.dead_letters.wait(id, query.after.unwrap_or(0), wait).await;
+    let job = ports.dead_letters.wait(id, query.after.unwrap_or(0), wait).await?;
     Ok(match job.ok_or_else(|| unknown(id))? {
         job if !job.done => JobResponse::Running(job),
         job if job.is_success() => JobResponse::Succeeded(job),
@@ -240,6 +241,6 @@ async fn wait(ports: &AdminPorts, id: &str, query: WaitQuery) -> ApiResult<JobRe
 fn unknown(id: &str) -> ApiError {
     ApiError(
         StatusCode::NOT_FOUND,
-        format!("unknown job {id:?}; a restart of the host ends all jobs"),
+        format!("unknown job {id:?}; it is too old, or the host has restarted"),
     )
 }

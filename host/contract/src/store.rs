@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::dead_letters::Index;
+use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
 
 /// A host counts as dead if its last heartbeat is older than this.
@@ -122,6 +122,8 @@ pub enum Change {
     /// Sets the number of calls for a suspect message that have begun but not ended. The store
     /// keeps it for 14 days, the longest time that SQS keeps a message.
     UnfinishedCalls(u32),
+    /// Stores nothing, and only renews the lease. Use it before a step that the store can't refuse.
+    Renew,
 }
 
 /// The answer to [`State::commit`].
@@ -199,6 +201,9 @@ pub trait Cluster: Send + Sync {
 
     /// Asks all hosts to start no calls for a subscription for this long. Never shortens a hold.
     fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
+
+    /// The dead-letter jobs of all hosts.
+    fn jobs(&self) -> &dyn Jobs;
 
     /// Removes this host, so that the others needn't wait for [`HOST_TIMEOUT`].
     fn leave(&self) -> StoreResult<'_, ()>;

@@ -1,13 +1,13 @@
 //! What all jobs and queries of a host share.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::error::Error;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index};
-use pumphouse_contract::ports::StateError;
+use pumphouse_contract::store::{State, StateError, Store};
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
@@ -28,23 +28,14 @@ pub(crate) struct Context {
     pub(crate) overflow: Mutex<Overflow>,
     pub(crate) catalog: Arc<dyn Catalog>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// By destination.
-    locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    /// Has the leases of the destinations.
+    pub(crate) state: Arc<dyn State>,
 }
 
 impl Context {
-    pub(crate) fn new(
-        index: Arc<dyn Index>,
-        catalog: Arc<dyn Catalog>,
-        clock: Arc<dyn Clock>,
-    ) -> Self {
-        Self { index, overflow: Mutex::default(), catalog, clock, locks: Mutex::default() }
-    }
-
-    /// Waits until no other job reads the destination. Two would hide messages from each other.
-    pub(crate) async fn lock(&self, destination: &str) -> tokio::sync::OwnedMutexGuard<()> {
-        let lock = self.locks.lock().entry(destination.to_owned()).or_default().clone();
-        lock.lock_owned().await
+    pub(crate) fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
+        let (index, state) = (store.dead_letters.clone(), store.state.clone());
+        Self { index, overflow: Mutex::default(), catalog, clock, state }
     }
 
     /// The dead letter with this id, if the host has its message. Never matches a message's id.

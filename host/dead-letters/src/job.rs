@@ -16,10 +16,12 @@ use tokio_util::sync::CancellationToken;
 
 /// A job stops if nobody has waited for it for this long.
 const ABANDON_AFTER: Duration = Duration::from_secs(30);
-const MAX_RESULTS_PER_STATUS: usize = 1_000;
 const AUDIT: &str = "pumphouse::audit";
 const UNKNOWN_ID: &str = "no dead letter with this id was found; it may already have been \
     redriven or discarded, or another reader may hold it";
+
+/// A reason for [`Job::stop`].
+pub(crate) const CANCELLED: &str = "it was cancelled";
 
 /// One scan, redrive or discard. Its passes and the operator's requests share it.
 pub(crate) struct Job {
@@ -53,7 +55,7 @@ impl Resolution {
 }
 
 /// Counts a request as waiting until it's dropped.
-struct Waiter<'a>(&'a watch::Sender<usize>);
+pub(crate) struct Waiter<'a>(&'a watch::Sender<usize>);
 
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
@@ -85,13 +87,25 @@ impl Job {
     /// Waits until the job ends, for at most `wait`. Returns its status without the first `skip`
     /// results.
     pub(crate) async fn wait(&self, skip: usize, wait: Duration) -> JobStatus {
+        let _waiter = self.add_waiter();
+        let _ = timeout(wait, self.ended.cancelled()).await;
+        self.status(skip)
+    }
+
+    /// Lets the job begin dead letters until the result is dropped.
+    pub(crate) fn add_waiter(&self) -> Waiter<'_> {
         self.waiters.send_modify(|waiters| *waiters += 1);
-        let _waiter = Waiter(&self.waiters);
-        let has_ended = timeout(wait, self.ended.cancelled()).await.is_ok();
+        Waiter(&self.waiters)
+    }
+
+    /// The status without the first `skip` results.
+    pub(crate) fn status(&self, skip: usize) -> JobStatus {
+        // Read first, so that no result can follow a status that is done.
+        let has_ended = self.has_ended();
 
         let status = self.status.lock().clone();
         let all = self.results.lock();
-        let results: Vec<_> = all.iter().skip(skip).take(MAX_RESULTS_PER_STATUS).cloned().collect();
+        let results: Vec<_> = all.iter().skip(skip).take(JobStatus::MAX_RESULTS).cloned().collect();
         let next = skip + results.len();
         let done = has_ended && next >= all.len();
         JobStatus { id: self.id.clone(), done, results, next, ..status }

@@ -8,29 +8,31 @@
 //! use std::time::Duration;
 //!
 //! use pumphouse_contract::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive};
+//! use pumphouse_contract::store::StateError;
 //! use pumphouse_dead_letters::DeadLetterService;
 //!
 //! /// Redrives the dead letters of `billing`, and prints their results.
-//! async fn redrive(service: &DeadLetterService) -> Option<()> {
-//!     let job = service.start(JobRequest {
+//! async fn redrive(service: &DeadLetterService) -> Result<(), StateError> {
+//!     let request = JobRequest {
 //!         operation: Operation::Redrive(Redrive::default()),
 //!         filter: Filter { subscription: Some("billing".into()), ..Filter::default() },
 //!         dry_run: false,
 //!         operator: "alice".into(),
-//!     })?;
+//!     };
+//!     let Some(job) = service.start(request).await? else { return Ok(()) };
 //!
 //!     // A job works only while somebody waits for it.
 //!     let mut seen = 0;
-//!     loop {
-//!         let status = service.wait(&job, seen, Duration::from_secs(1)).await?;
+//!     while let Some(status) = service.wait(&job, seen, Duration::from_secs(1)).await? {
 //!         for report in &status.results {
 //!             println!("{} {}", report.id, report.result.label());
 //!         }
 //!         if status.done {
-//!             return Some(());
+//!             break;
 //!         }
 //!         seen = status.next;
 //!     }
+//!     Ok(())
 //! }
 //! ```
 //!
@@ -46,12 +48,16 @@
 //!
 //! A discard skips step 5. A scan selects nothing, so it only updates the index.
 //!
+//! `lease.rs` keeps two passes from reading the same destination. If hosts share their store,
+//! `sharing.rs` lets each of them answer for the jobs of the others.
+//!
 //! [`IndexingSink`] adds the host's own rejections to the index, and `query.rs` answers summaries
 //! and lists. The crate learns about brokers and subscriptions only through a [`Catalog`].
 
 mod catalog;
 mod context;
 mod job;
+mod lease;
 mod overflow;
 mod owner;
 mod pass;
@@ -60,6 +66,7 @@ mod query;
 mod redrive;
 mod selection;
 mod service;
+mod sharing;
 mod sink;
 
 pub use catalog::{Catalog, DestinationInfo, Publishing, Target};

@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use crate::catalog::{DestinationInfo, Publishing, Target};
 use crate::context::{Context, NO_ROOM};
 use crate::job::Resolution;
+use crate::lease::DestinationLease;
 use crate::owner::OwnerCheck;
 
 /// The time limit for publishing one message (D-6).
@@ -36,6 +37,7 @@ pub(crate) struct Redriver<'a> {
     request: &'a JobRequest,
     options: &'a Redrive,
     destination: &'a DestinationInfo,
+    lease: &'a DestinationLease<'a>,
     /// By subscription.
     publishers: Mutex<HashMap<String, Publisher>>,
 }
@@ -46,9 +48,10 @@ impl<'a> Redriver<'a> {
         context: &'a Context,
         request: &'a JobRequest,
         destination: &'a DestinationInfo,
+        lease: &'a DestinationLease<'a>,
     ) -> Option<Self> {
         let options = request.redrive()?;
-        Some(Self { context, request, options, destination, publishers: Mutex::default() })
+        Some(Self { context, request, options, destination, lease, publishers: Mutex::default() })
     }
 
     /// Returns after the handler or the source has confirmed the message.
@@ -65,6 +68,7 @@ impl<'a> Redriver<'a> {
         let pump = target.pump.as_ref().ok_or(NOT_STARTED)?;
 
         let message = self.decode(letter, pump)?.into_redriven(self.options.body.clone());
+        self.lease.confirm().await.map_err(|error| error.to_string())?;
         match self.options.via {
             Via::Handler => self.call_handler(entry, &target.handler, pump, message).await,
             Via::Source => {
@@ -177,7 +181,9 @@ impl<'a> Redriver<'a> {
             Err(RedriveError::Handler(error)) => {
                 let error = shorten(&error, MAX_TEXT_BYTES);
                 // If the index fails, the operator still sees the error in the result.
-                let _ = self.context.index.add_failure(entry.id.clone(), error.clone()).await;
+                if self.lease.confirm().await.is_ok() {
+                    let _ = self.context.index.add_failure(entry.id.clone(), error.clone()).await;
+                }
                 Err(error)
             }
         }

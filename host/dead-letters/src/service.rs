@@ -8,16 +8,16 @@ use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetters, Filter, Index, IndexResult, JobRequest, JobStatus, Page, Summary,
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
 };
-use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::{Cluster, Store};
 use tokio_util::task::TaskTracker;
 
 use crate::catalog::Catalog;
 use crate::context::{Context, MAX_CONCURRENT_DESTINATIONS};
-use crate::job::Job;
+use crate::job::{CANCELLED, Job};
 use crate::plan::Plan;
-use crate::{pass, query};
+use crate::{pass, query, sharing};
 
 /// The maximum number of jobs. A new job replaces the oldest one that has ended.
 const MAX_JOBS: usize = 16;
@@ -25,6 +25,9 @@ const MAX_JOBS: usize = 16;
 /// The dead letters of a host. Use it through the trait [`DeadLetters`].
 pub struct DeadLetterService {
     context: Arc<Context>,
+    /// `None` unless the store is shared.
+    cluster: Option<Arc<dyn Cluster>>,
+    /// The jobs that this host has started.
     jobs: Mutex<VecDeque<Arc<Job>>>,
     tasks: TaskTracker,
 }
@@ -32,9 +35,10 @@ pub struct DeadLetterService {
 impl DeadLetterService {
     /// Creates the service. It does nothing until it's called.
     #[must_use]
-    pub fn new(index: Arc<dyn Index>, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
         Self {
-            context: Arc::new(Context::new(index, catalog, clock)),
+            context: Arc::new(Context::new(store, catalog, clock)),
+            cluster: store.cluster.clone(),
             jobs: Mutex::default(),
             tasks: TaskTracker::new(),
         }
@@ -53,6 +57,27 @@ impl DeadLetterService {
         for job in self.jobs.lock().iter() {
             job.stop("the host is stopping");
         }
+    }
+
+    /// Runs a job and returns its id, unless too many are running or the host is stopping.
+    fn spawn(&self, job: Arc<Job>) -> Option<String> {
+        let mut jobs = self.jobs.lock();
+        if self.tasks.is_closed() {
+            return None;
+        }
+        if jobs.len() >= MAX_JOBS {
+            let oldest = jobs.iter().position(|job| job.has_ended())?;
+            jobs.remove(oldest);
+        }
+
+        self.tasks.spawn(run(self.context.clone(), job.clone()));
+        if let Some(cluster) = self.cluster.clone() {
+            self.tasks.spawn(sharing::keep_saving(cluster, job.clone(), self.tasks.clone()));
+        }
+
+        let id = job.id.clone();
+        jobs.push_back(job);
+        Some(id)
     }
 
     fn job(&self, id: &str) -> Option<Arc<Job>> {
@@ -76,31 +101,43 @@ impl DeadLetters for DeadLetterService {
         })
     }
 
-    fn start(&self, request: JobRequest) -> Option<String> {
-        let mut jobs = self.jobs.lock();
-        if self.tasks.is_closed() {
-            return None;
-        }
-        if jobs.len() >= MAX_JOBS {
-            let oldest = jobs.iter().position(|job| job.has_ended())?;
-            jobs.remove(oldest);
-        }
-
-        let job = Arc::new(Job::new(request, self.context.clock.wall()));
-        jobs.push_back(job.clone());
-        self.tasks.spawn(run(self.context.clone(), job.clone()));
-        Some(job.id.clone())
+    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>> {
+        Box::pin(async {
+            let job = Arc::new(Job::new(request, self.context.clock.wall()));
+            // The next request for the job may reach another host.
+            if let Some(cluster) = &self.cluster {
+                cluster.jobs().save(&job.status(0)).await?;
+            }
+            Ok(self.spawn(job))
+        })
     }
 
-    fn wait(&self, job: &str, skip: usize, wait: Duration) -> BoxFuture<'_, Option<JobStatus>> {
-        let job = self.job(job);
-        Box::pin(async move { Some(job?.wait(skip, wait).await) })
+    fn wait<'a>(
+        &'a self,
+        job: &'a str,
+        skip: usize,
+        wait: Duration,
+    ) -> IndexResult<'a, Option<JobStatus>> {
+        Box::pin(async move {
+            match (self.job(job), &self.cluster) {
+                (Some(job), _) => Ok(Some(job.wait(skip, wait).await)),
+                (None, Some(cluster)) => sharing::wait(cluster.jobs(), job, skip, wait).await,
+                (None, None) => Ok(None),
+            }
+        })
     }
 
-    fn cancel(&self, job: &str) -> bool {
-        let Some(job) = self.job(job) else { return false };
-        job.stop("it was cancelled");
-        true
+    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool> {
+        Box::pin(async move {
+            match (self.job(job), &self.cluster) {
+                (Some(job), _) => {
+                    job.stop(CANCELLED);
+                    Ok(true)
+                }
+                (None, Some(cluster)) => cluster.jobs().cancel(job).await,
+                (None, None) => Ok(false),
+            }
+        })
     }
 }
 

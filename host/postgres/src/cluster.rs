@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::dead_letters::Jobs;
 use pumphouse_contract::store::{
     Cluster, HOST_TIMEOUT, Heartbeat, PauseState, Pauses, StoreResult,
 };
@@ -10,6 +11,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
+use crate::jobs::PostgresJobs;
 
 /// Keeps the old value of an unchanged report, so that a large one isn't written again.
 const HEARTBEAT: &str = "
@@ -49,11 +51,12 @@ const SET_PAUSED: &str = "
 pub(crate) struct PostgresCluster {
     database: Arc<Database>,
     host_id: i64,
+    jobs: PostgresJobs,
 }
 
 impl PostgresCluster {
-    pub(crate) fn new(database: Arc<Database>) -> Self {
-        Self { database, host_id: rand::random() }
+    pub(crate) fn new(database: Arc<Database>, jobs: PostgresJobs) -> Self {
+        Self { database, host_id: rand::random(), jobs }
     }
 
     fn read_pause(&self, row: &Row) -> Result<PauseState> {
@@ -80,7 +83,7 @@ impl Cluster for PostgresCluster {
     /// Also notices if a newer host has migrated the database. All later requests then fail.
     fn heartbeat(&self, report: String) -> StoreResult<'_, u32> {
         Box::pin(async move {
-            let Self { database, host_id } = self;
+            let Self { database, host_id, .. } = self;
             let seconds = HOST_TIMEOUT.as_secs_f64();
             let parameters = [
                 (host_id as _, Type::INT8),
@@ -108,6 +111,10 @@ impl Cluster for PostgresCluster {
             let parameters = [(&subscription as _, Type::TEXT), (&seconds as _, Type::FLOAT8)];
             self.database.query(HOLD, &parameters).await.map(drop)
         })
+    }
+
+    fn jobs(&self) -> &dyn Jobs {
+        &self.jobs
     }
 
     fn leave(&self) -> StoreResult<'_, ()> {

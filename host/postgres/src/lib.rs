@@ -19,6 +19,7 @@ mod batch;
 mod cluster;
 mod connect;
 mod database;
+mod jobs;
 mod purge;
 mod schema;
 mod state;
@@ -32,10 +33,13 @@ use pumphouse_contract::store::Store;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
+use crate::jobs::PostgresJobs;
 use crate::state::PostgresState;
 
 /// One each for leases, commits and heartbeats, and one for everything else.
 const MAX_CONNECTIONS: usize = 4;
+/// Jobs have a separate pool, so that their large results never delay a mark.
+const MAX_JOB_CONNECTIONS: usize = 2;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -75,7 +79,9 @@ pub async fn open(
     connector.check_schema()?;
 
     tokio::spawn(purge::run(Arc::downgrade(&database)));
-    let cluster = Arc::new(PostgresCluster::new(database.clone()));
+    let jobs =
+        PostgresJobs::new(Database::new(connector.clone(), MAX_JOB_CONNECTIONS, REQUEST_TIMEOUT));
+    let cluster = Arc::new(PostgresCluster::new(database.clone(), jobs));
     Ok(Store {
         state: Arc::new(PostgresState::new(database)),
         dead_letters: Arc::new(

@@ -7,6 +7,7 @@ use tokio::time::sleep;
 use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
+use crate::jobs;
 
 const INTERVAL: Duration = Duration::from_secs(30);
 /// Keeps each statement short.
@@ -31,7 +32,7 @@ const PURGE: &str = "
             FOR UPDATE SKIP LOCKED
         )
     )
-    SELECT count(*) AS keys FROM keys";
+    SELECT count(*) AS deleted FROM keys";
 
 /// Runs until the store is dropped.
 pub(crate) async fn run(database: Weak<Database>) {
@@ -46,9 +47,14 @@ pub(crate) async fn run(database: Weak<Database>) {
 }
 
 async fn purge(database: &Database) -> Result<()> {
+    delete_in_steps(database, PURGE).await?;
+    delete_in_steps(database, jobs::PURGE).await
+}
+
+async fn delete_in_steps(database: &Database, sql: &str) -> Result<()> {
     loop {
-        let row = database.query_one(PURGE, &[(&MAX_ROWS, Type::INT8)]).await?;
-        if database.get::<i64>(&row, "keys")? < MAX_ROWS {
+        let row = database.query_one(sql, &[(&MAX_ROWS, Type::INT8)]).await?;
+        if database.get::<i64>(&row, "deleted")? < MAX_ROWS {
             return Ok(());
         }
     }

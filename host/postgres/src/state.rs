@@ -89,6 +89,16 @@ struct Update {
     ttl: Duration,
 }
 
+impl Update {
+    fn renewal(key: KeyHash, token: i64) -> Self {
+        Self { key, token, is_mark: false, ttl: LEASE_TTL }
+    }
+
+    fn ends_lease(&self) -> bool {
+        self.is_mark || self.ttl.is_zero()
+    }
+}
+
 pub(crate) struct PostgresState {
     database: Arc<Database>,
     held: Arc<HeldLeases>,
@@ -118,6 +128,11 @@ impl PostgresState {
         Ok(result)
     }
 
+    async fn renew(&self, lease: &KeyLease) -> Result<CommitResult> {
+        let renewal = Update::renewal(hash(lease.key()), lease.token());
+        self.updates.request(renewal).await.ok_or_else(|| self.stopping())?
+    }
+
     async fn set_calls(&self, lease: &KeyLease, calls: u32) -> Result<CommitResult> {
         let (key, token, calls) = (hash(lease.key()), lease.token(), i64::from(calls));
         let parameters = [
@@ -144,6 +159,7 @@ impl State for PostgresState {
         match change {
             Change::Mark(ttl) => Box::pin(self.mark(lease, ttl)),
             Change::UnfinishedCalls(calls) => Box::pin(self.set_calls(lease, calls)),
+            Change::Renew => Box::pin(self.renew(lease)),
         }
     }
 
@@ -231,9 +247,12 @@ impl Granter {
 }
 
 async fn update(database: Arc<Database>, updates: Vec<Update>) -> Result<Vec<CommitResult>> {
-    // A statement can change each row only once. The first update of a lease ends it.
+    // A statement can change each row only once. It gets the first update that ends a lease, or
+    // else a renewal.
+    let (endings, renewals): (Vec<_>, Vec<_>) = updates.iter().partition(|it| it.ends_lease());
     let mut seen = HashSet::with_capacity(updates.len());
-    let first: Vec<_> = updates.iter().filter(|update| seen.insert(update.token)).collect();
+    let first: Vec<_> =
+        endings.into_iter().chain(renewals).filter(|update| seen.insert(update.token)).collect();
 
     let keys = Vec::from_iter(first.iter().map(|update| &update.key[..]));
     let tokens = Vec::from_iter(first.iter().map(|update| update.token));
@@ -250,7 +269,10 @@ async fn update(database: Arc<Database>, updates: Vec<Update>) -> Result<Vec<Com
     let changed = rows.iter().map(|row| database.get(row, "token"));
     let mut changed = changed.collect::<Result<HashSet<i64>>>()?;
     let to_result = |update: &Update| {
-        if changed.remove(&update.token) { CommitResult::Stored } else { CommitResult::LeaseLost }
+        let token = &update.token;
+        let was_held =
+            if update.ends_lease() { changed.remove(token) } else { changed.contains(token) };
+        if was_held { CommitResult::Stored } else { CommitResult::LeaseLost }
     };
     Ok(updates.iter().map(to_result).collect())
 }
@@ -265,7 +287,7 @@ async fn renew(database: Arc<Database>, held: Weak<HeldLeases>) {
         let mut renewals = Vec::new();
         for (&token, lease) in held.lock().iter() {
             if lease.since.elapsed() > RENEW_INTERVAL {
-                renewals.push(Update { key: lease.key, token, is_mark: false, ttl: LEASE_TTL });
+                renewals.push(Update::renewal(lease.key, token));
             }
         }
         if !renewals.is_empty() {

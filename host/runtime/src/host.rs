@@ -52,8 +52,8 @@ impl Host {
         lock: StateLock,
         admin: Option<AdminListener>,
     ) -> Self {
-        let (index, clock) = (services.store.dead_letters.clone(), services.clock.clone());
-        let dead_letters = Arc::new(DeadLetterService::new(index, registry.clone(), clock));
+        let (store, clock) = (&services.store, services.clock.clone());
+        let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock));
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
         if let Some(admin) = admin {

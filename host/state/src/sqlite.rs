@@ -116,6 +116,7 @@ impl State for SqliteState {
             }
 
             let write = match change {
+                Change::Renew => return Ok(CommitResult::Stored), // its leases don't expire
                 Change::Mark(ttl) => Write::Mark(lease.key().clone(), after(ttl)),
                 Change::UnfinishedCalls(calls) => {
                     Write::UnfinishedCalls(lease.key().clone(), calls)

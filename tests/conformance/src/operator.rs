@@ -61,13 +61,13 @@ impl Operator {
         Ok(self.dead_letters().list(Filter::default(), None, 100).await?.entries)
     }
 
-    pub(crate) fn begin(&self, request: JobRequest) -> Result<String> {
-        self.dead_letters().start(request).context("the job didn't start")
+    pub(crate) async fn begin(&self, request: JobRequest) -> Result<String> {
+        self.dead_letters().start(request).await?.context("the job didn't start")
     }
 
     /// Waits for a job's end.
     pub(crate) async fn finish(&self, job: &str) -> Result<JobStatus> {
-        let status = self.dead_letters().wait(job, 0, Duration::from_secs(120)).await;
+        let status = self.dead_letters().wait(job, 0, Duration::from_secs(120)).await?;
         status.filter(|status| status.done).context("the job didn't end")
     }
 
@@ -77,7 +77,7 @@ impl Operator {
         job: JobRequest,
         expected: &[DeadLetterResult],
     ) -> Result<JobStatus> {
-        let status = self.finish(&self.begin(job)?).await?;
+        let status = self.finish(&self.begin(job).await?).await?;
         let mut results: Vec<_> = status.results.iter().map(|report| report.result).collect();
         results.sort();
         ensure!(status.errors.is_empty(), "{status:?}");

@@ -84,16 +84,16 @@ impl DeadLetters for FakeHost {
         Box::pin(pending())
     }
 
-    fn start(&self, _: JobRequest) -> Option<String> {
-        None
+    fn start(&self, _: JobRequest) -> IndexResult<'_, Option<String>> {
+        Box::pin(async { Ok(None) })
     }
 
-    fn wait(&self, _: &str, _: usize, _: Duration) -> BoxFuture<'_, Option<JobStatus>> {
+    fn wait<'a>(&'a self, _: &'a str, _: usize, _: Duration) -> IndexResult<'a, Option<JobStatus>> {
         Box::pin(pending())
     }
 
-    fn cancel(&self, _: &str) -> bool {
-        false
+    fn cancel<'a>(&'a self, _: &'a str) -> IndexResult<'a, bool> {
+        Box::pin(async { Ok(false) })
     }
 }
 

@@ -173,6 +173,9 @@ pub struct JobStatus {
 }
 
 impl JobStatus {
+    /// The maximum length of `results`.
+    pub const MAX_RESULTS: usize = 1_000;
+
     /// Whether nothing has gone wrong so far.
     #[must_use]
     pub fn is_success(&self) -> bool {

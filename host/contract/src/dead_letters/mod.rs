@@ -9,6 +9,7 @@
 mod entry;
 mod group;
 mod job;
+mod shared_jobs;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,6 +18,7 @@ pub use entry::{DeadLetter, Entry, EntryState, Filter};
 pub use group::{Group, Groups};
 pub use job::{DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, Redrive, Via};
 use serde::{Deserialize, Serialize};
+pub use shared_jobs::{JobSignals, Jobs, SavedJob};
 use utoipa::ToSchema;
 
 use crate::ports::{BoxFuture, StateError};
@@ -89,15 +91,20 @@ pub trait DeadLetters: Send + Sync {
 
     /// Starts a job and returns its id. `None` if too many jobs are running, or the host is
     /// stopping.
-    fn start(&self, request: JobRequest) -> Option<String>;
+    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>>;
 
     /// Waits until a job ends, for at most `wait`. Returns its status without the first `skip`
     /// results, or `None` if the job doesn't exist. A job begins further dead letters only while
-    /// somebody waits for it (D-6).
-    fn wait(&self, job: &str, skip: usize, wait: Duration) -> BoxFuture<'_, Option<JobStatus>>;
+    /// somebody waits for it (D-6), on any host that shares the store.
+    fn wait<'a>(
+        &'a self,
+        job: &'a str,
+        skip: usize,
+        wait: Duration,
+    ) -> IndexResult<'a, Option<JobStatus>>;
 
     /// Stops a job after the dead letters that it has begun. Returns whether the job exists.
-    fn cancel(&self, job: &str) -> bool;
+    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool>;
 }
 
 /// The dead letters that a host knows, grouped by handler and cause.

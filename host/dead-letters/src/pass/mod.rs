@@ -4,6 +4,9 @@
 //! that it hasn't removed. A selected dead letter is redriven, marked as resolved in the index, and
 //! removed, in this order (D-1). After a crash, it is still in the destination. The next pass
 //! removes it if it has the mark, and otherwise redrives it again.
+//!
+//! A pass confirms its lease on the destination before each step that changes anything, so that it
+//! stops if another job has taken over.
 
 mod coverage;
 mod idle;
@@ -25,6 +28,7 @@ use self::state::{InitialDepth, PassState, Received};
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult};
 use crate::job::{Job, Resolution};
+use crate::lease::DestinationLease;
 use crate::owner::OwnerCheck;
 use crate::redrive::Redriver;
 use crate::selection::Selection;
@@ -45,10 +49,17 @@ pub(crate) async fn run(
 ) {
     let name = &destination.name;
     job.set_waiting_for(Some(format!("another job that reads {name}")));
-    let Some(_lock) = job.stopping.run_until_cancelled(context.lock(name)).await else { return };
+    let lease = DestinationLease::acquire(&*context.state, name);
+    let lease = job.stopping.run_until_cancelled(lease).await;
     job.set_waiting_for(None);
 
-    let mut pass = Pass::new(context, job, selection, destination);
+    let lease = match lease {
+        Some(Ok(lease)) => lease,
+        Some(Err(error)) => return job.add_error(format!("{name}: {error}")),
+        None => return,
+    };
+
+    let mut pass = Pass::new(context, job, selection, destination, &lease);
     if let Err(error) = pass.run().await {
         job.add_error(format!("{name}: {error}"));
         for entry in pass.state.remaining() {
@@ -62,6 +73,7 @@ struct Pass<'a> {
     job: &'a Job,
     selection: &'a Selection<'a>,
     destination: &'a DestinationInfo,
+    lease: &'a DestinationLease<'a>,
     owners: OwnerCheck<'a>,
     /// `None` unless the job redrives.
     redriver: Option<Redriver<'a>>,
@@ -80,6 +92,7 @@ impl<'a> Pass<'a> {
         job: &'a Job,
         selection: &'a Selection,
         destination: &'a DestinationInfo,
+        lease: &'a DestinationLease<'a>,
     ) -> Self {
         let mut ordered_subscriptions = HashSet::new();
         for name in &destination.subscriptions {
@@ -93,8 +106,9 @@ impl<'a> Pass<'a> {
             job,
             selection,
             destination,
+            lease,
             owners: OwnerCheck::new(context, destination),
-            redriver: Redriver::new(context, &job.request, destination),
+            redriver: Redriver::new(context, &job.request, destination, lease),
             state: PassState::new(selection, ordered_subscriptions, destination.reports_depth),
         }
     }
@@ -112,20 +126,30 @@ impl<'a> Pass<'a> {
         let reader = Reader::new(context, name, source);
         self.state.set_ordered(reader.is_ordered());
 
-        // If an earlier pass didn't release its messages, they return only when their leases end.
-        let was_leased = context.index.set_leased(name.clone(), true).await?;
-        let old_lease = if was_leased { reader.lease() } else { Duration::ZERO };
+        // If an earlier pass on any host didn't release its messages, they return only when their
+        // leases end.
+        let old_lease = if self.set_leased(true).await? { reader.lease() } else { Duration::ZERO };
+        let old_leases_end = Instant::now() + old_lease;
 
         let result = tokio::select! {
             result = self.read_all(&reader, depth, old_lease) => result,
             never = reader.keep_leases() => match never {},
         };
 
-        let are_old_leases_over = !was_leased || !self.job.stopping.is_cancelled();
+        // A pass that needed only some dead letters hasn't waited for the others.
+        let has_waited_for_all =
+            self.job.request.filter.selects_all() && !self.job.stopping.is_cancelled();
+        let are_old_leases_over = has_waited_for_all || Instant::now() >= old_leases_end;
         if reader.close().await && result.is_ok() && are_old_leases_over {
-            context.index.set_leased(name.clone(), false).await?;
+            self.set_leased(false).await?;
         }
         result
+    }
+
+    /// Records whether a pass may hold messages of the destination. Returns the previous value.
+    async fn set_leased(&self, is_leased: bool) -> JobResult<bool> {
+        self.lease.confirm().await?;
+        Ok(self.context.index.set_leased(self.destination.name.clone(), is_leased).await?)
     }
 
     async fn load_index(&mut self) -> JobResult {
@@ -194,6 +218,8 @@ impl<'a> Pass<'a> {
 
     /// Keeps matching messages in memory if the index has no room for them.
     async fn add_to_index(&mut self, letters: Vec<DeadLetter>) -> JobResult<Vec<Received>> {
+        self.lease.confirm().await?;
+
         let Context { index, overflow, .. } = self.context;
         let entries = index.add(letters.clone()).await?;
         let stored = index.stored(entries.iter().map(|entry| entry.id.clone()).collect()).await?;
@@ -305,7 +331,10 @@ impl<'a> Pass<'a> {
             (Some(redriver), EntryState::Waiting | EntryState::Missing) => {
                 redriver.redrive(entry, &self.owners).await?
             }
-            _ => self.describe_removal(entry),
+            _ => {
+                self.lease.confirm().await.map_err(|error| error.to_string())?;
+                self.describe_removal(entry)
+            }
         };
 
         if !self.job.request.dry_run && !self.discards_copies() {
@@ -343,6 +372,10 @@ impl<'a> Pass<'a> {
     }
 
     async fn remove_leftovers(&mut self, reader: &Reader<'_>, entries: Vec<Entry>) -> JobResult {
+        if entries.is_empty() {
+            return Ok(());
+        }
+
         let resolved = entries.into_iter().map(|entry| {
             let detail = "after an earlier redrive or discard";
             Resolved { entry, resolution: Resolution::new(DeadLetterResult::Removed, detail) }
@@ -352,6 +385,13 @@ impl<'a> Pass<'a> {
 
     /// Removes dead letters from the destination and from the index, and finishes them.
     async fn remove(&mut self, reader: Option<&Reader<'_>>, resolved: Vec<Resolved>) -> JobResult {
+        if let Err(error) = self.lease.confirm().await {
+            for Resolved { entry, resolution } in resolved {
+                self.finish(&entry, not_removed(&resolution, &RemovalError::NotAttempted));
+            }
+            return Err(error);
+        }
+
         let ids: Vec<_> = resolved.iter().map(|resolved| resolved.entry.id.clone()).collect();
         let errors = match reader {
             Some(reader) => reader.remove(&ids).await,
@@ -379,6 +419,7 @@ impl<'a> Pass<'a> {
 
     async fn set_state(&self, ids: Vec<String>, state: EntryState) -> JobResult {
         if !ids.is_empty() {
+            self.lease.confirm().await?;
             self.context.index.set_state(ids, state).await?;
         }
         Ok(())

@@ -49,6 +49,8 @@ pub(super) enum RemovalError {
     /// The broker hasn't delivered the message.
     Blocked,
     LeaseEnded,
+    /// The pass has failed before it asked the broker.
+    NotAttempted,
     Refused(String),
     /// The message may be gone, for example because only the broker's answer was lost.
     Unconfirmed(String),
@@ -59,6 +61,7 @@ impl fmt::Display for RemovalError {
         let why = match self {
             Self::Blocked => "an earlier dead letter has the same ordering key and must go first",
             Self::LeaseEnded => "its lease has ended",
+            Self::NotAttempted => return f.write_str("the job stopped before its removal"),
             Self::Refused(why) => why,
             Self::Unconfirmed(why) => {
                 return write!(f, "it is unknown whether the broker has removed it: {why}");

@@ -8,12 +8,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_broker::Broker;
 use pumphouse_contract::dead_letters::{
-    DeadLetterResult, DeadLetters, Entry, Filter, JobRequest, JobStatus, Operation,
+    DeadLetterResult, DeadLetters, Entry, Filter, Index, JobRequest, JobStatus, Operation,
 };
 use pumphouse_contract::ports::{
     BoxFuture, Call, Capabilities, Event, Handler, Invocation, Observer, ReceiveError,
     ReceiveRequest, SettleError, Settlement, Sink, Source, Version,
 };
+use pumphouse_contract::store::Store;
 use pumphouse_contract::{
     CallReport, Clock, Count, Delivery, Fault, LeaseBudget, Message, Outcome, Outgoing, Policy,
     Reason, Receipt, RejectionCause, RejectionOrigin, to_dead_letter,
@@ -22,15 +23,20 @@ use pumphouse_dead_letters::{
     Catalog, DeadLetterService, DestinationInfo, IndexingSink, Publishing, Target,
 };
 use pumphouse_pump::{Pump, Settings, Sinks, Subscription, SystemClock};
-use pumphouse_state::SqliteIndex;
+use tempfile::TempDir;
+
+use crate::lease::ExpiringState;
 
 pub(crate) struct Host {
     pub(crate) service: DeadLetterService,
     pub(crate) catalog: Arc<TestCatalog>,
     pub(crate) handler: TestHandler,
+    pub(crate) index: Arc<dyn Index>,
+    pub(crate) state: Arc<ExpiringState>,
     /// Publishes to the destination, and records in the index.
     indexing_sink: Arc<IndexingSink>,
     clock: Arc<dyn Clock>,
+    _directory: TempDir,
 }
 
 impl Host {
@@ -41,7 +47,9 @@ impl Host {
             broker.create(queue).await.unwrap();
         }
 
-        let index = Arc::new(SqliteIndex::open(None).unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let store = pumphouse_state::open(directory.path()).unwrap();
+        let index = store.dead_letters.clone();
         let indexing_sink = Arc::new(IndexingSink {
             sink: broker.sink("dead").unwrap(),
             destination: "dead".into(),
@@ -73,8 +81,19 @@ impl Host {
             is_removed: false.into(),
             senders_choose_ids: false.into(),
         });
-        let service = DeadLetterService::new(index, catalog.clone(), clock.clone());
-        Self { service, catalog, handler, indexing_sink, clock }
+        let state = Arc::new(ExpiringState::new(store.state));
+        let store = Store { state: state.clone(), ..store };
+        let service = DeadLetterService::new(&store, catalog.clone(), clock.clone());
+        Self {
+            service,
+            catalog,
+            handler,
+            index,
+            state,
+            indexing_sink,
+            clock,
+            _directory: directory,
+        }
     }
 
     /// Adds a dead letter as this host would, and returns its entry.
@@ -115,8 +134,8 @@ impl Host {
     }
 
     pub(crate) async fn run(&self, request: JobRequest) -> JobStatus {
-        let job = self.service.start(request).unwrap();
-        let status = self.service.wait(&job, 0, Duration::from_secs(60)).await.unwrap();
+        let job = self.service.start(request).await.unwrap().unwrap();
+        let status = self.service.wait(&job, 0, Duration::from_secs(60)).await.unwrap().unwrap();
         assert!(status.done, "{status:?}");
         status
     }

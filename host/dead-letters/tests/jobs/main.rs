@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod host;
+mod lease;
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;

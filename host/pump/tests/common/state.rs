@@ -62,6 +62,7 @@ impl State for FakeState {
 
             let name = lease.key().name.clone();
             match change {
+                Change::Renew => {}
                 Change::UnfinishedCalls(0) => drop(self.unfinished.lock().unwrap().remove(&name)),
                 Change::UnfinishedCalls(n) => drop(self.unfinished.lock().unwrap().insert(name, n)),
                 Change::Mark(_) if *self.fail.lock().unwrap() => {}

@@ -90,14 +90,14 @@ async fn disconnect(fixture: Fixture) -> Result<Verdict> {
     }
     // At this rate, entries begin one by one.
     let slow = Redrive { rate: 1.try_into().ok(), ..Redrive::default() };
-    let id = operator.begin(job(Operation::Redrive(slow), &[]))?;
+    let id = operator.begin(job(Operation::Redrive(slow), &[])).await?;
     tokio::select! {
         status = operator.finish(&id) => anyhow::bail!("the job ended: {status:?}"),
         begun = operator.host.wait_for_events("CallStarted", 3) => begun?,
     }
     operator.host.wait_for_events("Redriven { result: Handled", 1).await?;
     sleep(Duration::from_secs(1)).await;
-    operator.dead_letters().cancel(&id);
+    operator.dead_letters().cancel(&id).await?;
     let status = operator.finish(&id).await?;
     ensure!(status.results.len() == 1 && !status.is_success(), "{status:?}");
     ensure_eq("calls", operator.host.calls.len(), 3)?;
@@ -127,7 +127,8 @@ async fn blocked(fixture: Fixture) -> Result<Verdict> {
     let first = operator.poison("k", "first", ack()).await?;
     let second = operator.poison("k", "second", ack()).await?;
     // Some brokers deliver both together. The result is then `handled` instead of `not-removed`.
-    let status = operator.finish(&operator.begin(job(via(Via::Handler), &[&second]))?).await?;
+    let status =
+        operator.finish(&operator.begin(job(via(Via::Handler), &[&second])).await?).await?;
     let results: Vec<_> = status.results.iter().map(|report| report.result).collect();
     ensure!(
         results == [Handled] || (operator.is_ordered() && results == [NotRemoved]),

@@ -12,6 +12,7 @@ use crate::common::{
 on_every_store![
     a_key_has_one_lease_at_a_time,
     an_ended_lease_commits_nothing,
+    renewals_succeed_until_the_lease_ends,
     s_5_a_message_is_a_duplicate_until_its_mark_expires,
     s_5_of_many_duplicates_on_two_hosts_one_is_handled,
     keys_differ_in_kind_scope_and_every_byte,
@@ -41,6 +42,20 @@ async fn an_ended_lease_commits_nothing(hosts: Hosts) {
         assert!(is_busy(a, &key).await);
         assert_eq!(b.state.commit(&current, change).await, Ok(CommitResult::Stored));
     }
+}
+
+/// Concurrent requests share a statement.
+async fn renewals_succeed_until_the_lease_ends(hosts: Hosts) {
+    let held = lease(&hosts.a, &key("m")).await;
+    let commit = async |change| hosts.a.state.commit(&held, change).await.unwrap();
+
+    assert_eq!(join_all([Change::Renew; 3].map(commit)).await, [CommitResult::Stored; 3]);
+    assert!(is_busy(&hosts.b, &key("m")).await);
+
+    let results = join_all([Change::Renew, Change::Mark(HOUR)].map(commit)).await;
+    assert_eq!(results, [CommitResult::Stored; 2]);
+    assert_eq!(commit(Change::Renew).await, CommitResult::LeaseLost);
+    assert!(is_handled(&hosts.b, &key("m")).await);
 }
 
 async fn s_5_a_message_is_a_duplicate_until_its_mark_expires(hosts: Hosts) {

@@ -96,6 +96,8 @@ pub(super) fn run(
     let progress = ProgressBar::new_spinner();
     let path = format!("/v1/dead-letters/{operation}?{WAIT}");
     let mut job: JobStatus = serde_json::from_value(client.post(&path, request)?)?;
+    let interrupted =
+        || format!("the {operation} was interrupted; it is safe to repeat, also on another host");
     loop {
         progress.suspend(|| job.results.drain(..).for_each(&mut on_result));
         if job.done {
@@ -106,12 +108,10 @@ pub(super) fn run(
             progress.set_message(describe_progress(&job));
         } else {
             progress.set_message("finishing the messages in progress");
-            client.send(Method::DELETE, &path)?;
+            client.send(Method::DELETE, &path).with_context(interrupted)?;
         }
         progress.tick();
-        job = client
-            .get(&format!("{path}?{WAIT}&after={}", job.next))
-            .with_context(|| format!("the {operation} was interrupted; it is safe to repeat"))?;
+        job = client.get(&format!("{path}?{WAIT}&after={}", job.next)).with_context(interrupted)?;
     }
     progress.finish_and_clear();
     let was_interrupted = !CAN_CANCEL.swap(false, Ordering::SeqCst);

@@ -1,0 +1,38 @@
+//! What a shared store knows about jobs, so that any host can answer for them.
+
+use super::JobStatus;
+use crate::store::StoreResult;
+
+/// The jobs of all hosts. A job runs on the host that started it, which saves its progress here.
+/// The store forgets a job an hour after its last save.
+pub trait Jobs: Send + Sync {
+    /// Adds or updates a job of this host. Its results must continue those that are saved, and may
+    /// overlap them, so it is safe to repeat after an error.
+    fn save<'a>(&'a self, status: &'a JobStatus) -> StoreResult<'a, JobSignals>;
+
+    /// Returns a job without its first `skip` results, and records that somebody waits for it.
+    fn poll<'a>(&'a self, job: &'a str, skip: usize) -> StoreResult<'a, Option<SavedJob>>;
+
+    /// Asks a job to stop. Returns whether it exists.
+    fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool>;
+}
+
+/// What the other hosts want from a job.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct JobSignals {
+    /// Whether a host has polled it in the last second.
+    pub has_waiter: bool,
+    /// Whether it must stop.
+    pub is_cancelled: bool,
+}
+
+/// The answer to [`Jobs::poll`].
+#[derive(Debug, Clone)]
+pub struct SavedJob {
+    /// The job's progress at its last save.
+    pub status: JobStatus,
+    /// Whether its host hasn't saved the unfinished job for
+    /// [`HOST_TIMEOUT`](crate::store::HOST_TIMEOUT). It then counts as ended. The poll also cancels
+    /// it, in case the host returns.
+    pub is_host_lost: bool,
+}

@@ -1,0 +1,83 @@
+//! Connects a job with the requests that reach other hosts, through the shared store.
+//!
+//! The job's host saves its progress several times a second. Each answer says whether somebody
+//! waits for the job on another host, or has cancelled it there.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
+use pumphouse_contract::store::{Cluster, StateError};
+use tokio::time::{Instant, sleep};
+use tokio_util::task::TaskTracker;
+
+use crate::job::{CANCELLED, Job};
+
+/// The delay between two saves of a job, and between two polls.
+const INTERVAL: Duration = Duration::from_millis(250);
+/// The host gives up on a job that has ended if it couldn't save it for this long.
+const MAX_OUTAGE: Duration = Duration::from_secs(60);
+
+const HOST_LOST: &str = "stopped early, because its host died or can't reach the store; its last \
+    results may be missing; repeat it for the rest";
+
+/// Saves a job until the store has its last result. `tasks` is closed when the host stops.
+pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Job>, tasks: TaskTracker) {
+    let (mut saved_results, mut saved_at) = (0, Instant::now());
+    let mut _waiter;
+
+    loop {
+        let status = job.status(saved_results);
+        let mut signals = JobSignals::default();
+        match cluster.jobs().save(&status).await {
+            Ok(_) if status.done => return,
+            Ok(answer) => {
+                (signals, saved_results, saved_at) = (answer, status.next, Instant::now())
+            }
+            Err(error)
+                if job.has_ended() && (tasks.is_closed() || saved_at.elapsed() > MAX_OUTAGE) =>
+            {
+                tracing::warn!(job = job.id, %error, "end of dead-letter job not saved");
+                return;
+            }
+            Err(error) => tracing::debug!(job = job.id, %error, "dead-letter job not saved"),
+        }
+
+        if signals.is_cancelled {
+            job.stop(CANCELLED);
+        }
+        _waiter = signals.has_waiter.then(|| job.add_waiter());
+
+        let is_catching_up =
+            saved_results == status.next && status.results.len() == JobStatus::MAX_RESULTS;
+        if !is_catching_up {
+            sleep(INTERVAL).await;
+        }
+    }
+}
+
+/// Like [`Job::wait`], for a job of another host. Returns `None` if the job doesn't exist.
+pub(crate) async fn wait(
+    jobs: &dyn Jobs,
+    job: &str,
+    skip: usize,
+    wait: Duration,
+) -> Result<Option<JobStatus>, StateError> {
+    let started_at = Instant::now();
+    loop {
+        let Some(SavedJob { mut status, is_host_lost }) = jobs.poll(job, skip).await? else {
+            return Ok(None);
+        };
+        if is_host_lost {
+            status.errors.push(HOST_LOST.to_owned());
+        }
+        if status.done || status.results.len() == JobStatus::MAX_RESULTS {
+            return Ok(Some(status));
+        }
+
+        sleep(wait.saturating_sub(started_at.elapsed()).min(INTERVAL)).await;
+        if started_at.elapsed() >= wait {
+            return Ok(Some(status));
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! A pass that loses its lease on the destination. `tests/store` has jobs on two hosts.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::SeqCst;
+
+use pumphouse_contract::dead_letters::DeadLetterResult::{
+    Discarded, Failed, Handled, NotRemoved, Published,
+};
+use pumphouse_contract::dead_letters::EntryState::{Resolved, Waiting};
+use pumphouse_contract::dead_letters::{DeadLetterResult, EntryState, Operation, Redrive, Via};
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::{
+    Change, CommitResult, Key, KeyLease, LeaseResult, State, StoreResult,
+};
+
+use crate::host::{Host, job};
+use crate::redrive;
+
+/// The real store, whose leases are lost after a number of commits.
+pub(crate) struct ExpiringState {
+    inner: Arc<dyn State>,
+    commits_left: AtomicUsize,
+}
+
+impl ExpiringState {
+    pub(crate) fn new(inner: Arc<dyn State>) -> Self {
+        Self { inner, commits_left: usize::MAX.into() }
+    }
+}
+
+impl State for ExpiringState {
+    fn lease<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LeaseResult> {
+        self.inner.lease(key)
+    }
+
+    fn commit<'a>(&'a self, lease: &'a KeyLease, change: Change) -> StoreResult<'a, CommitResult> {
+        match self.commits_left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)) {
+            Ok(_) => self.inner.commit(lease, change),
+            Err(_) => Box::pin(async { Ok(CommitResult::LeaseLost) }),
+        }
+    }
+
+    fn unfinished_calls<'a>(&'a self, key: &'a Key) -> StoreResult<'a, u32> {
+        self.inner.unfinished_calls(key)
+    }
+
+    fn check(&self) -> StoreResult<'_, ()> {
+        self.inner.check()
+    }
+
+    fn has_failed(&self) -> bool {
+        self.inner.has_failed()
+    }
+
+    fn flush(&self) -> BoxFuture<'_, ()> {
+        self.inner.flush()
+    }
+}
+
+/// The dead letter's state in the index, the number of calls and publishes, the depth of the
+/// destination, and the job's result.
+type Effects = (Option<EntryState>, u64, u64, Option<DeadLetterResult>);
+
+/// Runs a job for one dead letter repeatedly, and takes its lease one step later each time.
+/// Returns the different effects.
+async fn effects_of_losing_the_lease(operation: Operation) -> Vec<Effects> {
+    let mut effects = Vec::new();
+    for commits in 0.. {
+        let host = Host::start().await;
+        host.reject_elsewhere(None, "a").await;
+        host.state.commits_left.store(commits, SeqCst);
+
+        let status = host.run(job(operation.clone(), &[])).await;
+        if status.is_success() {
+            break;
+        }
+        assert!(status.errors[0].starts_with("dead: the job lost its lease"), "{status:?}");
+
+        let state = host.index.page(None, 1).await.unwrap().pop().map(|entry| entry.state);
+        let redrives = host.handler.calls().len() as u64 + host.depth("work");
+        effects.push((
+            state,
+            redrives,
+            host.depth("dead"),
+            status.results.first().map(|it| it.result),
+        ));
+    }
+
+    effects.dedup();
+    effects
+}
+
+#[tokio::test]
+async fn a_pass_that_has_lost_its_lease_takes_no_further_step() {
+    let publish = Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() });
+
+    for (operation, redrives, success) in
+        [(redrive(), 1, Handled), (publish, 1, Published), (Operation::Discard, 0, Discarded)]
+    {
+        let expected = [
+            (None, 0, 1, None),
+            (Some(Waiting), 0, 1, Some(Failed)),
+            (Some(Waiting), redrives, 1, Some(NotRemoved)),
+            (Some(Resolved), redrives, 1, Some(NotRemoved)),
+            (Some(Resolved), redrives, 0, Some(success)),
+            (None, redrives, 0, Some(success)),
+        ];
+        assert_eq!(effects_of_losing_the_lease(operation).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_job_for_one_dead_letter_does_not_forget_the_leases_of_a_dead_host() {
+    let host = Host::start().await;
+    let entry = host.reject(None, "a").await;
+    let mark_as_leased = async || host.index.set_leased("dead".into(), true).await.unwrap();
+    mark_as_leased().await;
+
+    host.results(job(redrive(), &[&entry])).await;
+    assert!(mark_as_leased().await);
+
+    host.results(job(redrive(), &[])).await;
+    assert!(!mark_as_leased().await);
+}

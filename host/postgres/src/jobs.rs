@@ -1,0 +1,142 @@
+//! The progress and the results of dead-letter jobs.
+
+use pumphouse_contract::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
+use pumphouse_contract::store::{HOST_TIMEOUT, StateError, StoreResult};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::database::{Database, Result};
+
+/// Returns no row for a job that has ended, so a delayed save can't undo the last one.
+const SAVE: &str = "
+    WITH results AS (
+        INSERT INTO pumphouse.job_results
+        SELECT $1, $4 - cardinality($5) + number, report
+        FROM unnest($5) WITH ORDINALITY AS new (report, number)
+        ON CONFLICT DO NOTHING
+    )
+    INSERT INTO pumphouse.jobs VALUES ($1, $2, $3, now())
+    ON CONFLICT (id) DO UPDATE SET status = $2, has_ended = $3, saved_at = now()
+    WHERE NOT jobs.has_ended
+    RETURNING polled_at > now() - interval '1 second' AS has_waiter, is_cancelled";
+
+const POLL: &str = "
+    UPDATE pumphouse.jobs
+    SET polled_at = now(),
+        is_cancelled = is_cancelled OR saved_at < now() - make_interval(secs => $4)
+    WHERE id = $1 AND saved_at > now() - interval '1 hour'
+    RETURNING status,
+        NOT has_ended AND saved_at < now() - make_interval(secs => $4) AS is_host_lost,
+        ARRAY(
+            SELECT report FROM pumphouse.job_results
+            WHERE job = $1 AND number > $2 ORDER BY number LIMIT $3
+        ) AS reports";
+
+const CANCEL: &str = "
+    UPDATE pumphouse.jobs SET is_cancelled = true
+    WHERE id = $1 AND saved_at > now() - interval '1 hour'
+    RETURNING true";
+
+/// Deletes at most `$1` results of old jobs, and returns their number. Also deletes the old jobs
+/// that had no results left.
+pub(crate) const PURGE: &str = "
+    WITH old AS (
+        SELECT id FROM pumphouse.jobs WHERE saved_at < now() - interval '1 hour'
+        FOR UPDATE SKIP LOCKED
+    ), results AS (
+        DELETE FROM pumphouse.job_results WHERE ctid = ANY (ARRAY(
+            SELECT ctid FROM pumphouse.job_results WHERE job = ANY (ARRAY(TABLE old)) LIMIT $1
+        ))
+        RETURNING 1
+    ), jobs AS (
+        DELETE FROM pumphouse.jobs WHERE id IN (TABLE old)
+        AND NOT EXISTS (SELECT FROM pumphouse.job_results WHERE job = id)
+    )
+    SELECT count(*) AS deleted FROM results";
+
+pub(crate) struct PostgresJobs {
+    database: Database,
+}
+
+impl PostgresJobs {
+    pub(crate) fn new(database: Database) -> Self {
+        Self { database }
+    }
+
+    fn read_job(&self, row: &Row, skip: usize) -> Result<SavedJob> {
+        let is_host_lost: bool = self.database.get(row, "is_host_lost")?;
+        let saved: Vec<u8> = self.database.get(row, "status")?;
+        let saved: JobStatus = serde_json::from_slice(&saved).map_err(|it| self.invalid(&it))?;
+
+        let mut results = Vec::new();
+        for report in self.database.get::<Vec<Vec<u8>>>(row, "reports")? {
+            results.push(serde_json::from_slice(&report).map_err(|it| self.invalid(&it))?);
+        }
+
+        let next = skip + results.len();
+        let done = (saved.done || is_host_lost) && next >= saved.next;
+        Ok(SavedJob { status: JobStatus { done, results, next, ..saved }, is_host_lost })
+    }
+
+    /// Omits the error's text, which may quote a result.
+    fn invalid(&self, error: &serde_json::Error) -> StateError {
+        self.database.failure(format!("a job has invalid JSON at column {}", error.column()))
+    }
+}
+
+impl Jobs for PostgresJobs {
+    fn save<'a>(&'a self, status: &'a JobStatus) -> StoreResult<'a, JobSignals> {
+        Box::pin(async move {
+            let progress = JobStatus { results: Vec::new(), ..status.clone() };
+            let progress = serde_json::to_vec(&progress).map_err(|it| self.invalid(&it))?;
+            let mut reports = Vec::new();
+            for report in &status.results {
+                reports.push(serde_json::to_vec(report).map_err(|it| self.invalid(&it))?);
+            }
+
+            let (id, next) = (status.id.as_bytes(), to_bigint(status.next));
+            let parameters = [
+                (&id as _, Type::BYTEA),
+                (&progress as _, Type::BYTEA),
+                (&status.done as _, Type::BOOL),
+                (&next as _, Type::INT8),
+                (&reports as _, Type::BYTEA_ARRAY),
+            ];
+
+            let Some(row) = self.database.query(SAVE, &parameters).await?.pop() else {
+                return Ok(JobSignals::default());
+            };
+            Ok(JobSignals {
+                has_waiter: self.database.get(&row, "has_waiter")?,
+                is_cancelled: self.database.get(&row, "is_cancelled")?,
+            })
+        })
+    }
+
+    fn poll<'a>(&'a self, job: &'a str, skip: usize) -> StoreResult<'a, Option<SavedJob>> {
+        Box::pin(async move {
+            let (id, seconds) = (job.as_bytes(), HOST_TIMEOUT.as_secs_f64());
+            let (after, limit) = (to_bigint(skip), to_bigint(JobStatus::MAX_RESULTS));
+            let parameters = [
+                (&id as _, Type::BYTEA),
+                (&after as _, Type::INT8),
+                (&limit as _, Type::INT8),
+                (&seconds as _, Type::FLOAT8),
+            ];
+
+            let row = self.database.query(POLL, &parameters).await?.pop();
+            row.map(|row| self.read_job(&row, skip)).transpose()
+        })
+    }
+
+    fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool> {
+        Box::pin(async move {
+            let rows = self.database.query(CANCEL, &[(&job.as_bytes(), Type::BYTEA)]).await?;
+            Ok(!rows.is_empty())
+        })
+    }
+}
+
+fn to_bigint(number: usize) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
+}
