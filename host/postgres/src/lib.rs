@@ -19,6 +19,7 @@ mod batch;
 mod cluster;
 mod connect;
 mod database;
+mod jobs;
 mod purge;
 mod schema;
 mod state;
@@ -32,6 +33,7 @@ use pumphouse_contract::store::Store;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
+use crate::jobs::PostgresJobs;
 use crate::state::PostgresState;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
@@ -40,6 +42,7 @@ const KEY_CONNECTIONS: usize = 4;
 const SUSPECT_CONNECTIONS: usize = 1;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;
+const JOB_CONNECTIONS: usize = 2;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -82,7 +85,8 @@ pub async fn open(
     tokio::spawn(purge::run(Arc::downgrade(&database)));
     // A failed heartbeat stops the subscriptions that deduplicate before they receive more.
     let for_cluster = pool(CLUSTER_CONNECTIONS).reporting_to(&database);
-    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster)));
+    let jobs = PostgresJobs::new(pool(JOB_CONNECTIONS));
+    let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs));
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
         dead_letters: Arc::new(
