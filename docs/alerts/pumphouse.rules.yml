@@ -102,6 +102,15 @@ groups:
           summary: "{{ $labels.subscription }} can't reach its broker"
           description: "The host keeps trying. `pumphouse status` shows the error."
 
+      - alert: PumphouseSharedStoreUnavailable
+        expr: min(pumphouse_shared_store_available) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A host can't use the database in host.store"
+          description: "Subscriptions that deduplicate wait, and new hosts don't become ready. `pumphouse status` on that host shows the error."
+
       - alert: PumphouseSubscriptionPaused
         expr: max by (subscription) (pumphouse_subscription_paused) == 1
         for: 1h

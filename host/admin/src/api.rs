@@ -18,6 +18,8 @@ use tokio::sync::watch;
 use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
+use crate::hosts::Hosts;
+
 const PROBLEM_JSON: &str = "application/problem+json";
 const DEFAULT_PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 1_000;
@@ -54,6 +56,8 @@ pub struct AdminPorts {
     pub tenants: Arc<dyn Tenants>,
     /// The current limits and grants of tenants and handlers.
     pub limits: Arc<dyn EffectiveLimits>,
+    /// The hosts that share the store. `None` for a single host.
+    pub hosts: Option<Arc<dyn Hosts>>,
     /// The metrics.
     pub metrics: Metrics,
     /// The queues of the embedded broker, if there is one.

@@ -6,7 +6,6 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use pumphouse_contract::activity::RecentError;
 use pumphouse_contract::ports::{EffectiveConcurrency, HandlerStatus, SubscriptionStatus};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -14,6 +13,9 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, Readiness, json_response};
+use crate::hosts::{Host, Reports};
+use crate::last_error::{self, LastError};
+use crate::totals;
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -50,32 +52,39 @@ pub(crate) async fn readiness(State(ports): State<AdminPorts>) -> Response {
 #[derive(Serialize, ToSchema)]
 struct Status {
     version: &'static str,
-    /// Why the configuration file isn't in use.
+    /// Why this host's configuration file isn't in use.
     configuration_problem: Option<String>,
     subscriptions: Vec<Subscription>,
     handlers: Vec<Handler>,
     unread_queues: Vec<Value>,
+    /// The hosts that share the store. Missing for a single host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hosts: Option<Vec<Host>>,
+    /// Why the shared store can't be used. The status then shows only this host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    store_problem: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
-struct Subscription {
-    name: String,
+pub(crate) struct Subscription {
+    pub(crate) name: String,
     /// Whether it is running, paused or held, and has no problem.
-    healthy: bool,
-    condition: &'static str,
-    problem: Option<String>,
-    handled: u64,
-    deferred: u64,
-    failed: u64,
-    rejected: u64,
-    waiting: Option<u64>,
-    in_flight: usize,
-    /// How many calls can run concurrently. Null after a reload has removed the subscription.
-    concurrency: Option<usize>,
+    pub(crate) healthy: bool,
+    pub(crate) condition: String,
+    pub(crate) problem: Option<String>,
+    pub(crate) handled: u64,
+    pub(crate) deferred: u64,
+    pub(crate) failed: u64,
+    pub(crate) rejected: u64,
+    pub(crate) waiting: Option<u64>,
+    pub(crate) in_flight: usize,
+    /// How many calls can run concurrently on this host. Null if its configuration doesn't have the
+    /// subscription.
+    pub(crate) concurrency: Option<usize>,
     /// The key of the limit that is lower than the subscription's own `concurrency`.
-    concurrency_limited_by: Option<String>,
-    oldest_in_progress_seconds: Option<f64>,
-    handler: String,
+    pub(crate) concurrency_limited_by: Option<String>,
+    pub(crate) oldest_in_progress_seconds: Option<f64>,
+    pub(crate) handler: String,
 }
 
 impl Subscription {
@@ -95,7 +104,7 @@ impl Subscription {
                 .get(&status.name)
                 .map(|all| all.saturating_sub(status.in_flight as u64)),
             name: status.name,
-            condition: status.condition.label(),
+            condition: status.condition.label().to_owned(),
             problem: status.problem,
             in_flight: status.in_flight,
             concurrency: concurrency.map(|it| it.max_calls),
@@ -108,15 +117,15 @@ impl Subscription {
 
 #[derive(Serialize, ToSchema)]
 #[schema(as = HandlerStatus)]
-struct Handler {
-    name: String,
-    last_error: Option<Value>,
+pub(crate) struct Handler {
+    pub(crate) name: String,
+    pub(crate) last_error: Option<LastError>,
     digest: String,
     /// The digest of the next version.
     #[serde(skip_serializing_if = "Option::is_none")]
     compiling: Option<String>,
     component: String,
-    problem: Option<String>,
+    pub(crate) problem: Option<String>,
 }
 
 impl From<HandlerStatus> for Handler {
@@ -132,31 +141,34 @@ pub(crate) struct StatusQuery {
     /// Whether to ask the brokers how many messages wait. That takes time, and SQS charges for it.
     #[serde(default)]
     waiting: bool,
+    /// Whether to show only this host, even if it shares a store.
+    #[serde(default)]
+    local: bool,
 }
 
 /// Returns the state of subscriptions and handlers
+///
+/// With a shared store, the counts are totals of all living hosts.
 #[utoipa::path(get, path = "/status", params(StatusQuery),
     responses((status = OK, description = "The status", body = Status), Problem))]
 pub(crate) async fn status(
     State(ports): State<AdminPorts>,
     query: Result<Query<StatusQuery>, QueryRejection>,
 ) -> ApiResult {
-    let depths = if query?.waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
+    let Query(StatusQuery { waiting, local }) = query?;
+    let depths = if waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
     let subscriptions = ports.subscriptions.list();
     let concurrency = ports.limits.concurrency();
-    let mut errors = BTreeMap::<&str, Vec<_>>::new();
-    for status in &subscriptions {
-        errors.entry(&status.handler).or_default().extend(&status.activity.last_error);
-    }
 
+    let mut last_errors = last_error::by_handler(&subscriptions);
     let handlers = ports.handlers.list().into_iter().map(|status| {
-        let last_error = errors.get(&*status.name).and_then(|errors| last_error(errors));
+        let last_error = last_errors.remove(&status.name);
         Handler { last_error, ..status.into() }
     });
     let unread_queues = ports.subscriptions.unread_queues().into_iter().map(|queue| {
         json!({ "name": queue.name, "waiting": queue.messages, "is_destination": queue.is_destination })
     });
-    let status = Status {
+    let mut status = Status {
         version: ports.version,
         configuration_problem: ports.subscriptions.rejected_configuration(),
         handlers: handlers.collect(),
@@ -165,16 +177,20 @@ pub(crate) async fn status(
             .map(|status| Subscription::new(status, &depths, &concurrency))
             .collect(),
         unread_queues: unread_queues.collect(),
+        hosts: None,
+        store_problem: None,
     };
-    Ok(json_response(StatusCode::OK, status))
-}
 
-/// Combines the last errors of a handler's subscriptions.
-fn last_error(errors: &[&RecentError]) -> Option<Value> {
-    let RecentError { kind, detail, at, .. } = errors.iter().max_by_key(|error| error.at)?;
-    let same = errors.iter().filter(|error| error.detail == *detail);
-    let times: u64 = same.map(|error| error.times).sum();
-    Some(json!({ "fault": kind.label(), "detail": detail, "times": times, "at": at.rfc3339() }))
+    if let Some(hosts) = &ports.hosts {
+        let reports = Reports::collect(&**hosts, local).await;
+        let living = reports.living();
+
+        status.subscriptions = totals::subscriptions(&living, &depths, &concurrency);
+        status.handlers.iter_mut().for_each(|handler| totals::complete_handler(handler, &living));
+        status.hosts = Some(reports.hosts());
+        status.store_problem = reports.store_problem;
+    }
+    Ok(json_response(StatusCode::OK, status))
 }
 
 /// Pauses a subscription on all hosts, also across restarts
@@ -221,7 +237,7 @@ async fn set_paused(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Returns metrics for Prometheus
+/// Returns this host's metrics for Prometheus
 #[utoipa::path(get, path = "/metrics", security(()),
     responses((status = OK, description = "The metrics", body = String, content_type = OPEN_METRICS)))]
 pub(crate) async fn metrics(State(ports): State<AdminPorts>) -> Response {

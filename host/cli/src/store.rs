@@ -1,8 +1,15 @@
 //! Opens the store that several hosts share.
 
 use anyhow::Result;
-use pumphouse_config::Secret;
+use pumphouse_config::{CheckStoreUrl, Secret};
 use pumphouse_runtime::Store;
+
+/// Checks the URL in `host.store`.
+#[cfg(feature = "postgres")]
+pub(crate) const CHECK_URL: Option<CheckStoreUrl> = Some(pumphouse_postgres::check_url);
+
+#[cfg(not(feature = "postgres"))]
+pub(crate) const CHECK_URL: Option<CheckStoreUrl> = None;
 
 /// Connects to the database at `host.store`. If it is away, the store's requests fail until it
 /// returns.

@@ -31,7 +31,7 @@ mod sections;
 pub use analysis::changes::{Changes, Delta};
 pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
-pub use load::{Loaded, check, load, parse};
+pub use load::{CheckStoreUrl, Loaded, check, load, parse};
 pub use pumphouse_reader::units::{format_duration, format_size, parse_duration, parse_size};
 pub use pumphouse_reader::{Code, Diagnostic, Diagnostics, Secret, SecretError, Setting};
 pub use pumphouse_transport::{ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transports};

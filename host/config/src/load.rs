@@ -10,11 +10,14 @@ use pumphouse_reader::SecretError;
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
 use pumphouse_transport::Transports;
 
-use crate::analysis::{findings, rules, sharing};
+use crate::analysis::{findings, rules, shared_store, sharing};
 use crate::sections::root::Config;
 use crate::sections::tenant::{Grants, HandlerConfig};
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
+
+/// Says why the URL in `host.store` is invalid, without quoting it. Must not connect.
+pub type CheckStoreUrl = fn(&str) -> Result<(), &'static str>;
 
 /// A valid configuration with its warnings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,18 +39,20 @@ pub fn load(path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics>
 
 /// Does the same as [`load`], and also checks each handler's component and secrets.
 /// `check_component` returns the keys of the grants that the component uses, or why the host can't
-/// run it.
+/// run it. `check_store_url` is `None` if the program can't share a store.
 ///
 /// # Errors
 /// Those of [`load`], and also missing or unusable components.
 pub fn check(
     path: &Path,
     transports: &Transports,
+    check_store_url: Option<CheckStoreUrl>,
     check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
 ) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, transports, |config, report| {
         report.check_files();
         check_admin_token(config, report);
+        check_store(config, check_store_url, report);
         for handler in config.handlers.values() {
             let key = handler.key_path("component");
             check_secrets(handler, report);
@@ -83,6 +88,26 @@ fn check_admin_token(config: &Config, report: &Report<'_>) {
         && let Err(error @ SecretError::Token(_)) = token.resolve_token()
     {
         report.error("host.admin.token", Problem::wrong_value(error.to_string()));
+    }
+}
+
+/// A URL that can't be read may exist on the host's machine, so that is only a warning.
+fn check_store(config: &Config, check_url: Option<CheckStoreUrl>, report: &Report<'_>) {
+    const KEY: &str = "host.store";
+
+    let Some(secret) = &config.host.store else { return };
+    let Some(check_url) = check_url else {
+        let message = "this program was built without the feature `postgres`";
+        return report.error(KEY, Problem::new(Code::Unsupported, message));
+    };
+
+    match secret.resolve().map(|url| check_url(&url)) {
+        Ok(Ok(())) => {}
+        Ok(Err(message)) => report.error(KEY, Problem::wrong_value(message)),
+        Err(error) => {
+            let message = format!("{error}; the host can't start without it");
+            report.warn(KEY, Problem::new(Code::Grant, message));
+        }
     }
 }
 
@@ -124,6 +149,7 @@ fn parse_and_check(
     config.find_readers_of_dead_letters();
     rules::review_by_brokers(&mut config, &report);
     rules::check(&config, &report);
+    shared_store::check(&config, &report);
     findings::check(&config, &report);
     config.handlers.values().for_each(|handler| handler.warn_about_private_hosts(&report));
     check_files(&config, &report);

@@ -33,6 +33,7 @@ use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
 use crate::state::PostgresState;
+pub use crate::url::check_url;
 
 /// One each for leases, commits and heartbeats, and one for everything else.
 const MAX_CONNECTIONS: usize = 4;

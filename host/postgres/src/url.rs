@@ -16,6 +16,14 @@ const INVALID: &str = "invalid URL; expected postgres://USER:PASSWORD@HOST:PORT/
 const UNSAFE_SSL_MODE: &str = "unsupported sslmode; use `verify-full` for TLS with a verified \
     certificate, or `disable` for none";
 
+/// Checks the form of a URL, without connecting or reading a file.
+///
+/// # Errors
+/// What is wrong with the URL. The text never contains a part of it.
+pub fn check_url(text: &str) -> Result<(), &'static str> {
+    Url::parse(text).map(drop)
+}
+
 /// Where and how to connect.
 pub(crate) struct Url {
     pub(crate) config: Config,

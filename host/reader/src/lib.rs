@@ -18,6 +18,7 @@
 //! ```
 
 mod diagnostics;
+mod digest;
 pub mod parser;
 mod secret;
 mod table;

@@ -9,6 +9,7 @@ use toml_span::Value;
 
 use super::parser::{self, Parser, wrong_type};
 use crate::diagnostics::{Code, KeySpan, Problem, Report, is_bare_key, join, list_names, nearest};
+use crate::digest;
 
 /// Maximum length of a tenant's, handler's or subscription's name.
 const MAX_NAME_LEN: usize = 64;
@@ -179,6 +180,13 @@ impl<'a> Table<'a> {
     /// The keys that the file sets.
     pub fn keys(&self) -> impl Iterator<Item = &'a str> {
         self.value.and_then(Value::as_table).into_iter().flatten().map(|(key, _)| &*key.name)
+    }
+
+    /// A digest of the table's keys and values, without one key. Comments, spaces and the order of
+    /// keys don't change it.
+    pub fn digest_without(&self, key: &str) -> String {
+        let table = self.value.and_then(Value::as_table);
+        table.map(|table| digest::of_table(table, key)).unwrap_or_default()
     }
 
     /// The directory of the configuration file.

@@ -26,6 +26,8 @@ pub(crate) struct Services {
     pub(crate) sandbox: Sandbox,
     pub(crate) store: Store,
     pub(crate) membership: Arc<Membership>,
+    /// The name under which the status lists this host.
+    pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,

@@ -15,6 +15,7 @@ use crate::active::Services;
 use crate::error::{Error, Result};
 use crate::readiness;
 use crate::registry::Registry;
+use crate::report;
 use crate::token::AdminToken;
 
 /// The admin API's port and token, before it answers requests.
@@ -53,6 +54,7 @@ impl AdminListener {
             handlers: Arc::new(services.sandbox.clone()),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
+            hosts: report::hosts(&services, &registry),
             metrics: metrics_encoder(&services, &registry),
             queues: Some(registry),
             version: env!("CARGO_PKG_VERSION"),
@@ -71,6 +73,7 @@ fn metrics_encoder(
 ) -> Arc<dyn Fn() -> String + Send + Sync> {
     let (metrics, registry, sandbox) =
         (services.metrics.clone(), registry.clone(), services.sandbox.clone());
+    let membership = services.store.cluster.is_some().then(|| services.membership.clone());
     let scraping = Mutex::new(());
     Arc::new(move || {
         // Usage that is applied after a newer snapshot would look like a reset, and be counted
@@ -91,6 +94,7 @@ fn metrics_encoder(
             tenants: Tenants::list(&sandbox),
             unread_queues: registry.unread_queues(),
             is_config_rejected: registry.rejected_configuration().is_some(),
+            shared_store: membership.as_ref().map(|it| it.status()),
         })
     })
 }

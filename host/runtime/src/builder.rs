@@ -22,6 +22,7 @@ use crate::lock::StateLock;
 use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
+use crate::report;
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
 #[must_use = "call `start` to run the host"]
@@ -138,6 +139,7 @@ impl Builder {
             sandbox,
             store,
             membership,
+            host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
             tail: Arc::default(),
             customize: self.customize,

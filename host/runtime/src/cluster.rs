@@ -9,12 +9,14 @@ use std::time::Duration;
 use futures_util::future::{join as join_both, join_all};
 use parking_lot::Mutex;
 use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
+use pumphouse_telemetry::SharedStoreStatus;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::active::Services;
 use crate::registry::Registry;
+use crate::report::own_report;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the writes of handlers that ask for holds all the time.
@@ -43,6 +45,18 @@ struct Contact {
 impl Membership {
     pub(crate) fn living_hosts(&self) -> Arc<AtomicU32> {
         self.living_hosts.clone()
+    }
+
+    /// Why the last exchange with the store failed, if it did.
+    pub(crate) fn store_error(&self) -> Option<StateError> {
+        self.contact.lock().error.clone()
+    }
+
+    pub(crate) fn status(&self) -> SharedStoreStatus {
+        SharedStoreStatus {
+            is_available: self.store_error().is_none(),
+            living_hosts: self.living_hosts.load(Ordering::Relaxed).max(1),
+        }
     }
 
     /// The store's error, if this host has never learned which subscriptions are paused.
@@ -116,8 +130,8 @@ pub(crate) async fn run(services: Services, registry: Arc<Registry>, stop: Cance
 /// Two requests, because a store that is full or read-only can still report the pauses.
 async fn exchange(cluster: &dyn Cluster, services: &Services, registry: &Registry) {
     let membership = &services.membership;
-    let (hosts, pauses) =
-        join_both(cluster.heartbeat(String::new()), services.store.pauses.list()).await;
+    let report = own_report(services, registry).encode();
+    let (hosts, pauses) = join_both(cluster.heartbeat(report), services.store.pauses.list()).await;
 
     let hosts = hosts.map(|hosts| membership.set_living_hosts(hosts));
     let pauses = pauses.map(|pauses| registry.apply_pauses(&pauses));

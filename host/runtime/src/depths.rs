@@ -76,13 +76,10 @@ async fn watch(
 
 /// The number of messages in each subscription's source, if its broker reports it.
 pub(crate) async fn of_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
-    let embedded = active.connections.embedded_depths();
-    let (mut depths, mut requests) = (BTreeMap::new(), Vec::new());
+    let (mut depths, mut requests) = (of_embedded_sources(active), Vec::new());
     for subscription in &active.config.subscriptions {
         let (name, source) = (subscription.name.clone(), &subscription.source);
-        if source.endpoint.connection.is_embedded() {
-            depths.extend(embedded.get(&source.endpoint.name).map(|depth| (name, *depth)));
-        } else if source.endpoint.transport().reports_depth {
+        if !source.endpoint.connection.is_embedded() && source.endpoint.transport().reports_depth {
             requests.push(async { Some((name, active.connections.depth(source).await?)) });
         }
     }
@@ -91,6 +88,16 @@ pub(crate) async fn of_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
     let answers: Vec<_> = answers.take_until(sleep(STATUS_TIMEOUT)).collect().await;
     depths.extend(answers.into_iter().flatten());
     depths
+}
+
+/// The number of messages in each embedded source, by subscription.
+pub(crate) fn of_embedded_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
+    let depths = active.connections.embedded_depths();
+    let subscriptions = active.config.subscriptions.iter();
+    subscriptions
+        .filter(|it| it.source.endpoint.connection.is_embedded())
+        .filter_map(|it| Some((it.name.clone(), *depths.get(&it.source.endpoint.name)?)))
+        .collect()
 }
 
 pub(crate) fn unread_queues(active: &ActiveConfig) -> Vec<UnreadQueue> {

@@ -42,6 +42,7 @@ mod private;
 mod readiness;
 mod registry;
 mod reload;
+mod report;
 mod rotation;
 mod starter;
 mod subscription;

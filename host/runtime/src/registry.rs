@@ -27,6 +27,8 @@ pub(crate) struct Registry {
     /// Subscriptions that a reload has replaced or removed, until they have settled their messages.
     retired: Arc<Mutex<Vec<Arc<SubscriptionState>>>>,
     active: Mutex<Arc<ActiveConfig>>,
+    /// The digest of the last file that was accepted, even if it changed nothing.
+    config_digest: Mutex<String>,
     /// Why the last reload failed.
     reload_error: Mutex<Option<String>>,
     stored_pauses: Arc<dyn Pauses>,
@@ -44,6 +46,7 @@ impl Registry {
         Self {
             subscriptions: Mutex::default(),
             retired: Arc::default(),
+            config_digest: Mutex::new(active.config.digest.clone()),
             active: Mutex::new(active),
             reload_error: Mutex::default(),
             stored_pauses,
@@ -57,7 +60,16 @@ impl Registry {
     }
 
     pub(crate) fn set_active(&self, active: Arc<ActiveConfig>) {
+        self.set_config_digest(active.config.digest.clone());
         *self.active.lock() = active;
+    }
+
+    pub(crate) fn config_digest(&self) -> String {
+        self.config_digest.lock().clone()
+    }
+
+    pub(crate) fn set_config_digest(&self, digest: String) {
+        *self.config_digest.lock() = digest;
     }
 
     /// Starts these subscriptions. Each replaces the one with its name.

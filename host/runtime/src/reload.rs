@@ -25,6 +25,7 @@ pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry
     }
     let changes = Config::changes(&old.config, &loaded.config);
     if changes.is_empty() {
+        registry.set_config_digest(loaded.config.digest);
         tracing::info!("configuration unchanged");
         return Ok(());
     }

@@ -30,4 +30,4 @@ mod metrics;
 pub use logs::{
     Escaped, LogError, LogFormat, LogSettings, MAX_LINE_BYTES, init_command_logs, init_logs,
 };
-pub use metrics::{HostStatus, Metrics, Subscription};
+pub use metrics::{HostStatus, Metrics, SharedStoreStatus, Subscription};

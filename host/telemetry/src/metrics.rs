@@ -26,7 +26,7 @@ use scrape::Scrape;
 use series::Families;
 
 pub use events::Subscription;
-pub use sampled::HostStatus;
+pub use sampled::{HostStatus, SharedStoreStatus};
 
 /// The label `destination` for the broker's own dead-letter policy.
 const NATIVE: &str = "native";

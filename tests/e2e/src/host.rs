@@ -155,10 +155,12 @@ impl Host {
         assert_eq!(ready, Some(true), "the host did not come up; its log ends:\n{}", self.tail());
     }
 
-    /// The response of `/status`, or `Null` if nothing answers.
+    /// The status of this host alone, or `Null` if nothing answers.
     #[must_use]
     pub fn status(&self) -> Value {
-        get(&format!("{}/status", self.base)).map(|response| response.json()).unwrap_or_default()
+        get(&format!("{}/status?local=true", self.base))
+            .map(|response| response.json())
+            .unwrap_or_default()
     }
 
     /// One entry of a list in the status, for example of `subscriptions` or `handlers`.

@@ -1,7 +1,8 @@
 //! Tests the admin listener over real sockets.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
+mod hosts;
 mod server;
 mod tenants;
 
@@ -11,7 +12,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_admin::{AdminPorts, Metrics, Readiness, serve};
+use pumphouse_admin::{AdminPorts, Hosts, Metrics, Readiness, serve};
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
@@ -189,14 +190,14 @@ impl Admin {
     }
 
     async fn with_tenants(tenants: usize) -> Self {
-        Self::serve(tenants, Arc::new(String::new)).await
+        Self::serve(tenants, Arc::new(String::new), None).await
     }
 
     async fn with_metrics(metrics: Metrics) -> Self {
-        Self::serve(0, metrics).await
+        Self::serve(0, metrics, None).await
     }
 
-    async fn serve(tenants: usize, metrics: Metrics) -> Self {
+    async fn serve(tenants: usize, metrics: Metrics, hosts: Option<Arc<dyn Hosts>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let host = Arc::new(FakeHost { tenants, ..FakeHost::default() });
@@ -206,6 +207,7 @@ impl Admin {
             handlers: host.clone(),
             tenants: host.clone(),
             limits: host.clone(),
+            hosts,
             metrics,
             queues: None,
             readiness: Arc::new({

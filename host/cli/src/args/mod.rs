@@ -28,9 +28,9 @@ pub(crate) enum Command {
     Publish(Publish),
     /// Show messages in a queue of the embedded broker, without receiving them
     Peek(Peek),
-    /// Show the state of a running host's subscriptions and handlers
+    /// Show the state of subscriptions and handlers, on all hosts that share a store
     Status(Status),
-    /// Show the deliveries of a running host as they happen
+    /// Show the deliveries of one host as they happen
     Tail(Tail),
     /// Show rejected messages by cause, and redrive or discard them
     DeadLetters(Box<dead_letters::DeadLetters>),
@@ -38,7 +38,7 @@ pub(crate) enum Command {
     Pause(Pause),
     /// Receive the messages of a paused subscription again
     Resume(Pause),
-    /// Show what the tenants of a running host use
+    /// Show what the tenants use on one host
     Tenants(Tenants),
     /// Create a handler project
     New(New),
@@ -234,7 +234,7 @@ pub(crate) struct Pause {
 pub(crate) struct Status {
     #[command(flatten)]
     pub(crate) host: HostOptions,
-    /// Only check whether the host, its configuration and all subscriptions work; if not, say why
+    /// Only check whether this host, its configuration and its subscriptions work; if not, say why
     /// and exit with 1
     #[arg(long)]
     pub(crate) ready: bool,

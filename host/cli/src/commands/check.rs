@@ -6,13 +6,14 @@ use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Li
 use serde_json::{Value, json};
 
 use crate::args::Check;
+use crate::commands::hosts::LIMITS_NOTE;
 use crate::commands::render::count;
 use crate::exit::{Exit, print};
-use crate::{host, transports};
+use crate::{host, store, transports};
 
 pub(crate) fn check(arguments: &Check) -> Result<Exit> {
-    let transports = transports::all();
-    let result = pumphouse_config::check(arguments.config.path(), &transports, |handler| {
+    let (path, transports) = (arguments.config.path(), transports::all());
+    let result = pumphouse_config::check(path, &transports, store::CHECK_URL, |handler| {
         if handler.grants.aws_role.is_some() && transports::sts().is_none() {
             return Err(pumphouse_sandbox::NO_STS.to_owned());
         }
@@ -49,6 +50,10 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
                 print(format!("  {name:<22}{value}"));
             }
         }
+    }
+
+    if config.as_ref().is_some_and(|config| config.host.store.is_some()) {
+        print(format!("\n{LIMITS_NOTE}\n"));
     }
 
     let errors = findings.errors() as u64;

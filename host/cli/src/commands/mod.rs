@@ -4,6 +4,7 @@ mod build;
 mod check;
 mod client;
 mod dead_letters;
+mod hosts;
 mod invoke;
 mod messages;
 mod new;

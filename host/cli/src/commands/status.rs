@@ -1,11 +1,13 @@
-//! `pumphouse status`: shows the subscriptions and handlers of a running host.
+//! `pumphouse status`: shows the subscriptions and handlers of a running host, or of all hosts
+//! that share its store.
 
 use anyhow::{Result, anyhow};
 use pumphouse_telemetry::Escaped;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::args::Status;
 use crate::commands::client::Client;
+use crate::commands::hosts::{self, LIMITS_NOTE, LOCAL_STATUS};
 use crate::commands::render::{list, short_digest, text};
 use crate::commands::table::Column::{Left, Right};
 use crate::commands::table::{Column, table};
@@ -61,7 +63,7 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        let status = select(client.get("/status")?)?;
+        let status = select(client.get(LOCAL_STATUS)?)?;
         return Ok(show_readiness(&not_ready(&client.readiness()?, &status), arguments.json));
     }
 
@@ -71,24 +73,40 @@ pub(crate) fn status(arguments: &Status) -> Result<Exit> {
         return Ok(Exit::Done);
     }
 
-    if let Some(problem) = response.get("configuration_problem").and_then(Value::as_str) {
+    show(&response);
+    Ok(Exit::Done)
+}
+
+fn show(status: &Value) {
+    // With several hosts, a separate table says which host has which problem.
+    let hosts = list(status, "hosts");
+    let with_problems = hosts.is_empty();
+
+    if let Some(problem) = status.get("store_problem").and_then(Value::as_str) {
+        print(format!("only this host is shown: {}\n", Escaped(problem)));
+    }
+    if let Some(problem) = status.get("configuration_problem").and_then(Value::as_str)
+        && with_problems
+    {
         print(format!(
             "the configuration file has errors, and an earlier one is in use: {problem}\n"
         ));
     }
 
-    print(subscriptions(list(&response, "subscriptions")));
-    let handlers = list(&response, "handlers");
+    print(subscriptions(list(status, "subscriptions"), with_problems));
+    let handlers = list(status, "handlers");
     let mut failed = handlers.to_vec();
     failed.retain(|handler| handler.get("last_error").is_some_and(Value::is_object));
-    let queues = list(&response, "unread_queues");
+    let queues = list(status, "unread_queues");
     for (columns, entries) in [(HANDLERS, handlers), (ERRORS, &failed), (QUEUES, queues)] {
         if !entries.is_empty() {
-            print(format!("\n{}", section(columns, entries)));
+            print(format!("\n{}", section(columns, entries, with_problems)));
         }
     }
 
-    Ok(Exit::Done)
+    if !hosts.is_empty() {
+        print(format!("\n{}\n\n{LIMITS_NOTE}", hosts::describe(hosts)));
+    }
 }
 
 fn find<'a>(status: &'a Value, key: &str, name: &str) -> Option<&'a Value> {
@@ -103,8 +121,23 @@ pub(super) fn find_subscription<'a>(status: &'a Value, name: &str) -> Result<&'a
 /// The part of the status that is about one subscription and its handler.
 fn only_subscription(status: &Value, name: &str) -> Result<Value> {
     let subscription = find_subscription(status, name)?;
-    let handlers = Vec::from_iter(find(status, "handlers", &text(subscription, "handler")));
-    Ok(json!({ "subscriptions": [subscription], "handlers": handlers }))
+    let handler = text(subscription, "handler");
+
+    let mut part = Map::new();
+    part.insert("subscriptions".into(), json!([subscription]));
+    part.insert("handlers".into(), json!(Vec::from_iter(find(status, "handlers", &handler))));
+    if let Some(problem) = status.get("store_problem") {
+        part.insert("store_problem".into(), problem.clone());
+    }
+
+    let mut hosts = list(status, "hosts").to_vec();
+    for problems in hosts.iter_mut().filter_map(|host| host.get_mut("problems")?.as_array_mut()) {
+        problems.retain(|problem| ["", name, &handler].contains(&&*text(problem, "about")));
+    }
+    if !hosts.is_empty() {
+        part.insert("hosts".into(), hosts.into());
+    }
+    Ok(part.into())
 }
 
 /// Everything that a deployment should wait for. That is more than the host's own readiness.
@@ -118,6 +151,9 @@ fn not_ready(readiness: &Value, status: &Value) -> Vec<Value> {
     }
     if let Some(problem) = status.get("configuration_problem").filter(|it| it.is_string()) {
         entries.push(entry("configuration", "rejected", Some(problem)));
+    }
+    if let Some(problem) = status.get("store_problem") {
+        entries.push(entry("shared store", "unavailable", Some(problem)));
     }
 
     for subscription in list(status, "subscriptions") {
@@ -156,9 +192,9 @@ fn show_readiness(not_ready: &[Value], as_json: bool) -> Exit {
     if is_ready { Exit::Done } else { Exit::Failed }
 }
 
-fn subscriptions(entries: &[Value]) -> String {
+fn subscriptions(entries: &[Value], with_problems: bool) -> String {
     let is_unknown = entries.iter().any(|entry| text(entry, "waiting").is_empty());
-    let mut table = section(SUBSCRIPTIONS, entries);
+    let mut table = section(SUBSCRIPTIONS, entries, with_problems);
 
     let notes: Vec<_> = entries.iter().filter_map(concurrency_note).collect();
     if !notes.is_empty() {
@@ -174,8 +210,9 @@ fn concurrency_note(subscription: &Value) -> Option<String> {
     (!key.is_empty()).then(|| format!("{key} limits the concurrency of {name} to {calls}"))
 }
 
-fn section(columns: &[(Column, &str)], entries: &[Value]) -> String {
-    let (columns, paths): (Vec<Column>, Vec<&str>) = columns.iter().copied().unzip();
+fn section(columns: &[(Column, &str)], entries: &[Value], with_problems: bool) -> String {
+    let columns = columns.iter().filter(|(_, path)| with_problems || *path != "problem");
+    let (columns, paths): (Vec<Column>, Vec<&str>) = columns.copied().unzip();
     let rows = entries.iter().map(|entry| paths.iter().map(|path| cell(entry, path)).collect());
     table(&columns, &rows.collect::<Vec<_>>())
 }
@@ -214,7 +251,7 @@ mod tests {
 
     #[test]
     fn a_note_says_where_to_find_an_unknown_backlog() {
-        assert!(subscriptions(&[json!({ "waiting": null })]).contains("Cloud Monitoring"));
-        assert!(!subscriptions(&[json!({ "waiting": 0 })]).contains("Cloud Monitoring"));
+        assert!(subscriptions(&[json!({ "waiting": null })], true).contains("Cloud Monitoring"));
+        assert!(!subscriptions(&[json!({ "waiting": 0 })], true).contains("Cloud Monitoring"));
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn tail(arguments: &Tail) -> Result<Exit> {
     }
 
     let mut page: Page = client.get(&path)?;
-    note("waiting for deliveries; press Ctrl-C to stop");
+    note("waiting for deliveries on this host; press Ctrl-C to stop");
     loop {
         std::thread::sleep(POLL_INTERVAL);
         page = client.get(&format!("{path}after={}", page.next))?;

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use crate::args::Tenants;
 use crate::commands::client::{Client, encode};
+use crate::commands::hosts::{LIMITS_NOTE, is_shared};
 use crate::commands::table::{Column, table};
 use crate::exit::{Exit, print};
 
@@ -37,6 +38,10 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         Column::Left("NOTES"),
     ];
     print(table(&columns, &all.iter().map(row).collect::<Vec<_>>()));
+
+    if is_shared(&client)? {
+        print(format!("\nThis is the usage on this host only.\n{LIMITS_NOTE}"));
+    }
     Ok(Exit::Done)
 }
 

@@ -8,4 +8,5 @@ pub(crate) mod effective;
 pub(crate) mod findings;
 mod limits;
 pub(crate) mod rules;
+pub(crate) mod shared_store;
 pub(crate) mod sharing;

@@ -14,7 +14,7 @@ use super::tenant::{HandlerConfig, Tenant};
 
 /// A whole configuration. Two are equal if they mean the same, so a reload can find the
 /// differences.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Eq)]
 pub struct Config {
     /// `[host]`.
     pub host: Host,
@@ -28,6 +28,23 @@ pub struct Config {
     pub handlers: BTreeMap<String, HandlerConfig>,
     /// The subscriptions in the order of their names.
     pub subscriptions: Vec<Subscription>,
+    /// A digest of the file's keys and values, with which hosts compare their configurations. It
+    /// omits `[host]`, which depends on the machine.
+    pub digest: String,
+}
+
+impl PartialEq for Config {
+    /// Ignores the digest, which changes if a default is written out.
+    fn eq(&self, other: &Self) -> bool {
+        let Self { host, transports, connections, tenants, handlers, subscriptions, digest: _ } =
+            self;
+        *host == other.host
+            && *transports == other.transports
+            && *connections == other.connections
+            && *tenants == other.tenants
+            && *handlers == other.handlers
+            && *subscriptions == other.subscriptions
+    }
 }
 
 impl Config {
@@ -61,7 +78,8 @@ impl Config {
             connections.extend(named);
         }
 
-        Self { host, transports: transports.clone(), connections, tenants, handlers, subscriptions }
+        let (transports, digest) = (transports.clone(), root.digest_without("host"));
+        Self { host, transports, connections, tenants, handlers, subscriptions, digest }
     }
 
     /// Whether there are brokers, and all of them lose their messages when the process ends.

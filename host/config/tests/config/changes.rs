@@ -97,6 +97,7 @@ fn keys_that_need_a_restart_are_listed() {
         at_restart("[host]\nmax_instances = 1\nhttp.ca_file = \"ca.pem\"\n"),
         ["host.max_instances", "host.http.ca_file"]
     );
+    assert_eq!(at_restart("[host]\nstore.env = \"URL\"\n"), ["host.store"]);
     assert_eq!(at_restart("[embedded]\nstore = \"memory\"\n"), ["embedded.store"]);
     assert_eq!(at_restart("[tenants.acme]\nlimits = { memory = \"65MiB\" }\n"), ["limits.memory"]);
     assert!(at_restart("[tenants.acme]\nlimits = { memory = \"1MiB\" }\n").is_empty());

@@ -202,14 +202,14 @@ fn a_missing_component_fails_a_check_and_not_a_start() {
     let path = folder.path().join("p.toml");
     std::fs::write(&path, with_handler("")).expect("a file");
     assert!(load(&path, &transports()).is_ok());
-    let report = check(&path, &transports(), |_| Ok([].into())).expect_err("no component");
+    let report = check(&path, &transports(), None, |_| Ok([].into())).expect_err("no component");
     let error = report.iter().next().expect("an error");
     assert_eq!(
         (error.key.as_str(), error.code, error.line),
         ("tenants.acme.handlers.orders.component", Code::MissingFile, 2)
     );
     std::fs::write(folder.path().join("orders.wasm"), b"").expect("a file");
-    assert!(check(&path, &transports(), |_| Ok([].into())).is_ok());
+    assert!(check(&path, &transports(), None, |_| Ok([].into())).is_ok());
 }
 
 #[test]
@@ -223,4 +223,14 @@ fn a_secret_is_not_repeated_even_if_its_key_is_unknown() {
         let output = parse_invalid(text).render(false);
         assert!(output.contains("*******") && !output.contains("hunter2"), "{output}");
     }
+}
+
+#[test]
+fn check_refuses_a_shared_store_if_the_program_has_none() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("p.toml");
+    std::fs::write(&path, "host.store.env = \"DATABASE_URL\"").expect("a file");
+
+    let report = check(&path, &transports(), None, |_| Ok([].into())).expect_err("an error");
+    assert!(report.to_string().contains("without the feature `postgres`"), "{report}");
 }

@@ -243,14 +243,14 @@ fn check_finds_grants_that_are_missing_or_cannot_work() {
         grants.http = [{ host = "localhost" }, { host = "10.0.0.1", private = true }]"#;
     std::fs::write(&path, text).expect("a file");
     let build = crate::transports();
-    let loaded = pumphouse_config::check(&path, &build, |_| Ok(["config", "http"].into()));
+    let loaded = pumphouse_config::check(&path, &build, None, |_| Ok(["config", "http"].into()));
     let warnings: Vec<_> =
         loaded.expect("no errors").warnings.iter().map(ToString::to_string).collect();
     assert_eq!(warnings.len(), 3, "{warnings:#?}");
     for part in ["no `grants.config`", "PUMPHOUSE_TEST_UNSET", "localhost will be denied"] {
         assert!(warnings.concat().contains(part), "{part}: {warnings:#?}");
     }
-    assert!(pumphouse_config::check(&path, &build, |_| Err("unusable".into())).is_err());
+    assert!(pumphouse_config::check(&path, &build, None, |_| Err("unusable".into())).is_err());
 }
 
 #[test]

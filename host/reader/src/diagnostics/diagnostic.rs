@@ -37,6 +37,8 @@ pub enum Code {
     Contradiction,
     /// Two subscriptions would get or skip each other's messages.
     Shared,
+    /// An embedded queue stays on one host, although several hosts share a store.
+    Embedded,
     /// The file contains a secret as plain text.
     LiteralSecret,
     /// Allowed, but probably a mistake.
@@ -74,6 +76,7 @@ impl fmt::Display for Code {
             Self::Unsupported => "unsupported",
             Self::Contradiction => "contradiction",
             Self::Shared => "shared",
+            Self::Embedded => "embedded",
             Self::LiteralSecret => "literal-secret",
             Self::Exposed => "exposed",
             Self::Grant => "grant",

@@ -23,6 +23,17 @@ pub struct HostStatus {
     pub unread_queues: Vec<UnreadQueue>,
     /// Whether the configuration file has errors, so that an earlier version is in use.
     pub is_config_rejected: bool,
+    /// `None` unless several hosts can share the store.
+    pub shared_store: Option<SharedStoreStatus>,
+}
+
+/// What a host knows about the store that it shares with others.
+#[derive(Debug, Clone, Copy)]
+pub struct SharedStoreStatus {
+    /// Whether the last heartbeat succeeded.
+    pub is_available: bool,
+    /// The last known number of living hosts, including this one.
+    pub living_hosts: u32,
 }
 
 #[derive(Debug)]
@@ -72,6 +83,10 @@ impl Sampler {
             "1 if the configuration file has errors and an earlier one is in use, else 0",
             vec![(Labels::new(), status.is_config_rejected.into())],
         );
+
+        if let Some(store) = status.shared_store {
+            sample_shared_store(store, scrape);
+        }
     }
 
     fn sample_sources(&self, scrape: &mut Scrape) {
@@ -232,6 +247,20 @@ impl Sampler {
             tenants.map(|load| load.throttled as f64),
         );
     }
+}
+
+fn sample_shared_store(store: SharedStoreStatus, scrape: &mut Scrape) {
+    scrape.gauge(
+        "pumphouse_shared_store_available",
+        "1 if this host can read and write the store that the hosts share, else 0",
+        vec![(Labels::new(), store.is_available.into())],
+    );
+
+    scrape.gauge(
+        "pumphouse_living_hosts",
+        "Hosts that share the store and divide each rate, as far as this host knows",
+        vec![(Labels::new(), store.living_hosts.into())],
+    );
 }
 
 fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use pumphouse_contract::dead_letters::DeadLetterResult;
 use pumphouse_contract::ports::{Condition, Depth, Event, SettleFailure, UnreadQueue};
 use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
-use pumphouse_telemetry::{HostStatus, Metrics};
+use pumphouse_telemetry::{HostStatus, Metrics, SharedStoreStatus};
 use serde_json::{Value, json};
 
 use crate::scrape::{ORDERS, handler, status, tenant};
@@ -34,6 +34,7 @@ fn healthy_host() -> String {
     metrics.encode(&HostStatus {
         subscriptions,
         handlers: vec![handler(None)],
+        shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),
         ..HostStatus::default()
     })
 }
@@ -67,6 +68,7 @@ fn host_with_every_problem() -> String {
         tenants: vec![tenant()],
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: true,
+        shared_store: Some(SharedStoreStatus { is_available: false, living_hosts: 3 }),
     })
 }
 

@@ -9,7 +9,7 @@ use pumphouse_contract::{
     CallReport, CallUsage, Count, Decision, Destination, Fault, FaultKind, HandlerUsage, Reason,
     TenantStatus, Usage,
 };
-use pumphouse_telemetry::{HostStatus, Metrics, Subscription};
+use pumphouse_telemetry::{HostStatus, Metrics, SharedStoreStatus, Subscription};
 
 pub(crate) const ORDERS: Subscription<'static> = Subscription {
     name: "orders",
@@ -135,5 +135,6 @@ pub(crate) fn encode_all_metrics() -> String {
         tenants: vec![tenant()],
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: false,
+        shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),
     })
 }

@@ -7,7 +7,7 @@ use crate::scrape::{ORDERS, Scrape, encode_all_metrics, handler, status};
 use pumphouse_contract::decide::RejectionCause;
 use pumphouse_contract::ports::{Condition, Depth, Event, HandlerStatus, SettleFailure};
 use pumphouse_contract::{CallUsage, Count, Decision, Destination, FaultKind, Reason};
-use pumphouse_telemetry::{HostStatus, Metrics, Subscription};
+use pumphouse_telemetry::{HostStatus, Metrics, SharedStoreStatus, Subscription};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -245,8 +245,13 @@ fn each_scrape_shows_the_current_status() {
     let subscriptions =
         vec![status("orders", Condition::Running), status("returns", Condition::Waiting)];
     let handlers = vec![handler(Some("not a component"))];
-    let host =
-        HostStatus { subscriptions, handlers, is_config_rejected: true, ..HostStatus::default() };
+    let host = HostStatus {
+        subscriptions,
+        handlers,
+        is_config_rejected: true,
+        shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),
+        ..HostStatus::default()
+    };
     let depth = Depth { messages: Some(12), oldest_age: None };
     metrics.set_depth("orders", Destination::DeadLetter, depth);
     metrics.set_depth("returns", Destination::InvalidMessage, depth);
@@ -273,6 +278,8 @@ fn each_scrape_shows_the_current_status() {
         ),
         ("pumphouse_handler_update_rejected", r#"handler="acme/orders""#, Some(1.0)),
         ("pumphouse_config_rejected", "", Some(1.0)),
+        ("pumphouse_shared_store_available", "", Some(1.0)),
+        ("pumphouse_living_hosts", "", Some(3.0)),
     ] {
         assert_eq!(scrape.value(name, labels), value, "{name} {labels}");
     }

@@ -21,6 +21,7 @@ mod reading;
 mod robustness;
 mod rocketmq;
 mod rules;
+mod shared_store;
 mod sharing;
 
 use pumphouse_config::Transports;

@@ -12,6 +12,7 @@
 )]
 
 mod common;
+mod hosts;
 mod lifecycle;
 mod pubsub;
 mod rocketmq;
@@ -30,6 +31,7 @@ fn main() -> std::process::ExitCode {
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
             soak::TESTS,
+            hosts::TESTS,
             rocketmq::TESTS,
             pubsub::TESTS,
             sqs::TESTS,

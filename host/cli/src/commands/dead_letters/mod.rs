@@ -106,7 +106,9 @@ impl Selected<'_> {
     /// subscription may still have dead letters.
     fn check_subscription(&self) -> Result<()> {
         let Some(name) = &self.filter.subscription else { return Ok(()) };
-        let Err(error) = find_subscription(&self.client.get("/status")?, name).map(drop) else {
+        let Err(error) =
+            find_subscription(&self.client.get(super::hosts::LOCAL_STATUS)?, name).map(drop)
+        else {
             return Ok(());
         };
 

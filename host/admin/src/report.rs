@@ -1,0 +1,150 @@
+//! What a host tells the other hosts about itself, with each heartbeat.
+//!
+//! Hosts of different versions read each other's reports during an upgrade. So every field is
+//! optional, unknown ones are ignored, and a field must never change its type. An idle host's
+//! report must not change, because the store would write it again every second.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions};
+use serde::{Deserialize, Serialize};
+
+use crate::last_error::{self, LastError};
+
+/// A handler chooses the text of its errors, so it could make the report very large.
+const MAX_TEXT_BYTES: usize = 500;
+
+/// The status of one host, as the other hosts see it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HostReport {
+    pub(crate) name: String,
+    pub(crate) version: String,
+    pub(crate) configuration_digest: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) configuration_problem: Option<String>,
+    pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
+    pub(crate) handlers: BTreeMap<String, HandlerReport>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SubscriptionReport {
+    pub(crate) handler: String,
+    pub(crate) condition: String,
+    pub(crate) healthy: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) handled: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) deferred: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) failed: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) rejected: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) in_flight: usize,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) oldest_in_progress_seconds: Option<f64>,
+    /// The messages in its source, if that is embedded. No other host can count them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) embedded_depth: Option<u64>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HandlerReport {
+    /// The beginning of the digest. Empty if no version is in use.
+    pub(crate) digest: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) last_error: Option<LastError>,
+}
+
+impl HostReport {
+    /// Describes this host. `embedded_depths` has the number of messages in each embedded source,
+    /// by subscription.
+    pub fn new(
+        name: &str,
+        version: &str,
+        configuration_digest: &str,
+        subscriptions: &dyn Subscriptions,
+        handlers: &dyn Handlers,
+        embedded_depths: &BTreeMap<String, u64>,
+    ) -> Self {
+        let statuses = subscriptions.list();
+        let mut last_errors = last_error::by_handler(&statuses);
+
+        let handlers = handlers.list().into_iter().map(|status| {
+            let (digest, last_error) = (short(&status.digest), last_errors.remove(&status.name));
+            (status.name, HandlerReport { digest, problem: status.problem, last_error })
+        });
+        let reports = statuses.into_iter().map(|status| {
+            let embedded_depth = embedded_depths.get(&status.name).copied();
+            (status.name.clone(), SubscriptionReport::new(status, embedded_depth))
+        });
+
+        Self {
+            name: name.to_owned(),
+            version: version.to_owned(),
+            configuration_digest: short(configuration_digest),
+            configuration_problem: subscriptions.rejected_configuration(),
+            subscriptions: reports.collect(),
+            handlers: handlers.collect(),
+        }
+    }
+
+    /// The text for a heartbeat. Long errors are truncated.
+    #[must_use]
+    pub fn encode(mut self) -> String {
+        self.configuration_problem.iter_mut().for_each(truncate);
+        self.subscriptions.values_mut().flat_map(|it| &mut it.problem).for_each(truncate);
+        for handler in self.handlers.values_mut() {
+            handler.problem.iter_mut().for_each(truncate);
+            handler.last_error.iter_mut().for_each(|error| truncate(&mut error.detail));
+        }
+
+        serde_json::to_string(&self).unwrap_or_default()
+    }
+
+    /// `None` if the text isn't a report that this version understands.
+    pub(crate) fn decode(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+}
+
+impl SubscriptionReport {
+    fn new(status: SubscriptionStatus, embedded_depth: Option<u64>) -> Self {
+        Self {
+            healthy: status.is_healthy(),
+            handler: status.handler,
+            condition: status.condition.label().to_owned(),
+            problem: status.problem,
+            handled: status.activity.handled,
+            deferred: status.activity.deferred,
+            failed: status.activity.failed,
+            rejected: status.activity.rejected,
+            in_flight: status.in_flight,
+            oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
+            embedded_depth,
+        }
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// Enough of a digest to distinguish versions.
+fn short(digest: &str) -> String {
+    digest.chars().take(12).collect()
+}
+
+fn truncate(text: &mut String) {
+    if text.len() > MAX_TEXT_BYTES {
+        text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
+        text.push('…');
+    }
+}

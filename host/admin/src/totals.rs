@@ -1,0 +1,80 @@
+//! Combines the reports of several hosts into one status.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pumphouse_contract::ports::{Condition, EffectiveConcurrency};
+
+use crate::hosts::is_paused;
+use crate::last_error;
+use crate::report::{HostReport, SubscriptionReport};
+use crate::status::{Handler, Subscription};
+
+/// The subscriptions of all hosts. `depths` and `concurrency` are this host's.
+pub(crate) fn subscriptions(
+    hosts: &[&HostReport],
+    depths: &BTreeMap<String, u64>,
+    concurrency: &BTreeMap<String, EffectiveConcurrency>,
+) -> Vec<Subscription> {
+    let names: BTreeSet<_> = hosts.iter().flat_map(|host| host.subscriptions.keys()).collect();
+    let total = |name: &String| {
+        let reports: Vec<_> = hosts.iter().filter_map(|it| it.subscriptions.get(name)).collect();
+        subscription(name, &reports, depths.get(name).copied(), concurrency.get(name))
+    };
+    names.into_iter().filter_map(total).collect()
+}
+
+fn subscription(
+    name: &str,
+    reports: &[&SubscriptionReport],
+    depth: Option<u64>,
+    concurrency: Option<&EffectiveConcurrency>,
+) -> Option<Subscription> {
+    let shown = reports.iter().min_by_key(|report| rank(report))?;
+    let sum = |count: fn(&SubscriptionReport) -> u64| reports.iter().map(|it| count(it)).sum();
+    let in_flight: usize = reports.iter().map(|it| it.in_flight).sum();
+
+    // Each host has its own embedded queues. All other sources are the same for every host.
+    let embedded_depth = reports.iter().filter_map(|it| it.embedded_depth).reduce(|a, b| a + b);
+    let depth = depth.map(|depth| embedded_depth.unwrap_or(depth));
+    let ages = reports.iter().filter_map(|it| it.oldest_in_progress_seconds);
+
+    Some(Subscription {
+        name: name.to_owned(),
+        healthy: shown.healthy,
+        condition: shown.condition.clone(),
+        problem: shown.problem.clone(),
+        handled: sum(|it| it.handled),
+        deferred: sum(|it| it.deferred),
+        failed: sum(|it| it.failed),
+        rejected: sum(|it| it.rejected),
+        waiting: depth.map(|all| all.saturating_sub(in_flight as u64)),
+        in_flight,
+        concurrency: concurrency.map(|it| it.max_calls),
+        concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
+        oldest_in_progress_seconds: ages.reduce(f64::max),
+        handler: shown.handler.clone(),
+    })
+}
+
+/// The host with the lowest rank decides a subscription's condition. So no problem is hidden, a
+/// host that starts or stops changes nothing, and `paused` means on all hosts.
+fn rank(report: &SubscriptionReport) -> u8 {
+    if report.problem.is_some() {
+        0
+    } else if report.condition == Condition::Running.label() {
+        1
+    } else if !is_paused(report) {
+        2
+    } else {
+        3
+    }
+}
+
+/// Adds the other hosts' problems and errors to a handler of this host.
+pub(crate) fn complete_handler(handler: &mut Handler, hosts: &[&HostReport]) {
+    let name = &handler.name;
+    let reports = hosts.iter().filter_map(|host| host.handlers.get(name));
+
+    handler.problem = reports.clone().find_map(|it| it.problem.clone());
+    handler.last_error = last_error::combine(reports.filter_map(|it| it.last_error.as_ref()));
+}

@@ -1,0 +1,199 @@
+//! Tests the status of hosts that share a store.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_admin::{HostReport, Hosts};
+use pumphouse_contract::ports::{Activity, Condition, SubscriptionStatus};
+use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
+use serde_json::{Value, json};
+
+use crate::{Admin, FakeHost};
+
+/// This host is `a`. It has handled 10 messages, and has 2 in flight.
+#[derive(Default)]
+struct FakeHosts {
+    /// `None` if the store doesn't answer.
+    others: Option<Vec<Heartbeat>>,
+    error: Option<StateError>,
+    embedded_depths: BTreeMap<String, u64>,
+}
+
+impl Hosts for FakeHosts {
+    fn own_report(&self) -> HostReport {
+        let host = fake_host(None);
+        HostReport::new("a", "1.2.3", "old", &host, &host, &self.embedded_depths)
+    }
+
+    fn store_error(&self) -> Option<StateError> {
+        self.error.clone()
+    }
+
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
+        match self.others.clone() {
+            Some(others) => Box::pin(async { Ok(others) }),
+            None => Box::pin(pending()),
+        }
+    }
+}
+
+fn fake_host(problem: Option<String>) -> FakeHost {
+    let orders = SubscriptionStatus {
+        name: "orders".into(),
+        condition: Condition::Running,
+        problem,
+        in_flight: 2,
+        oldest_in_progress: None,
+        handler: "t0000/a".into(),
+        activity: Activity { handled: 10, ..Activity::default() },
+    };
+    FakeHost { tenants: 1, subscriptions: vec![orders].into(), ..FakeHost::default() }
+}
+
+/// Another host like `a`, after a change of its report.
+fn other(name: &str, change: impl FnOnce(&mut Value)) -> Heartbeat {
+    let own = FakeHosts::default().own_report().encode();
+    let mut report: Value = serde_json::from_str(&own).unwrap();
+    report["name"] = name.into();
+    change(&mut report);
+    Heartbeat { report: report.to_string(), age: Duration::from_secs(1) }
+}
+
+async fn get_status(hosts: FakeHosts, query: &str) -> Value {
+    let admin = Admin::serve(1, Arc::new(String::new), Some(Arc::new(hosts))).await;
+    admin.get_json(&format!("/status?{query}")).await.1
+}
+
+async fn status_with(others: impl Into<Vec<Heartbeat>>) -> Value {
+    let hosts = FakeHosts { others: Some(others.into()), ..FakeHosts::default() };
+    get_status(hosts, "waiting=true").await
+}
+
+/// Each problem with the name of its host, except that of the handler that is broken everywhere.
+fn problems(status: &Value) -> Vec<String> {
+    let mut all = Vec::new();
+    for host in status["hosts"].as_array().unwrap() {
+        let name = host["name"].as_str().unwrap();
+        let problems = host["problems"].as_array().unwrap().iter();
+        let problems = problems.filter(|problem| problem["about"] != "t0000/b");
+        all.extend(problems.map(|it| format!("{name}: {}", it["text"].as_str().unwrap())));
+    }
+    all
+}
+
+#[tokio::test]
+async fn the_totals_include_only_living_hosts() {
+    let silent = Heartbeat { age: Duration::from_secs(23), ..other("c", |_| {}) };
+    let status = status_with([silent, other("b", |_| {})]).await;
+
+    let orders = &status["subscriptions"][0];
+    assert_eq!([&orders["handled"], &orders["in_flight"]], [20, 4]);
+    assert_eq!(orders["waiting"], 12 - 4);
+    assert_eq!(orders["concurrency"], 8, "for each host");
+
+    let hosts = status["hosts"].as_array().unwrap().iter();
+    let hosts: Vec<_> =
+        hosts.map(|it| json!([it["name"], it["is_this_host"], it["is_silent"]])).collect();
+    assert_eq!(json!(hosts), json!([["a", true, false], ["b", false, false], ["c", false, true]]));
+}
+
+#[tokio::test]
+async fn embedded_sources_add_up() {
+    let b = other("b", |it| it["subscriptions"]["orders"]["embedded_depth"] = 100.into());
+    let embedded_depths = [("orders".to_owned(), 12)].into();
+    let hosts = FakeHosts { others: Some(vec![b]), embedded_depths, error: None };
+
+    let status = get_status(hosts, "waiting=true").await;
+    assert_eq!(status["subscriptions"][0]["waiting"], 100 + 12 - 4);
+}
+
+#[tokio::test]
+async fn a_problem_on_one_host_is_shown_with_its_name() {
+    let with_orders = |name, orders| other(name, |it| it["subscriptions"]["orders"] = orders);
+    let waiting = with_orders("b", json!({ "condition": "waiting", "problem": "no route" }));
+    let paused = with_orders("c", json!({ "condition": "paused", "healthy": true }));
+    let draining = with_orders("d", json!({ "condition": "draining" }));
+
+    let status = status_with([paused.clone(), draining.clone()]).await;
+    assert_eq!(status["subscriptions"][0]["condition"], "running");
+
+    let status = status_with([waiting, paused, draining]).await;
+    assert_eq!(status["subscriptions"][0]["problem"], "no route");
+    assert_eq!(status["subscriptions"][0]["healthy"], false);
+    let expected = [
+        "b: orders is waiting: no route",
+        "c: orders is paused, but not on all hosts",
+        "d: orders is draining",
+    ];
+    assert_eq!(problems(&status), expected);
+}
+
+#[tokio::test]
+async fn a_handlers_last_error_comes_from_any_host() {
+    let failing = |name, at| {
+        let error = json!({ "fault": "trap", "detail": "boom", "times": 2, "at": at });
+        other(name, |it| it["handlers"]["t0000/a"]["last_error"] = error)
+    };
+
+    let status = status_with([failing("b", "2026-12-25"), failing("c", "2026-12-24")]).await;
+    let expected = json!({ "fault": "trap", "detail": "boom", "times": 4, "at": "2026-12-25" });
+    assert_eq!(status["handlers"][0]["last_error"], expected);
+}
+
+#[tokio::test]
+async fn the_minority_differs() {
+    let updated = |name| {
+        other(name, |it| {
+            it["configuration_digest"] = "new".into();
+            it["handlers"]["t0000/a"]["digest"] = "4567".into();
+        })
+    };
+
+    let expected = [
+        "b: its configuration differs from that of a",
+        "b: t0000/a has version 4567, but 0123abcd on a",
+    ];
+    assert_eq!(problems(&status_with([updated("b")]).await), expected);
+
+    let expected = [
+        "a: its configuration differs from that of b",
+        "a: t0000/a has version 0123abcd, but 4567 on b",
+    ];
+    assert_eq!(problems(&status_with([updated("b"), updated("c")]).await), expected);
+}
+
+#[tokio::test]
+async fn reports_of_other_versions_do_not_break_the_status() {
+    let newer = other("b", |it| it["subscriptions"]["orders"]["new_field"] = json!([1]));
+    let older = other("c", |it| *it = json!({ "name": "c" }));
+    let unreadable = other("d", |it| it["subscriptions"] = 1.into());
+
+    let status = status_with([newer, older, unreadable]).await;
+    assert_eq!(status["subscriptions"][0]["handled"], 20);
+    let problems = problems(&status);
+    assert!(problems.len() == 1 && problems[0].contains("report can't be read"), "{problems:?}");
+}
+
+#[tokio::test]
+async fn without_the_store_a_host_answers_for_itself() {
+    let error = StateError { location: "db".into(), text: "refused".into() };
+    for (error, query, problem) in [
+        (Some(error), "", json!("state store db: refused")),
+        (None, "", json!("state store: no answer within 2s")),
+        (None, "local=true", Value::Null),
+    ] {
+        let status = get_status(FakeHosts { error, ..FakeHosts::default() }, query).await;
+        assert_eq!(status["store_problem"], problem);
+        assert_eq!(status["subscriptions"][0]["handled"], 10);
+        assert_eq!(status["hosts"].as_array().unwrap().len(), 1);
+    }
+}
+
+#[test]
+fn a_long_error_does_not_make_a_long_report() {
+    let host = fake_host(Some("€".repeat(100_000)));
+    let report = HostReport::new("a", "1.2.3", "old", &host, &host, &BTreeMap::new()).encode();
+    assert!(report.len() < 1_000, "{report}");
+}

@@ -1,0 +1,51 @@
+//! What the commands say if several hosts share a store.
+
+use anyhow::Result;
+use serde_json::Value;
+
+use crate::commands::client::Client;
+use crate::commands::render::{list, text};
+use crate::commands::table::Column::Left;
+use crate::commands::table::table;
+
+/// The status of the host that answers. It doesn't ask the store.
+pub(super) const LOCAL_STATUS: &str = "/status?local=true";
+
+pub(super) const LIMITS_NOTE: &str = "\
+messages_rate is for all hosts together. Concurrency, instances, memory, cpu, the other limits
+and the circuit breaker apply to each host.";
+
+/// Whether the host shares its store.
+pub(super) fn is_shared(client: &Client) -> Result<bool> {
+    Ok(!list(&client.get(LOCAL_STATUS)?, "hosts").is_empty())
+}
+
+/// A table of the hosts in a status, and one of their problems if they have any.
+pub(super) fn describe(hosts: &[Value]) -> String {
+    let columns = [Left("HOST"), Left("VERSION"), Left("CONFIGURATION"), Left("NOTE")];
+    let described = table(&columns, &hosts.iter().map(row).collect::<Vec<_>>());
+
+    let mut problems = Vec::new();
+    for host in hosts {
+        let to_row = |problem| vec![text(host, "name"), text(problem, "text")];
+        problems.extend(list(host, "problems").iter().map(to_row));
+    }
+
+    if problems.is_empty() {
+        return described;
+    }
+    format!("{described}\n\n{}", table(&[Left("HOST"), Left("PROBLEM")], &problems))
+}
+
+fn row(host: &Value) -> Vec<String> {
+    let is = |field| host.get(field) == Some(&Value::Bool(true));
+    let note = if is("is_this_host") {
+        "this host".to_owned()
+    } else if is("is_silent") {
+        format!("silent for {}s; not in the totals", text(host, "last_seen_seconds"))
+    } else {
+        String::new()
+    };
+
+    vec![text(host, "name"), text(host, "version"), text(host, "configuration_digest"), note]
+}

@@ -1,0 +1,42 @@
+//! A digest of TOML values that doesn't depend on how they are written.
+
+use sha2::{Digest, Sha256};
+use toml_span::Value;
+use toml_span::value::{Table, ValueInner};
+
+/// Hosts of different versions compare digests, so the result must never change.
+pub(crate) fn of_table(table: &Table<'_>, omitted_key: &str) -> String {
+    let mut hasher = Sha256::new();
+    add_table(&mut hasher, table, Some(omitted_key));
+    hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The parser has sorted the keys.
+fn add_table(hasher: &mut Sha256, table: &Table<'_>, omitted_key: Option<&str>) {
+    hasher.update("{");
+    for (key, value) in table.iter().filter(|(key, _)| Some(&*key.name) != omitted_key) {
+        add_text(hasher, &key.name);
+        add_value(hasher, value);
+    }
+    hasher.update("}");
+}
+
+fn add_value(hasher: &mut Sha256, value: &Value<'_>) {
+    match value.as_ref() {
+        ValueInner::String(text) => add_text(hasher, text),
+        ValueInner::Integer(number) => hasher.update(format!("={number};")),
+        ValueInner::Float(number) => hasher.update(format!("={number};")),
+        ValueInner::Boolean(is_true) => hasher.update(format!("={is_true};")),
+        ValueInner::Table(table) => add_table(hasher, table, None),
+        ValueInner::Array(values) => {
+            hasher.update("[");
+            values.iter().for_each(|value| add_value(hasher, value));
+            hasher.update("]");
+        }
+    }
+}
+
+/// The length separates the text from what follows.
+fn add_text(hasher: &mut Sha256, text: &str) {
+    hasher.update(format!("{}:{text}", text.len()));
+}

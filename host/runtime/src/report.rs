@@ -1,0 +1,61 @@
+//! Describes this host to the other hosts and to the admin API.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use pumphouse_admin::{HostReport, Hosts};
+use pumphouse_contract::store::{Cluster, Heartbeat, StateError, StoreResult};
+
+use crate::active::Services;
+use crate::depths;
+use crate::registry::Registry;
+
+/// The current status of this host.
+pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport {
+    HostReport::new(
+        &services.host_name,
+        env!("CARGO_PKG_VERSION"),
+        &registry.config_digest(),
+        registry,
+        &services.sandbox,
+        &depths::of_embedded_sources(&registry.active()),
+    )
+}
+
+/// The machine's name. The admin port distinguishes hosts on one machine.
+pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
+    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname")
+        .or_else(|_| std::env::var("HOSTNAME"))
+        .unwrap_or_else(|_| "localhost".to_owned());
+
+    match admin {
+        Some(address) => format!("{}:{}", machine.trim(), address.port()).into(),
+        None => machine.trim().into(),
+    }
+}
+
+/// The hosts for the admin API. `None` unless the store is shared.
+pub(crate) fn hosts(services: &Services, registry: &Arc<Registry>) -> Option<Arc<dyn Hosts>> {
+    let cluster = services.store.cluster.clone()?;
+    Some(Arc::new(ClusterHosts { cluster, services: services.clone(), registry: registry.clone() }))
+}
+
+struct ClusterHosts {
+    cluster: Arc<dyn Cluster>,
+    services: Services,
+    registry: Arc<Registry>,
+}
+
+impl Hosts for ClusterHosts {
+    fn own_report(&self) -> HostReport {
+        own_report(&self.services, &self.registry)
+    }
+
+    fn store_error(&self) -> Option<StateError> {
+        self.services.membership.store_error()
+    }
+
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
+        self.cluster.other_hosts()
+    }
+}

@@ -1,0 +1,189 @@
+//! Runs several hosts on one PostgreSQL database and the same SQS queues.
+
+use std::fs;
+
+use pumphouse_e2e::script::{done, handler};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
+use pumphouse_test_brokers::Postgres;
+use serde_json::{Value, json};
+
+use crate::common::{Broker, block_on, new_env};
+use crate::sqs::Sqs;
+
+pumphouse_e2e::tests! {
+    any_host_shows_the_status_of_all_hosts_on_postgres,
+    pauses_and_holds_reach_all_hosts_on_postgres,
+    only_work_that_needs_postgres_waits_for_it,
+    check_reports_an_unusable_url_of_postgres,
+}
+
+/// The subscriptions. Only the second one deduplicates.
+const PLAIN: &str = "standard";
+const DEDUPLICATING: &str = "fifo";
+
+const STORE_AVAILABLE: &str = "pumphouse_shared_store_available";
+
+/// A database and queues for the hosts of one test.
+struct Cluster {
+    sqs: Sqs,
+    postgres: Postgres,
+    url: String,
+}
+
+impl Cluster {
+    fn new() -> Self {
+        let postgres = block_on(Postgres::start()).unwrap();
+        let url = block_on(postgres.create_database()).unwrap();
+        Self { sqs: Sqs::new(), postgres, url }
+    }
+
+    /// The configuration of all hosts, followed by `extra`.
+    fn config(&self, extra: &str) -> String {
+        let subscription = |name| {
+            let keys = self.sqs.subscription_keys(name);
+            format!("[subscriptions.{name}]\nhandler = \"acme/work\"\n{keys}\n")
+        };
+        let (plain, deduplicating) = (subscription(PLAIN), subscription(DEDUPLICATING));
+        let head = self.sqs.section() + &handler("10s");
+        format!("{head}{plain}{deduplicating}deduplicate = {{}}\n{extra}")
+    }
+
+    /// A new machine, with an empty disk.
+    fn machine(&self) -> TestEnv {
+        let host = "shutdown_timeout = \"10s\"\nstore.env = \"DATABASE_URL\"";
+        let mut env = new_env(host, &self.config(""));
+        env.set_var("DATABASE_URL", &self.url);
+        env
+    }
+}
+
+fn run(env: &TestEnv, command: &str, arguments: &[&str]) -> String {
+    env.command(command, arguments).ok().stdout
+}
+
+fn wait_for_condition(host: &Host, subscription: &str, condition: &str) -> Value {
+    host.wait_for(TIMEOUT, &format!("{subscription} is {condition}"), || {
+        Some(host.status_of("subscriptions", subscription))
+            .filter(|it| it["condition"] == condition)
+    })
+}
+
+fn wait_for_gauge(host: &Host, name: &str, value: f64) {
+    host.wait_until(TIMEOUT, name, || host.metrics().value(name) == Some(value));
+}
+
+fn any_host_shows_the_status_of_all_hosts_on_postgres() {
+    let cluster = Cluster::new();
+    let (a, b) = (cluster.machine(), cluster.machine());
+
+    // With an embedded source, the test decides which host handles a message.
+    let local =
+        "[subscriptions.local]\nhandler = \"acme/work\"\nsource.embedded.queue = \"local\"\n";
+    let [host_a, host_b] = [&a, &b].map(|env| {
+        env.configure(&cluster.config(local));
+        let host = env.start();
+        env.publish("local", &done());
+        host
+    });
+
+    for env in [&a, &b] {
+        host_a.wait_until(TIMEOUT, "the totals of two equal hosts", || {
+            let status = run(env, "status", &["--json", "--subscription", "local"]);
+            let status: Value = serde_json::from_str(&status).unwrap();
+            let problems = [0, 1].map(|index| status["hosts"][index]["problems"].clone());
+            status["subscriptions"][0]["handled"] == 2 && problems == [json!([]), json!([])]
+        });
+    }
+    wait_for_gauge(&host_a, "pumphouse_living_hosts", 2.0);
+    for command in ["status", "tenants", "check"] {
+        assert!(run(&a, command, &[]).contains("apply to each host"), "{command}");
+    }
+
+    // 16 is the default, so this reload restarts nothing.
+    b.configure(&cluster.config(&format!("{local}concurrency = 16")));
+    let differs = format!(":{}  its configuration differs", b.port());
+    host_a.wait_until(TIMEOUT, &differs, || run(&a, "status", &[]).contains(&differs));
+
+    host_b.kill();
+    host_a.wait_until(TIMEOUT, "a silent host", || run(&a, "status", &[]).contains("silent for"));
+    assert_eq!(run(&a, "status", &["--ready"]), "ready\n");
+}
+
+fn pauses_and_holds_reach_all_hosts_on_postgres() {
+    let cluster = Cluster::new();
+    let (a, b) = (cluster.machine(), cluster.machine());
+    let (host_a, host_b) = (a.start(), b.start());
+
+    assert!(run(&a, "pause", &[PLAIN]).contains("paused on all hosts"));
+    wait_for_condition(&host_b, PLAIN, "paused");
+
+    // Only one host gets the message.
+    let hold = json!({ "do": "hold", "ms": 600_000, "then": done() });
+    cluster.sqs.send(DEDUPLICATING, "a", &hold);
+    wait_for_condition(&host_a, DEDUPLICATING, "held");
+    wait_for_condition(&host_b, DEDUPLICATING, "held");
+
+    host_a.kill();
+    let c = cluster.machine();
+    let replacement = c.spawn();
+    wait_for_condition(&replacement, PLAIN, "paused");
+
+    run(&c, "resume", &[PLAIN]);
+    wait_for_condition(&host_b, PLAIN, "running");
+}
+
+fn only_work_that_needs_postgres_waits_for_it() {
+    let mut cluster = Cluster::new();
+    let (a, b) = (cluster.machine(), cluster.machine());
+    let host = a.start();
+    wait_for_gauge(&host, STORE_AVAILABLE, 1.0);
+
+    cluster.postgres.crash();
+    let waiting = cluster.sqs.send(DEDUPLICATING, "a", &done());
+    let status = wait_for_condition(&host, DEDUPLICATING, "waiting");
+    assert!(status["problem"].as_str().unwrap().contains("state store postgres://"), "{status}");
+    host.wait_until_done(TIMEOUT, &[cluster.sqs.send(PLAIN, "a", &done())]);
+    assert_eq!(host.readiness(), 200);
+
+    wait_for_gauge(&host, STORE_AVAILABLE, 0.0);
+    assert!(run(&a, "status", &[]).starts_with("only this host is shown"));
+    assert!(a.command("status", &["--ready"]).stdout.contains("shared store is unavailable"));
+
+    // A host with an empty disk can't know what is paused.
+    let new_host = b.spawn();
+    let status = wait_for_condition(&new_host, PLAIN, "waiting");
+    assert!(status["problem"].as_str().unwrap().contains("whether it is paused"), "{status}");
+    assert_eq!(new_host.readiness(), 503);
+    assert!(!a.done_ids().contains(&waiting));
+
+    block_on(cluster.postgres.restart()).unwrap();
+    host.wait_until(TIMEOUT, "the message that waited", || {
+        [a.done_ids(), b.done_ids()].concat().contains(&waiting)
+    });
+    wait_for_condition(&new_host, PLAIN, "running");
+    assert_eq!(new_host.readiness(), 200);
+
+    // A restarted host uses the pauses that it knew last.
+    run(&b, "pause", &[PLAIN]);
+    wait_for_condition(&host, PLAIN, "paused");
+    cluster.postgres.crash();
+    host.kill();
+    let restarted = a.spawn();
+    wait_for_condition(&restarted, PLAIN, "paused");
+    assert_eq!(restarted.readiness(), 200);
+}
+
+fn check_reports_an_unusable_url_of_postgres() {
+    let env = TestEnv::with_host("store.file = \"url\"", "");
+    assert!(run(&env, "check", &[]).contains("0 errors, 1 warning"));
+
+    // Nothing listens there, because `check` doesn't connect.
+    fs::write(env.path("url"), "postgres://user:hunter2@127.0.0.1:1/app").unwrap();
+    assert!(run(&env, "check", &[]).contains("0 errors, 0 warnings"));
+
+    fs::write(env.path("url"), "mysql://user:hunter2@127.0.0.1:1/app").unwrap();
+    let output = env.command("check", &[]);
+    assert_eq!(output.code, 78);
+    assert!(output.stdout.contains("invalid URL"), "{output:?}");
+    assert!(!output.stdout.contains("hunter2"), "{output:?}");
+}
