@@ -130,9 +130,9 @@ fn find_problems(host: &HostReport, living: &[&HostReport]) -> Vec<HostProblem> 
     if let Some((other, _)) = differs(host, living, |it| Some(&it.configuration_digest)) {
         add(None, format!("its configuration differs from that of {other}"));
     }
-    if let Some(problem) = &host.configuration_problem {
-        let text = "its configuration file has errors, and an earlier one is in use";
-        add(None, format!("{text}: {problem}"));
+    if host.is_configuration_rejected {
+        let text = "it has rejected its configuration file; `pumphouse status` there says why";
+        add(None, text.to_owned());
     }
 
     for (name, subscription) in &host.subscriptions {

@@ -22,7 +22,7 @@ pub struct HostReport {
     pub(crate) version: String,
     pub(crate) configuration_digest: String,
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) configuration_problem: Option<String>,
+    pub(crate) is_configuration_rejected: bool,
     pub(crate) subscriptions: BTreeMap<String, SubscriptionReport>,
     pub(crate) handlers: BTreeMap<String, HandlerReport>,
 }
@@ -90,7 +90,7 @@ impl HostReport {
             name: name.to_owned(),
             version: version.to_owned(),
             configuration_digest: short(configuration_digest),
-            configuration_problem: subscriptions.rejected_configuration(),
+            is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
@@ -99,7 +99,6 @@ impl HostReport {
     /// The text for a heartbeat. Long errors are truncated.
     #[must_use]
     pub fn encode(mut self) -> String {
-        self.configuration_problem.iter_mut().for_each(truncate);
         self.subscriptions.values_mut().flat_map(|it| &mut it.problem).for_each(truncate);
         for handler in self.handlers.values_mut() {
             handler.problem.iter_mut().for_each(truncate);

@@ -131,6 +131,16 @@ async fn a_problem_on_one_host_is_shown_with_its_name() {
 }
 
 #[tokio::test]
+async fn a_rejected_configuration_is_shown_with_its_host() {
+    let host = FakeHost { rejected: Some("unknown key".to_owned()).into(), ..fake_host(None) };
+    let report = HostReport::new("b", "1.2.3", "old", &host, &host, &BTreeMap::new()).encode();
+
+    let status = status_with([Heartbeat { report, age: Duration::ZERO }]).await;
+    let expected = "b: it has rejected its configuration file; `pumphouse status` there says why";
+    assert_eq!(problems(&status), [expected]);
+}
+
+#[tokio::test]
 async fn a_handlers_last_error_comes_from_any_host() {
     let failing = |name, at| {
         let error = json!({ "fault": "trap", "detail": "boom", "times": 2, "at": at });

@@ -85,9 +85,7 @@ fn show(status: &Value) {
     if let Some(problem) = status.get("store_problem").and_then(Value::as_str) {
         print(format!("only this host is shown: {}\n", Escaped(problem)));
     }
-    if let Some(problem) = status.get("configuration_problem").and_then(Value::as_str)
-        && with_problems
-    {
+    if let Some(problem) = status.get("configuration_problem").and_then(Value::as_str) {
         print(format!(
             "the configuration file has errors, and an earlier one is in use: {problem}\n"
         ));
