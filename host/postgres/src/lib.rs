@@ -35,6 +35,7 @@ use crate::connect::Connector;
 use crate::database::Database;
 use crate::jobs::PostgresJobs;
 use crate::state::PostgresState;
+pub use crate::url::check_url;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
 /// For leases, commits, renewals and the purge.
