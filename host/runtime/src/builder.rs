@@ -129,7 +129,10 @@ impl Builder {
             config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
         let attempts = open_all(&subscriptions, &config, &connections).await;
 
-        let membership = Arc::new(Membership::default());
+        let membership = Arc::new(match store.cluster {
+            Some(_) => Membership::load(&config.host.state),
+            None => Membership::default(),
+        });
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));

@@ -2,6 +2,8 @@
 //! and reads the pauses and holds. If the store fails, it goes on with what it knew last.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -21,12 +23,15 @@ use crate::report::own_report;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the writes of handlers that ask for holds all the time.
 const MIN_HOLD_INTERVAL: Duration = Duration::from_millis(100);
+/// The number of living hosts, for a start while the store is away.
+const CACHE_FILE: &str = "last-known-hosts";
 
 /// What a host knows about the other hosts, and what it still has to tell them.
 #[derive(Default)]
 pub(crate) struct Membership {
-    /// Includes this host. 0 until the first heartbeat, and for a single host.
+    /// Includes this host. 0 if it is unknown, and for a single host.
     living_hosts: Arc<AtomicU32>,
+    cache: PathBuf,
     /// The end of each hold that the store doesn't have yet, by subscription.
     new_holds: Mutex<BTreeMap<String, Instant>>,
     has_new_holds: Notify,
@@ -43,6 +48,17 @@ struct Contact {
 }
 
 impl Membership {
+    /// Starts with the last known number of hosts.
+    pub(crate) fn load(state: &Path) -> Self {
+        let cache = state.join(CACHE_FILE);
+        let hosts = fs::read_to_string(&cache).ok().and_then(|text| text.parse().ok());
+        Self {
+            living_hosts: Arc::new(AtomicU32::new(hosts.unwrap_or(0))),
+            cache,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn living_hosts(&self) -> Arc<AtomicU32> {
         self.living_hosts.clone()
     }
@@ -87,6 +103,7 @@ impl Membership {
             self.living_hosts.fetch_max(hosts, Ordering::Relaxed);
         } else if self.living_hosts.swap(hosts, Ordering::Relaxed) != hosts {
             tracing::info!(hosts, "number of hosts changed");
+            let _ = fs::write(&self.cache, hosts.to_string());
         }
     }
 

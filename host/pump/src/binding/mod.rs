@@ -26,6 +26,7 @@ use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
 };
+use tokio::time::Instant;
 
 pub(crate) use self::attempt::Attempt;
 use self::breaker::Breaker;
@@ -42,6 +43,14 @@ use crate::shared_limit::SharedLimit;
 
 /// A call that can start, or why the handler can't be called.
 type Instance = Result<Box<dyn Call>, Fault>;
+
+/// `None` if the handler wasn't called, because the store failed or a key's lease was lost. The
+/// message then starts again.
+type TryResult = Result<Option<Decision>, MustRelease>;
+
+/// After a longer wait for its call, a message checks that it still has its key. Another host may
+/// have handled a duplicate while this one couldn't reach the store.
+const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
 /// Calls a subscription's handler and decides.
 pub(crate) struct Binding {
@@ -70,11 +79,17 @@ impl Binding {
         input: &mut I,
         attempt: &mut Attempt,
     ) -> Result<Decision, MustRelease> {
-        let mut decision = match &self.subscription.deduplicate {
-            Some(settings) if input.is_decodable() => {
-                Box::pin(self.call_unless_duplicate(settings, input, attempt)).await?
+        let mut decision = loop {
+            let decision = match &self.subscription.deduplicate {
+                Some(settings) if input.is_decodable() => {
+                    Box::pin(self.call_unless_duplicate(settings, input, attempt)).await?
+                }
+                Some(_) | None => self.admit_and_call(input, attempt).await?,
+            };
+            match decision {
+                Some(decision) => break decision,
+                None => attempt.key_lease = None,
             }
-            Some(_) | None => self.admit_and_call(input, attempt).await?,
         };
 
         if !I::IS_REDRIVEN
@@ -91,49 +106,45 @@ impl Binding {
         settings: &Deduplicate,
         input: &mut impl Input,
         attempt: &mut Attempt,
-    ) -> Result<Decision, MustRelease> {
+    ) -> TryResult {
         let Subscription { name, observer, .. } = &*self.subscription;
         let (store, state) = (&self.store, &*settings.state);
         let key = deduplicate::key(settings, input.message());
 
-        let lease = store
-            .before_call(input, &mut attempt.slot, store.lease_unless_handled(state, &key))
-            .await?;
-        let Some(mut lease) = lease else {
+        let lease = store.lease_unless_handled(state, &key);
+        let Some(lease) = store.before_call(input, &mut attempt.slot, lease).await? else {
             observer.record(Event::Duplicate);
-            return Ok(Decision::Ack);
+            return Ok(Some(Decision::Ack));
         };
+        attempt.key_lease = Some(lease);
 
         let decision = self.admit_and_call(input, attempt).await?;
-        if decision == Decision::Ack {
-            let mark = store.mark(state, &mut lease, settings.ttl);
+        if let (Some(Decision::Ack), Some(lease)) = (&decision, &mut attempt.key_lease) {
+            let mark = store.mark(state, lease, settings.ttl);
             let marked = store.after_call(input, &mut attempt.slot, mark).await;
             marked.inspect_err(|MustRelease| log::unmarked(name, input.message()))?;
         }
-
-        attempt.key_lease = Some(lease);
         Ok(decision)
     }
 
-    async fn admit_and_call(
-        &self,
-        input: &mut impl Input,
-        attempt: &mut Attempt,
-    ) -> Result<Decision, MustRelease> {
+    async fn admit_and_call(&self, input: &mut impl Input, attempt: &mut Attempt) -> TryResult {
         let unfinished_calls = 0; // only looked up for suspect messages
         if let Some(rejection) = self.check_admission(input, unfinished_calls) {
-            return Ok(rejection);
+            return Ok(Some(rejection));
         }
         if let Some(guard) = self.crash_guard_for(input) {
-            loop {
-                if let Some(decision) = Box::pin(self.call_suspect(guard, input, attempt)).await? {
-                    return Ok(decision);
-                }
-            }
+            return Box::pin(self.call_suspect(guard, input, attempt)).await;
         }
 
+        let waiting_since = attempt.key_lease.as_ref().map(|_| Instant::now());
         let instance = self.wait_for_instance(input, attempt).await?;
-        Ok(self.call(instance, input, attempt).await)
+        if let Some((since, lease)) = waiting_since.zip(attempt.key_lease.as_ref())
+            && since.elapsed() > MAX_UNCONFIRMED_WAIT
+            && !Box::pin(self.store.confirm(lease)).await
+        {
+            return Ok(None);
+        }
+        Ok(Some(self.call(instance, input, attempt).await))
     }
 
     /// Returns a rejection if the message must not reach the handler.
@@ -155,13 +166,13 @@ impl Binding {
     }
 
     /// Calls the handler with a suspect message, or rejects the message if it has killed the host
-    /// too often (C-17). Returns `None` if the store didn't record the call; start again then.
+    /// too often (C-17).
     async fn call_suspect(
         &self,
         guard: &CrashGuard,
         input: &mut impl Input,
         attempt: &mut Attempt,
-    ) -> Result<Option<Decision>, MustRelease> {
+    ) -> TryResult {
         let (store, state) = (&self.store, &*guard.state);
         let name = input.message().id.clone();
         let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };

@@ -84,6 +84,12 @@ impl StateStore {
         }
     }
 
+    /// Whether the lease of a deduplication key is still valid. False if the store fails.
+    pub(super) async fn confirm(&self, lease: &KeyLease) -> bool {
+        let Some(state) = &self.required else { return false };
+        state.commit(lease, Change::Renew).await == Ok(CommitResult::Stored)
+    }
+
     /// Repeats a request until it succeeds. The status shows its error meanwhile.
     pub(super) async fn retry<'a, T>(&self, request: impl Fn() -> StoreResult<'a, T>) -> T {
         let mut error = match request().await {
