@@ -12,13 +12,13 @@ const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
 /// Returns `None` if the arguments are invalid.
 pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
     match *arguments {
-        [] => Some(everyday(&["everyday"]).and(in_process(None))),
+        [] => Some(everyday(&["everyday"]).and(in_process(&[]))),
         // The names of single rows replace their group.
         ["everyday" | "everyday-long", row, ..] if !row.starts_with('-') => {
             Some(everyday(arguments.get(1..)?))
         }
         ["everyday" | "everyday-long", ..] => Some(everyday(arguments)),
-        [group] => Some(in_process(Some(group))),
+        [_] | ["store", ..] => Some(in_process(arguments)),
         _ => None,
     }
 }
@@ -38,12 +38,11 @@ fn everyday(arguments: &[&str]) -> Result<()> {
 }
 
 /// Runs the groups that use the host's crates as libraries.
-fn in_process(only: Option<&str>) -> Result<()> {
+fn in_process(arguments: &[&str]) -> Result<()> {
     guests::build_some(&["bench", "bare", "hostile", "orders"])?;
-    let mut arguments = vec!["run", "--release", "-p", "pumphouse-bench", "--"];
-    arguments.extend(only);
-    let mut bench = run::cargo(&arguments);
-    if matches!(only, None | Some("sandbox"))
+    let mut bench = run::cargo(&["run", "--release", "-p", "pumphouse-bench", "--"]);
+    bench.args(arguments);
+    if matches!(arguments, [] | ["sandbox"])
         && let Some(peer) = peer()
     {
         bench.env("PUMPHOUSE_BENCH_PEER", peer);

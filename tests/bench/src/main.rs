@@ -16,6 +16,7 @@ mod measure;
 mod message;
 mod native;
 mod options;
+mod page;
 mod pubsub;
 mod pump;
 mod pump_run;
@@ -24,6 +25,7 @@ mod rocketmq;
 mod runtime;
 mod sandbox;
 mod sqs;
+mod store;
 mod turns;
 
 use std::process::ExitCode;
@@ -77,11 +79,15 @@ fn run(options: &Options) -> Result<Report> {
         println!("{}\n{}", report.machine(), Line::heading());
     }
     for group in options.groups() {
-        for line in measure(group, options)? {
+        let lines = measure(group, options)?;
+        for line in &lines {
             if !options.json {
                 println!("{line}");
             }
-            report.add(line);
+            report.add(line.clone());
+        }
+        if options.write {
+            page::write_table(store::HEADING, &lines)?;
         }
     }
     report.end();
@@ -103,5 +109,6 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Sqs => sqs::run(options),
         Group::Pubsub => pubsub::run(options),
         Group::Rocketmq => rocketmq::run(options),
+        Group::Store => store::run(options),
     }
 }

@@ -31,16 +31,14 @@ impl Version for Native {
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
-        let call = |invocation: Invocation| async move {
-            CallReport {
-                result: Ok(handle(&invocation)),
-                usage: CallUsage::default(),
-                output: Vec::new(),
-                hold: None,
-            }
-        };
+        let call = |invocation: Invocation| async move { call(&invocation) };
         Box::pin(ready(Ok(Box::new(call) as Box<dyn Call>)))
     }
+}
+
+pub(crate) fn call(invocation: &Invocation) -> CallReport {
+    let result = Ok(handle(invocation));
+    CallReport { result, usage: CallUsage::default(), output: Vec::new(), hold: None }
 }
 
 /// Copies the message, because a guest gets a copy too.

@@ -1,11 +1,12 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|many|pump|sqs|pubsub|rocketmq] [--quick] [--json] [--strict]
+    "usage: pumphouse-bench [sandbox|fairness|compile|many|pump|sqs|pubsub|rocketmq|store] [OPTION...]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
   --quick    do a tenth of the work: shows that it runs, not how fast
   --json     print JSON instead of a table
   --strict   exit with 1 if a target is missed
+  --write    only for `store`: replace its table in docs/benchmarks.md
 ";
 
 /// A group of benchmarks that run together.
@@ -19,10 +20,11 @@ pub(crate) enum Group {
     Sqs,
     Pubsub,
     Rocketmq,
+    Store,
 }
 
 impl Group {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
@@ -31,6 +33,7 @@ impl Group {
         Self::Sqs,
         Self::Pubsub,
         Self::Rocketmq,
+        Self::Store,
     ];
 
     fn name(self) -> &'static str {
@@ -43,6 +46,7 @@ impl Group {
             Self::Sqs => "sqs",
             Self::Pubsub => "pubsub",
             Self::Rocketmq => "rocketmq",
+            Self::Store => "store",
         }
     }
 }
@@ -53,6 +57,7 @@ pub(crate) struct Options {
     pub(crate) quick: bool,
     pub(crate) json: bool,
     pub(crate) strict: bool,
+    pub(crate) write: bool,
 }
 
 impl Options {
@@ -64,13 +69,14 @@ impl Options {
                 "--quick" => options.quick = true,
                 "--json" => options.json = true,
                 "--strict" => options.strict = true,
+                "--write" => options.write = true,
                 name if options.only.is_none() => {
                     options.only = Some(Group::ALL.into_iter().find(|group| group.name() == name)?);
                 }
                 _ => return None,
             }
         }
-        Some(options)
+        (!options.write || options.only == Some(Group::Store)).then_some(options)
     }
 
     pub(crate) fn groups(&self) -> Vec<Group> {
@@ -95,13 +101,13 @@ mod tests {
     #[test]
     fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
-        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(7));
+        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(8));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 
     #[test]
     fn invalid_arguments_are_refused() {
-        for arguments in [&["pumps"][..], &["pump", "sqs"], &["--fast"]] {
+        for arguments in [&["pumps"][..], &["pump", "sqs"], &["--fast"], &["pump", "--write"]] {
             assert_eq!(parse(arguments), None, "{arguments:?}");
         }
     }

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use futures_util::future::join_all;
 use pumphouse_contract::ports::{Event, Handler, Observer, Source};
 use pumphouse_contract::{Clock, LeaseBudget, Policy};
 use pumphouse_pump::{Pump, Settings, Sinks, Subscription};
@@ -37,14 +38,25 @@ pub(crate) struct PumpRun {
 impl PumpRun {
     /// Handles and removes all messages. Returns the cost per message.
     pub(crate) async fn run(self) -> Result<Sample> {
+        self.run_as(|subscription| vec![subscription]).await
+    }
+
+    /// Like [`run`](Self::run), with one pump for each subscription that `hosts` returns.
+    pub(crate) async fn run_as(
+        self,
+        hosts: impl FnOnce(Subscription) -> Vec<Subscription>,
+    ) -> Result<Sample> {
         let countdown = AckCountdown::new(self.messages, &*self.source);
         let messages = self.messages;
-        let subscription = self.subscription(countdown.clone());
+        let subscriptions = hosts(self.subscription(countdown.clone()));
+
         let watch = Stopwatch::start();
-        let pump = Pump::start(subscription);
+        let pumps = Vec::from_iter(subscriptions.into_iter().map(Pump::start));
         timeout(ROUND_TIMEOUT, countdown.done.notified()).await.context("the pump timed out")?;
         let sample = watch.stop(messages);
-        ensure!(pump.stop(SHUTDOWN_TIMEOUT).await.clean, "the pump did not stop cleanly");
+
+        let stopped = join_all(pumps.iter().map(|pump| pump.stop(SHUTDOWN_TIMEOUT))).await;
+        ensure!(stopped.iter().all(|stopped| stopped.clean), "the pump did not stop cleanly");
         Ok(sample)
     }
 

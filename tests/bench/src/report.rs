@@ -142,6 +142,19 @@ impl Line {
         row("name", "measured", "baseline", "ratio (95 %)", "target", "met?")
     }
 
+    /// A row of a table in `docs/benchmarks.md`.
+    pub(crate) fn markdown(&self) -> String {
+        let measured = self.with_unit(self.measured);
+        let baseline = self.baseline.map(|value| self.with_unit(value)).unwrap_or_default();
+        let met = self.met().map_or("", |met| if met { ", met" } else { ", missed" });
+        let (ratio, target) = (self.ratio_text(), self.target_text());
+        format!("| {} | {measured} | {baseline} | {ratio} | {}{met} |", self.name, target.trim())
+    }
+
+    fn with_unit(&self, value: f64) -> String {
+        format!("{} {}", format_number(value), self.unit).trim_end().to_owned()
+    }
+
     fn json(&self) -> Value {
         json!({
             "name": self.name,
@@ -159,12 +172,11 @@ impl Line {
 
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let with_unit = |value: f64| format!("{} {}", format_number(value), self.unit);
         let met = self.met().map_or("", |met| if met { "yes" } else { "NO" });
         f.write_str(&row(
             &self.name,
-            &with_unit(self.measured),
-            &self.baseline.map(with_unit).unwrap_or_default(),
+            &self.with_unit(self.measured),
+            &self.baseline.map(|value| self.with_unit(value)).unwrap_or_default(),
             &self.ratio_text(),
             &self.target_text(),
             met,
@@ -173,7 +185,11 @@ impl fmt::Display for Line {
 }
 
 fn format_number(value: f64) -> String {
-    if value >= 1_000.0 { format!("{value:.0}") } else { format!("{value:.2}") }
+    match value {
+        0.0 | 100.0.. => format!("{value:.0}"),
+        ..0.1 => format!("{value:.3}"),
+        _ => format!("{value:.2}"),
+    }
 }
 
 fn row(name: &str, measured: &str, baseline: &str, ratio: &str, target: &str, met: &str) -> String {

@@ -1,0 +1,27 @@
+//! Replaces one table in `docs/benchmarks.md`.
+
+use std::fs;
+
+use anyhow::{Context, Result};
+
+use crate::report::Line;
+
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/benchmarks.md");
+const HEADER: &str = "| | Pumphouse | comparison | ratio | target |\n|---|---|---|---|---|\n";
+
+/// Replaces the first table after the heading, and leaves the rest of the page as it is.
+pub(crate) fn write_table(heading: &str, lines: &[Line]) -> Result<()> {
+    let page = fs::read_to_string(PAGE).with_context(|| format!("can't read {PAGE}"))?;
+    let page = replace_table(&page, heading, lines)
+        .with_context(|| format!("{PAGE} has no table after {heading:?}"))?;
+    fs::write(PAGE, page).with_context(|| format!("can't write {PAGE}"))
+}
+
+fn replace_table(page: &str, heading: &str, lines: &[Line]) -> Option<String> {
+    let (before, section) = page.split_once(&format!("\n{heading}\n"))?;
+    let (introduction, rows) = section.split_once(HEADER)?;
+
+    let table: String = lines.iter().map(|line| line.markdown() + "\n").collect();
+    let after: String = rows.split_inclusive('\n').skip_while(|row| row.starts_with('|')).collect();
+    Some(format!("{before}\n{heading}\n{introduction}{HEADER}{table}{after}"))
+}

@@ -1,0 +1,127 @@
+//! A PostgreSQL server, and what it reports about its own work.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use pumphouse_contract::store::Store;
+use pumphouse_test_brokers::Postgres;
+use tokio::time::sleep;
+use tokio_postgres::Client;
+
+const SETTINGS: [&str; 5] = [
+    "shared_preload_libraries = pg_stat_statements",
+    "shared_buffers = '512MB'",
+    // Vacuums and checkpoints would hit random rounds, so they are measured separately.
+    "autovacuum = off",
+    "checkpoint_timeout = '1h'",
+    "max_wal_size = '4GB'",
+];
+
+const COUNTERS: &str = "
+    SELECT (SELECT coalesce(sum(calls), 0)::float8 FROM pg_stat_statements),
+        (pg_current_wal_insert_lsn() - '0/0')::float8,
+        ARRAY(SELECT pid FROM pg_stat_activity WHERE pid != pg_backend_pid())";
+
+/// A new store has finished its first purge if the server gets no statement for this long.
+const QUIET_TIME: Duration = Duration::from_millis(100);
+
+pub(super) struct Server {
+    url: String,
+    /// Its statements and its processor time don't count.
+    observer: Client,
+    _postgres: Postgres,
+}
+
+/// The server's work for each message, key or second.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Work {
+    pub(super) statements: f64,
+    /// Processor time of all its processes, in microseconds.
+    pub(super) cpu: f64,
+    pub(super) wal_bytes: f64,
+}
+
+/// The server's totals at one moment.
+pub(super) struct Counters {
+    statements: f64,
+    wal_bytes: f64,
+    cpu_by_process: HashMap<i32, f64>,
+}
+
+impl Server {
+    pub(super) async fn start() -> Result<Self> {
+        let mut postgres = Postgres::start().await?;
+        let url = postgres.create_database().await?;
+
+        let client = Postgres::connect(&url).await?;
+        for setting in SETTINGS {
+            client.batch_execute(&format!("ALTER SYSTEM SET {setting}")).await?;
+        }
+        postgres.restart().await?;
+
+        let observer = Postgres::connect(&url).await?;
+        let setup = "SET pg_stat_statements.track = none; CREATE EXTENSION pg_stat_statements";
+        observer.batch_execute(setup).await?;
+        Ok(Self { url, observer, _postgres: postgres })
+    }
+
+    pub(super) async fn connect(&self) -> Result<Client> {
+        Ok(Postgres::connect(&self.url).await?)
+    }
+
+    /// Opens the store of one host, and waits until it is idle.
+    pub(super) async fn open_store(&self) -> Result<Store> {
+        let url = self.url.clone();
+        let store = pumphouse_postgres::open(move || Ok(url.clone())).await?;
+
+        loop {
+            let before = self.counters().await?;
+            sleep(QUIET_TIME).await;
+            if self.work_since(&before, 1).await?.statements == 0.0 {
+                return Ok(store);
+            }
+        }
+    }
+
+    /// Runs statements that don't count as work.
+    pub(super) async fn execute(&self, sql: &str) -> Result<()> {
+        Ok(self.observer.batch_execute(sql).await?)
+    }
+
+    /// Evaluates an expression, which doesn't count as work.
+    pub(super) async fn number(&self, expression: &str) -> Result<f64> {
+        let sql = format!("SELECT ({expression})::float8");
+        Ok(self.observer.query_one(&sql, &[]).await?.try_get(0)?)
+    }
+
+    pub(super) async fn counters(&self) -> Result<Counters> {
+        let row = self.observer.query_one(COUNTERS, &[]).await?;
+        let processes = row.try_get::<_, Vec<i32>>(2)?.into_iter();
+        let cpu_by_process: HashMap<_, _> =
+            processes.filter_map(|id| Some((id, processor_time(id)?))).collect();
+        ensure!(!cpu_by_process.is_empty(), "can't read processor times from /proc");
+
+        Ok(Counters { statements: row.try_get(0)?, wal_bytes: row.try_get(1)?, cpu_by_process })
+    }
+
+    /// Divides the work by `units`. The connections that did it must still be open.
+    pub(super) async fn work_since(&self, before: &Counters, units: usize) -> Result<Work> {
+        let (now, units) = (self.counters().await?, units as f64);
+        let earlier = |id| before.cpu_by_process.get(id).copied().unwrap_or(0.0);
+        let cpu: f64 = now.cpu_by_process.iter().map(|(id, cpu)| cpu - earlier(id)).sum();
+
+        Ok(Work {
+            statements: (now.statements - before.statements) / units,
+            cpu: cpu / units,
+            wal_bytes: (now.wal_bytes - before.wal_bytes) / units,
+        })
+    }
+}
+
+/// In microseconds. `None` if the process has ended.
+fn processor_time(process: i32) -> Option<f64> {
+    let text = std::fs::read_to_string(format!("/proc/{process}/schedstat")).ok()?;
+    let nanos: f64 = text.split(' ').next()?.parse().ok()?;
+    Some(nanos / 1e3)
+}
