@@ -3,57 +3,61 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use deadpool::managed::{Object, Pool, PoolError};
+use deadpool::managed::{Manager, Object, Pool, PoolError};
 use pumphouse_contract::store::StateError;
 use tokio::time::{Instant, timeout_at};
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
 
 use crate::connect::{Connector, PoolManager, describe};
+use crate::prepared::PreparedManager;
 
 pub(crate) type Result<T> = std::result::Result<T, StateError>;
 
 /// A value for `$1`, `$2` and so on, with its type.
 pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
+/// One for leases, and one for their updates.
+const MAX_PREPARED_CONNECTIONS: usize = 2;
+
 pub(crate) struct Database {
     pool: Pool<PoolManager>,
+    prepared: Pool<PreparedManager>,
     has_failed: AtomicBool,
 }
 
 impl Database {
     /// Opens connections only when they are needed. `timeout` includes the wait for one.
     pub(crate) fn new(connector: Connector, max_connections: usize, timeout: Duration) -> Self {
-        let pool = Pool::builder(PoolManager { connector, timeout }).max_size(max_connections);
-        #[expect(clippy::expect_used, reason = "only a pool with its own timeouts can fail")]
-        let pool = pool.build().expect("the pool has no timeouts");
-        Self { pool, has_failed: AtomicBool::new(false) }
+        let manager = || PoolManager { connector: connector.clone(), timeout };
+        Self {
+            pool: new_pool(manager(), max_connections),
+            prepared: new_pool(PreparedManager(manager()), MAX_PREPARED_CONNECTIONS),
+            has_failed: AtomicBool::new(false),
+        }
     }
 
-    /// Runs a statement in its own transaction, with one round trip.
-    ///
-    /// Statements aren't prepared. PostgreSQL would keep the plan that it chose for a nearly empty
-    /// table, and scan the whole table for each message until it analyzes it again.
+    /// Runs a statement in its own transaction, with one round trip. PostgreSQL plans it each time.
     pub(crate) async fn query(&self, sql: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>> {
         let deadline = Instant::now() + self.pool.manager().timeout;
-        let connection = match timeout_at(deadline, self.pool.get()).await {
-            Ok(Ok(connection)) => connection,
-            Ok(Err(PoolError::Backend(text))) => return Err(self.failure(text)),
-            Ok(Err(error)) => return Err(self.failure(error.to_string())),
-            Err(_) => return Err(self.timed_out()),
-        };
+        let connection = self.connection(&self.pool, deadline).await?;
 
-        let error = match timeout_at(deadline, connection.client.query_typed(sql, parameters)).await
-        {
-            Ok(Ok(rows)) => return Ok(rows),
-            Ok(Err(error)) => self.failure(describe(&error)),
-            Err(_) => self.timed_out(),
-        };
+        let rows = self.wait(deadline, connection.client.query_typed(sql, parameters)).await;
+        rows.inspect_err(|_| self.close_connections(connection))
+    }
 
-        // After a failover, all open connections may lead to a dead or read-only server.
-        drop(Object::take(connection));
-        self.pool.retain(|_, _| false);
-        Err(error)
+    /// Like [`query`](Self::query), but keeps the plan. The statement must allow only one way to
+    /// use the indexes, because its table may grow without a new plan.
+    pub(crate) async fn query_prepared(
+        &self,
+        sql: &'static str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Vec<Row>> {
+        let deadline = Instant::now() + self.pool.manager().timeout;
+        let mut connection = self.connection(&self.prepared, deadline).await?;
+
+        let rows = self.wait(deadline, connection.query(sql, parameters)).await;
+        rows.inspect_err(|_| self.close_connections(connection))
     }
 
     /// Runs a statement that returns exactly one row.
@@ -85,7 +89,41 @@ impl Database {
         StateError { location: self.connector().location.to_string(), text }
     }
 
+    async fn connection<M: Manager<Error = String>>(
+        &self,
+        pool: &Pool<M>,
+        deadline: Instant,
+    ) -> Result<Object<M>> {
+        match timeout_at(deadline, pool.get()).await {
+            Ok(Ok(connection)) => Ok(connection),
+            Ok(Err(PoolError::Backend(text))) => Err(self.failure(text)),
+            Ok(Err(error)) => Err(self.failure(error.to_string())),
+            Err(_) => Err(self.timed_out()),
+        }
+    }
+
+    async fn wait(
+        &self,
+        deadline: Instant,
+        statement: impl Future<Output = std::result::Result<Vec<Row>, tokio_postgres::Error>>,
+    ) -> Result<Vec<Row>> {
+        let answer = timeout_at(deadline, statement).await.map_err(|_| self.timed_out())?;
+        answer.map_err(|error| self.failure(describe(&error)))
+    }
+
+    /// After a failover, all open connections may lead to a dead or read-only server.
+    fn close_connections<M: Manager>(&self, failed: Object<M>) {
+        drop(Object::take(failed));
+        self.pool.retain(|_, _| false);
+        self.prepared.retain(|_, _| false);
+    }
+
     fn timed_out(&self) -> StateError {
         self.failure(format!("no answer within {} s", self.pool.manager().timeout.as_secs()))
     }
+}
+
+#[expect(clippy::expect_used, reason = "only a pool with its own timeouts can fail")]
+fn new_pool<M: Manager>(manager: M, max_connections: usize) -> Pool<M> {
+    Pool::builder(manager).max_size(max_connections).build().expect("the pool has no timeouts")
 }

@@ -19,6 +19,7 @@ mod batch;
 mod cluster;
 mod connect;
 mod database;
+mod prepared;
 mod purge;
 mod schema;
 mod state;
@@ -34,7 +35,7 @@ use crate::connect::Connector;
 use crate::database::Database;
 use crate::state::PostgresState;
 
-/// One each for leases, commits and heartbeats, and one for everything else.
+/// For everything except leases and marks, which have two more.
 const MAX_CONNECTIONS: usize = 4;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -29,35 +29,38 @@ const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the tokens of the granted leases, and of the requests whose keys are marked.
+/// `is_marked` is null for a free key, and false for a leased one.
 const LEASE: &str = "
     WITH request AS (
-        SELECT * FROM unnest($1, $2) AS request (key, token)
-    ), marked AS (
-        SELECT key FROM pumphouse.keys WHERE key = ANY ($1) AND token IS NULL AND expires_at > now()
+        SELECT key, token, (
+            SELECT keys.token IS NULL FROM pumphouse.keys
+            WHERE keys.key = request.key AND expires_at > clock_timestamp()
+        ) AS is_marked
+        FROM unnest($1, $2) AS request (key, token)
     ), granted AS (
         INSERT INTO pumphouse.keys
         SELECT DISTINCT ON (key) key, token, clock_timestamp() + make_interval(secs => $3)
-        FROM request WHERE key NOT IN (SELECT key FROM marked) ORDER BY key
+        FROM request WHERE is_marked IS NULL ORDER BY key
         ON CONFLICT (key) DO UPDATE SET token = excluded.token, expires_at = excluded.expires_at
         WHERE keys.expires_at <= clock_timestamp()
         RETURNING token
     )
     SELECT token, true AS is_granted FROM granted
     UNION ALL
-    SELECT token, false FROM request JOIN marked USING (key)";
+    SELECT token, false FROM request WHERE is_marked";
 
-/// Changes the leases that are still valid, and returns their tokens.
+/// Changes the leases that are still valid, and returns their tokens. The keys must be sorted.
+///
+/// `= ANY` leaves only one plan, which looks up the keys in their order. With `=`, PostgreSQL could
+/// read the whole index instead.
 const UPDATE: &str = "
-    WITH held AS (
-        SELECT change.* FROM pumphouse.keys
-        JOIN unnest($1, $2, $3, $4) AS change (key, token, is_mark, seconds) USING (key, token)
-        WHERE expires_at > clock_timestamp() ORDER BY key FOR UPDATE OF keys
-    )
     UPDATE pumphouse.keys
-    SET token = CASE WHEN is_mark THEN NULL ELSE held.token END,
+    SET token = CASE WHEN is_mark THEN NULL ELSE change.token END,
         expires_at = clock_timestamp() + make_interval(secs => seconds)
-    FROM held WHERE keys.key = held.key
-    RETURNING held.token";
+    FROM unnest($1, $2, $3, $4) AS change (key, token, is_mark, seconds)
+    WHERE keys.key = ANY (ARRAY[change.key]) AND keys.token = change.token
+        AND expires_at > clock_timestamp()
+    RETURNING change.token";
 
 const SELECT_CALLS: &str =
     "SELECT calls FROM pumphouse.unfinished_calls WHERE key = $1 AND expires_at > now()";
@@ -203,7 +206,7 @@ impl Granter {
         ];
 
         let mut is_granted = HashMap::<i64, bool>::with_capacity(keys.len());
-        for row in self.database.query(LEASE, &parameters).await? {
+        for row in self.database.query_prepared(LEASE, &parameters).await? {
             let token = self.database.get(&row, "token")?;
             is_granted.insert(token, self.database.get(&row, "is_granted")?);
         }
@@ -233,7 +236,8 @@ impl Granter {
 async fn update(database: Arc<Database>, updates: Vec<Update>) -> Result<Vec<CommitResult>> {
     // A statement can change each row only once. The first update of a lease ends it.
     let mut seen = HashSet::with_capacity(updates.len());
-    let first: Vec<_> = updates.iter().filter(|update| seen.insert(update.token)).collect();
+    let mut first: Vec<_> = updates.iter().filter(|update| seen.insert(update.token)).collect();
+    first.sort_unstable_by_key(|update| update.key);
 
     let keys = Vec::from_iter(first.iter().map(|update| &update.key[..]));
     let tokens = Vec::from_iter(first.iter().map(|update| update.token));
@@ -246,7 +250,7 @@ async fn update(database: Arc<Database>, updates: Vec<Update>) -> Result<Vec<Com
         (&seconds as _, Type::FLOAT8_ARRAY),
     ];
 
-    let rows = database.query(UPDATE, &parameters).await?;
+    let rows = database.query_prepared(UPDATE, &parameters).await?;
     let changed = rows.iter().map(|row| database.get(row, "token"));
     let mut changed = changed.collect::<Result<HashSet<i64>>>()?;
     let to_result = |update: &Update| {

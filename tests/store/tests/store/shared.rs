@@ -110,6 +110,31 @@ async fn expired_rows_are_deleted() {
 }
 
 #[tokio::test]
+async fn a_plan_for_the_empty_table_reads_few_rows_of_a_large_one() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    execute(&url, "ALTER TABLE pumphouse.keys SET (autovacuum_enabled = off)").await;
+    execute(&url, "TRUNCATE pumphouse.keys").await;
+    execute(&url, "VACUUM ANALYZE pumphouse.keys").await;
+    commit(&store, &key("first"), Change::Mark(HOUR)).await;
+
+    let marks = "INSERT INTO pumphouse.keys
+        SELECT int4send(n), NULL, now() + interval '1 hour' FROM generate_series(1, 20000) n";
+    execute(&url, marks).await;
+    commit(&store, &key("second"), Change::Mark(HOUR)).await;
+
+    // A connection reports its statistics before it ends.
+    drop(store);
+    let connections =
+        "pg_stat_activity WHERE datname = current_database() AND application_name = 'pumphouse'";
+    let are_closed = async || (count(&url, connections).await == 0).then_some(());
+    eventually("the connections are closed", are_closed).await;
+
+    let scanned = "pg_stat_user_tables WHERE seq_tup_read + idx_tup_fetch >= 20000";
+    assert_eq!(count(&url, scanned).await, 0);
+}
+
+#[tokio::test]
 async fn ten_hosts_can_start_on_an_empty_database_together() {
     let (url, _server) = database().await;
     for store in join_all([&*url; 10].map(try_open)).await {
