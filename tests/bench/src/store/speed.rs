@@ -20,7 +20,7 @@ const OLD_MARKS: usize = 100_000;
 const MIN_RATIO_TO_LOOP: f64 = 0.9;
 
 const HOST_ROUNDS: usize = 5;
-const MESSAGES_PER_HOST: usize = 1_000;
+const MESSAGES_PER_HOST: usize = 1_500;
 const HOST_CONCURRENCY: usize = 50;
 const MIN_RATIO_TO_ONE_HOST: f64 = 2.7;
 
