@@ -20,6 +20,7 @@ mod cluster;
 mod connect;
 mod database;
 mod jobs;
+mod prepared;
 mod purge;
 mod schema;
 mod state;
@@ -38,8 +39,8 @@ use crate::state::PostgresState;
 pub use crate::url::check_url;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
-/// For leases, commits, renewals and the purge.
-const KEY_CONNECTIONS: usize = 4;
+/// For the purge. Leases and marks have two more, with prepared statements.
+const KEY_CONNECTIONS: usize = 1;
 const SUSPECT_CONNECTIONS: usize = 1;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;
