@@ -2,6 +2,7 @@
 # Tests run these queries on the host's metrics.
 groups:
   # Number, age and rate of rejected messages, for each destination.
+  # All hosts report the same number and age, so don't add those up.
   - name: pumphouse-dead-letters
     rules:
       - alert: PumphouseDeadLettersWaiting
@@ -40,7 +41,7 @@ groups:
           summary: "More than 5 % of the deliveries of {{ $labels.subscription }} end in {{ $labels.destination }}"
           description: "A new version of the handler, or a service that it calls, may be broken."
 
-      # For brokers that don't tell how many messages wait, or since when.
+      # For the destination of a broker's own policy, if the broker doesn't tell how many messages wait.
       - alert: PumphouseDeadLettersUnmonitored
         expr: sum by (subscription, destination) (increase(pumphouse_dead_letter_messages_total[15m])) > 0 unless on (subscription, destination) pumphouse_dead_letter_depth
         labels:

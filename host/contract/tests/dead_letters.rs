@@ -1,6 +1,8 @@
 //! Groups, filters and redriven messages.
 
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, Groups};
+use std::collections::BTreeSet;
+
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, common_cause};
 use pumphouse_contract::{
     Budget, Count, FaultKind, Message, Reason, RejectionCause, RejectionOrigin, Timestamp,
     to_dead_letter,
@@ -33,14 +35,8 @@ fn a_group_has_the_same_error_whatever_ended_the_retries() {
         entry(4, "a", "no order A-1 (app.py:18)"),
         entry(5, "b", text),
     ];
-    let mut groups = Groups::default();
-    entries.iter().for_each(|entry| groups.add(entry));
-    let groups = groups.into_sorted();
-    let rows = groups.iter().map(|it| (it.count, &*it.cause, it.first.0, it.last.0));
-    let expected =
-        [(3, "no order * (app.py:17)", 1, 3), (1, &entries[3].error, 4, 4), (1, text, 5, 5)];
-    assert_eq!(Vec::from_iter(rows), expected);
-    let filter = Filter { group: Some(groups[0].id.clone()), ..Filter::default() };
+    assert_eq!(common_cause(&entries[1].error, &entries[2].error), "no order * (app.py:17)");
+    let filter = Filter { group: Some(entries[0].group_id()), ..Filter::default() };
     assert_eq!(entries.map(|entry| filter.matches(&entry)), [true, true, true, false, false]);
 }
 
@@ -88,10 +84,8 @@ fn statuses_separate_groups_but_ids_and_addresses_do_not() {
         ("no customer ann@example.com", "no customer <bob@example.org>", 1),
         ("no route to 10.0.0.1", "no route to 10.0.0.2", 1),
     ] {
-        let mut groups = Groups::default();
-        groups.add(&entry(1, "a", one));
-        groups.add(&entry(2, "a", other));
-        assert_eq!(groups.into_sorted().len(), expected, "{one} | {other}");
+        let ids = BTreeSet::from([one, other].map(|error| entry(1, "a", error).group_id()));
+        assert_eq!(ids.len(), expected, "{one} | {other}");
     }
 }
 

@@ -99,39 +99,27 @@ impl Context {
     }
 
     /// Visits all entries of the index, oldest first.
+    ///
+    /// The dead letters of a renamed or removed destination appear as missing, so that an operator
+    /// can still save and erase their copies. They wait again if the name returns.
     pub(crate) async fn for_each_entry(
         &self,
         mut visit: impl FnMut(Entry),
     ) -> Result<(), StateError> {
-        let visit = |entry| {
-            visit(entry);
-            true
-        };
-        self.visit_entries(None, visit).await
-    }
-
-    /// Visits the entries after the one with the id `after`, oldest first, for as long as `visit`
-    /// returns true.
-    ///
-    /// The dead letters of a renamed or removed destination appear as missing, so that an operator
-    /// can still save and erase their copies. They wait again if the name returns.
-    pub(crate) async fn visit_entries(
-        &self,
-        mut after: Option<String>,
-        mut visit: impl FnMut(Entry) -> bool,
-    ) -> Result<(), StateError> {
         let configured = self.destination_names();
+        let mut after = None;
         loop {
-            let mut page = self.index.page(after, PAGE_SIZE).await?;
+            let page = self.index.page(after, PAGE_SIZE).await?;
             after = page.get(PAGE_SIZE - 1).map(|last| last.id.clone());
 
-            for entry in &mut page {
+            for mut entry in page {
                 if entry.state == EntryState::Waiting && !configured.contains(&entry.destination) {
                     entry.state = EntryState::Missing;
                 }
+                visit(entry);
             }
 
-            if !page.into_iter().all(&mut visit) || after.is_none() {
+            if after.is_none() {
                 return Ok(());
             }
         }

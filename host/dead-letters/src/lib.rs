@@ -1,7 +1,7 @@
 //! Lists, redrives and discards dead letters (D-1 to D-9).
 //!
-//! A *dead letter* is a message in a rejection *destination*, which is a queue or a topic. Each
-//! host keeps an *index* with an *entry* for each dead letter that it has seen. Lists come from the
+//! A *dead letter* is a message in a rejection *destination*, which is a queue or a topic. The
+//! store keeps an *index* with an *entry* for each dead letter that a host saw. Lists come from the
 //! index. Everything else is a *job*, which makes one *pass* over each destination.
 //!
 //! ```
@@ -51,6 +51,7 @@
 
 mod catalog;
 mod context;
+mod depth;
 mod job;
 mod overflow;
 mod owner;
@@ -63,5 +64,6 @@ mod service;
 mod sink;
 
 pub use catalog::{Catalog, DestinationInfo, Publishing, Target};
+pub use depth::IndexedDepths;
 pub use service::DeadLetterService;
 pub use sink::IndexingSink;

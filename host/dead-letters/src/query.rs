@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::try_join;
 use futures_util::stream::FuturesUnordered;
 use pumphouse_contract::dead_letters::{
-    DestinationCount, Entry, EntryState, Filter, Groups, Page, Stored, Summary,
+    DestinationCount, Entry, EntryCount, EntryState, Filter, Page, Query, Stored, Summary,
 };
 use pumphouse_contract::ports::StateError;
 use tokio::time::sleep;
@@ -56,31 +57,25 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     let mut counts: HashMap<_, _> =
         configured.iter().map(|name| (name.clone(), new_count(name))).collect();
 
-    let mut groups = Groups::default();
-    let mut resolved = Vec::new();
-    let visit = |entry: Entry| {
-        let count = counts.entry(entry.destination.clone()).or_insert_with_key(new_count);
-        match entry.state {
-            EntryState::Missing => count.missing += 1,
-            EntryState::Resolved => resolved.push(entry.destination.clone()),
-            EntryState::Waiting | EntryState::Removed => count.indexed += 1,
-        }
-        if is_listed(&entry, filter) {
-            groups.add(&entry);
-        }
-    };
-    context.for_each_entry(visit).await?;
+    let groups = context.index.groups(query_for(context, filter));
+    let (groups, mut entry_counts) = try_join(groups, context.index.counts()).await?;
 
-    // A removal that wasn't confirmed may have succeeded. The broker's count shows that.
-    for destination in resolved {
-        if let Some(count) = counts.get_mut(&destination)
-            && (count.depth.is_none() || count.has_unknown())
-        {
-            count.indexed += 1;
+    // Resolved entries come last, because their share of the broker's count is what remains.
+    entry_counts.sort_by_key(|entries| entries.state == EntryState::Resolved);
+    for EntryCount { destination, state, count: entries, .. } in entry_counts {
+        let count = counts.entry(destination).or_insert_with_key(new_count);
+        match state {
+            EntryState::Waiting if count.is_configured => count.indexed += entries,
+            EntryState::Waiting | EntryState::Missing => count.missing += entries,
+            // A removal that wasn't confirmed may have succeeded. The broker's count shows that.
+            EntryState::Resolved => {
+                let unknown = count.depth.map(|depth| depth.saturating_sub(count.indexed));
+                count.indexed += entries.min(unknown.unwrap_or(entries));
+            }
+            EntryState::Removed => {}
         }
     }
 
-    let groups = groups.into_sorted();
     let total = groups.iter().map(|group| group.count).sum();
     let mut with_matches: HashSet<_> = groups.iter().map(|it| it.destination.clone()).collect();
     if *filter == Filter::default() {
@@ -99,14 +94,8 @@ pub(crate) async fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Page, StateError> {
-    let mut entries = Vec::new();
-    let collect = |entry: Entry| {
-        if is_listed(&entry, filter) {
-            entries.push(entry);
-        }
-        entries.len() <= limit
-    };
-    context.visit_entries(after, collect).await?;
+    let query = query_for(context, filter);
+    let mut entries = context.index.list(query, after, limit.saturating_add(1)).await?;
 
     let has_more = entries.len() > limit;
     entries.truncate(limit);
@@ -159,6 +148,6 @@ async fn find_without_message(
     Ok(without_message)
 }
 
-fn is_listed(entry: &Entry, filter: &Filter) -> bool {
-    entry.state != EntryState::Resolved && filter.matches(entry)
+fn query_for(context: &Context, filter: &Filter) -> Query {
+    Query { filter: filter.clone(), configured: Vec::from_iter(context.destination_names()) }
 }

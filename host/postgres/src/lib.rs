@@ -12,13 +12,15 @@
 //! Two rules keep one host from harming the others. Each request is a single statement, so a frozen
 //! host holds no locks. Each expiry uses the database's clock, so the hosts' clocks don't matter.
 //!
-//! `state.rs` has the leases and marks, and `cluster.rs` the hosts, pauses and holds. The tables
-//! are in `migrations/`. The tests are in `tests/store` of the workspace, and also run on SQLite.
+//! `state.rs` has the leases and marks, `cluster.rs` the hosts, pauses and holds, and `dead_letters`
+//! the index of dead letters. The tables are in `migrations/`. The tests are in `tests/store` of the
+//! workspace, and also run on SQLite.
 
 mod batch;
 mod cluster;
 mod connect;
 mod database;
+mod dead_letters;
 mod purge;
 mod schema;
 mod state;
@@ -32,6 +34,7 @@ use pumphouse_contract::store::Store;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 use crate::database::Database;
+use crate::dead_letters::PostgresIndex;
 use crate::state::PostgresState;
 
 /// One each for leases, commits and heartbeats, and one for everything else.
@@ -78,10 +81,7 @@ pub async fn open(
     let cluster = Arc::new(PostgresCluster::new(database.clone()));
     Ok(Store {
         state: Arc::new(PostgresState::new(database)),
-        dead_letters: Arc::new(
-            pumphouse_state::SqliteIndex::open(None)
-                .map_err(|error| OpenError::Url(error.to_string()))?,
-        ),
+        dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),
     })

@@ -4,7 +4,8 @@ use tokio_postgres::{Client, Error, GenericClient};
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones. They must finish within the time limit of a request, so don't rewrite large tables.
-const MIGRATIONS: &[&str] = &[include_str!("../migrations/1_state.sql")];
+const MIGRATIONS: &[&str] =
+    &[include_str!("../migrations/1_state.sql"), include_str!("../migrations/2_dead_letters.sql")];
 
 /// The schema version that this program writes, and the newest that it can read.
 pub(crate) const VERSION: i32 = MIGRATIONS.len() as i32;

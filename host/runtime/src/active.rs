@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use pumphouse_config::{Config, Endpoint, RejectionDestination, Subscription};
 use pumphouse_contract::store::Store;
 use pumphouse_contract::{Clock, SubscriptionInfo};
+use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{RateLimiter, SharedLimit, Tail};
 use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
@@ -27,6 +28,7 @@ pub(crate) struct Services {
     pub(crate) store: Store,
     pub(crate) membership: Arc<Membership>,
     pub(crate) metrics: Metrics,
+    pub(crate) indexed_depths: Arc<IndexedDepths>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
     pub(crate) shutdown_timeout: Duration,

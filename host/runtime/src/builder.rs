@@ -7,6 +7,7 @@ use pumphouse_config::Config;
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::Sts;
 use pumphouse_contract::store::Store;
+use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{CompileMode, CompileWorker, Sandbox, SandboxSettings};
 use pumphouse_telemetry::Metrics;
@@ -133,12 +134,14 @@ impl Builder {
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
 
+        let indexed_depths = IndexedDepths::new(store.dead_letters.clone(), clock.clone());
         let services = Services {
             clock,
             sandbox,
             store,
             membership,
             metrics: Metrics::new(),
+            indexed_depths: Arc::new(indexed_depths),
             tail: Arc::default(),
             customize: self.customize,
             shutdown_timeout: registry.active().config.host.shutdown_timeout,

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
-use pumphouse_contract::ports::{PublishError, Sink, UnreadQueue};
-use pumphouse_telemetry::Metrics;
+use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
+use pumphouse_transport::SinkConfig;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::active::ActiveConfig;
+use crate::active::{ActiveConfig, Services};
 use crate::connections::Endpoints;
 
 /// How long `pumphouse status` waits for the brokers.
@@ -25,19 +26,29 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures a subscription's destinations in the background, until `stop` is cancelled.
 pub(crate) fn spawn(
-    subscription: &str,
+    subscription: &Subscription,
     endpoints: &Endpoints,
-    metrics: &Metrics,
+    active: &ActiveConfig,
+    services: &Services,
     stop: &CancellationToken,
 ) {
     let Endpoints { sinks, native_queue, .. } = endpoints;
-    for (destination, sink) in [
-        (Some(Destination::DeadLetter), &sinks.dead_letter),
-        (Some(Destination::InvalidMessage), &sinks.invalid_message),
-        (None, native_queue),
+    let name =
+        |sink: &Option<SinkConfig>| active.destination_name(&sink.as_ref()?.endpoint).cloned();
+
+    for (destination, sink, name_in_index) in [
+        (Some(Destination::DeadLetter), &sinks.dead_letter, name(&subscription.dead_letter)),
+        (
+            Some(Destination::InvalidMessage),
+            &sinks.invalid_message,
+            name(&subscription.invalid_message),
+        ),
+        // The index doesn't see what a broker moves.
+        (None, native_queue, None),
     ] {
         let Some(sink) = sink.clone() else { continue };
-        let task = watch(subscription.to_owned(), destination, sink, metrics.clone());
+        let task =
+            watch(subscription.name.clone(), destination, sink, name_in_index, services.clone());
         tokio::spawn(stop.clone().run_until_cancelled_owned(task));
     }
 }
@@ -48,7 +59,8 @@ async fn watch(
     subscription: String,
     destination: Option<Destination>,
     sink: Arc<dyn Sink>,
-    metrics: Metrics,
+    name_in_index: Option<String>,
+    Services { metrics, indexed_depths, .. }: Services,
 ) {
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -57,7 +69,13 @@ async fn watch(
         ticks.tick().await;
         match (timeout(TIMEOUT, sink.depth()).await, destination) {
             (Ok(Ok(depth)), Some(destination)) => {
-                metrics.set_depth(&subscription, destination, depth)
+                let depth = match &name_in_index {
+                    Some(name) => indexed_depths.complete(name, depth).await,
+                    None => depth,
+                };
+                if depth != Depth::default() {
+                    metrics.set_depth(&subscription, destination, depth);
+                }
             }
             (Ok(Ok(depth)), None) => metrics.set_native_depth(&subscription, depth),
             (Ok(Err(PublishError::Refused(destination, error))), _) if !warned_refused => {

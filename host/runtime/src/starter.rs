@@ -62,7 +62,8 @@ impl Starter {
         self.wait_for_handler().await?;
         self.wait_for_pauses().await?;
         self.warn_if_uncounted(&endpoints);
-        depths::spawn(self.name(), &endpoints, &self.services.metrics, &self.state.stopping);
+        let stopping = &self.state.stopping;
+        depths::spawn(&self.subscription, &endpoints, &self.active, &self.services, stopping);
         validation::spawn(&self.subscription, &self.state, &self.active);
 
         let mut parts = self.assemble(endpoints)?;

@@ -1,40 +1,36 @@
 //! The index of dead letters, in SQLite.
 
+mod export;
+mod query;
+mod schema;
+
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, EntryState, Index, IndexResult, Stored};
+use pumphouse_contract::dead_letters::{
+    DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
+    Query, Stored, StoredLetter, room_in_share, stored_size,
+};
 use pumphouse_contract::ports::{BoxFuture, StateError};
 use pumphouse_contract::{Message, Timestamp};
 use rusqlite::types::Type;
-use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
+use rusqlite::{Connection, Error, OpenFlags, OptionalExtension, Result, Row, params};
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+pub(crate) use self::export::Export;
 use crate::database::{StateOpenError, describe};
 use crate::space::Space;
 use crate::store::to_sql;
 
-const FILE: &str = "dead-letters.db";
-/// Limits the messages that the host records when it rejects them, even on a large disk. Jobs can
-/// add more.
-const MAX_RECORDED_BYTES: i64 = 1 << 30;
-/// What a message needs in addition to its headers and body: its entry, the padding and a partly
-/// used page.
-const OVERHEAD_BYTES: usize = 3 << 10;
+pub(crate) const FILE: &str = "dead-letters.db";
 const MAX_QUEUED_REQUESTS: usize = 64;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a rejection waits for a busy index.
 const RECORD_TIMEOUT: Duration = Duration::from_millis(200);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
-
-/// A commit survives a crash of the process. A power failure may undo it; an entry may then be
-/// redriven twice. Deleted messages are overwritten, and the file shrinks.
-const SETTINGS: &str = "
-    PRAGMA page_size = 1024; PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON;
-    PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
-    PRAGMA foreign_keys = ON;";
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
@@ -60,16 +56,22 @@ const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
 const SELECT_HAS_MESSAGE: &str =
     "SELECT sequence IN (SELECT sequence FROM messages) FROM entries WHERE id = ?";
 
+/// The state of a known entry goes only from missing to waiting, and from both to resolved or
+/// removed.
 const INSERT_ENTRY: &str = "
     INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
-        rejected_at, ordering_key, redrives, first_error, moved_from)
-    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
-    ON CONFLICT (id) DO UPDATE SET seen_at = unixepoch(), state = iif(state = 3, 0, state)
+        rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state, group_id, cause_hash)
+    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    ON CONFLICT (id) DO UPDATE SET
+        seen_at = unixepoch(),
+        state = iif(state IN (0, 3) AND excluded.state != 3, excluded.state, state),
+        redrives = max(redrives, excluded.redrives),
+        redrive_error = coalesce(redrive_error, excluded.redrive_error)
     RETURNING *";
 
 const INSERT_MESSAGE: &str = "
     INSERT INTO messages SELECT sequence, ?, ?, zeroblob((SELECT * FROM pragma_page_size)), ?, ?, ?, ?, ?
-    FROM entries WHERE id = ? AND state = 0 ON CONFLICT DO NOTHING";
+    FROM entries WHERE id = ? AND state IN (0, 3) ON CONFLICT DO NOTHING";
 
 const SELECT_POSITION: &str = "SELECT rejected_at, sequence FROM entries WHERE id = ?";
 
@@ -84,8 +86,9 @@ const SELECT_LETTER: &str = "
 const SET_STATE: &str = "UPDATE entries SET state = ? WHERE id = ?";
 
 /// An error may quote the message.
-const CLEAR_ERRORS: &str =
-    "UPDATE entries SET error = '', first_error = NULL, redrive_error = NULL WHERE id = ?";
+const CLEAR_ERRORS: &str = "
+    UPDATE entries SET error = '', cause_hash = 0, first_error = NULL, redrive_error = NULL
+    WHERE id = ?";
 
 const DELETE_MESSAGE: &str =
     "DELETE FROM messages WHERE sequence = (SELECT sequence FROM entries WHERE id = ?)";
@@ -163,7 +166,39 @@ impl SqliteIndex {
         &self,
         work: impl FnOnce(&mut Database) -> Result<T> + Send + 'static,
     ) -> IndexResult<'_, T> {
-        let response = self.send(|database| database.with_reserve(work));
+        self.answer(self.send(|database| database.with_reserve(work)))
+    }
+
+    /// Runs a query that may read all entries. It gets a separate connection, because rejections
+    /// would have to wait for it on the index's thread.
+    fn read<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&Connection) -> Result<T> + Send + 'static,
+    ) -> IndexResult<'_, T> {
+        // A temporary database can't have a second connection.
+        if self.path.as_os_str().is_empty() {
+            return self.transaction(query);
+        }
+
+        let path = self.path.clone();
+        let read =
+            move || query(&Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?);
+        Box::pin(async {
+            // Opens the file, and waits for the earlier rejections.
+            self.transaction(|_| Ok(())).await?;
+            let result = self.answer(async { spawn_blocking(read).await.ok() }).await;
+            if result.is_err() {
+                // An operator may delete or repair the file.
+                _ = self.requests.try_send(Box::new(|database| database.connection = None));
+            }
+            result
+        })
+    }
+
+    fn answer<'a, T: Send + 'a>(
+        &'a self,
+        response: impl Future<Output = Option<Result<T>>> + Send + 'a,
+    ) -> IndexResult<'a, T> {
         Box::pin(async {
             let text = match timeout(REQUEST_TIMEOUT, response).await {
                 Ok(Some(Ok(value))) => return Ok(value),
@@ -185,17 +220,46 @@ impl Index for SqliteIndex {
         self.request(move |database| database.add(&letters))
     }
 
+    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
+        self.transaction(|sql| {
+            for StoredLetter { entry, message, is_own } in letters {
+                erase_unneeded(sql, &entry.id, insert_entry(sql, &entry)?.state)?;
+                if let Some(message) = message {
+                    let letter = DeadLetter { entry, message, is_own };
+                    insert_message(sql, &letter, is_own.then(|| letter.entry.tenant()))?;
+                }
+            }
+            Ok(())
+        })
+    }
+
     fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
         self.transaction(move |sql| ids.iter().map(|id| read_stored(sql, id)).collect())
     }
 
     fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>> {
         self.transaction(move |sql| {
-            let position = sql.query_row(SELECT_POSITION, [after], |row| row.try_into());
-            let (time, sequence): (i64, i64) = position.optional()?.unwrap_or((-1, 0));
+            let (time, sequence) = read_position(sql, after)?;
             let parameters = [time, sequence, limit.try_into().unwrap_or(i64::MAX)];
             sql.prepare_cached(SELECT_PAGE)?.query_map(parameters, read_entry)?.collect()
         })
+    }
+
+    fn list(
+        &self,
+        query: Query,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>> {
+        self.read(move |sql| query::list(sql, &query, after, limit))
+    }
+
+    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>> {
+        self.read(move |sql| query::groups(sql, &query))
+    }
+
+    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>> {
+        self.read(query::counts)
     }
 
     fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
@@ -208,12 +272,7 @@ impl Index for SqliteIndex {
         self.transaction(move |sql| {
             for id in ids {
                 sql.prepare_cached(SET_STATE)?.execute(params![state as u8, id])?;
-                if matches!(state, EntryState::Resolved | EntryState::Removed) {
-                    sql.prepare_cached(DELETE_MESSAGE)?.execute([&id])?;
-                }
-                if state == EntryState::Removed {
-                    sql.prepare_cached(CLEAR_ERRORS)?.execute([&id])?;
-                }
+                erase_unneeded(sql, &id, state)?;
             }
             Ok(())
         })
@@ -276,7 +335,8 @@ impl Database {
     /// Runs `work` in a transaction. Closes the file after an error, because an operator may delete
     /// or repair it.
     fn transaction<T>(&mut self, work: impl FnOnce(&Connection) -> Result<T>) -> Result<T> {
-        let mut connection = self.connection.take().map_or_else(|| self.connect(), Ok)?;
+        let mut connection =
+            self.connection.take().map_or_else(|| schema::connect(&self.path), Ok)?;
         let result = self.commit(&mut connection, work);
         // Closing a temporary database would delete it.
         self.connection =
@@ -301,17 +361,6 @@ impl Database {
         Ok(value)
     }
 
-    fn connect(&self) -> Result<Connection> {
-        let connection = Connection::open(&self.path)?;
-        connection.execute_batch(SETTINGS)?;
-        if connection.query_row("PRAGMA user_version", [], |row| row.get(0)) == Ok(0) {
-            // An existing file gets `auto_vacuum` only through `VACUUM`.
-            let schema = include_str!("dead_letters.sql");
-            connection.execute_batch(&format!("BEGIN; {schema} COMMIT; VACUUM;"))?;
-        }
-        Ok(connection)
-    }
-
     /// All messages that jobs add have one share of the disk, because their metadata doesn't prove
     /// a tenant.
     fn add(&mut self, letters: &[DeadLetter]) -> Result<Vec<Entry>> {
@@ -325,24 +374,23 @@ impl Database {
             let mut entries = Vec::new();
             for letter in letters {
                 entries.push(insert_entry(sql, &letter.entry)?);
-                if size(&letter.message) <= room && insert_message(sql, letter, None)? {
-                    room -= size(&letter.message);
+                if stored_size(&letter.message) <= room && insert_message(sql, letter, None)? {
+                    room -= stored_size(&letter.message);
                 }
             }
             Ok(entries)
         })
     }
 
-    /// A tenant may use as much as it leaves free. So one tenant gets half of the limit, and some
-    /// room always remains for a tenant that has used less. Its share must also fit on the disk.
+    /// A tenant's share must also fit on the disk.
     fn record(&mut self, letter: &DeadLetter) {
-        let handler = letter.entry.handler.as_deref().unwrap_or_default();
-        let tenant = handler.split('/').next().unwrap_or_default();
+        let tenant = letter.entry.tenant();
         let (max_bytes, space) = (self.max_bytes, self.space.clone());
         let inserted = self.transaction(|sql| {
             let (own, all): (i64, i64) =
                 sql.prepare_cached(SELECT_SHARES)?.query_row([tenant], |row| row.try_into())?;
-            if size(&letter.message) > space.room_for_messages(own).min(max_bytes - all - own) {
+            let room = space.room_for_messages(own).min(room_in_share(max_bytes, own, all));
+            if stored_size(&letter.message) > room {
                 return Ok(None);
             }
             insert_entry(sql, &letter.entry)?;
@@ -376,9 +424,15 @@ fn truncate_log(connection: &Connection) -> Result<()> {
     Ok(())
 }
 
-fn size(message: &Message) -> i64 {
-    let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-    (OVERHEAD_BYTES + headers + message.body.len()).try_into().unwrap_or(i64::MAX)
+/// Erases what an entry doesn't need in this state.
+fn erase_unneeded(sql: &Connection, id: &str, state: EntryState) -> Result<()> {
+    if matches!(state, EntryState::Resolved | EntryState::Removed) {
+        sql.prepare_cached(DELETE_MESSAGE)?.execute([id])?;
+    }
+    if state == EntryState::Removed {
+        sql.prepare_cached(CLEAR_ERRORS)?.execute([id])?;
+    }
+    Ok(())
 }
 
 fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
@@ -396,7 +450,11 @@ fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
         entry.ordering_key,
         entry.redrives,
         entry.first_error,
+        entry.redrive_error,
         entry.moved_from,
+        entry.state as u8,
+        entry.group_id(),
+        entry.cause_hash(),
     ];
     sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)
 }
@@ -407,7 +465,7 @@ fn insert_message(sql: &Connection, letter: &DeadLetter, tenant: Option<&str>) -
     let Message { id, headers, content_type, published_at, body, .. } = message;
     let headers = serde_json::to_string(headers)
         .map_err(|error| Error::ToSqlConversionFailure(error.into()))?;
-    let (size, published_at) = (size(message), published_at.map(to_sql));
+    let (size, published_at) = (stored_size(message), published_at.map(to_sql));
     let fields = params![tenant, size, id, headers, content_type, published_at, &**body, entry.id];
     Ok(sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)? > 0)
 }
@@ -420,6 +478,12 @@ fn read_known(sql: &Connection, entry: &Entry) -> Result<Entry> {
         entry.state = EntryState::Waiting;
     }
     Ok(entry)
+}
+
+/// The time and the sequence number of an entry, or else values that come before all entries.
+fn read_position(sql: &Connection, id: Option<String>) -> Result<(i64, i64)> {
+    let position = sql.query_row(SELECT_POSITION, [id], |row| row.try_into());
+    Ok(position.optional()?.unwrap_or((-1, 0)))
 }
 
 fn read_stored(sql: &Connection, id: &str) -> Result<Stored> {
@@ -449,12 +513,7 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
         first_error: row.get(13)?,
         redrive_error: row.get(14)?,
         moved_from: row.get(15)?,
-        state: match row.get(16)? {
-            0 => EntryState::Waiting,
-            1 => EntryState::Resolved,
-            2 => EntryState::Removed,
-            _ => EntryState::Missing,
-        },
+        state: EntryState::from_number(row.get(16)?),
     })
 }
 

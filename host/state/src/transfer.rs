@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use pumphouse_contract::dead_letters::Index;
 use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, LeaseResult, Pauses, State, StateError, Store,
 };
@@ -12,6 +13,7 @@ use rusqlite::{Connection, Row, params};
 use tokio::task::spawn_blocking;
 
 use crate::database::{DATABASE_FILE, Database, describe};
+use crate::dead_letters::{self, Export};
 use crate::pauses::{self, PauseFiles};
 
 /// Where the files go afterwards. They stay there in case the operator chose the wrong database.
@@ -20,7 +22,7 @@ const MOVED_DIRECTORY: &str = "moved-to-store";
 /// The main database comes last: while it is in place, the next start repeats the move.
 const FILES: [&str; 9] = [
     pauses::DIRECTORY,
-    "dead-letters.db",
+    dead_letters::FILE,
     "dead-letters.db-wal",
     "dead-letters.db-shm",
     "dead-letters.reserve",
@@ -72,6 +74,7 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
     }
     let marks = copy_table(&path, MARKS, &*shared.state).await?;
     copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
+    copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
 
     let moved = directory.join(MOVED_DIRECTORY);
     move_files(directory, &moved).map_err(|error| failure(&moved, error.to_string()))?;
@@ -127,6 +130,25 @@ async fn copy_row(key: &Key, change: Change, shared: &dyn State) -> Result<(), S
             LeaseResult::Busy => tokio::time::sleep(Duration::from_secs(1)).await,
             LeaseResult::Handled => return Ok(()),
         }
+    }
+}
+
+async fn copy_index(path: &Path, shared: &dyn Index) -> Result<(), StateError> {
+    if !path.exists() {
+        return Ok(());
+    }
+    let mut export = Export::open(path).map_err(|error| failure(path, describe(&error)))?;
+
+    loop {
+        let read = spawn_blocking(move || (export.next_page(), export));
+        let page;
+        (page, export) = read.await.map_err(|error| failure(path, error.to_string()))?;
+        let page = page.map_err(|error| failure(path, describe(&error)))?;
+
+        if page.is_empty() {
+            return Ok(());
+        }
+        shared.import(page).await?;
     }
 }
 

@@ -1,9 +1,9 @@
-//! The index of dead letters.
+//! The file of the index of dead letters. `tests/store` has what the index does on every store.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use pumphouse_contract::dead_letters::{DeadLetter, EntryState, Index};
+use pumphouse_contract::dead_letters::{DeadLetter, EntryState, Filter, Index, Query};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use pumphouse_state::SqliteIndex;
 
@@ -21,38 +21,25 @@ fn letter(id: &str, at: u64) -> DeadLetter {
 }
 
 #[tokio::test]
-async fn a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not() {
+async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refused() {
     let folder = tempfile::tempdir().unwrap();
-    let index = SqliteIndex::open(Some(folder.path())).unwrap();
-    let letters = [letter("a", 1), letter("b", 1)];
-    for (letter, state) in letters.iter().zip([EntryState::Missing, EntryState::Resolved]) {
-        index.record(letter.clone()).await;
-        index.set_state(vec![letter.entry.id.clone()], state).await.unwrap();
-    }
-    let index = SqliteIndex::open(Some(folder.path())).unwrap();
-    let missing = index.get("a".into()).await.unwrap().unwrap();
-    assert_eq!((missing.entry.state, &missing.message), (EntryState::Missing, &letters[0].message));
+    let open = || SqliteIndex::open(Some(folder.path())).unwrap();
+    let letters = vec![letter("a", 1), letter("b", 2)];
+    open().add(letters.clone()).await.unwrap();
 
-    let states = index.add(letters.to_vec()).await.unwrap().into_iter().map(|entry| entry.state);
-    assert_eq!(Vec::from_iter(states), [EntryState::Waiting, EntryState::Resolved]);
-    let own = DeadLetter { is_own: true, ..letters[0].clone() };
-    assert_eq!(index.get("a".into()).await.unwrap(), Some(own));
-    assert_eq!(index.get("b".into()).await.unwrap(), None);
-}
+    let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
+    let downgrade = "
+        DROP INDEX entries_by_group; PRAGMA user_version = 1;
+        ALTER TABLE entries DROP group_id; ALTER TABLE entries DROP cause_hash;";
+    file.execute_batch(downgrade).unwrap();
 
-#[tokio::test]
-async fn pages_are_sorted_by_time_and_continue_after_a_removed_entry() {
-    let index = SqliteIndex::open(None).unwrap();
-    index.add(vec![letter("b", 2), letter("c", 2), letter("a", 1)]).await.unwrap();
-    let (mut after, mut order) = (None, String::new());
-    while let Some(entry) = index.page(after, 1).await.unwrap().pop() {
-        order += &entry.message_id;
-        if entry.message_id == "b" {
-            index.set_state(vec![entry.id.clone()], EntryState::Removed).await.unwrap();
-        }
-        after = Some(entry.id);
-    }
-    assert_eq!(order, "abc");
+    let filter = Filter { group: Some(letters[0].entry.group_id()), ..Filter::default() };
+    let query = Query { filter, configured: vec!["sqs dead".into()] };
+    assert_eq!(open().groups(query).await.unwrap()[0].count, 2);
+    assert_eq!(open().get("b".into()).await.unwrap().as_ref(), letters.get(1));
+
+    file.execute_batch("PRAGMA user_version = 99").unwrap();
+    assert!(open().counts().await.unwrap_err().text.contains("upgrade pumphouse"));
 }
 
 #[tokio::test]
@@ -71,30 +58,6 @@ fn letter_of(tenant: &str, number: usize, body: String) -> DeadLetter {
     letter.entry.handler = Some(format!("{tenant}/work"));
     letter.message.body = body.into();
     letter
-}
-
-/// Returns whether the index had room.
-async fn record(index: &SqliteIndex, letter: DeadLetter) -> bool {
-    let id = letter.entry.id.clone();
-    index.record(letter).await;
-    matches!(index.get(id).await, Ok(Some(_)))
-}
-
-#[tokio::test]
-async fn a_tenant_can_fill_only_its_own_share() {
-    let index = SqliteIndex::with_limit(None, 1_000_000).unwrap();
-    let large = |tenant, number| letter_of(tenant, number, "x".repeat(90_000));
-    for number in 0..20 {
-        assert_eq!(record(&index, large("greedy", number)).await, number < 5, "{number}");
-    }
-    // A job adds all that it reads, but not at the expense of others.
-    let entries = index.add((0..20).map(|number| large("greedy", number)).collect()).await.unwrap();
-    assert!(record(&index, large("modest", 0)).await);
-    assert!(record(&index, large("third", 0)).await);
-
-    let ids = entries.into_iter().map(|entry| entry.id).collect();
-    index.set_state(ids, EntryState::Removed).await.unwrap();
-    assert!(record(&index, large("greedy", 20)).await);
 }
 
 fn read_all_files(folder: &Path) -> std::io::Result<Vec<u8>> {

@@ -24,6 +24,7 @@ mod rocketmq;
 mod runtime;
 mod sandbox;
 mod sqs;
+mod summary;
 mod turns;
 
 use std::process::ExitCode;
@@ -98,6 +99,7 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Sandbox => sandbox::run(options),
         Group::Fairness => fairness::run(options),
         Group::Compile => compile::run(options),
+        Group::Summary => summary::run(options),
         Group::Many => many::run(options),
         Group::Pump => pump::run(options),
         Group::Sqs => sqs::run(options),

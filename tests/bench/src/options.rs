@@ -1,5 +1,5 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|many|pump|sqs|pubsub|rocketmq] [--quick] [--json] [--strict]
+    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq] [--quick] [--json] [--strict]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
@@ -14,6 +14,7 @@ pub(crate) enum Group {
     Sandbox,
     Fairness,
     Compile,
+    Summary,
     Many,
     Pump,
     Sqs,
@@ -22,10 +23,11 @@ pub(crate) enum Group {
 }
 
 impl Group {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
+        Self::Summary,
         Self::Many,
         Self::Pump,
         Self::Sqs,
@@ -38,6 +40,7 @@ impl Group {
             Self::Sandbox => "sandbox",
             Self::Fairness => "fairness",
             Self::Compile => "compile",
+            Self::Summary => "summary",
             Self::Many => "many",
             Self::Pump => "pump",
             Self::Sqs => "sqs",
@@ -95,7 +98,7 @@ mod tests {
     #[test]
     fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
-        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(7));
+        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(8));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 

@@ -91,7 +91,8 @@ pub struct DeadLetter {
     pub entry: Entry,
     /// The message in the destination, with the rejection metadata as headers.
     pub message: Message,
-    /// Whether the index got it when this host rejected it. Its metadata then can't be forged.
+    /// Whether the index got it from the host that rejected it. Its metadata then can't be
+    /// forged.
     pub is_own: bool,
 }
 

@@ -1,8 +1,5 @@
 //! Groups dead letters by handler and cause.
 
-use std::cmp::Reverse;
-use std::collections::HashMap;
-
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -36,18 +33,36 @@ impl Entry {
     /// The first line of the handler's own error, or else of the whole text.
     #[must_use]
     pub fn cause(&self) -> &str {
-        let cause = RejectionCause::fault_in(&self.error).unwrap_or(&self.error);
-        cause.lines().next().unwrap_or_default()
+        cause_in(&self.error)
+    }
+
+    /// Lets the index find two different causes in a group without reading the errors.
+    #[must_use]
+    pub fn cause_hash(&self) -> u32 {
+        u32::from_str_radix(&hash(&[self.cause().as_bytes()], 8), 16).unwrap_or_default()
     }
 
     /// The same for dead letters whose causes differ only in numbers, ids and addresses, but not in
-    /// a status.
-    pub(super) fn group_id(&self) -> String {
+    /// a status. The index stores it, so a change needs a migration.
+    #[must_use]
+    pub fn group_id(&self) -> String {
         let words = self.cause().split(' ').map(|word| if varies(word) { "*" } else { word });
         let pattern = words.chain(statuses(self.cause())).collect::<Vec<_>>().join(" ");
         let handler = self.handler.as_deref().unwrap_or_default();
         hash(&[&self.destination, handler, &pattern].map(str::as_bytes), 12)
     }
+}
+
+/// The cause of two errors of one group, with `*` for the words that differ.
+#[must_use]
+pub fn common_cause(one_error: &str, other_error: &str) -> String {
+    let pairs = cause_in(one_error).split(' ').zip(cause_in(other_error).split(' '));
+    let words: Vec<_> = pairs.map(|(one, other)| if one == other { one } else { "*" }).collect();
+    words.join(" ")
+}
+
+fn cause_in(error: &str) -> &str {
+    RejectionCause::fault_in(error).unwrap_or(error).lines().next().unwrap_or_default()
 }
 
 /// Whether a word looks like a number, an id or an email address. A location such as
@@ -66,43 +81,4 @@ fn statuses(text: &str) -> impl Iterator<Item = &str> {
         let is_announced = BEFORE_STATUS.iter().any(|word| before.eq_ignore_ascii_case(word));
         (is_announced && matches!(token.parse(), Ok(100_u16..=599))).then_some(token)
     })
-}
-
-/// Collects dead letters into groups.
-#[derive(Debug, Default)]
-pub struct Groups(HashMap<String, Group>);
-
-impl Groups {
-    /// Counts a dead letter in its group.
-    pub fn add(&mut self, entry: &Entry) {
-        let cause = entry.cause();
-        let group = self.0.entry(entry.group_id()).or_insert_with_key(|id| Group {
-            id: id.clone(),
-            count: 0,
-            handler: entry.handler.clone(),
-            destination: entry.destination.clone(),
-            cause: cause.to_owned(),
-            first: entry.rejected_at,
-            last: entry.rejected_at,
-        });
-
-        group.count += 1;
-        group.first = group.first.min(entry.rejected_at);
-        group.last = group.last.max(entry.rejected_at);
-
-        if group.cause != cause {
-            let pairs = group.cause.split(' ').zip(cause.split(' '));
-            let words: Vec<_> =
-                pairs.map(|(old, new)| if old == new { old } else { "*" }).collect();
-            group.cause = words.join(" ");
-        }
-    }
-
-    /// The groups, largest first.
-    #[must_use]
-    pub fn into_sorted(self) -> Vec<Group> {
-        let mut groups: Vec<_> = self.0.into_values().collect();
-        groups.sort_by_key(|group| (Reverse(group.count), group.first));
-        groups
-    }
 }

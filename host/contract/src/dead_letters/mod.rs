@@ -1,22 +1,26 @@
 //! Dead letters: the messages in rejection destinations, and what operators do with them (D-1 to
 //! D-9).
 //!
-//! A dead letter stays in its destination until it's redriven or discarded. Each host also keeps an
-//! [`Index`] of the dead letters that it has seen, so that it can list them without asking a
+//! A dead letter stays in its destination until it's redriven or discarded. The store also keeps an
+//! [`Index`] of the dead letters that hosts have seen, so that they can list them without asking a
 //! broker. An [`Entry`] is the index's record of one. The types that derive `ToSchema` are part of
 //! the admin API.
 
 mod entry;
 mod group;
 mod job;
+mod storage;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use entry::{DeadLetter, Entry, EntryState, Filter};
-pub use group::{Group, Groups};
+pub use group::{Group, common_cause};
 pub use job::{DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, Redrive, Via};
 use serde::{Deserialize, Serialize};
+pub use storage::{
+    EntryCount, MAX_RECORDED_BYTES, Query, StoredLetter, room_in_share, stored_size,
+};
 use utoipa::ToSchema;
 
 use crate::ports::{BoxFuture, StateError};
@@ -35,16 +39,20 @@ pub enum Stored {
     Message,
 }
 
-/// The dead letters that a host has seen. If the index is lost, a scan of the destinations fills it
-/// again.
+/// The dead letters that the hosts of one store have seen. If the index is lost, a scan of the
+/// destinations fills it again.
 pub trait Index: Send + Sync {
     /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the
-    /// message if the index fails or its tenant's share is full.
+    /// message if the index fails or its tenant's share is full. This host's later requests see it.
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
 
     /// Adds messages that were read from a destination, unless the index has them or has no room.
     /// Returns the entries of all, in order.
     fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Adds the contents of another index, even if they exceed a share. If both have a dead letter,
+    /// resolved and removed replace waiting, and all replace missing.
+    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()>;
 
     /// Returns what the index has for each id, in order.
     fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>>;
@@ -52,6 +60,20 @@ pub trait Index: Send + Sync {
     /// Returns the next `limit` entries after the one with the id `after`, oldest first. Omits
     /// those that are [`EntryState::Removed`].
     fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Like [`page`](Self::page), with only the entries that match.
+    fn list(
+        &self,
+        query: Query,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>>;
+
+    /// Groups the entries that match. The largest group comes first.
+    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>>;
+
+    /// Counts the entries by destination and state.
+    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>>;
 
     /// Returns a waiting or missing dead letter with its message. `id` is the dead letter's id, or
     /// that of the original message.
@@ -63,7 +85,7 @@ pub trait Index: Send + Sync {
     /// Deletes entries with their messages. If a job receives one again, it is a new dead letter.
     fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()>;
 
-    /// Erases what is left of deleted messages on the disk.
+    /// Erases what is left of deleted messages on the host's disk.
     fn erase_deleted(&self) -> IndexResult<'_, ()>;
 
     /// Records that the handler didn't acknowledge a redriven message.

@@ -1,6 +1,7 @@
 //! Whole jobs on the embedded broker. The conformance suite runs more on every broker.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
+mod depth;
 mod host;
 
 use std::sync::atomic::Ordering::SeqCst;

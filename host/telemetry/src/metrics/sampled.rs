@@ -96,13 +96,13 @@ impl Sampler {
         let depths = Rows(depths.collect());
         scrape.gauge(
             "pumphouse_dead_letter_depth",
-            "Messages in a dead-letter or invalid-message destination, if the broker reports it",
+            "Messages in a dead-letter or invalid-message destination, from the broker or else the index",
             depths.filter_map(|depth| Some(depth.messages? as f64)),
         );
 
         scrape.gauge(
             "pumphouse_dead_letter_oldest_age_seconds",
-            "Age of the oldest rejected message in a destination, if the broker reports it",
+            "Age of the oldest rejected message in a destination, from the broker or else the index",
             depths.filter_map(|depth| Some(depth.oldest_age?.as_secs_f64())),
         );
     }

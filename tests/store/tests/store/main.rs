@@ -23,6 +23,7 @@ macro_rules! on_every_store {
 }
 
 mod common;
+mod dead_letters;
 mod leases;
 mod pauses;
 mod shared;

@@ -13,12 +13,12 @@ use crate::common::{
 };
 
 /// An empty database, and the server that must keep running.
-async fn database() -> (String, Arc<Postgres>) {
+pub(crate) async fn database() -> (String, Arc<Postgres>) {
     let server = shared_server().await;
     (server.create_database().await.unwrap(), server)
 }
 
-async fn execute(url: &str, sql: &str) {
+pub(crate) async fn execute(url: &str, sql: &str) {
     Postgres::connect(url).await.unwrap().batch_execute(sql).await.unwrap();
 }
 

@@ -1,9 +1,11 @@
 //! Going from one host to several.
 
 use futures_util::future::join_all;
-use pumphouse_contract::store::Change;
+use pumphouse_contract::dead_letters::{EntryState, StoredLetter};
+use pumphouse_contract::store::{Change, Store};
 
 use crate::common::{HOUR, Hosts, commit, is_handled, key, suspect};
+use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
 
 #[tokio::test]
@@ -29,4 +31,38 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     b.pauses.set("orders", false).await.unwrap();
     pumphouse_state::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
+}
+
+#[tokio::test]
+async fn the_index_moves_with_states_errors_and_messages() {
+    let directory = tempfile::tempdir().unwrap();
+    let single = pumphouse_state::open(directory.path()).unwrap();
+    let named = |name: &str| letter("acme", name, 1, "no order");
+    let index = &single.dead_letters;
+
+    index.add((0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
+    index.record(named("own")).await;
+    index.import(vec![StoredLetter { message: None, ..named("bare").into() }]).await.unwrap();
+    index.add_failure(named("own").entry.id, "failed\0again".into()).await.unwrap();
+    set_state(&single, &named("1"), EntryState::Resolved).await;
+    set_state(&single, &named("2"), EntryState::Removed).await;
+    set_state(&single, &named("3"), EntryState::Missing).await;
+
+    let contents = async |Store { dead_letters: index, .. }: &Store| {
+        let letters = ["own", "0", "1", "3", "599", "bare"].map(|name| index.get(name.into()));
+        (index.page(None, 1_000).await.unwrap(), join_all(letters).await)
+    };
+    let before = contents(&single).await;
+    drop(single);
+
+    let hosts = Hosts::on_postgres().await;
+    pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+
+    assert_eq!(contents(&hosts.b).await, before);
+    let index = &hosts.b.dead_letters;
+    assert_eq!(index.add(vec![named("2")]).await.unwrap()[0].state, EntryState::Removed);
+
+    index.add_failure(named("own").entry.id, "failed\0twice".into()).await.unwrap();
+    let entry = index.get("own".into()).await.unwrap().unwrap().entry;
+    assert_eq!((entry.redrives, entry.redrive_error.as_deref()), (2, Some("failed\0twice")));
 }

@@ -56,5 +56,3 @@ END;
 
 -- The destinations in which this host may hold leases.
 CREATE TABLE leased (destination TEXT PRIMARY KEY) STRICT;
-
-PRAGMA user_version = 1;

@@ -1,0 +1,64 @@
+//! Takes the number and the age of dead letters from the index, if a broker doesn't report them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::Clock;
+use pumphouse_contract::dead_letters::{EntryCount, EntryState, Index};
+use pumphouse_contract::ports::Depth;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+/// How long counts are reused, so that one request serves all subscriptions.
+const MAX_AGE: Duration = Duration::from_secs(10);
+/// How long a silent index can delay what the broker has reported.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The depths of all destinations according to the index.
+pub struct IndexedDepths {
+    index: Arc<dyn Index>,
+    clock: Arc<dyn Clock>,
+    /// The last answer and its time. `None` instead of counts if the index failed.
+    last: Mutex<Option<(Instant, Option<Vec<EntryCount>>)>>,
+}
+
+impl IndexedDepths {
+    /// Doesn't ask the index yet.
+    #[must_use]
+    pub fn new(index: Arc<dyn Index>, clock: Arc<dyn Clock>) -> Self {
+        Self { index, clock, last: Mutex::default() }
+    }
+
+    /// Adds what the broker hasn't reported. Adds nothing if the index fails.
+    pub async fn complete(&self, destination: &str, reported: Depth) -> Depth {
+        // An empty destination has no age, even if the index still has entries for it.
+        if let Depth { messages: Some(0), .. } | Depth { messages: Some(_), oldest_age: Some(_) } =
+            reported
+        {
+            return reported;
+        }
+
+        let indexed = self.read(destination).await.unwrap_or_default();
+        Depth {
+            messages: reported.messages.or(indexed.messages),
+            oldest_age: reported.oldest_age.or(indexed.oldest_age),
+        }
+    }
+
+    async fn read(&self, destination: &str) -> Option<Depth> {
+        let mut last = self.last.lock().await;
+        if last.as_ref().is_none_or(|(at, _)| at.elapsed() >= MAX_AGE) {
+            let counts = timeout(TIMEOUT, self.index.counts()).await;
+            *last = Some((Instant::now(), counts.ok().and_then(Result::ok)));
+        }
+
+        let mut counts = last.as_ref()?.1.as_ref()?.iter();
+        let waiting =
+            counts.find(|it| it.destination == destination && it.state == EntryState::Waiting);
+        let now = self.clock.wall();
+        Some(Depth {
+            messages: Some(waiting.map_or(0, |waiting| waiting.count)),
+            oldest_age: waiting.map(|it| Duration::from_millis(now.0.saturating_sub(it.oldest.0))),
+        })
+    }
+}

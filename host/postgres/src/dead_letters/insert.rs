@@ -1,0 +1,106 @@
+//! Adds entries with their messages.
+
+use std::collections::HashMap;
+
+use pumphouse_contract::Message;
+use pumphouse_contract::dead_letters::{StoredLetter, stored_size};
+use serde_json::json;
+use tokio_postgres::Row;
+use tokio_postgres::types::{ToSql, Type};
+
+use super::{as_bytes, to_sql};
+use crate::database::{Database, Parameter, Result};
+
+/// The share of the messages that jobs add. No tenant has this name.
+pub(super) const JOBS_SHARE: &str = "/jobs";
+
+const COLUMNS: &str = "
+    id, state, destination, group_id, cause_hash, rejected_at, message_id, subscription, handler,
+    version, reason, error, attempts, ordering_key, redrives, first_error, redrive_error,
+    moved_from, share, size, envelope, body";
+
+/// An entry keeps its first message. Its state goes only from missing to waiting, and from both to
+/// resolved or removed.
+const ON_CONFLICT: &str = "
+    ON CONFLICT (id) DO UPDATE SET
+        seen_at = now(),
+        state = CASE WHEN known.state IN (0, 3) AND excluded.state != 3
+            THEN excluded.state ELSE known.state END,
+        redrives = greatest(known.redrives, excluded.redrives),
+        redrive_error = coalesce(known.redrive_error, excluded.redrive_error),
+        share = coalesce(known.share, excluded.share),
+        size = coalesce(known.size, excluded.size),
+        envelope = coalesce(known.envelope, excluded.envelope),
+        body = coalesce(known.body, excluded.body)";
+
+/// Stores the letters without checking their shares. Safe to repeat.
+///
+/// The statement returns no rows. A frozen host wouldn't read them, and so would keep its locks.
+pub(super) async fn insert(database: &Database, letters: &[StoredLetter]) -> Result<()> {
+    const BYTES: Type = Type::BYTEA_ARRAY;
+    const NUMBERS: Type = Type::INT8_ARRAY;
+
+    let columns = [
+        (column(letters, |it| it.entry.id.as_bytes()), BYTES),
+        (column(letters, |it| it.entry.state as i16), Type::INT2_ARRAY),
+        (column(letters, |it| &it.entry.destination), Type::TEXT_ARRAY),
+        (column(letters, |it| it.entry.group_id().into_bytes()), BYTES),
+        (column(letters, |it| i64::from(it.entry.cause_hash())), NUMBERS),
+        (column(letters, |it| to_sql(it.entry.rejected_at.0)), NUMBERS),
+        (column(letters, |it| it.entry.message_id.as_bytes()), BYTES),
+        (column(letters, |it| as_bytes(&it.entry.subscription)), BYTES),
+        (column(letters, |it| as_bytes(&it.entry.handler)), BYTES),
+        (column(letters, |it| as_bytes(&it.entry.version)), BYTES),
+        (column(letters, |it| as_bytes(&it.entry.reason)), BYTES),
+        (column(letters, |it| it.entry.error.as_bytes()), BYTES),
+        (column(letters, |it| it.entry.attempts.map(i64::from)), NUMBERS),
+        (column(letters, |it| as_bytes(&it.entry.ordering_key)), BYTES),
+        (column(letters, |it| i64::from(it.entry.redrives)), NUMBERS),
+        (column(letters, |it| as_bytes(&it.entry.first_error)), BYTES),
+        (column(letters, |it| as_bytes(&it.entry.redrive_error)), BYTES),
+        (column(letters, |it| as_bytes(&it.entry.moved_from)), BYTES),
+        (column(letters, share), Type::TEXT_ARRAY),
+        (column(letters, |it| it.message.as_ref().map(stored_size)), NUMBERS),
+        (column(letters, |it| it.message.as_ref().map(envelope)), BYTES),
+        (column(letters, |it| it.message.as_ref().map(|message| &*message.body)), BYTES),
+    ];
+    let parameters: Vec<Parameter<'_>> =
+        columns.iter().map(|(values, kind)| (&**values as _, kind.clone())).collect();
+    let arrays = Vec::from_iter((1..=columns.len()).map(|number| format!("${number}"))).join(", ");
+
+    // Numbers the letters in their given order, and then locks them in the order of their ids.
+    let statement = format!(
+        "INSERT INTO pumphouse.dead_letters AS known (sequence, {COLUMNS})
+        SELECT DISTINCT ON (id) * FROM (
+            SELECT nextval('pumphouse.dead_letters_sequence_seq') AS sequence, *
+            FROM unnest({arrays}) AS letter ({COLUMNS})
+        ) AS letter
+        ORDER BY id, sequence {ON_CONFLICT}"
+    );
+    database.query(&statement, &parameters).await.map(drop)
+}
+
+/// The bytes that each share uses.
+pub(super) async fn read_shares(database: &Database) -> Result<HashMap<String, i64>> {
+    let rows = database.query("SELECT share, size FROM pumphouse.shares", &[]).await?;
+    let read = |row: &Row| Ok((database.get(row, "share")?, database.get(row, "size")?));
+    rows.iter().map(read).collect()
+}
+
+/// An array with one value of each letter.
+fn column<'a, T: ToSql + Send + Sync + 'a>(
+    letters: &'a [StoredLetter],
+    value: impl Fn(&'a StoredLetter) -> T,
+) -> Box<dyn ToSql + Send + Sync + 'a> {
+    Box::new(Vec::from_iter(letters.iter().map(value)))
+}
+
+fn share(letter: &StoredLetter) -> Option<&str> {
+    let share = if letter.is_own { letter.entry.tenant() } else { JOBS_SHARE };
+    letter.message.is_some().then_some(share)
+}
+
+/// The fields of a message that have no column.
+fn envelope(Message { id, headers, content_type, published_at, .. }: &Message) -> Vec<u8> {
+    json!([id, headers, content_type, published_at.map(|at| at.0)]).to_string().into_bytes()
+}

@@ -1,0 +1,222 @@
+//! The index of dead letters.
+//!
+//! `recorder.rs` writes this host's rejections in the background, from the queue in `queue.rs`.
+//! `insert.rs` adds entries, and `query.rs` reads them. Every statement locks entries in the order
+//! of their ids, so hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
+
+mod insert;
+mod query;
+mod queue;
+mod recorder;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use pumphouse_contract::dead_letters::{
+    DeadLetter, Entry, EntryCount, EntryState, Group, Index, IndexResult, MAX_RECORDED_BYTES,
+    Query, Stored, StoredLetter, stored_size,
+};
+use pumphouse_contract::ports::BoxFuture;
+use tokio::time::{sleep, timeout};
+use tokio_postgres::types::Type;
+
+use self::insert::{JOBS_SHARE, insert, read_shares};
+use self::recorder::Recorder;
+use crate::connect::Connector;
+use crate::database::{Database, Result};
+
+/// One for rejections, and two for the statements of a summary.
+const MAX_CONNECTIONS: usize = 3;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+const PURGE_INTERVAL: Duration = Duration::from_hours(1);
+
+// The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
+
+const SET_STATE: &str = "
+    UPDATE pumphouse.dead_letters SET state = $2 WHERE id = ANY (ARRAY(
+        SELECT id FROM pumphouse.dead_letters WHERE id = ANY ($1) ORDER BY id FOR UPDATE
+    ))";
+
+const FORGET: &str = "
+    DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(
+        SELECT id FROM pumphouse.dead_letters WHERE id = ANY ($1) ORDER BY id FOR UPDATE
+    ))";
+
+const ADD_FAILURE: &str = "
+    UPDATE pumphouse.dead_letters
+    SET redrives = least(redrives + 1, 4294967295), redrive_error = $2 WHERE id = $1";
+
+const SET_LEASED: &str = "
+    WITH added AS (
+        INSERT INTO pumphouse.leased_destinations SELECT $1 WHERE $2 ON CONFLICT DO NOTHING
+    ), removed AS (
+        DELETE FROM pumphouse.leased_destinations WHERE destination = $1 AND NOT $2
+    )
+    SELECT FROM pumphouse.leased_destinations WHERE destination = $1";
+
+/// No cloud broker keeps a message for more than 31 days. Resolved entries stay, so that they
+/// aren't redriven again. Returns a row if it has deleted any.
+const PURGE: &str = "
+    WITH deleted AS (
+        DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(
+            SELECT id FROM pumphouse.dead_letters
+            WHERE state != 1 AND seen_at < now() - interval '31 days'
+            LIMIT 2000 FOR UPDATE SKIP LOCKED
+        ))
+        RETURNING 1
+    )
+    SELECT FROM deleted LIMIT 1";
+
+pub(crate) struct PostgresIndex {
+    database: Arc<Database>,
+    recorder: Recorder,
+}
+
+impl PostgresIndex {
+    /// Has a separate pool, so that a slow summary can't delay marks and heartbeats.
+    pub(crate) fn new(connector: Connector) -> Self {
+        let database = Arc::new(Database::new(connector, MAX_CONNECTIONS, REQUEST_TIMEOUT));
+        tokio::spawn(purge_regularly(Arc::downgrade(&database)));
+        Self { recorder: Recorder::spawn(database.clone()), database }
+    }
+
+    /// Waits until the database has this host's earlier rejections. Doesn't wait while they can't
+    /// be written, because a full database can still answer queries.
+    async fn caught_up(&self) -> &Database {
+        let _ = timeout(REQUEST_TIMEOUT, self.recorder.written_or_failing()).await;
+        &self.database
+    }
+}
+
+impl Index for PostgresIndex {
+    fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()> {
+        Box::pin(async { self.recorder.push(letter) })
+    }
+
+    /// All messages that jobs add have one share, because their metadata doesn't prove a tenant.
+    fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>> {
+        Box::pin(async move {
+            let database = self.caught_up().await;
+            let used = read_shares(database).await?.remove(JOBS_SHARE).unwrap_or(0);
+            let mut room = MAX_RECORDED_BYTES - used;
+
+            let mut added = Vec::new();
+            for DeadLetter { entry, message, .. } in letters {
+                let message = Some(message).filter(|message| stored_size(message) <= room);
+                room -= message.as_ref().map_or(0, stored_size);
+                added.push(StoredLetter { entry, message, is_own: false });
+            }
+            insert(database, &added).await?;
+
+            let ids: Vec<_> = added.iter().map(|letter| letter.entry.id.clone()).collect();
+            let known = query::entries(database, &ids).await?;
+            let known: HashMap<_, _> = known.iter().map(|entry| (&entry.id, entry)).collect();
+            let current = |entry: &Entry| known.get(&entry.id).copied().unwrap_or(entry).clone();
+            Ok(added.iter().map(|letter| current(&letter.entry)).collect())
+        })
+    }
+
+    fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
+        Box::pin(async move { insert(self.caught_up().await, &letters).await })
+    }
+
+    fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
+        Box::pin(async move { query::stored(self.caught_up().await, &ids).await })
+    }
+
+    fn page(&self, after: Option<String>, limit: usize) -> IndexResult<'_, Vec<Entry>> {
+        Box::pin(async move { query::page(self.caught_up().await, after, limit).await })
+    }
+
+    fn list(
+        &self,
+        query: Query,
+        after: Option<String>,
+        limit: usize,
+    ) -> IndexResult<'_, Vec<Entry>> {
+        Box::pin(async move { query::list(self.caught_up().await, &query, after, limit).await })
+    }
+
+    fn groups(&self, query: Query) -> IndexResult<'_, Vec<Group>> {
+        Box::pin(async move { query::groups(self.caught_up().await, &query).await })
+    }
+
+    fn counts(&self) -> IndexResult<'_, Vec<EntryCount>> {
+        Box::pin(async { query::counts(self.caught_up().await).await })
+    }
+
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+        Box::pin(async move { query::letter(self.caught_up().await, &id).await })
+    }
+
+    fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()> {
+        Box::pin(async move {
+            let (ids, state) = (all_as_bytes(&ids), state as i16);
+            let parameters = [(&ids as _, Type::BYTEA_ARRAY), (&state as _, Type::INT2)];
+            self.caught_up().await.query(SET_STATE, &parameters).await.map(drop)
+        })
+    }
+
+    fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()> {
+        Box::pin(async move {
+            let ids = all_as_bytes(&ids);
+            self.caught_up().await.query(FORGET, &[(&ids, Type::BYTEA_ARRAY)]).await.map(drop)
+        })
+    }
+
+    /// Does nothing, because a client can't make PostgreSQL overwrite old rows, its write-ahead log
+    /// or its backups.
+    fn erase_deleted(&self) -> IndexResult<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()> {
+        Box::pin(async move {
+            let (id, error) = (id.as_bytes(), error.as_bytes());
+            let parameters = [(&id as _, Type::BYTEA), (&error as _, Type::BYTEA)];
+            self.caught_up().await.query(ADD_FAILURE, &parameters).await.map(drop)
+        })
+    }
+
+    fn set_leased(&self, destination: String, is_leased: bool) -> IndexResult<'_, bool> {
+        Box::pin(async move {
+            let parameters = [(&destination as _, Type::TEXT), (&is_leased as _, Type::BOOL)];
+            Ok(!self.database.query(SET_LEASED, &parameters).await?.is_empty())
+        })
+    }
+
+    fn flush(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async { _ = timeout(FLUSH_TIMEOUT, self.recorder.written()).await })
+    }
+}
+
+/// Runs until the index is dropped.
+async fn purge_regularly(database: Weak<Database>) {
+    while let Some(database) = database.upgrade() {
+        if let Err(error) = purge(&database).await {
+            tracing::debug!(%error, "old dead letters not removed from the index");
+        }
+
+        drop(database);
+        sleep(PURGE_INTERVAL).await;
+    }
+}
+
+async fn purge(database: &Database) -> Result<()> {
+    while !database.query(PURGE, &[]).await?.is_empty() {}
+    Ok(())
+}
+
+fn all_as_bytes<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<&'a [u8]> {
+    texts.into_iter().map(String::as_bytes).collect()
+}
+
+fn as_bytes(text: &Option<String>) -> Option<&[u8]> {
+    text.as_deref().map(str::as_bytes)
+}
+
+fn to_sql(number: impl TryInto<i64>) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
+}

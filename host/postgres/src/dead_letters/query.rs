@@ -1,0 +1,242 @@
+//! Reads, filters, groups and counts entries.
+
+use std::collections::HashMap;
+
+use pumphouse_contract::dead_letters::{
+    DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
+};
+use pumphouse_contract::{Headers, Message, Timestamp};
+use tokio_postgres::Row;
+use tokio_postgres::types::{FromSql, Type};
+
+use super::insert::JOBS_SHARE;
+use super::{all_as_bytes, as_bytes, to_sql};
+use crate::database::{Database, Parameter, Result};
+
+const ENTRY_COLUMNS: &str = "
+    id, destination, message_id, subscription, handler, version, reason, error, attempts,
+    rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state";
+
+/// The conditions of a [`Query`]. PostgreSQL drops those that aren't set before it chooses a plan.
+const MATCHES: &str = "
+    CASE WHEN $1 THEN state = 3 OR state = 0 AND destination != ALL ($2)
+        ELSE state = 0 AND destination = ANY ($2) END
+    AND ($3 IS NULL OR id = ANY ($3) OR message_id = ANY ($3))
+    AND ($4 IS NULL OR group_id = $4)
+    AND ($5 IS NULL OR subscription = $5)
+    AND ($6 IS NULL OR handler = $6)
+    AND ($7 IS NULL OR reason = $7)
+    AND ($8 IS NULL OR position($8 IN error) > 0)
+    AND ($9 IS NULL OR rejected_at >= $9)
+    AND ($10 IS NULL OR rejected_at <= $10)";
+
+const SELECT_COUNTS: &str = "
+    SELECT destination, state, count(*), min(rejected_at) AS oldest FROM pumphouse.dead_letters
+    WHERE state != 2 GROUP BY destination, state";
+
+const SELECT_STORED: &str =
+    "SELECT id, size IS NOT NULL AS has_message FROM pumphouse.dead_letters WHERE id = ANY ($1)";
+
+pub(super) async fn entries(database: &Database, ids: &[String]) -> Result<Vec<Entry>> {
+    let statement =
+        format!("SELECT {ENTRY_COLUMNS} FROM pumphouse.dead_letters WHERE id = ANY ($1)");
+    let rows = database.query(&statement, &[(&all_as_bytes(ids), Type::BYTEA_ARRAY)]).await?;
+    read_all(database, &rows, Columns::entry)
+}
+
+pub(super) async fn stored(database: &Database, ids: &[String]) -> Result<Vec<Stored>> {
+    let rows = database.query(SELECT_STORED, &[(&all_as_bytes(ids), Type::BYTEA_ARRAY)]).await?;
+    let known = read_all(database, &rows, |row| Ok((row.text("id")?, row.get("has_message")?)))?;
+    let has_message: HashMap<String, bool> = known.into_iter().collect();
+
+    let stored = |id: &String| match has_message.get(id) {
+        None => Stored::Nothing,
+        Some(false) => Stored::Entry,
+        Some(true) => Stored::Message,
+    };
+    Ok(ids.iter().map(stored).collect())
+}
+
+pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadLetter>> {
+    let statement = format!(
+        "SELECT {ENTRY_COLUMNS}, share, envelope, body FROM pumphouse.dead_letters
+        WHERE (id = $1 OR message_id = $1) AND size IS NOT NULL
+        ORDER BY id != $1, state, sequence LIMIT 1"
+    );
+    let rows = database.query(&statement, &[(&id.as_bytes(), Type::BYTEA)]).await?;
+    Ok(read_all(database, &rows, Columns::letter)?.pop())
+}
+
+pub(super) async fn page(
+    database: &Database,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Vec<Entry>> {
+    let statement = select_page("state != 2", "$1", limit);
+    let rows = database.query(&statement, &[(&as_bytes(&after), Type::BYTEA)]).await?;
+    read_all(database, &rows, Columns::entry)
+}
+
+pub(super) async fn list(
+    database: &Database,
+    query: &Query,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Vec<Entry>> {
+    let statement = select_page(MATCHES, "$11", limit);
+    let rows = run(database, &statement, query, &[(&as_bytes(&after), Type::BYTEA)]).await?;
+    read_all(database, &rows, Columns::entry)
+}
+
+pub(super) async fn groups(database: &Database, query: &Query) -> Result<Vec<Group>> {
+    // Without `ORDER BY`, PostgreSQL might search the whole table for each small group.
+    let example = |hash| {
+        format!(
+            "SELECT destination, handler, error FROM pumphouse.dead_letters
+            WHERE group_id = part.group_id AND cause_hash = {hash} AND state != 2
+            ORDER BY state, rejected_at LIMIT 1"
+        )
+    };
+    let (one, other) = (example("min_hash"), example("max_hash"));
+    let statement = format!(
+        "SELECT part.*, one.*, other.error AS other_error
+        FROM (
+            SELECT group_id, count(*), min(rejected_at) AS first, max(rejected_at) AS last,
+                min(cause_hash) AS min_hash, max(cause_hash) AS max_hash
+            FROM pumphouse.dead_letters WHERE {MATCHES} GROUP BY group_id
+        ) AS part, LATERAL ({one}) AS one, LATERAL ({other}) AS other
+        ORDER BY part.count DESC, first"
+    );
+    read_all(database, &run(database, &statement, query, &[]).await?, Columns::group)
+}
+
+pub(super) async fn counts(database: &Database) -> Result<Vec<EntryCount>> {
+    read_all(database, &database.query(SELECT_COUNTS, &[]).await?, Columns::count)
+}
+
+/// `after` is the parameter with the id of the previous entry.
+fn select_page(condition: &str, after: &str, limit: usize) -> String {
+    let previous = format!("FROM pumphouse.dead_letters WHERE id = {after}");
+    format!(
+        "SELECT {ENTRY_COLUMNS} FROM pumphouse.dead_letters
+        WHERE {condition} AND (rejected_at, sequence) > (
+            coalesce((SELECT rejected_at {previous}), -1), coalesce((SELECT sequence {previous}), 0)
+        )
+        ORDER BY rejected_at, sequence LIMIT {}",
+        to_sql(limit)
+    )
+}
+
+/// Runs a statement that contains [`MATCHES`]. `others` are the parameters from `$11` on.
+async fn run(
+    database: &Database,
+    statement: &str,
+    Query { filter, configured }: &Query,
+    others: &[Parameter<'_>],
+) -> Result<Vec<Row>> {
+    let Filter { ids, group, subscription, handler, reason, text, since, until, missing } = filter;
+    let ids = ids.as_ref().map(all_as_bytes);
+    let texts = [group, subscription, handler, reason, text].map(as_bytes);
+    let times = [since, until].map(|time| time.map(|time| to_sql(time.0)));
+
+    let mut parameters: Vec<Parameter<'_>> =
+        vec![(missing, Type::BOOL), (configured, Type::TEXT_ARRAY), (&ids, Type::BYTEA_ARRAY)];
+    parameters.extend(texts.iter().map(|text| (text as _, Type::BYTEA)));
+    parameters.extend(times.iter().map(|time| (time as _, Type::INT8)));
+    parameters.extend_from_slice(others);
+    database.query(statement, &parameters).await
+}
+
+fn read_all<'a, T>(
+    database: &'a Database,
+    rows: &'a [Row],
+    read: impl Fn(&Columns<'a>) -> Result<T>,
+) -> Result<Vec<T>> {
+    rows.iter().map(|row| read(&Columns { database, row })).collect()
+}
+
+/// Reads the columns of one row.
+struct Columns<'a> {
+    database: &'a Database,
+    row: &'a Row,
+}
+
+impl Columns<'_> {
+    fn entry(&self) -> Result<Entry> {
+        let to_u32 = |number: i64| number.try_into().unwrap_or(u32::MAX);
+        Ok(Entry {
+            id: self.text("id")?,
+            destination: self.get("destination")?,
+            message_id: self.text("message_id")?,
+            subscription: self.optional_text("subscription")?,
+            handler: self.optional_text("handler")?,
+            version: self.optional_text("version")?,
+            reason: self.optional_text("reason")?,
+            error: self.text("error")?,
+            attempts: self.get::<Option<i64>>("attempts")?.map(to_u32),
+            rejected_at: self.time("rejected_at")?,
+            ordering_key: self.optional_text("ordering_key")?,
+            redrives: to_u32(self.get("redrives")?),
+            first_error: self.optional_text("first_error")?,
+            redrive_error: self.optional_text("redrive_error")?,
+            moved_from: self.optional_text("moved_from")?,
+            state: EntryState::from_number(self.get("state")?),
+        })
+    }
+
+    fn letter(&self) -> Result<DeadLetter> {
+        let entry = self.entry()?;
+        // The parser's error might quote a header.
+        let invalid = |_| self.database.failure(format!("dead letter {} is damaged", entry.id));
+        let (id, headers, content_type, published_at): (String, Headers, _, Option<u64>) =
+            serde_json::from_str(&self.text("envelope")?).map_err(invalid)?;
+
+        let message = Message {
+            id,
+            headers,
+            content_type,
+            ordering_key: entry.ordering_key.clone(),
+            published_at: published_at.map(Timestamp),
+            body: self.get::<Vec<u8>>("body")?.into(),
+        };
+        Ok(DeadLetter { entry, message, is_own: self.get::<String>("share")? != JOBS_SHARE })
+    }
+
+    fn group(&self) -> Result<Group> {
+        Ok(Group {
+            id: self.text("group_id")?,
+            count: self.get::<i64>("count")?.unsigned_abs(),
+            handler: self.optional_text("handler")?,
+            destination: self.get("destination")?,
+            cause: common_cause(&self.text("error")?, &self.text("other_error")?),
+            first: self.time("first")?,
+            last: self.time("last")?,
+        })
+    }
+
+    fn count(&self) -> Result<EntryCount> {
+        Ok(EntryCount {
+            destination: self.get("destination")?,
+            state: EntryState::from_number(self.get("state")?),
+            count: self.get::<i64>("count")?.unsigned_abs(),
+            oldest: self.time("oldest")?,
+        })
+    }
+
+    fn get<T: for<'v> FromSql<'v>>(&self, column: &str) -> Result<T> {
+        self.database.get(self.row, column)
+    }
+
+    fn optional_text(&self, column: &str) -> Result<Option<String>> {
+        let bytes: Option<Vec<u8>> = self.get(column)?;
+        Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    }
+
+    fn text(&self, column: &str) -> Result<String> {
+        Ok(self.optional_text(column)?.unwrap_or_default())
+    }
+
+    fn time(&self, column: &str) -> Result<Timestamp> {
+        Ok(Timestamp(self.get::<i64>(column)?.unsigned_abs()))
+    }
+}

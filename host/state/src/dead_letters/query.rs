@@ -1,0 +1,112 @@
+//! Filters, groups and counts entries.
+
+use pumphouse_contract::dead_letters::{
+    Entry, EntryCount, EntryState, Filter, Group, Query, common_cause,
+};
+use rusqlite::types::Value;
+use rusqlite::{Connection, Result, Row, params_from_iter};
+use serde_json::json;
+
+use super::{from_sql, read_entry, read_position};
+use crate::store::to_sql;
+
+const SELECT_COUNTS: &str = "
+    SELECT destination, state, count(*), min(rejected_at) FROM entries WHERE state != 2
+    GROUP BY destination, state";
+
+// All conditions have one parameter.
+
+const IS_WAITING: &str = "state = 0 AND destination IN (SELECT value FROM json_each(?))";
+
+const IS_MISSING: &str =
+    "(state = 3 OR state = 0 AND destination NOT IN (SELECT value FROM json_each(?)))";
+
+const HAS_ID: &str = "sequence IN (
+    SELECT sequence FROM json_each(?) AS wanted
+    CROSS JOIN entries ON entries.id = wanted.value OR message_id = wanted.value
+)";
+
+/// Finds an entry of the group `part`. A cause's hash must follow.
+const FROM_EXAMPLE: &str = "
+    FROM entries WHERE destination = part.destination AND state IN (0, 3)
+    AND group_id = part.group_id AND cause_hash";
+
+pub(super) fn counts(sql: &Connection) -> Result<Vec<EntryCount>> {
+    let read_count = |row: &Row<'_>| {
+        let (destination, state, count, oldest): (String, i16, i64, i64) = row.try_into()?;
+        let state = EntryState::from_number(state);
+        Ok(EntryCount { destination, state, count: count.unsigned_abs(), oldest: from_sql(oldest) })
+    };
+    sql.prepare(SELECT_COUNTS)?.query_map([], read_count)?.collect()
+}
+
+pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
+    let (matches, values) = select(query, "entries_by_group");
+    let statement = format!(
+        "SELECT *,
+            (SELECT handler {FROM_EXAMPLE} = min_hash) AS handler,
+            (SELECT error {FROM_EXAMPLE} = min_hash) AS one_error,
+            (SELECT error {FROM_EXAMPLE} = max_hash) AS other_error
+        FROM (
+            SELECT destination, group_id, count(*) AS count,
+                min(rejected_at) AS first, max(rejected_at) AS last,
+                min(cause_hash) AS min_hash, max(cause_hash) AS max_hash
+            {matches} GROUP BY destination, group_id
+        ) AS part
+        ORDER BY count DESC, first"
+    );
+    sql.prepare(&statement)?.query_map(params_from_iter(values), read_group)?.collect()
+}
+
+pub(super) fn list(
+    sql: &Connection,
+    query: &Query,
+    after: Option<String>,
+    limit: usize,
+) -> Result<Vec<Entry>> {
+    let (matches, mut values) = select(query, "entries_by_time");
+    let (time, sequence) = read_position(sql, after)?;
+    values.extend([time, sequence, limit.try_into().unwrap_or(i64::MAX)].map(Value::from));
+
+    // SQLite uses a partial index only if the statement repeats its condition.
+    let statement = format!(
+        "SELECT * {matches} AND state != 2 AND (rejected_at, sequence) > (?, ?)
+        ORDER BY rejected_at, sequence LIMIT ?"
+    );
+    sql.prepare(&statement)?.query_map(params_from_iter(values), read_entry)?.collect()
+}
+
+/// Returns `FROM` and `WHERE`, and their parameters. It names the index, because SQLite has no
+/// statistics to choose one.
+fn select(Query { filter, configured }: &Query, index: &str) -> (String, Vec<Value>) {
+    let Filter { ids, group, subscription, handler, reason, text, since, until, missing } = filter;
+    let conditions = [
+        (if *missing { IS_MISSING } else { IS_WAITING }, json!(configured).to_string().into()),
+        (HAS_ID, ids.as_ref().map(|ids| json!(ids).to_string()).into()),
+        ("group_id = ?", group.clone().into()),
+        ("subscription = ?", subscription.clone().into()),
+        ("handler = ?", handler.clone().into()),
+        ("reason = ?", reason.clone().into()),
+        ("instr(error, ?) > 0", text.clone().into()),
+        ("rejected_at >= ?", since.map(to_sql).into()),
+        ("rejected_at <= ?", until.map(to_sql).into()),
+    ];
+    let (conditions, values): (Vec<&str>, Vec<Value>) =
+        conditions.into_iter().filter(|(_, value)| *value != Value::Null).unzip();
+
+    let access = if ids.is_some() { "NOT INDEXED".into() } else { format!("INDEXED BY {index}") };
+    (format!("FROM entries {access} WHERE {}", conditions.join(" AND ")), values)
+}
+
+fn read_group(row: &Row<'_>) -> Result<Group> {
+    let (one, other): (String, String) = (row.get("one_error")?, row.get("other_error")?);
+    Ok(Group {
+        id: row.get("group_id")?,
+        count: row.get::<_, i64>("count")?.unsigned_abs(),
+        handler: row.get("handler")?,
+        destination: row.get("destination")?,
+        cause: common_cause(&one, &other),
+        first: from_sql(row.get("first")?),
+        last: from_sql(row.get("last")?),
+    })
+}

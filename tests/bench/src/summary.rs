@@ -1,0 +1,69 @@
+//! Measures how long the index needs for the summary of a million dead letters, on both stores.
+
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use futures_util::future::try_join;
+use pumphouse_contract::dead_letters::{DeadLetter, Filter, Index, Query, StoredLetter};
+use pumphouse_contract::{Message, Timestamp};
+use pumphouse_test_brokers::Postgres;
+
+use crate::measure::percentile;
+use crate::options::Options;
+use crate::report::{Line, Target};
+
+/// Each batch has a thousand dead letters.
+const BATCHES: usize = 1_000;
+const QUICK_BATCHES: usize = 2;
+const BATCH_SIZE: usize = 1_000;
+const HANDLERS: usize = 20;
+const ROUNDS: usize = 5;
+const DESTINATION: &str = "sqs orders-dead-letter";
+
+pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+    let batches = if options.quick { QUICK_BATCHES } else { BATCHES };
+    crate::runtime::block_on(async {
+        let directory = tempfile::tempdir()?;
+        let sqlite = pumphouse_state::open(directory.path())?;
+        let on_sqlite = measure("SQLite", &*sqlite.dead_letters, batches).await?;
+
+        let server = Postgres::start().await?;
+        let url = server.create_database().await?;
+        let postgres = pumphouse_postgres::open(move || Ok(url.clone())).await?;
+        Ok(vec![on_sqlite, measure("PostgreSQL", &*postgres.dead_letters, batches).await?])
+    })
+}
+
+async fn measure(store: &str, index: &dyn Index, batches: usize) -> Result<Line> {
+    let total = batches * BATCH_SIZE;
+    for first in (0..total).step_by(BATCH_SIZE) {
+        index.import((first..first + BATCH_SIZE).map(letter).collect()).await?;
+    }
+
+    let mut took = Vec::new();
+    for _ in 0..ROUNDS {
+        let query = Query { filter: Filter::default(), configured: vec![DESTINATION.to_owned()] };
+        let start = Instant::now();
+        let (groups, _) = try_join(index.groups(query), index.counts()).await?;
+        took.push(start.elapsed());
+
+        let counted: u64 = groups.iter().map(|group| group.count).sum();
+        ensure!((groups.len(), counted) == (HANDLERS, total as u64), "the summary is wrong");
+    }
+
+    let name = format!("summary of {total} dead letters, {store}");
+    Ok(Line::single(name, "ms", percentile(&mut took, 0.5) / 1e3).target(Target::AtMost(1_000.0)))
+}
+
+/// An entry without its message, because the shares have no room for a million.
+fn letter(number: usize) -> StoredLetter {
+    let headers = [
+        ("rejectionReason", "DeliveryError".to_owned()),
+        ("rejectionMessage", format!("no customer for order {number} (src/lib.rs:16)")),
+        ("rejectedBy", format!("orders/acme/work-{}@4dcf1e7708ab", number % HANDLERS)),
+    ];
+    let headers = headers.into_iter().collect();
+    let message = Message { id: format!("{number:036}"), headers, ..Message::default() };
+    let entry = DeadLetter::new(DESTINATION, message, Timestamp(number as u64)).entry;
+    StoredLetter { entry, message: None, is_own: false }
+}

@@ -1,0 +1,354 @@
+//! The index of dead letters.
+
+use futures_util::future::{join, join_all};
+use pumphouse_contract::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
+use pumphouse_contract::dead_letters::{
+    DeadLetter, Entry, EntryState, Filter, Index, MAX_RECORDED_BYTES, Query, Stored, StoredLetter,
+};
+use pumphouse_contract::store::Store;
+use pumphouse_contract::{HeaderValue, Message, Timestamp};
+use pumphouse_state::SqliteIndex;
+use pumphouse_test_brokers::Postgres;
+
+use crate::common::{Hosts, eventually, open};
+use crate::shared::{database, execute};
+
+on_every_store!(
+    a_rejection_is_visible_with_all_its_bytes,
+    a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not,
+    pages_are_sorted_by_time_and_continue_after_a_removed_entry,
+    lists_and_groups_have_what_the_filter_matches,
+    a_summary_has_the_causes_times_and_counts,
+    an_import_keeps_the_most_advanced_state,
+    hosts_change_the_same_entries_in_opposite_orders,
+    a_destination_is_leased_until_it_is_released,
+);
+
+const DESTINATION: &str = "sqs dead";
+
+/// A dead letter of the handler `TENANT/work`. Its message id is `name`.
+pub(crate) fn letter(tenant: &str, name: &str, at: u64, error: &str) -> DeadLetter {
+    let headers = [
+        ("rejectionReason", "DeliveryError".to_owned()),
+        ("rejectionMessage", error.to_owned()),
+        ("rejectedBy", format!("{tenant}-orders/{tenant}/work@0123")),
+        ("originalMessageId", name.to_owned()),
+    ];
+    let headers = headers.into_iter().collect();
+    let message = Message { id: name.to_owned(), headers, ..Message::default() };
+    DeadLetter::new(DESTINATION, message, Timestamp(at))
+}
+
+fn plain(name: &str, at: u64) -> DeadLetter {
+    letter("acme", name, at, "no order")
+}
+
+fn with_body(tenant: &str, number: usize, bytes: usize) -> DeadLetter {
+    let mut letter = letter(tenant, &format!("{tenant}-{number}"), 1, "too large");
+    letter.message.body = vec![b'x'; bytes].into();
+    letter
+}
+
+fn query(filter: Filter) -> Query {
+    Query { filter, configured: vec![DESTINATION.to_owned()] }
+}
+
+fn names(entries: &[Entry]) -> String {
+    entries.iter().map(|entry| entry.message_id.as_str()).collect()
+}
+
+pub(crate) async fn set_state(store: &Store, letter: &DeadLetter, state: EntryState) {
+    store.dead_letters.set_state(vec![letter.entry.id.clone()], state).await.unwrap();
+}
+
+async fn has(index: &dyn Index, name: &str) -> bool {
+    index.get(name.to_owned()).await.unwrap().is_some()
+}
+
+async fn a_rejection_is_visible_with_all_its_bytes(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    // Long, and too irregular to be compressed.
+    let odd = (1..3_000_u32).filter_map(|n| char::from_u32(n.wrapping_mul(2_654_435_761) >> 16));
+    let odd = format!("\0'\\{}", String::from_iter(odd));
+    let mut message = letter("acme", &odd, 1, &odd).message;
+    message.headers.set("rejectedBy", format!("{odd}/acme/work@0123"));
+    message.headers.set("bin\0ary", HeaderValue::Binary(vec![0, 0xff].into()));
+    message.content_type = Some(odd.clone());
+    message.ordering_key = Some(odd);
+    message.published_at = Some(Timestamp(7));
+    message.body = vec![0, 0xfe].into();
+    let mut letter = DeadLetter::new(DESTINATION, message, Timestamp(9));
+    letter.entry.handler = Some("acme/work".to_owned());
+    letter.entry.subscription = Some(letter.entry.error.clone());
+    letter.entry.attempts = Some(u32::MAX);
+
+    a.dead_letters.record(letter.clone()).await;
+
+    let ids = Some([letter.entry.message_id.clone()].into());
+    let filter = Filter { ids, text: Some("\0'\\".into()), ..Filter::default() };
+    let listed = a.dead_letters.list(query(filter), None, 10).await.unwrap();
+    assert_eq!(listed, std::slice::from_ref(&letter.entry));
+    let found = b.dead_letters.get(letter.entry.message_id.clone()).await.unwrap();
+    assert_eq!(found, Some(DeadLetter { is_own: true, ..letter }));
+}
+
+async fn a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not(hosts: Hosts) {
+    let (lost, done) = (plain("a", 1), plain("b", 1));
+    for (letter, state) in [(&lost, Missing), (&done, Resolved)] {
+        hosts.a.dead_letters.record(letter.clone()).await;
+        set_state(&hosts.a, letter, state).await;
+    }
+    let index = &hosts.b.dead_letters;
+    let missing = index.get("a".into()).await.unwrap().unwrap();
+    assert_eq!((missing.entry.state, &missing.message), (Missing, &lost.message));
+
+    let added = index.add(vec![lost.clone(), done.clone(), lost.clone()]).await.unwrap();
+    assert_eq!(Vec::from_iter(added.iter().map(|it| it.state)), [Waiting, Resolved, Waiting]);
+    let own = DeadLetter { is_own: true, ..lost.clone() };
+    assert_eq!(index.get("a".into()).await, Ok(Some(own)));
+
+    let ids = vec![lost.entry.id, done.entry.id];
+    assert_eq!(index.stored(ids.clone()).await.unwrap(), [Stored::Message, Stored::Entry]);
+    index.forget(ids.clone()).await.unwrap();
+    assert_eq!(index.stored(ids).await.unwrap(), [Stored::Nothing; 2]);
+}
+
+async fn pages_are_sorted_by_time_and_continue_after_a_removed_entry(hosts: Hosts) {
+    let letters = [("b", 2), ("c", 2), ("d", 2), ("e", 2), ("a", 1)];
+    hosts.a.dead_letters.add(letters.map(|(name, at)| plain(name, at)).to_vec()).await.unwrap();
+
+    let index = &hosts.b.dead_letters;
+    let (mut after, mut order) = (None, String::new());
+    while let Some(entry) = index.page(after.clone(), 1).await.unwrap().pop() {
+        let listed = index.list(query(Filter::default()), after, 1).await.unwrap();
+        assert_eq!(names(&listed), entry.message_id);
+
+        order += &entry.message_id;
+        if entry.message_id == "b" {
+            set_state(&hosts.a, &plain("b", 2), Removed).await;
+        }
+        after = Some(entry.id);
+    }
+    assert_eq!(order, "abcde");
+
+    let removed = index.add(vec![plain("b", 2)]).await.unwrap().pop().unwrap();
+    assert_eq!((removed.state, &*removed.error), (Removed, ""), "an error may quote the message");
+}
+
+/// `a` to `d` wait. `e` is missing, `f` has a former destination, and the others are done.
+async fn add_examples(store: &Store) {
+    let mut unacceptable = letter("beta", "d", 4, "no order 1 in shop 7");
+    unacceptable.entry.reason = Some("unacceptable".into());
+    let letters = vec![
+        letter("acme", "a", 1, "no order 1 in shop 7"),
+        letter("acme", "b", 2, "no order 2 in shop 7"),
+        letter("acme", "c", 3, "no order 1 in shop 7"),
+        unacceptable,
+        plain("e", 5),
+        DeadLetter::new("sqs former", plain("f", 6).message, Timestamp(6)),
+        plain("g", 7),
+        plain("h", 8),
+    ];
+    store.dead_letters.add(letters).await.unwrap();
+    for (name, state) in [("e", Missing), ("g", Resolved), ("h", Removed)] {
+        set_state(store, &plain(name, 0), state).await;
+    }
+}
+
+async fn lists_and_groups_have_what_the_filter_matches(hosts: Hosts) {
+    add_examples(&hosts.a).await;
+    let (all, text) = (Filter::default, |text: &str| Some(text.to_owned()));
+    let group = letter("acme", "", 0, "no order 3 in shop 8").entry.group_id();
+    let ids = ["b".to_owned(), plain("d", 0).entry.id, "e".to_owned(), "g".to_owned()];
+
+    for (filter, expected) in [
+        (all(), "abcd"),
+        (Filter { missing: true, ..all() }, "ef"),
+        (Filter { ids: Some(ids.clone().into()), ..all() }, "bd"),
+        (Filter { ids: Some(ids.into()), missing: true, ..all() }, "e"),
+        (Filter { ids: Some([].into()), ..all() }, ""),
+        (Filter { group: Some(group), ..all() }, "abc"),
+        (Filter { subscription: text("beta-orders"), ..all() }, "d"),
+        (Filter { handler: text("acme/work"), ..all() }, "abc"),
+        (Filter { reason: text("unacceptable"), ..all() }, "d"),
+        (Filter { text: text("order 1"), ..all() }, "acd"),
+        (Filter { text: text("Order"), ..all() }, ""),
+        (Filter { text: text("%"), ..all() }, ""),
+        (Filter { since: Some(Timestamp(2)), until: Some(Timestamp(3)), ..all() }, "bc"),
+    ] {
+        let index = &hosts.b.dead_letters;
+        let listed = index.list(query(filter.clone()), None, usize::MAX).await.unwrap();
+        let groups = index.groups(query(filter.clone())).await.unwrap();
+        let total: u64 = groups.iter().map(|group| group.count).sum();
+        assert_eq!((&*names(&listed), total), (expected, expected.len() as u64), "{filter:?}");
+    }
+}
+
+async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {
+    add_examples(&hosts.a).await;
+    let index = &hosts.b.dead_letters;
+
+    let groups = index.groups(query(Filter::default())).await.unwrap();
+    let rows = groups.iter().map(|it| {
+        (it.count, it.handler.as_deref(), &*it.destination, &*it.cause, it.first.0, it.last.0)
+    });
+    let expected = [
+        (3, Some("acme/work"), DESTINATION, "no order * in shop 7", 1, 3),
+        (1, Some("beta/work"), DESTINATION, "no order 1 in shop 7", 4, 4),
+    ];
+    assert_eq!(Vec::from_iter(rows), expected);
+
+    let mut counts = index.counts().await.unwrap();
+    counts.sort_by_key(|it| it.oldest);
+    let rows = counts.iter().map(|it| (&*it.destination, it.state, it.count, it.oldest.0));
+    let expected = [
+        (DESTINATION, Waiting, 4, 1),
+        (DESTINATION, Missing, 1, 5),
+        ("sqs former", Waiting, 1, 6),
+        (DESTINATION, Resolved, 1, 7),
+    ];
+    assert_eq!(Vec::from_iter(rows), expected);
+}
+
+async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
+    for (one, other, expected) in [
+        (Missing, Missing, Missing),
+        (Missing, Waiting, Waiting),
+        (Waiting, Resolved, Resolved),
+        (Missing, Removed, Removed),
+    ] {
+        for states in [[one, other], [other, one]] {
+            let letter = plain(&format!("{states:?}"), 1);
+            hosts.a.dead_letters.forget(vec![letter.entry.id.clone()]).await.unwrap();
+            for (store, state) in [&hosts.a, &hosts.b].into_iter().zip(states) {
+                let mut stored = StoredLetter::from(letter.clone());
+                stored.entry.state = state;
+                store.dead_letters.import(vec![stored]).await.unwrap();
+            }
+
+            let index = &hosts.a.dead_letters;
+            let state = match index.get(letter.entry.id.clone()).await.unwrap() {
+                Some(found) => found.entry.state,
+                None => index.add(vec![letter]).await.unwrap().pop().unwrap().state,
+            };
+            assert_eq!(state, expected, "{states:?}");
+        }
+    }
+}
+
+async fn hosts_change_the_same_entries_in_opposite_orders(hosts: Hosts) {
+    let own = |n| DeadLetter { is_own: true, ..with_body(&format!("t{}", n % 7), n, 1) };
+    let change = async |store: &Store, letters: Vec<DeadLetter>| {
+        let index = &store.dead_letters;
+        for part in letters.chunks(100).cycle().take(10) {
+            let ids: Vec<_> = part.iter().map(|letter| letter.entry.id.clone()).collect();
+            index.import(part.iter().cloned().map(Into::into).collect()).await.unwrap();
+            index.set_state(ids.clone(), Resolved).await.unwrap();
+            index.forget(ids).await.unwrap();
+        }
+    };
+
+    // The hosts have all tenants in common, and half of the entries.
+    let forward = (0..200).map(own).collect();
+    let backward = (0..100).rev().chain(200..300).map(own).collect();
+    join(change(&hosts.a, forward), change(&hosts.b, backward)).await;
+    assert_eq!(hosts.a.dead_letters.counts().await, Ok(Vec::new()));
+}
+
+async fn a_destination_is_leased_until_it_is_released(hosts: Hosts) {
+    for (is_leased, before) in [(true, false), (true, true), (false, true), (false, false)] {
+        assert_eq!(hosts.a.dead_letters.set_leased("d".into(), is_leased).await, Ok(before));
+    }
+}
+
+/// `index` has room for 1,000,000 bytes.
+async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index) {
+    let large = |tenant, number| with_body(tenant, number, 90_000);
+    let has_room = async |letter: DeadLetter| {
+        index.record(letter.clone()).await;
+        has(index, &letter.entry.id).await
+    };
+    for number in 0..8 {
+        assert_eq!(has_room(large("greedy", number)).await, number < 5, "{number}");
+    }
+
+    // A job adds all that it reads, but not at the expense of others.
+    let entries = index.add((0..20).map(|number| large("greedy", number)).collect()).await.unwrap();
+    assert!(has(index, "greedy-19").await);
+    assert!(has_room(large("modest", 0)).await);
+    assert!(has_room(large("third", 0)).await);
+
+    let ids = entries.into_iter().map(|entry| entry.id).collect();
+    index.set_state(ids, Removed).await.unwrap();
+    assert!(has_room(large("greedy", 20)).await);
+}
+
+#[tokio::test]
+async fn a_tenant_can_fill_only_its_own_share_of_sqlite() {
+    let index = SqliteIndex::with_limit(None, 1_000_000).unwrap();
+    assert_a_tenant_can_fill_only_its_own_share(&index).await;
+}
+
+#[tokio::test]
+async fn a_tenant_can_fill_only_its_own_share_of_postgres() {
+    let (url, _server) = database().await;
+    let index = open(&url).await.dead_letters;
+    let used = MAX_RECORDED_BYTES - 1_000_000;
+    execute(&url, &format!("INSERT INTO pumphouse.shares VALUES ('others', {used})")).await;
+    assert_a_tenant_can_fill_only_its_own_share(&*index).await;
+
+    execute(&url, &format!("UPDATE pumphouse.shares SET size = {used} WHERE share = '/jobs'"))
+        .await;
+    let letters = (0..2).map(|number| with_body("scanned", number, 600_000)).collect();
+    let ids = index.add(letters).await.unwrap().into_iter().map(|entry| entry.id).collect();
+    assert_eq!(index.stored(ids).await.unwrap(), [Stored::Message, Stored::Entry]);
+}
+
+#[tokio::test]
+async fn only_resolved_entries_stay_in_postgres_after_31_days() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    add_examples(&store).await;
+    execute(&url, "UPDATE pumphouse.dead_letters SET seen_at = now() - interval '32 days'").await;
+    store.dead_letters.add(vec![plain("a", 1)]).await.unwrap();
+
+    let index = open(&url).await.dead_letters;
+    let is_purged = async || (names(&index.page(None, 10).await.unwrap()) == "ag").then_some(());
+    eventually("old entries are purged", is_purged).await;
+}
+
+#[tokio::test]
+async fn rejections_during_an_outage_are_indexed_afterwards_and_no_tenant_displaces_another() {
+    let mut server = Postgres::start().await.unwrap();
+    let url = server.create_database().await.unwrap();
+    let index = open(&url).await.dead_letters;
+    server.crash();
+
+    // The queue has room for two of the large ones.
+    let large = (0..6).map(|number| with_body("greedy", number, 26 << 20));
+    for letter in large.chain([with_body("modest", 0, 20 << 20)]) {
+        index.record(letter).await;
+    }
+    assert!(index.counts().await.is_err());
+
+    server.restart().await.unwrap();
+    let has_three = async || index.page(None, 10).await.ok()?.get(2).map(drop);
+    eventually("the rejections are indexed", has_three).await;
+    assert_eq!(names(&index.page(None, 10).await.unwrap()), "greedy-0modest-0greedy-1");
+}
+
+#[tokio::test]
+async fn blocked_requests_to_the_index_delay_neither_rejections_nor_marks() {
+    let (url, _server) = database().await;
+    let store = open(&url).await;
+    let blocker = Postgres::connect(&url).await.unwrap();
+    blocker.batch_execute("BEGIN; LOCK TABLE pumphouse.dead_letters").await.unwrap();
+
+    let work = async {
+        store.dead_letters.record(plain("a", 1)).await;
+        store.state.check().await.unwrap();
+        blocker.batch_execute("COMMIT").await.unwrap();
+    };
+    join(join_all((0..10).map(|_| store.dead_letters.counts())), work).await;
+    assert!(has(&*store.dead_letters, "a").await);
+}
