@@ -41,7 +41,9 @@ pub(super) fn counts(sql: &Connection) -> Result<Vec<EntryCount>> {
 }
 
 pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
-    let (matches, values) = select(query, "entries_by_group");
+    // The index has no errors, and reading them in its order is slower than sorting.
+    let index = query.filter.text.is_none().then_some("entries_by_group");
+    let (matches, values) = select(query, index);
     let statement = format!(
         "SELECT *,
             (SELECT handler {FROM_EXAMPLE} = min_hash) AS handler,
@@ -64,7 +66,7 @@ pub(super) fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let (matches, mut values) = select(query, "entries_by_time");
+    let (matches, mut values) = select(query, Some("entries_by_time"));
     let (time, sequence) = read_position(sql, after)?;
     values.extend([time, sequence, limit.try_into().unwrap_or(i64::MAX)].map(Value::from));
 
@@ -78,7 +80,7 @@ pub(super) fn list(
 
 /// Returns `FROM` and `WHERE`, and their parameters. It names the index, because SQLite has no
 /// statistics to choose one.
-fn select(Query { filter, configured }: &Query, index: &str) -> (String, Vec<Value>) {
+fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String, Vec<Value>) {
     let Filter { ids, group, subscription, handler, reason, text, since, until, missing } = filter;
     let conditions = [
         (if *missing { IS_MISSING } else { IS_WAITING }, json!(configured).to_string().into()),
@@ -94,7 +96,10 @@ fn select(Query { filter, configured }: &Query, index: &str) -> (String, Vec<Val
     let (conditions, values): (Vec<&str>, Vec<Value>) =
         conditions.into_iter().filter(|(_, value)| *value != Value::Null).unzip();
 
-    let access = if ids.is_some() { "NOT INDEXED".into() } else { format!("INDEXED BY {index}") };
+    let access = match index {
+        Some(index) if ids.is_none() => format!("INDEXED BY {index}"),
+        _ => "NOT INDEXED".to_owned(),
+    };
     (format!("FROM entries {access} WHERE {}", conditions.join(" AND ")), values)
 }
 

@@ -231,6 +231,15 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     let recorded = ids(&["list", "--json"]);
     assert_eq!((recorded.len(), host.stop()), (count, 0));
 
+    // A host measures its destinations when it starts, and then only every 15 seconds.
+    let host = env.start();
+    host.wait_until(TIMEOUT, "the dead letters have a number and an age", || {
+        let metrics = host.metrics();
+        metrics.sum("pumphouse_dead_letter_depth", &[]) >= count as f64
+            && metrics.has("pumphouse_dead_letter_oldest_age_seconds")
+    });
+    assert_eq!(host.stop(), 0);
+
     for suffix in ["", "-wal", "-shm"] {
         let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
     }
