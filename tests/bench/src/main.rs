@@ -26,6 +26,7 @@ mod runtime;
 mod sandbox;
 mod sqs;
 mod store;
+mod summary;
 mod turns;
 
 use std::process::ExitCode;
@@ -104,6 +105,7 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Sandbox => sandbox::run(options),
         Group::Fairness => fairness::run(options),
         Group::Compile => compile::run(options),
+        Group::Summary => summary::run(options),
         Group::Many => many::run(options),
         Group::Pump => pump::run(options),
         Group::Sqs => sqs::run(options),

@@ -1,5 +1,5 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|many|pump|sqs|pubsub|rocketmq|store] [OPTION...]
+    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|store] [OPTION...]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
@@ -15,6 +15,7 @@ pub(crate) enum Group {
     Sandbox,
     Fairness,
     Compile,
+    Summary,
     Many,
     Pump,
     Sqs,
@@ -28,6 +29,7 @@ impl Group {
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
+        Self::Summary,
         Self::Many,
         Self::Pump,
         Self::Sqs,
@@ -41,6 +43,7 @@ impl Group {
             Self::Sandbox => "sandbox",
             Self::Fairness => "fairness",
             Self::Compile => "compile",
+            Self::Summary => "summary",
             Self::Many => "many",
             Self::Pump => "pump",
             Self::Sqs => "sqs",
