@@ -25,7 +25,7 @@ pub(crate) enum Group {
 }
 
 impl Group {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
