@@ -53,3 +53,17 @@ services:
       - rocketmq-namesrv
     ports:
       - "127.0.0.1:10911:10911"
+
+  # PostgreSQL, for hosts that share their state. The tests use the version that your system has.
+  # With `store = { env = "DATABASE_URL" }` in `[host]`:
+  #
+  #   docker compose up -d postgres
+  #   DATABASE_URL=postgres://pumphouse:pumphouse@127.0.0.1:5432/pumphouse pumphouse run pumphouse.toml
+  postgres:
+    image: postgres:15
+    environment:
+      POSTGRES_USER: pumphouse
+      POSTGRES_PASSWORD: pumphouse
+      POSTGRES_DB: pumphouse
+    ports:
+      - "127.0.0.1:5432:5432"

@@ -27,8 +27,21 @@ fn the_images_have_the_versions_that_the_tests_use() {
             format!("gcr.io/google.com/cloudsdktool/google-cloud-cli:{gcloud}-emulators"),
             format!("apache/rocketmq:{rocketmq}"),
             format!("apache/rocketmq:{rocketmq}"),
+            // The tests pin no version. This is the one of Debian 12.
+            "postgres:15".to_owned(),
         ]
     );
+}
+
+#[test]
+fn the_url_in_the_comment_leads_to_postgres() {
+    let setting = |name| value(COMPOSE, "  postgres:\n", name, '\n');
+    let (user, password) = (setting("POSTGRES_USER: "), setting("POSTGRES_PASSWORD: "));
+    let address = value(COMPOSE, "  postgres:\n", "- \"", '"');
+    let address = address.strip_suffix(":5432").unwrap();
+
+    let url = format!("=postgres://{user}:{password}@{address}/{} ", setting("POSTGRES_DB: "));
+    assert!(COMPOSE.contains(&url), "{url} is missing");
 }
 
 #[test]
