@@ -24,7 +24,7 @@ pub(crate) fn search_path() -> Result<OsString> {
     Ok(env::join_paths(iter::once(cache().join("bin")).chain(env::split_paths(&path)))?)
 }
 
-/// Installs the brokers with `pumphouse-test-brokers`, which must be built.
+/// Installs the servers with `pumphouse-test-brokers`, which must be built.
 pub(crate) fn servers() -> Vec<Missing> {
     let install = |server| {
         check(Command::new(target().join("debug/pumphouse-test-brokers")).args(["install", server]))
@@ -33,12 +33,13 @@ pub(crate) fn servers() -> Vec<Missing> {
         tools::SQS.install(|| install("fauxqs").and_then(|()| install("elasticmq"))),
         tools::PUBSUB.install(|| install("pubsub")),
         tools::ROCKETMQ.install(|| install("rocketmq")),
+        tools::POSTGRES.install(|| install("postgres")),
         tools::MOTO.install(|| install("moto")),
     ];
     missing.into_iter().flatten().collect()
 }
 
-/// Installs or finds the tools that are neither a broker nor a language.
+/// Installs or finds the tools that are neither a server nor a language.
 pub(crate) fn other_tools() -> Vec<Missing> {
     let missing = [
         tools::NAMESPACES.install(check_namespaces),

@@ -16,8 +16,9 @@ const ALONE: &[&str] = &[
     "pumphouse-hostile/",
 ];
 
-/// These mostly wait for brokers, so they run next to the remaining programs.
-const WAITING: &[&str] = &["pumphouse-rocketmq/", "pumphouse-pubsub/", "pumphouse-sqs/"];
+/// These mostly wait for servers, so they run next to the remaining programs.
+const WAITING: &[&str] =
+    &["pumphouse-rocketmq/", "pumphouse-pubsub/", "pumphouse-sqs/", "pumphouse-test-store/"];
 
 /// Runs every program once.
 pub(crate) fn run_all<T: Send>(

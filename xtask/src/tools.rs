@@ -52,10 +52,11 @@ pub(crate) fn are_required() -> bool {
     std::env::var("CI").is_ok_and(|value| value == "true")
 }
 
-pub(crate) const ALL: [&Tool; 11] = [
+pub(crate) const ALL: [&Tool; 12] = [
     &SQS,
     &PUBSUB,
     &ROCKETMQ,
+    &POSTGRES,
     &MOTO,
     &PROMTOOL,
     &OPENAPI,
@@ -106,6 +107,16 @@ pub(crate) const ROCKETMQ: Tool = Tool {
         Tests { program: "pumphouse-rocketmq/receiving", filter: EVERY_TEST },
         Tests { program: "pumphouse-rocketmq/sending", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "rocketmq::" },
+    ],
+};
+
+pub(crate) const POSTGRES: Tool = Tool {
+    name: "PostgreSQL",
+    advice: "install PostgreSQL's server, and put its `initdb` on the search path",
+    broker: None,
+    tests: &[
+        Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
+        Tests { program: CLOUD, filter: "postgres" },
     ],
 };
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{Error, cache, sdk};
+use crate::{Error, cache, postgres, sdk};
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
@@ -123,6 +123,15 @@ const MOTO: Recipe = Recipe {
     ],
 };
 
+const POSTGRES: Recipe = Recipe {
+    server: "postgres",
+    files: &[
+        ("download.sh", include_str!("../postgres/download.sh")),
+        ("run.sh", include_str!("../postgres/run.sh")),
+    ],
+    steps: &[Step { program: "sh", package: "a shell", arguments: &["download.sh"] }],
+};
+
 /// Installs moto and httpbin if necessary, and returns their folder.
 ///
 /// # Errors
@@ -171,12 +180,20 @@ pub async fn rocketmq() -> Result<PathBuf, Error> {
     install_once(&ROCKETMQ).await
 }
 
-/// Returns the folder of PostgreSQL's programs.
+/// Returns the folder of PostgreSQL's programs. Downloads Debian's package, unless a server is
+/// installed.
 ///
 /// # Errors
-/// PostgreSQL isn't installed.
+/// There is neither a server nor `apt-get`, the download fails, or the folder can't be written.
 pub async fn postgres() -> Result<PathBuf, Error> {
-    Ok(find("initdb", "postgres", "postgresql")?.with_file_name(""))
+    if let Some(folder) = postgres::programs::find_installed().await {
+        return Ok(folder);
+    }
+
+    let server = POSTGRES.server;
+    let missing = Error::MissingProgram { program: "initdb", server, package: "PostgreSQL" };
+    find("apt-get", server, "apt").map_err(|_| missing)?;
+    install_once(&POSTGRES).await
 }
 
 /// The Java class path of an installed server.

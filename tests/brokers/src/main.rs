@@ -5,11 +5,14 @@ use std::io::{Write, stderr, stdout};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use pumphouse_test_brokers::{ElasticMq, Fauxqs, PubsubEmulator, RocketMq, Setup, install};
+use pumphouse_test_brokers::{
+    ElasticMq, Fauxqs, Postgres, PubsubEmulator, RocketMq, Setup, install,
+};
 use tokio::signal::unix::{SignalKind, signal};
 
-const USAGE: &str = "usage: pumphouse-test-brokers install [fauxqs|elasticmq|pubsub|rocketmq|moto]
-       pumphouse-test-brokers start fauxqs|elasticmq|pubsub|rocketmq";
+const USAGE: &str =
+    "usage: pumphouse-test-brokers install [fauxqs|elasticmq|pubsub|rocketmq|postgres|moto]
+       pumphouse-test-brokers start fauxqs|elasticmq|pubsub|rocketmq|postgres";
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -24,6 +27,7 @@ async fn main() -> ExitCode {
         ["start", "pubsub"] => start_pubsub().await,
         ["start", "rocketmq"] => start_rocketmq().await,
         ["start", "elasticmq"] => start_elasticmq().await,
+        ["start", "postgres"] => start_postgres().await,
         _ => Err(USAGE.into()),
     };
     let Err(error) = outcome else { return ExitCode::SUCCESS };
@@ -39,6 +43,7 @@ async fn install_all() -> Outcome {
     install_one("elasticmq").await?;
     install_one("pubsub").await?;
     install_one("rocketmq").await?;
+    install_one("postgres").await?;
     install_one("moto").await
 }
 
@@ -50,6 +55,7 @@ async fn install_one(server: &str) -> Outcome {
         "elasticmq" => install::elasticmq().await?,
         "pubsub" => install::pubsub().await?,
         "rocketmq" => install::rocketmq().await?,
+        "postgres" => install::postgres().await?,
         "moto" => install::moto().await?,
         _ => return Err(USAGE.into()),
     };
@@ -75,6 +81,11 @@ async fn start_rocketmq() -> Outcome {
     let setup = Setup::default().auto_create_topics().auto_create_groups();
     let server = RocketMq::start(setup).await?;
     serve(&server.namesrv()).await
+}
+
+async fn start_postgres() -> Outcome {
+    let server = Postgres::start().await?;
+    serve(&server.create_database().await?).await
 }
 
 /// Prints the endpoint as the only line of standard output, and waits for the end.

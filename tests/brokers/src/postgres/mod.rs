@@ -1,3 +1,5 @@
+pub(crate) mod programs;
+
 use std::ffi::OsString;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -6,7 +8,6 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::{Client, NoTls};
 
@@ -51,7 +52,11 @@ impl Postgres {
         let access = folder.path().join("access.conf");
         fs::write(&access, ACCESS).map_err(Error::path("writing", &access))?;
         give_to_server(folder.path(), 0o755)?;
-        give_to_server(certificate.key.as_ref(), 0o600)?;
+        for file in [access.as_path(), certificate.certificate.as_ref(), certificate.key.as_ref()] {
+            give_to_server(file, 0o600)?;
+        }
+
+        let programs = programs::make_reachable(programs, folder.path()).await?;
         init_database(&programs, &data).await?;
 
         let port = Port::reserve()?;
@@ -193,11 +198,8 @@ fn give_to_server(path: &Path, mode: u32) -> Result<(), Error> {
 
 async fn init_database(programs: &Path, data: &Path) -> Result<(), Error> {
     let program = programs.join("initdb");
-    let mut command = Command::new(&program);
+    let mut command = programs::command(&program);
     command.args(["--no-sync", "--no-locale", "--encoding=UTF8", "--username=postgres"]).arg(data);
-    if let Some(user) = server_user() {
-        command.uid(user).gid(user).current_dir("/");
-    }
 
     let output = command.output().await.map_err(Error::path("running", &program))?;
     if !output.status.success() {

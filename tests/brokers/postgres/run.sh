@@ -1,0 +1,7 @@
+#!/bin/sh
+# Runs the unpacked program that has this script's name, with the unpacked libraries.
+here=${0%/*}
+for folder in "$here"/lib/*-linux-* "$here"/usr/lib/*-linux-*; do
+    export LD_LIBRARY_PATH="$folder${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
+done
+exec "$here"/usr/lib/postgresql/*/bin/"${0##*/}" "$@"
