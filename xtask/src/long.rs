@@ -10,6 +10,8 @@ use crate::guests;
 use crate::run::{cargo, join, remove_package_variables, root, run};
 
 const MINUTES: &str = "10";
+/// Each round has 10,000 messages, ten kills and a crash of the database.
+const ROUNDS: &str = "10";
 const SECONDS: &str = "60";
 
 /// Measures the hostile guests, or only those whose name contains `named`, and writes their table.
@@ -33,11 +35,12 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
-/// `[--minutes N] [--seed N] [--only embedded]`
+/// `[--minutes N] [--seed N] [--only embedded|hosts]`
 pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
     let mut variables = vec![("PUMPHOUSE_SOAK_MINUTES", MINUTES)];
     let mut test = vec!["test", "-p", "pumphouse-e2e"];
     let mut suites: &[&str] = &["embedded", "cloud"];
+    let mut filter: &[&str] = &["soak::", "--skip", "postgres"];
     for option in arguments.chunks(2) {
         match option {
             ["--minutes", minutes] => variables.push(("PUMPHOUSE_SOAK_MINUTES", minutes)),
@@ -46,7 +49,12 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
                 test.push("--no-default-features");
                 suites = &["embedded"];
             }
-            _ => bail!("usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded]"),
+            ["--only", "hosts"] => {
+                variables.push(("PUMPHOUSE_SOAK_ROUNDS", ROUNDS));
+                suites = &["cloud"];
+                filter = &["postgres_soak::"];
+            }
+            _ => bail!("usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded|hosts]"),
         }
     }
     guests::build()?;
@@ -57,7 +65,7 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
         let mut running = Vec::new();
         for suite in suites {
             let mut soak = cargo(&test);
-            soak.args(["--test", suite, "--", "soak::"]).envs(variables.iter().copied());
+            soak.args(["--test", suite, "--"]).args(filter).envs(variables.iter().copied());
             running.push(scope.spawn(move || run(&mut soak)));
         }
         running.into_iter().try_for_each(join)

@@ -32,8 +32,9 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/hostile.md
-  soak [--minutes N] [--seed N] [--only embedded]
-                           check that no message is lost, with random settings, restarts and an operator
+  soak [--minutes N] [--seed N] [--only embedded|hosts]
+                           check that no message is lost, with random settings, restarts and an operator;
+                           `--only hosts` instead kills and freezes three hosts that share PostgreSQL
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";

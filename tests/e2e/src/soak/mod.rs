@@ -115,7 +115,9 @@ pub fn first_seed() -> u32 {
     variable("PUMPHOUSE_SOAK_SEED").unwrap_or_else(rand::random)
 }
 
-fn variable<T: FromStr>(name: &str) -> Option<T> {
+/// The number in an environment variable, if it is set.
+#[must_use]
+pub fn variable<T: FromStr>(name: &str) -> Option<T> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is not a valid number: {text}")))
 }

@@ -13,6 +13,7 @@
 
 mod common;
 mod lifecycle;
+mod postgres_soak;
 mod pubsub;
 mod rocketmq;
 mod soak;
@@ -26,6 +27,7 @@ fn main() -> std::process::ExitCode {
     pumphouse_e2e::run_all(
         6,
         &[
+            postgres_soak::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
