@@ -14,6 +14,7 @@
 mod common;
 mod hosts;
 mod lifecycle;
+mod postgres_soak;
 mod pubsub;
 mod rocketmq;
 mod soak;
@@ -27,6 +28,7 @@ fn main() -> std::process::ExitCode {
     pumphouse_e2e::run_all(
         6,
         &[
+            postgres_soak::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
