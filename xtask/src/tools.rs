@@ -84,6 +84,7 @@ pub(crate) const SQS: Tool = Tool {
         Tests { program: "pumphouse-test-brokers/servers", filter: "a_server_dies" },
         Tests { program: CLOUD, filter: "sqs::" },
         Tests { program: CLOUD, filter: "soak::" },
+        Tests { program: CLOUD, filter: "hosts::" },
     ],
 };
 
@@ -117,6 +118,7 @@ pub(crate) const POSTGRES: Tool = Tool {
     tests: &[
         Tests { program: "pumphouse-test-store/store", filter: EVERY_TEST },
         Tests { program: CLOUD, filter: "postgres" },
+        Tests { program: "pumphouse-bench/quick", filter: EVERY_TEST },
     ],
 };
 

@@ -92,7 +92,7 @@ impl KeyLease {
         &self.key
     }
 
-    /// The fencing token. It distinguishes this lease from all others of the key.
+    /// Distinguishes this lease from all others of the key. Tokens have no order.
     #[must_use]
     pub fn token(&self) -> i64 {
         self.token
@@ -132,7 +132,7 @@ pub enum Change {
 pub enum CommitResult {
     /// The change is on disk.
     Stored,
-    /// Nothing was stored, because the lease has ended.
+    /// This attempt stored nothing, because the lease has ended. An earlier one may have.
     LeaseLost,
 }
 

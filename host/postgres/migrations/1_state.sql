@@ -2,7 +2,7 @@
 CREATE TABLE pumphouse.keys (
     -- A hash, because a sender chooses the length and the bytes of a key.
     key bytea PRIMARY KEY,
-    -- The fencing token of the lease. Null for a mark.
+    -- The token of the lease. Null for a mark.
     token bigint,
     expires_at timestamptz NOT NULL
 );
