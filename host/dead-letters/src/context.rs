@@ -15,7 +15,7 @@ use crate::overflow::Overflow;
 /// How many destinations one job reads at a time.
 pub(crate) const MAX_CONCURRENT_DESTINATIONS: usize = 16;
 /// How many entries one request reads from the index. Rejections wait meanwhile.
-const PAGE_SIZE: usize = 1_000;
+pub(crate) const PAGE_SIZE: usize = 1_000;
 
 pub(crate) const NO_ROOM: &str = "the host has no room for its message; select fewer dead letters \
     and add --scan, or free space in host.state";

@@ -2,10 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use pumphouse_contract::dead_letters::{Entry, EntryState, Filter};
+use pumphouse_contract::dead_letters::{Entry, EntryState, Filter, Query};
 
 use crate::catalog::DestinationInfo;
-use crate::context::{Context, JobResult};
+use crate::context::{Context, JobResult, PAGE_SIZE};
 use crate::job::Job;
 use crate::selection::Selection;
 
@@ -18,7 +18,8 @@ impl<'a> Plan<'a> {
     /// Fails if the filter has a message id that belongs to several dead letters.
     pub(crate) async fn new(context: &Context, job: &'a Job) -> JobResult<Self> {
         let (request, filter) = (&job.request, &job.request.filter);
-        let selection = |known_ids| Selection { request, started_at: job.started_at, known_ids };
+        let (started_at, dated_ahead) = (job.started_at, find_dated_ahead(context, job).await?);
+        let selection = |known_ids| Selection { request, started_at, dated_ahead, known_ids };
         if request.is_scan() && filter.missing {
             // Missing dead letters are only in the index.
             return Ok(Self { selection: selection(HashSet::new()), destinations: Vec::new() });
@@ -40,6 +41,23 @@ impl<'a> Plan<'a> {
             destinations.retain(|destination| matches.destinations.contains(&destination.name));
         }
         Ok(Self { selection: selection(matches.known_ids), destinations })
+    }
+}
+
+/// The dead letters in the index whose times are later than the job's start.
+async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<String>> {
+    let (since, missing) = (Some(job.started_at), job.request.filter.missing);
+    let filter = Filter { since, missing, ..Filter::default() };
+    let query = Query { filter, configured: context.destination_names().into_iter().collect() };
+
+    let (mut ids, mut after) = (HashSet::new(), None);
+    loop {
+        let page = context.index.list(query.clone(), after, PAGE_SIZE).await?;
+        after = page.get(PAGE_SIZE - 1).map(|last| last.id.clone());
+        ids.extend(page.into_iter().map(|entry| entry.id));
+        if after.is_none() {
+            return Ok(ids);
+        }
     }
 }
 

@@ -9,6 +9,9 @@ pub(crate) struct Selection<'a> {
     pub(crate) request: &'a JobRequest,
     /// When the job started.
     pub(crate) started_at: Timestamp,
+    /// The dead letters that the index had at the start, although their times are later. The hosts
+    /// that rejected them have faster clocks.
+    pub(crate) dated_ahead: HashSet<String>,
     /// The ids in the filter that the index knows as ids of dead letters. They never select by a
     /// message's id, which a sender may have chosen.
     pub(crate) known_ids: HashSet<String>,
@@ -28,7 +31,7 @@ impl Selection<'_> {
 
     /// Whether the dead letter was rejected after the job's start.
     pub(crate) fn is_later(&self, entry: &Entry) -> bool {
-        entry.rejected_at > self.started_at
+        entry.rejected_at > self.started_at && !self.dated_ahead.contains(&entry.id)
     }
 
     /// The ids by which the filter can name a dead letter.

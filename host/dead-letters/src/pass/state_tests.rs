@@ -65,7 +65,12 @@ fn request(command: &str) -> JobRequest {
 /// Runs `test` on a new pass over an ordered destination, for an ordered subscription.
 fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut PassState<'_>) -> T) -> T {
     let request = request(command);
-    let selection = Selection { request: &request, started_at: START, known_ids: HashSet::new() };
+    let selection = Selection {
+        request: &request,
+        started_at: START,
+        dated_ahead: HashSet::new(),
+        known_ids: HashSet::new(),
+    };
     let mut pass = PassState::new(&selection, ["work".to_owned()].into(), true);
     for entry in entries(indexed) {
         pass.add_indexed(entry);

@@ -102,6 +102,13 @@ impl Host {
         self.entries().await.pop().unwrap()
     }
 
+    /// Like [`reject`](Self::reject), on a host whose clock is an hour ahead.
+    pub(crate) async fn reject_with_fast_clock(&self, body: &str) {
+        let mut letter = self.dead_letter(None, body);
+        letter.rejection.as_mut().unwrap().timestamp.0 += 3_600_000;
+        self.indexing_sink.publish(letter).await.unwrap();
+    }
+
     /// Adds a dead letter that the index doesn't know.
     pub(crate) async fn reject_elsewhere(&self, key: Option<&str>, body: &str) {
         self.indexing_sink.sink.publish(self.dead_letter(key, body)).await.unwrap();

@@ -37,6 +37,14 @@ async fn d_1_a_redrive_finds_all_dead_letters_and_keeps_their_order() {
 }
 
 #[tokio::test]
+async fn d_1_a_redrive_includes_what_a_host_with_a_faster_clock_has_rejected() {
+    let host = Host::start().await;
+    host.reject_with_fast_clock("a").await;
+
+    assert_eq!(host.results(job(redrive(), &[])).await, [Handled]);
+}
+
+#[tokio::test]
 async fn d_1_a_redrive_can_publish_and_a_dry_run_changes_nothing() {
     let host = Host::start().await;
     host.reject(None, "a").await;

@@ -148,6 +148,7 @@ async fn ten_hosts_can_start_on_an_empty_database_together() {
 async fn a_newer_schema_is_refused_by_new_and_running_hosts() {
     let (url, _server) = database().await;
     let running = open(&url).await;
+    heartbeat(&running, "").await;
     execute(&url, "INSERT INTO pumphouse.migrations VALUES (99)").await;
 
     let at_start = try_open(&url).await.err().unwrap().to_string();
