@@ -1,17 +1,21 @@
 //! Shows the dead letters in the host's index.
 
+use std::time::Duration;
+
 use axum::Extension;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, Page, Summary};
+use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, IndexResult, Page, Summary};
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, page_size};
 use crate::message::JsonMessage;
+use crate::server::CONNECTION_TIMEOUT;
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -68,7 +72,7 @@ pub(crate) async fn summarize_dead_letters(
 ) -> ApiResult {
     let Query(query) = query?;
     let limit = page_size(query.limit);
-    let mut summary = ports.dead_letters.summary(query.into()).await?;
+    let mut summary = in_time(ports.dead_letters.summary(query.into())).await?;
     summary.groups.truncate(limit);
     Ok(json_response(StatusCode::OK, summary))
 }
@@ -82,7 +86,10 @@ pub(crate) async fn list_dead_letters(
 ) -> ApiResult {
     let Query(mut query) = query?;
     let (after, limit) = (query.after.take(), page_size(query.limit));
-    Ok(json_response(StatusCode::OK, ports.dead_letters.list(query.into(), after, limit).await?))
+    Ok(json_response(
+        StatusCode::OK,
+        in_time(ports.dead_letters.list(query.into(), after, limit)).await?,
+    ))
 }
 
 /// Returns a dead letter with its message
@@ -94,7 +101,9 @@ pub(crate) async fn get_dead_letter(
     Extension(Operator(operator)): Extension<Operator>,
     Path(id): Path<String>,
 ) -> ApiResult {
-    let Some(DeadLetter { entry, message, .. }) = ports.dead_letters.get(id.clone()).await? else {
+    let Some(DeadLetter { entry, message, .. }) =
+        in_time(ports.dead_letters.get(id.clone())).await?
+    else {
         let error = format!("this host knows no dead letter {id:?}; a scan may find it");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     };
@@ -110,4 +119,14 @@ pub(crate) async fn get_dead_letter(
     let dead_letter_id = Some(entry.id.clone());
     let message = JsonMessage { dead_letter_id, ..JsonMessage::new(&message, &entry.destination) };
     Ok(json_response(StatusCode::OK, JsonDeadLetter { entry, message }))
+}
+
+/// Fails before the connection is closed, so that the client learns why.
+async fn in_time<T>(request: IndexResult<'_, T>) -> ApiResult<T> {
+    let limit = CONNECTION_TIMEOUT - Duration::from_secs(1);
+    let Ok(result) = timeout(limit, request).await else {
+        let error = "the state store didn't answer in time; it may be busy, locked or away";
+        return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, error.to_owned()));
+    };
+    Ok(result?)
 }

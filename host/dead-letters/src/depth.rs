@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub struct IndexedDepths {
     index: Arc<dyn Index>,
     clock: Arc<dyn Clock>,
-    /// The last answer and its time. `None` instead of counts if the index failed.
+    /// The time of the last request, and the last answer, if there was one.
     last: Mutex<Option<(Instant, Option<Vec<EntryCount>>)>>,
 }
 
@@ -29,7 +29,8 @@ impl IndexedDepths {
         Self { index, clock, last: Mutex::default() }
     }
 
-    /// Adds what the broker hasn't reported. Adds nothing if the index fails.
+    /// Adds what the broker hasn't reported. If the index fails, uses its last answer, so that no
+    /// alert ends during an outage.
     pub async fn complete(&self, destination: &str, reported: Depth) -> Depth {
         // An empty destination has no age, even if the index still has entries for it.
         if let Depth { messages: Some(0), .. } | Depth { messages: Some(_), oldest_age: Some(_) } =
@@ -49,7 +50,8 @@ impl IndexedDepths {
         let mut last = self.last.lock().await;
         if last.as_ref().is_none_or(|(at, _)| at.elapsed() >= MAX_AGE) {
             let counts = timeout(TIMEOUT, self.index.counts()).await;
-            *last = Some((Instant::now(), counts.ok().and_then(Result::ok)));
+            let previous = last.take().and_then(|(_, counts)| counts);
+            *last = Some((Instant::now(), counts.ok().and_then(Result::ok).or(previous)));
         }
 
         let mut counts = last.as_ref()?.1.as_ref()?.iter();

@@ -169,7 +169,7 @@ impl Registry {
         for subscription in pauses.merge_from_store(&stored) {
             let is_paused = pauses.is_paused(subscription);
             let event = if is_paused { "subscription paused" } else { "subscription resumed" };
-            tracing::info!(subscription, "{event} through another host");
+            tracing::info!(subscription, "{event} in the shared store");
             self.set_paused_here(subscription, is_paused);
         }
 

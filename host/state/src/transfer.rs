@@ -75,11 +75,12 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError>
     copy_pauses(directory, &*shared.pauses).await?;
     let marks = copy_table(&path, MARKS, &*shared.state).await?;
     copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
-    copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
+    let dead_letters =
+        copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
 
     let moved = directory.join(MOVED_DIRECTORY);
     move_files(directory, &moved).map_err(|error| failure(&moved, error.to_string()))?;
-    tracing::info!(marks, old_files = %moved.display(), "state moved; you can delete the old files");
+    tracing::info!(marks, dead_letters, old_files = %moved.display(), "state moved; you can delete the old files");
     Ok(())
 }
 
@@ -150,11 +151,13 @@ async fn copy_row(key: &Key, mut change: Change, shared: &dyn State) -> Result<(
     Ok(())
 }
 
-async fn copy_index(path: &Path, shared: &dyn Index) -> Result<(), StateError> {
+/// Returns the number of entries.
+async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StateError> {
     if !path.exists() {
-        return Ok(());
+        return Ok(0);
     }
     let mut export = Export::open(path).map_err(|error| failure(path, describe(&error)))?;
+    let mut entries = 0;
 
     loop {
         let read = spawn_blocking(move || (export.next_page(), export));
@@ -163,8 +166,9 @@ async fn copy_index(path: &Path, shared: &dyn Index) -> Result<(), StateError> {
         let page = page.map_err(|error| failure(path, describe(&error)))?;
 
         if page.is_empty() {
-            return Ok(());
+            return Ok(entries);
         }
+        entries += page.len();
         shared.import(page).await?;
     }
 }

@@ -130,7 +130,7 @@ pub(crate) struct FilterOptions {
     /// Only messages that were rejected until then
     #[arg(long, global = true, value_name = "TIME", value_parser = time)]
     until: Option<Timestamp>,
-    /// The dead letters that only this host's index still has, or whose destination was renamed
+    /// The dead letters that only the index still has, or whose destination was renamed
     #[arg(long, global = true, conflicts_with = "scan")]
     missing: bool,
 }

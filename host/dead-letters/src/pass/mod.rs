@@ -38,7 +38,7 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 
 const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or \
-    program has removed or leased it; this host keeps a copy, which --missing selects";
+    program has removed or leased it; the index keeps a copy, which --missing selects";
 
 /// Runs a pass. If the broker or the index fails, so does each dead letter without a result.
 pub(crate) async fn run(
@@ -354,7 +354,7 @@ impl<'a> Pass<'a> {
     /// The result of a dead letter that is removed without a redrive.
     fn describe_removal(&self, entry: &Entry) -> Resolution {
         let place = match entry.state {
-            EntryState::Missing => "this host's index",
+            EntryState::Missing => "the index",
             _ => &self.destination.name,
         };
 
@@ -366,7 +366,7 @@ impl<'a> Pass<'a> {
                 Resolution::new(DeadLetterResult::Discarded, format!("from {place}"))
             }
             EntryState::Resolved | EntryState::Removed => {
-                Resolution::new(DeadLetterResult::Removed, "from this host's list earlier")
+                Resolution::new(DeadLetterResult::Removed, "from the list earlier")
             }
         }
     }

@@ -188,7 +188,14 @@ impl Index for PostgresIndex {
     }
 
     fn flush(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async { _ = timeout(FLUSH_TIMEOUT, self.recorder.written()).await })
+        Box::pin(async {
+            if timeout(FLUSH_TIMEOUT, self.recorder.written()).await.is_err() {
+                tracing::warn!(
+                    problem = "the database didn't take them in time",
+                    "dead letters not indexed; `pumphouse dead-letters --scan` finds them"
+                );
+            }
+        })
     }
 }
 

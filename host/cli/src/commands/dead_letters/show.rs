@@ -45,7 +45,7 @@ pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<Strin
     if !is_configured {
         let missing = count(*missing);
         return vec![format!(
-            "note: this host has copies of {missing} from {name}, which the configuration no longer names; --missing selects them"
+            "note: the index has copies of {missing} from {name}, which this host's configuration doesn't name; ask a host that has it, or select them with --missing"
         )];
     }
 
