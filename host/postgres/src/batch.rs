@@ -1,18 +1,12 @@
 //! Combines the requests that arrive during a statement into the next one.
 
-use std::time::Duration;
-
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::yield_now;
-use tokio::time::{Instant, timeout_at};
 
 use crate::database::Result;
 
 /// The maximum number of requests in one statement. Further callers wait.
 const MAX_BATCH: usize = 1_000;
 const MAX_QUEUED: usize = 16 * MAX_BATCH;
-/// The maximum wait for more requests.
-const LINGER: Duration = Duration::from_millis(1);
 
 type Request<I, O> = (I, oneshot::Sender<Result<O>>);
 
@@ -20,12 +14,8 @@ type Request<I, O> = (I, oneshot::Sender<Result<O>>);
 pub(crate) struct Batcher<I, O>(mpsc::Sender<Request<I, O>>);
 
 impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
-    /// `run` returns one output for each input, in the same order. A batch that is smaller than
-    /// `expected` waits briefly for more requests.
-    pub(crate) fn spawn<F>(
-        expected: impl Fn() -> usize + Send + Sync + 'static,
-        run: impl Fn(Vec<I>) -> F + Send + 'static,
-    ) -> Self
+    /// `run` returns one output for each input, in the same order.
+    pub(crate) fn spawn<F>(run: impl Fn(Vec<I>) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<Vec<O>>> + Send,
     {
@@ -33,7 +23,13 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         tokio::spawn(async move {
             let mut requests = Vec::new();
             while receiver.recv_many(&mut requests, 1).await > 0 {
-                collect(&mut receiver, &mut requests, &expected).await;
+                // The other messages of the same receive are probably about to ask.
+                tokio::task::yield_now().await;
+                while requests.len() < MAX_BATCH
+                    && let Ok(request) = receiver.try_recv()
+                {
+                    requests.push(request);
+                }
 
                 let (inputs, replies): (Vec<_>, Vec<_>) = requests.drain(..).unzip();
                 answer(replies, run(inputs).await);
@@ -58,31 +54,6 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
 impl<I, O> Clone for Batcher<I, O> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
-    }
-}
-
-/// Messages move in groups, because one statement answers many. Without a wait, the first few of a
-/// group would start a statement, and the others would have to wait for its commit.
-async fn collect<T>(
-    receiver: &mut mpsc::Receiver<T>,
-    batch: &mut Vec<T>,
-    expected: impl Fn() -> usize,
-) {
-    let deadline = Instant::now() + LINGER;
-    loop {
-        // The other messages of the same receive are probably about to ask.
-        yield_now().await;
-        while batch.len() < MAX_BATCH
-            && let Ok(request) = receiver.try_recv()
-        {
-            batch.push(request);
-        }
-
-        if batch.len() >= expected().min(MAX_BATCH) || Instant::now() >= deadline {
-            return;
-        }
-        let Ok(Some(request)) = timeout_at(deadline, receiver.recv()).await else { return };
-        batch.push(request);
     }
 }
 

@@ -115,16 +115,11 @@ impl PostgresState {
         let held = Arc::<HeldLeases>::default();
         tokio::spawn(renew(database.clone(), Arc::downgrade(&held)));
 
-        // Each held lease ends with an update, and the next message then needs a lease.
-        let counted = held.clone();
-        let expected = move || counted.lock().len();
-
         let for_updates = database.clone();
-        let updates =
-            Batcher::spawn(expected.clone(), move |updates| update(for_updates.clone(), updates));
+        let updates = Batcher::spawn(move |updates| update(for_updates.clone(), updates));
         let granter =
             Granter { database: database.clone(), held: held.clone(), updates: updates.clone() };
-        let leases = Batcher::spawn(expected, move |keys| granter.clone().lease(keys));
+        let leases = Batcher::spawn(move |keys| granter.clone().lease(keys));
 
         Self { database, for_suspects, held, leases, updates }
     }

@@ -4,6 +4,7 @@ use std::slice;
 use std::time::Duration;
 
 use anyhow::Result;
+use pumphouse_contract::store::Store;
 
 use super::HIGH_CONCURRENCY;
 use super::job::Job;
@@ -14,7 +15,10 @@ use crate::options::Options;
 use crate::report::{Line, Target};
 
 const ROUNDS: usize = 10;
-const MESSAGES: usize = 20_000;
+/// How long the handler waits, and the messages of a round. Without a wait, the processors are the
+/// limit.
+const CALLS: [(Duration, usize); 2] =
+    [(Duration::ZERO, 20_000), (Duration::from_millis(20), 5_000)];
 /// Number of marks in both tables before the first round.
 const OLD_MARKS: usize = 100_000;
 const MIN_RATIO_TO_LOOP: f64 = 0.9;
@@ -33,19 +37,34 @@ pub(super) async fn compare_with_loop(server: &Server, options: &Options) -> Res
     add_marks(server, options.scaled(OLD_MARKS)).await?;
     plain::create_table(server).await?;
 
+    let mut lines = Vec::new();
+    for (wait, messages) in CALLS {
+        let messages = options.scaled(messages);
+        lines.extend(compare_rounds(server, &store, options, wait, messages).await?);
+    }
+    Ok(lines)
+}
+
+async fn compare_rounds(
+    server: &Server,
+    store: &Store,
+    options: &Options,
+    wait: Duration,
+    messages: usize,
+) -> Result<Vec<Line>> {
     let mut baselines = Vec::new();
     for count in LOOP_COUNTS {
         baselines.push((Loops::connect(server, count, HIGH_CONCURRENCY).await?, Series::default()));
     }
 
-    let (messages, mut pumped) = (options.scaled(MESSAGES), Series::default());
+    let mut pumped = Series::default();
     for _ in 0..options.scaled(ROUNDS) {
-        let job = Job::new(messages, Duration::ZERO).await?;
-        let pump = job.deduplicate(slice::from_ref(&store), HIGH_CONCURRENCY);
+        let job = Job::new(messages, wait).await?;
+        let pump = job.deduplicate(slice::from_ref(store), HIGH_CONCURRENCY);
         pumped.add(with_database_cpu(server, messages, pump).await?);
 
         for (loops, series) in &mut baselines {
-            let job = Job::new(messages, Duration::ZERO).await?;
+            let job = Job::new(messages, wait).await?;
             series.add(with_database_cpu(server, messages, loops.consume(&job)).await?);
         }
 
@@ -56,10 +75,11 @@ pub(super) async fn compare_with_loop(server: &Server, options: &Options) -> Res
     let plain = baselines.into_iter().map(|(_, series)| series);
     let fastest = plain.max_by(|a, b| a.median(RATE).total_cmp(&b.median(RATE)));
     let pair = (&pumped, &fastest.unwrap_or_default());
+    let name = format!("deduplication vs plain loop, calls of {} ms", wait.as_millis());
     Ok(vec![
-        Line::versus("deduplication vs plain loop: messages", "/s", pair, RATE)
+        Line::versus(format!("{name}: messages"), "/s", pair, RATE)
             .target(Target::RatioAtLeast(MIN_RATIO_TO_LOOP)),
-        Line::versus("deduplication vs plain loop: database CPU", "µs", pair, CPU),
+        Line::versus(format!("{name}: database CPU"), "µs", pair, CPU),
     ])
 }
 
