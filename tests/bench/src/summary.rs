@@ -18,28 +18,40 @@ const QUICK_BATCHES: usize = 2;
 const BATCH_SIZE: usize = 1_000;
 const HANDLERS: usize = 20;
 const ROUNDS: usize = 5;
+/// In milliseconds.
+const TARGET: Target = Target::AtMost(1_000.0);
 const DESTINATION: &str = "sqs orders-dead-letter";
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
-    let batches = if options.quick { QUICK_BATCHES } else { BATCHES };
+    let total = BATCH_SIZE * if options.quick { QUICK_BATCHES } else { BATCHES };
     crate::runtime::block_on(async {
         let directory = tempfile::tempdir()?;
         let sqlite = pumphouse_state::open(directory.path())?;
-        let on_sqlite = measure("SQLite", &*sqlite.dead_letters, batches).await?;
+        fill(&*sqlite.dead_letters, total).await?;
+        let on_sqlite = measure("SQLite", &*sqlite.dead_letters, total).await?;
 
         let server = Postgres::start().await?;
         let url = server.create_database().await?;
-        let postgres = pumphouse_postgres::open(move || Ok(url.clone())).await?;
-        Ok(vec![on_sqlite, measure("PostgreSQL", &*postgres.dead_letters, batches).await?])
+        let client = Postgres::connect(&url).await?;
+        let index = pumphouse_postgres::open(move || Ok(url.clone())).await?.dead_letters;
+        fill(&*index, total).await?;
+        let before = measure("PostgreSQL, just filled", &*index, total).await?;
+
+        // Autovacuum does this once a minute, and filling takes less.
+        client.batch_execute("ANALYZE").await?;
+        let after = measure("PostgreSQL, analyzed", &*index, total).await?;
+        Ok(vec![on_sqlite.target(TARGET), before, after.target(TARGET)])
     })
 }
 
-async fn measure(store: &str, index: &dyn Index, batches: usize) -> Result<Line> {
-    let total = batches * BATCH_SIZE;
+async fn fill(index: &dyn Index, total: usize) -> Result<()> {
     for first in (0..total).step_by(BATCH_SIZE) {
         index.import((first..first + BATCH_SIZE).map(letter).collect()).await?;
     }
+    Ok(())
+}
 
+async fn measure(store: &str, index: &dyn Index, total: usize) -> Result<Line> {
     let mut took = Vec::new();
     for _ in 0..ROUNDS {
         let query = Query { filter: Filter::default(), configured: vec![DESTINATION.to_owned()] };
@@ -52,7 +64,7 @@ async fn measure(store: &str, index: &dyn Index, batches: usize) -> Result<Line>
     }
 
     let name = format!("summary of {total} dead letters, {store}");
-    Ok(Line::single(name, "ms", percentile(&mut took, 0.5) / 1e3).target(Target::AtMost(1_000.0)))
+    Ok(Line::single(name, "ms", percentile(&mut took, 0.5) / 1e3))
 }
 
 /// An entry without its message, because the shares have no room for a million.
