@@ -2,11 +2,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use pumphouse_contract::dead_letters::{Entry, EntryState, Filter, Query};
+use pumphouse_contract::dead_letters::{Entry, EntryState, Filter};
 
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult, PAGE_SIZE};
 use crate::job::Job;
+use crate::query::query_for;
 use crate::selection::Selection;
 
 pub(crate) struct Plan<'a> {
@@ -48,7 +49,7 @@ impl<'a> Plan<'a> {
 async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<String>> {
     let (since, missing) = (Some(job.started_at), job.request.filter.missing);
     let filter = Filter { since, missing, ..Filter::default() };
-    let query = Query { filter, configured: context.destination_names().into_iter().collect() };
+    let query = query_for(context, &filter);
 
     let (mut ids, mut after) = (HashSet::new(), None);
     loop {

@@ -148,6 +148,6 @@ async fn find_without_message(
     Ok(without_message)
 }
 
-fn query_for(context: &Context, filter: &Filter) -> Query {
+pub(crate) fn query_for(context: &Context, filter: &Filter) -> Query {
     Query { filter: filter.clone(), configured: Vec::from_iter(context.destination_names()) }
 }
