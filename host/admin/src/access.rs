@@ -1,5 +1,6 @@
-//! Decides who may use the API: everything except health and metrics needs the token.
+//! Finds the [`Caller`] of a request by its token. Only the health checks need none.
 
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,59 +11,114 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::Next;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
+use pumphouse_contract::tokens::{Token, tenant_of};
 use subtle::ConstantTimeEq;
-use tokio::sync::watch;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::sleep;
 
-use crate::api::{ApiError, ApiResult};
+use crate::api::{AdminPorts, ApiError, ApiResult};
+use crate::caller::Caller;
+use crate::token_cache::{self, StoreUnavailable, TokenCache};
+use crate::tokens;
 
-const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
+const PUBLIC_PATHS: [&str; 2] = ["/healthz", "/readyz"];
 const MAX_NAME_BYTES: usize = 128;
+/// The listener closes its oldest connection if it has too many, and that may be another tenant's.
+const MAX_REQUESTS_PER_TENANT: usize = 16;
 /// Minimum time between two log lines about refused requests.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The sender of a request, for the audit log: the name in its `From` header, which nobody checks,
-/// and its address.
-#[derive(Clone)]
-pub(crate) struct Operator(pub(crate) String);
-
-#[derive(Clone)]
 pub(crate) struct Access {
-    token: watch::Receiver<String>,
+    ports: Arc<AdminPorts>,
+    tokens: TokenCache,
+    /// By tenant.
+    request_limits: Mutex<HashMap<String, Arc<Semaphore>>>,
     refusals: Arc<RefusalLog>,
 }
 
 impl Access {
-    pub(crate) fn new(token: watch::Receiver<String>) -> Self {
-        Self { token, refusals: Arc::default() }
+    pub(crate) fn new(ports: AdminPorts) -> Self {
+        Self {
+            tokens: TokenCache::new(ports.tokens.clone()),
+            ports: Arc::new(ports),
+            request_limits: Mutex::default(),
+            refusals: Arc::default(),
+        }
+    }
+
+    fn is_operator(&self, secret: &str) -> bool {
+        secret.as_bytes().ct_eq(self.ports.token.borrow().as_bytes()).into()
+    }
+
+    async fn find_token(&self, secret: &str) -> ApiResult<Option<Token>> {
+        if !secret.starts_with(tokens::PREFIX) {
+            return Ok(None);
+        }
+
+        self.tokens.find(secret).await.map_err(|StoreUnavailable| {
+            let error = "the token can't be checked, because the store is away; try again later";
+            ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into())
+        })
+    }
+
+    fn acquire_request(&self, tenant: &str) -> ApiResult<OwnedSemaphorePermit> {
+        let new_limit = || Arc::new(Semaphore::new(MAX_REQUESTS_PER_TENANT));
+        let mut limits = self.request_limits.lock();
+        let limit = limits.entry(tenant.to_owned()).or_insert_with(new_limit);
+
+        limit.clone().try_acquire_owned().map_err(|_| {
+            let error = format!("tenant {tenant} has too many open requests; try again");
+            ApiError(StatusCode::TOO_MANY_REQUESTS, error)
+        })
+    }
+
+    async fn wait_until_revoked(&self, secret: &str) {
+        loop {
+            sleep(token_cache::MAX_AGE).await;
+            if matches!(self.tokens.find(secret).await, Ok(None)) {
+                return;
+            }
+        }
     }
 }
 
-/// Refuses a request without permission, and adds the [`Operator`] to the others.
+/// Refuses a request without a valid token, and adds the [`Caller`] to the others. A request ends
+/// early if its token is revoked.
 pub(crate) async fn check(
-    State(access): State<Access>,
+    State(access): State<Arc<Access>>,
     Extension(peer): Extension<SocketAddr>,
     mut request: Request,
     next: Next,
 ) -> ApiResult {
-    let address = peer.ip().to_canonical();
-    let is_public = PUBLIC_PATHS.contains(&request.uri().path());
-    if !is_public && !has_token(request.headers(), &access.token.borrow()) {
-        access.refusals.record(address);
-        let error = "the token is missing or wrong; send `Authorization: Bearer TOKEN`";
-        return Err(ApiError(StatusCode::UNAUTHORIZED, error.into()));
+    if PUBLIC_PATHS.contains(&request.uri().path()) {
+        return Ok(next.run(request).await);
     }
 
+    let address = peer.ip().to_canonical();
     let name = shorten(text(request.headers(), header::FROM).unwrap_or("unknown"), MAX_NAME_BYTES);
-    request.extensions_mut().insert(Operator(format!("{name} from {address}")));
-    Ok(next.run(request).await)
+    let sender = format!("{name} from {address}");
+    let secret = bearer_token(request.headers()).unwrap_or_default().to_owned();
+    if access.is_operator(&secret) {
+        request.extensions_mut().insert(Caller::operator(&sender, access.ports.clone()));
+        return Ok(next.run(request).await);
+    }
+
+    let Some(token) = access.find_token(&secret).await? else {
+        access.refusals.record(address);
+        return Err(ApiError::unauthorized());
+    };
+    let _permit = access.acquire_request(tenant_of(&token.name))?;
+    request.extensions_mut().insert(Caller::with_token(&sender, &token, &access.ports));
+
+    tokio::select! {
+        response = next.run(request) => Ok(response),
+        () = access.wait_until_revoked(&secret) => Err(ApiError::unauthorized()),
+    }
 }
 
-fn has_token(headers: &HeaderMap, token: &str) -> bool {
-    let credentials = text(headers, header::AUTHORIZATION).and_then(|text| text.split_once(' '));
-    credentials.is_some_and(|(scheme, sent)| {
-        scheme.eq_ignore_ascii_case("bearer")
-            && sent.trim().as_bytes().ct_eq(token.as_bytes()).into()
-    })
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = text(headers, header::AUTHORIZATION)?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
@@ -99,7 +155,7 @@ impl RefusalLog {
                     %last_address,
                     "admin token missing or wrong"
                 );
-                tokio::time::sleep(LOG_INTERVAL).await;
+                sleep(LOG_INTERVAL).await;
             }
         });
     }
@@ -130,7 +186,7 @@ mod tests {
             ("secret", false),
         ] {
             let headers = HeaderMap::from_iter([(header::AUTHORIZATION, sent.parse().unwrap())]);
-            assert_eq!(has_token(&headers, "secret"), is_accepted, "{sent}");
+            assert_eq!(bearer_token(&headers) == Some("secret"), is_accepted, "{sent}");
         }
     }
 }

@@ -11,6 +11,7 @@ use pumphouse_contract::dead_letters::DeadLetters;
 use pumphouse_contract::ports::{
     Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
+use pumphouse_contract::tokens::Tokens;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -26,6 +27,9 @@ const MAX_PAGE_SIZE: usize = 1_000;
 
 /// Returns the host's metrics as OpenMetrics text. Must not block.
 pub type Metrics = Arc<dyn Fn() -> String + Send + Sync>;
+
+/// Says whether the host can work. Must not block.
+pub type ReadinessCheck = Arc<dyn Fn() -> Readiness + Send + Sync>;
 
 /// Whether the host can work. No subscription, handler or reload affects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
@@ -62,10 +66,12 @@ pub struct AdminPorts {
     pub metrics: Metrics,
     /// The queues of the embedded broker, if there is one.
     pub queues: Option<Arc<dyn Queues>>,
-    /// Says whether the host can work. Must not block.
-    pub readiness: Arc<dyn Fn() -> Readiness + Send + Sync>,
-    /// The current token. Every request needs it, except those for health and metrics.
+    /// Says whether the host can work.
+    pub readiness: ReadinessCheck,
+    /// The operator's current token.
     pub token: watch::Receiver<String>,
+    /// The tokens of tenants.
+    pub tokens: Arc<dyn Tokens>,
     /// The host's version.
     pub version: &'static str,
 }
@@ -94,6 +100,13 @@ pub(crate) type ApiResult<T = Response> = Result<T, ApiError>;
 
 /// The status and the message of a failed request.
 pub(crate) struct ApiError(pub(crate) StatusCode, pub(crate) String);
+
+impl ApiError {
+    pub(crate) fn unauthorized() -> Self {
+        let error = "the token is missing, wrong or revoked; send `Authorization: Bearer TOKEN`";
+        Self(StatusCode::UNAUTHORIZED, error.into())
+    }
+}
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use axum::Extension;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::dead_letters::{DeadLetter, Entry, Filter, IndexResult, Page, Summary};
+use pumphouse_contract::tokens::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::access::Operator;
-use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, page_size};
+use crate::api::{ApiError, ApiResult, Problem, json_response, page_size};
+use crate::caller::Caller;
 use crate::message::JsonMessage;
 use crate::server::CONNECTION_TIMEOUT;
 
@@ -50,7 +50,7 @@ impl From<ListQuery> for Filter {
         let missing = query.missing.unwrap_or(false);
         let ListQuery { ids, group, subscription, handler, reason, text, since, until, .. } = query;
         let ids = ids.map(|ids| ids.split(',').map(str::to_owned).collect());
-        Self { ids, group, subscription, handler, reason, text, since, until, missing }
+        Self { ids, group, subscription, handler, reason, text, since, until, missing, owner: None }
     }
 }
 
@@ -67,9 +67,10 @@ pub struct JsonDeadLetter {
 #[utoipa::path(get, path = "/v1/dead-letters/summary", params(ListQuery),
     responses((status = OK, description = "The largest groups", body = Summary), Problem))]
 pub(crate) async fn summarize_dead_letters(
-    State(ports): State<AdminPorts>,
+    caller: Caller,
     query: Result<Query<ListQuery>, QueryRejection>,
 ) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
     let Query(query) = query?;
     let limit = page_size(query.limit);
     let mut summary = in_time(ports.dead_letters.summary(query.into())).await?;
@@ -81,9 +82,10 @@ pub(crate) async fn summarize_dead_letters(
 #[utoipa::path(get, path = "/v1/dead-letters", params(ListQuery),
     responses((status = OK, description = "One page", body = Page), Problem))]
 pub(crate) async fn list_dead_letters(
-    State(ports): State<AdminPorts>,
+    caller: Caller,
     query: Result<Query<ListQuery>, QueryRejection>,
 ) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
     let Query(mut query) = query?;
     let (after, limit) = (query.after.take(), page_size(query.limit));
     Ok(json_response(
@@ -96,11 +98,9 @@ pub(crate) async fn list_dead_letters(
 #[utoipa::path(get, path = "/v1/dead-letters/{id}",
     params(("id" = String, Path, description = "The id of the dead letter, or of its original message")),
     responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
-pub(crate) async fn get_dead_letter(
-    State(ports): State<AdminPorts>,
-    Extension(Operator(operator)): Extension<Operator>,
-    Path(id): Path<String>,
-) -> ApiResult {
+pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
+    let operator = &caller.description;
     let Some(DeadLetter { entry, message, .. }) =
         in_time(ports.dead_letters.get(id.clone())).await?
     else {

@@ -1,15 +1,17 @@
 //! The latest deliveries, for `pumphouse tail`. Clients poll, so no connection stays open.
 
+use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::activity::DeliveryRecord;
+use pumphouse_contract::tokens::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use utoipa::IntoParams;
 
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
+use crate::caller::Caller;
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -22,10 +24,15 @@ pub(crate) struct ReadQuery {
 #[utoipa::path(get, path = "/v1/deliveries", params(ReadQuery),
     responses((status = OK, description = "`deliveries`, `skipped` and `next`", body = Object), Problem))]
 pub(crate) async fn read_deliveries(
-    State(ports): State<AdminPorts>,
+    caller: Caller,
     query: Result<Query<ReadQuery>, QueryRejection>,
 ) -> ApiResult {
-    let Query(ReadQuery { subscription, after }) = query?;
+    let ports = caller.ports(Role::Read)?;
+    let Query(ReadQuery { mut subscription, after }) = query?;
+    if subscription.is_none() && !caller.is_operator() {
+        subscription = Some(only_subscription(ports)?);
+    }
+
     if let Some(name) = &subscription
         && !ports.subscriptions.list().iter().any(|status| status.name == *name)
     {
@@ -43,6 +50,17 @@ pub(crate) async fn read_deliveries(
     let deliveries: Vec<_> = page.deliveries.iter().map(|record| delivery_json(record)).collect();
     let body = json!({ "deliveries": deliveries, "skipped": page.skipped, "next": page.next });
     Ok(json_response(StatusCode::OK, body))
+}
+
+/// Reading all subscriptions would record the deliveries of every tenant.
+fn only_subscription(ports: &AdminPorts) -> ApiResult<String> {
+    match ports.subscriptions.list().as_slice() {
+        [only] => Ok(only.name.clone()),
+        _ => {
+            let error = "name one subscription; `pumphouse status` lists them";
+            Err(ApiError(StatusCode::BAD_REQUEST, error.into()))
+        }
+    }
 }
 
 /// An outcome as `pumphouse tail` and `pumphouse invoke` print it.

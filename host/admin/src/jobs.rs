@@ -3,21 +3,22 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use axum::Json;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_contract::dead_letters::{Filter, JobRequest, JobStatus, Operation, Redrive, Via};
+use pumphouse_contract::tokens::Role;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 
-use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, whole_number};
+use crate::caller::Caller;
 
 /// The server closes a connection after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
@@ -71,7 +72,7 @@ pub(crate) struct RedriveRequest {
     /// Needs a condition, unless `all` is true.
     #[serde(default)]
     filter: Filter,
-    /// Allows a filter without a condition, which selects the dead letters of all tenants.
+    /// Allows a filter without a condition, which selects all dead letters that the caller may see.
     #[serde(default)]
     all: bool,
     /// Only report what would go where.
@@ -95,7 +96,7 @@ pub(crate) struct DiscardRequest {
     /// Needs a condition, unless `all` is true.
     #[serde(default)]
     filter: Filter,
-    /// Allows a filter without a condition, which selects the dead letters of all tenants.
+    /// Allows a filter without a condition, which selects all dead letters that the caller may see.
     #[serde(default)]
     all: bool,
     /// Only report what would be removed.
@@ -107,14 +108,15 @@ pub(crate) struct DiscardRequest {
 #[utoipa::path(post, path = "/v1/dead-letters/scan", params(WaitQuery), request_body = ScanRequest,
     responses(JobResponse, Problem))]
 pub(crate) async fn scan(
-    State(ports): State<AdminPorts>,
-    Extension(Operator(operator)): Extension<Operator>,
+    caller: Caller,
     query: Result<Query<WaitQuery>, QueryRejection>,
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
+    let ports = caller.ports(Role::Operate)?;
+    let operator = caller.description.clone();
     let ScanRequest { filter } = parse(body)?;
     let request = JobRequest { operation: Operation::Scan, filter, dry_run: false, operator };
-    start(&ports, request, query?.0).await
+    start(ports, request, query?.0).await
 }
 
 /// Redrives dead letters
@@ -123,15 +125,25 @@ pub(crate) async fn scan(
 #[utoipa::path(post, path = "/v1/dead-letters/redrive", params(WaitQuery), request_body = RedriveRequest,
     responses(JobResponse, Problem))]
 pub(crate) async fn redrive(
-    State(ports): State<AdminPorts>,
-    Extension(Operator(operator)): Extension<Operator>,
+    caller: Caller,
     query: Result<Query<WaitQuery>, QueryRejection>,
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
+    let ports = caller.ports(Role::Operate)?;
+    let operator = caller.description.clone();
     let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64 } = parse(body)?;
     check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
         return Err(invalid("a corrected body needs exactly one id".into()));
+    }
+
+    // A job's errors would show whether another tenant has a subscription with this name.
+    if let Some(name) = &to
+        && !caller.is_operator()
+        && !ports.subscriptions.list().iter().any(|status| status.name == *name)
+    {
+        let error = format!("unknown subscription {name:?}; `pumphouse status` lists them");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
     let body = body_base64.map(|text| STANDARD.decode(text)).transpose();
@@ -139,7 +151,7 @@ pub(crate) async fn redrive(
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
     let via = via.unwrap_or_default();
     let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
-    start(&ports, JobRequest { operation, filter, dry_run, operator }, query?.0).await
+    start(ports, JobRequest { operation, filter, dry_run, operator }, query?.0).await
 }
 
 /// Removes dead letters permanently
@@ -149,15 +161,16 @@ pub(crate) async fn redrive(
 #[utoipa::path(post, path = "/v1/dead-letters/discard", params(WaitQuery), request_body = DiscardRequest,
     responses(JobResponse, Problem))]
 pub(crate) async fn discard(
-    State(ports): State<AdminPorts>,
-    Extension(Operator(operator)): Extension<Operator>,
+    caller: Caller,
     query: Result<Query<WaitQuery>, QueryRejection>,
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
+    let ports = caller.ports(Role::Operate)?;
+    let operator = caller.description.clone();
     let DiscardRequest { filter, all, dry_run } = parse(body)?;
     check_selection(&filter, all)?;
     let request = JobRequest { operation: Operation::Discard, filter, dry_run, operator };
-    start(&ports, request, query?.0).await
+    start(ports, request, query?.0).await
 }
 
 /// Waits for a job, and returns its next results
@@ -166,20 +179,19 @@ pub(crate) async fn discard(
 /// one, it stops.
 #[utoipa::path(get, path = "/v1/jobs/{id}", params(WaitQuery), responses(JobResponse, Problem))]
 pub(crate) async fn wait_for_job(
-    State(ports): State<AdminPorts>,
+    caller: Caller,
     Path(id): Path<String>,
     query: Result<Query<WaitQuery>, QueryRejection>,
 ) -> ApiResult<JobResponse> {
-    wait(&ports, &id, query?.0).await
+    let ports = caller.ports(Role::Operate)?;
+    wait(ports, &id, query?.0).await
 }
 
 /// Stops a job after the dead letters that it has begun
 #[utoipa::path(delete, path = "/v1/jobs/{id}",
     responses((status = NO_CONTENT, description = "The job is stopping"), Problem))]
-pub(crate) async fn cancel_job(
-    State(ports): State<AdminPorts>,
-    Path(id): Path<String>,
-) -> ApiResult<StatusCode> {
+pub(crate) async fn cancel_job(caller: Caller, Path(id): Path<String>) -> ApiResult<StatusCode> {
+    let ports = caller.ports(Role::Operate)?;
     let exists = ports.dead_letters.cancel(&id).await?;
     exists.then_some(StatusCode::NO_CONTENT).ok_or_else(|| unknown(&id))
 }
@@ -206,7 +218,7 @@ fn parse<T: DeserializeOwned>(body: JsonObject) -> ApiResult<T> {
 
 fn check_selection(filter: &Filter, all: bool) -> ApiResult<()> {
     if filter.selects_all() && !all {
-        let error = r#"the filter has no condition; to select the dead letters of all tenants, send "all": true"#;
+        let error = r#"the filter has no condition; to select all dead letters, send "all": true"#;
         return Err(invalid(error.into()));
     }
     Ok(())

@@ -17,10 +17,12 @@
 //! # Modules
 //!
 //! `routes.rs` lists the endpoints. Their comments and attributes become `/openapi.json`, of which
-//! `docs/openapi.json` is a copy. `access.rs` decides who may use them. There is no encryption.
+//! `docs/openapi.json` is a copy. `access.rs` checks the token, `caller.rs` its role, and
+//! `tenant_view.rs` hides the other tenants.
 
 mod access;
 mod api;
+mod caller;
 mod dead_letters;
 mod deliveries;
 mod hosts;
@@ -34,13 +36,17 @@ mod routes;
 mod server;
 mod stages;
 mod status;
+mod tenant_view;
 mod tenants;
+mod token_cache;
+mod tokens;
 mod totals;
 
-pub use api::{AdminPorts, Metrics, Readiness};
+pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use hosts::Hosts;
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
 pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
+pub use tokens::{JsonToken, TokenList, TokenRequest};

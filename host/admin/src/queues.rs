@@ -1,17 +1,17 @@
 //! Lets an operator publish to the embedded broker's queues and see their messages.
 
+use axum::Json;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
-use axum::{Extension, Json};
 use pumphouse_contract::ports::{PublishError, Queues};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
-use crate::access::Operator;
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response};
+use crate::caller::Caller;
 use crate::message::{JsonMessage, MessageList, MessageObject};
 
 /// Maximum size of a request: a message of 4 MiB in base64, and the JSON around it.
@@ -26,14 +26,15 @@ static PEEK_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_PEEKS);
 #[utoipa::path(post, path = "/v1/queues/{queue}/messages", request_body = JsonMessage,
     responses((status = CREATED, description = "The message's `id`", body = Object), Problem))]
 pub(crate) async fn publish(
-    State(ports): State<AdminPorts>,
+    caller: Caller,
     Path(queue): Path<String>,
     body: Result<Json<MessageObject>, JsonRejection>,
 ) -> ApiResult {
+    let ports = caller.operator_ports()?;
     let Json(MessageObject(message)) = body?;
     let message =
         message.into_message().map_err(|error| ApiError(StatusCode::BAD_REQUEST, error))?;
-    let id = queues(&ports)?.publish(&queue, message.into()).await?;
+    let id = queues(ports)?.publish(&queue, message.into()).await?;
     Ok(json_response(StatusCode::CREATED, json!({ "id": id })))
 }
 
@@ -47,12 +48,13 @@ pub(crate) struct PeekQuery {
 #[utoipa::path(get, path = "/v1/queues/{queue}/messages", params(PeekQuery),
     responses((status = OK, description = "At most 100 messages", body = MessageList), Problem))]
 pub(crate) async fn peek(
-    State(ports): State<AdminPorts>,
-    Extension(Operator(operator)): Extension<Operator>,
+    caller: Caller,
     Path(queue): Path<String>,
     query: Result<Query<PeekQuery>, QueryRejection>,
 ) -> ApiResult {
-    let queues = queues(&ports)?;
+    let ports = caller.operator_ports()?;
+    let operator = &caller.description;
+    let queues = queues(ports)?;
     let max = query?.max.unwrap_or(MAX_PEEKED_MESSAGES).min(MAX_PEEKED_MESSAGES);
     let Ok(_permit) = PEEK_PERMITS.try_acquire() else {
         let error = "too many requests for messages; try again";

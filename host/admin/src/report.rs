@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions};
+use pumphouse_contract::tokens::tenant_of;
 use serde::{Deserialize, Serialize};
 
 use crate::last_error::{self, LastError};
@@ -94,6 +95,13 @@ impl HostReport {
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
+    }
+
+    /// Removes what concerns other tenants, or only the operator.
+    pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
+        self.subscriptions.retain(|_, report| tenant_of(&report.handler) == tenant);
+        self.handlers.retain(|name, _| tenant_of(name) == tenant);
+        Self { configuration_digest: String::new(), is_configuration_rejected: false, ..self }
     }
 
     /// The text for a heartbeat. Long errors are truncated.

@@ -1,11 +1,13 @@
 //! Maps paths to endpoints.
 
+use std::sync::Arc;
+
 use axum::body::to_bytes;
 use axum::extract::DefaultBodyLimit;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Json, Router, middleware};
+use axum::{Extension, Json, Router, middleware};
 use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -13,7 +15,7 @@ use utoipa_axum::routes;
 use crate::access::Access;
 use crate::api::{AdminPorts, ApiError};
 use crate::openapi::{self, Description};
-use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants};
+use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants, tokens};
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
 
@@ -37,6 +39,8 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(jobs::redrive))
         .routes(routes!(jobs::discard))
         .routes(routes!(jobs::wait_for_job, jobs::cancel_job))
+        .routes(routes!(tokens::list_tokens))
+        .routes(routes!(tokens::create_token, tokens::revoke_token))
         .split_for_parts();
 
     router
@@ -45,8 +49,8 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .method_not_allowed_fallback(method_not_allowed)
         .layer(middleware::map_response(to_problem))
         .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
-        .layer(middleware::from_fn_with_state(Access::new(ports.token.clone()), access::check))
-        .with_state(ports)
+        .layer(Extension(ports.readiness.clone()))
+        .layer(middleware::from_fn_with_state(Arc::new(Access::new(ports)), access::check))
 }
 
 /// Axum's extractors answer in plain text. This gives their errors the same format as ours.

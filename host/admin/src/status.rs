@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Extension, Path, Query, State};
+use axum::extract::{Extension, Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::ports::{EffectiveConcurrency, HandlerStatus, SubscriptionStatus};
+use pumphouse_contract::tokens::Role;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::access::Operator;
-use crate::api::{AdminPorts, ApiError, ApiResult, Problem, Readiness, json_response};
+use crate::api::{ApiError, ApiResult, Metrics, Problem, Readiness, ReadinessCheck, json_response};
+use crate::caller::Caller;
 use crate::hosts::{Host, Reports};
 use crate::last_error::{self, LastError};
 use crate::totals;
@@ -38,8 +39,8 @@ struct ReadinessStatus {
 #[utoipa::path(get, path = "/readyz", security(()), responses(
     (status = OK, description = "Ready", body = ReadinessStatus),
     (status = SERVICE_UNAVAILABLE, description = "Not ready", body = ReadinessStatus)))]
-pub(crate) async fn readiness(State(ports): State<AdminPorts>) -> Response {
-    let status = (ports.readiness)();
+pub(crate) async fn readiness(Extension(check): Extension<ReadinessCheck>) -> Response {
+    let status = check();
     let code = match status {
         Readiness::Ready => StatusCode::OK,
         Readiness::Stopping | Readiness::StateStoreFailed | Readiness::EmbeddedBrokerFailed => {
@@ -152,9 +153,10 @@ pub(crate) struct StatusQuery {
 #[utoipa::path(get, path = "/status", params(StatusQuery),
     responses((status = OK, description = "The status", body = Status), Problem))]
 pub(crate) async fn status(
-    State(ports): State<AdminPorts>,
+    caller: Caller,
     query: Result<Query<StatusQuery>, QueryRejection>,
 ) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
     let Query(StatusQuery { waiting, local }) = query?;
     let depths = if waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
     let subscriptions = ports.subscriptions.list();
@@ -196,31 +198,19 @@ pub(crate) async fn status(
 /// Pauses a subscription on all hosts, also across restarts
 #[utoipa::path(put, path = "/v1/subscriptions/{name}/pause",
     responses((status = NO_CONTENT, description = "Paused"), Problem))]
-pub(crate) async fn pause(
-    State(ports): State<AdminPorts>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-) -> ApiResult<StatusCode> {
-    set_paused(&ports, &name, true, &operator).await
+pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult<StatusCode> {
+    set_paused(&caller, &name, true).await
 }
 
 /// Resumes a subscription, and closes its circuit breaker
 #[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
     responses((status = NO_CONTENT, description = "Resumed"), Problem))]
-pub(crate) async fn resume(
-    State(ports): State<AdminPorts>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-) -> ApiResult<StatusCode> {
-    set_paused(&ports, &name, false, &operator).await
+pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResult<StatusCode> {
+    set_paused(&caller, &name, false).await
 }
 
-async fn set_paused(
-    ports: &AdminPorts,
-    subscription: &str,
-    is_paused: bool,
-    Operator(operator): &Operator,
-) -> ApiResult<StatusCode> {
+async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> ApiResult<StatusCode> {
+    let (ports, operator) = (caller.ports(Role::Operate)?, &caller.description);
     if !ports.subscriptions.list().iter().any(|status| status.name == subscription) {
         let error = format!("unknown subscription {subscription:?}; `pumphouse status` lists them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
@@ -238,8 +228,14 @@ async fn set_paused(
 }
 
 /// Returns this host's metrics for Prometheus
-#[utoipa::path(get, path = "/metrics", security(()),
-    responses((status = OK, description = "The metrics", body = String, content_type = OPEN_METRICS)))]
-pub(crate) async fn metrics(State(ports): State<AdminPorts>) -> Response {
-    ([(header::CONTENT_TYPE, OPEN_METRICS)], (ports.metrics)()).into_response()
+///
+/// They name every tenant, so they need the operator's token.
+#[utoipa::path(get, path = "/metrics",
+    responses((status = OK, description = "The metrics", body = String, content_type = OPEN_METRICS), Problem))]
+pub(crate) async fn metrics(caller: Caller) -> ApiResult {
+    Ok(metrics_response(&caller.operator_ports()?.metrics))
+}
+
+pub(crate) fn metrics_response(metrics: &Metrics) -> Response {
+    ([(header::CONTENT_TYPE, OPEN_METRICS)], metrics()).into_response()
 }

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::Usage;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
+use pumphouse_contract::tokens::{Role, tenant_of};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::api::{AdminPorts, ApiError, ApiResult, Problem, json_response, page_size};
+use crate::caller::Caller;
 
 /// A page of a list: at most `limit` entries with names after `after`.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -130,42 +132,36 @@ impl From<Usage> for UsageJson {
 /// Lists tenants with their limits and usage
 #[utoipa::path(get, path = "/v1/tenants", params(TenantsQuery),
     responses((status = OK, description = "One page", body = TenantList), Problem))]
-pub(crate) async fn list_tenants(
-    State(ports): State<AdminPorts>,
-    query: ParsedQuery<TenantsQuery>,
-) -> ApiResult {
+pub(crate) async fn list_tenants(caller: Caller, query: ParsedQuery<TenantsQuery>) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
     let Query(query) = query?;
     let all = ports.tenants.list();
     let remaining = all.into_iter().filter(|tenant| tenant.name > query.after);
     let (page, next) = paginate(remaining, query.limit, |tenant| &tenant.name);
     let problems = count_problems(&ports.handlers.list());
     let tenants =
-        page.into_iter().map(|tenant| describe_tenant(&ports, tenant, &problems)).collect();
+        page.into_iter().map(|tenant| describe_tenant(ports, tenant, &problems)).collect();
     Ok(json_response(StatusCode::OK, TenantList { tenants, next }))
 }
 
 /// Returns a tenant
 #[utoipa::path(get, path = "/v1/tenants/{name}",
     responses((status = OK, description = "The tenant", body = Tenant), Problem))]
-pub(crate) async fn get_tenant(
-    State(ports): State<AdminPorts>,
-    Path(name): Path<String>,
-) -> ApiResult {
+pub(crate) async fn get_tenant(caller: Caller, Path(name): Path<String>) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
     let mut all = ports.tenants.list().into_iter();
     let Some(tenant) = all.find(|tenant| tenant.name == name) else {
         return Err(ApiError(StatusCode::NOT_FOUND, format!("unknown tenant {name:?}")));
     };
     let problems = count_problems(&ports.handlers.list());
-    Ok(json_response(StatusCode::OK, describe_tenant(&ports, tenant, &problems)))
+    Ok(json_response(StatusCode::OK, describe_tenant(ports, tenant, &problems)))
 }
 
 /// Lists handlers with their limits, grants and usage
 #[utoipa::path(get, path = "/v1/handlers", params(HandlersQuery),
     responses((status = OK, description = "One page", body = HandlerList), Problem))]
-pub(crate) async fn list_handlers(
-    State(ports): State<AdminPorts>,
-    query: ParsedQuery<HandlersQuery>,
-) -> ApiResult {
+pub(crate) async fn list_handlers(caller: Caller, query: ParsedQuery<HandlersQuery>) -> ApiResult {
+    let ports = caller.ports(Role::Read)?;
     let Query(query) = query?;
     let matches = |handler: &HandlerStatus| {
         let is_in_tenant =
@@ -178,24 +174,22 @@ pub(crate) async fn list_handlers(
     let tenants = ports.tenants.list();
     let usages = usage_by_handler(&tenants);
     let handlers =
-        page.into_iter().map(|status| describe_handler(&ports, status, &usages)).collect();
+        page.into_iter().map(|status| describe_handler(ports, status, &usages)).collect();
     Ok(json_response(StatusCode::OK, HandlerList { handlers, next }))
 }
 
 /// Returns a handler
 #[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}",
     responses((status = OK, description = "The handler", body = Handler), Problem))]
-pub(crate) async fn get_handler(
-    State(ports): State<AdminPorts>,
-    Path((tenant, handler)): Path<(String, String)>,
-) -> ApiResult {
-    let name = format!("{tenant}/{handler}");
+pub(crate) async fn get_handler(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
+    let (ports, name) = caller.handler(Role::Read, &path)?;
     let Some(handler) = ports.handlers.list().into_iter().find(|status| status.name == name) else {
-        return Err(ApiError(StatusCode::NOT_FOUND, format!("unknown handler {name:?}")));
+        return Err(ApiError(StatusCode::NOT_FOUND, format!("a reload has removed {name}")));
     };
+
     let tenants = ports.tenants.list();
     let usages = usage_by_handler(&tenants);
-    Ok(json_response(StatusCode::OK, describe_handler(&ports, handler, &usages)))
+    Ok(json_response(StatusCode::OK, describe_handler(ports, handler, &usages)))
 }
 
 /// Returns one page of a sorted list, and the last name on it if more follow.
@@ -209,10 +203,6 @@ fn paginate<T>(
     let has_more = remaining.next().is_some();
     let next = if has_more { page.last().map(name).cloned() } else { None };
     (page, next)
-}
-
-fn tenant_of(handler: &str) -> &str {
-    handler.split_once('/').map_or("", |(tenant, _)| tenant)
 }
 
 /// Number of handlers with a problem, by tenant.

@@ -44,6 +44,7 @@ fn main() -> ExitCode {
         Command::Pause(pause) => commands::pause(&pause),
         Command::Resume(resume) => commands::resume(&resume),
         Command::Tenants(tenants) => commands::tenants(&tenants),
+        Command::Tokens(tokens) => commands::tokens(&tokens),
         Command::New(new) => commands::new(&new),
         Command::Build(build) => commands::build(&build),
         Command::Wrap(wrap) => commands::wrap(&wrap),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
+use crate::tokens::Tokens;
 
 /// A host counts as dead if its last heartbeat is older than this.
 pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,6 +23,8 @@ pub struct Store {
     pub dead_letters: Arc<dyn Index>,
     /// The paused subscriptions.
     pub pauses: Arc<dyn Pauses>,
+    /// The tokens of tenants.
+    pub tokens: Arc<dyn Tokens>,
     /// The other hosts. `None` if the store can't be shared.
     pub cluster: Option<Arc<dyn Cluster>>,
 }

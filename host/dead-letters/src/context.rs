@@ -66,6 +66,9 @@ impl Context {
             with_matches.contains(&destination.name)
                 || (!is_located && destination.subscriptions.iter().any(may_match))
         });
+        if let Some(owner) = &filter.owner {
+            destinations.retain(|destination| owner.destinations.contains(&destination.name));
+        }
         destinations
     }
 

@@ -71,7 +71,7 @@ impl Job {
         };
 
         Self {
-            id: format!("{:016x}", rand::random::<u64>()),
+            id: request.job_id(rand::random()),
             open_ids: Mutex::new(request.filter.ids.clone().unwrap_or_default()),
             request,
             started_at,

@@ -77,6 +77,10 @@ struct Matches {
 
 impl Matches {
     fn add(&mut self, filter: &Filter, entry: Entry) {
+        if filter.owner.as_ref().is_some_and(|owner| !owner.owns(&entry)) {
+            return;
+        }
+
         let is_match = filter.matches(&entry);
         if is_match
             && (entry.state != EntryState::Resolved || self.configured.contains(&entry.destination))

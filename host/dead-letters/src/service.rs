@@ -8,9 +8,11 @@ use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+    tenant_of_job,
 };
 use pumphouse_contract::store::{Cluster, Store};
+use pumphouse_contract::tokens::tenant_of;
 use tokio_util::task::TaskTracker;
 
 use crate::catalog::Catalog;
@@ -19,8 +21,10 @@ use crate::job::{CANCELLED, Job};
 use crate::plan::Plan;
 use crate::{pass, query, sharing};
 
-/// The maximum number of jobs. A new job replaces the oldest one that has ended.
+/// The maximum number of the operator's jobs. A new job replaces the oldest one that has ended.
 const MAX_JOBS: usize = 16;
+/// The same for each tenant, so that none can use up the jobs of the others.
+const MAX_TENANT_JOBS: usize = 4;
 
 /// The dead letters of a host. Use it through the trait [`DeadLetters`].
 pub struct DeadLetterService {
@@ -65,8 +69,11 @@ impl DeadLetterService {
         if self.tasks.is_closed() {
             return None;
         }
-        if jobs.len() >= MAX_JOBS {
-            let oldest = jobs.iter().position(|job| job.has_ended())?;
+        let tenant = tenant_of_job(&job.id);
+        let is_own = |other: &Job| tenant_of_job(&other.id) == tenant;
+        let max_jobs = if tenant.is_some() { MAX_TENANT_JOBS } else { MAX_JOBS };
+        if jobs.iter().filter(|other| is_own(other)).count() >= max_jobs {
+            let oldest = jobs.iter().position(|other| is_own(other) && other.has_ended())?;
             jobs.remove(oldest);
         }
 
@@ -86,6 +93,18 @@ impl DeadLetterService {
 }
 
 impl DeadLetters for DeadLetterService {
+    fn owner(&self, tenant: &str) -> Owner {
+        let catalog = &self.context.catalog;
+        let is_own = |subscription: &String| {
+            catalog.target(subscription).is_some_and(|it| tenant_of(&it.handler) == tenant)
+        };
+
+        let mut destinations = catalog.destinations();
+        destinations.retain(|it| !it.has_several_tenants && it.subscriptions.iter().any(is_own));
+        let destinations = destinations.into_iter().map(|it| it.name).collect();
+        Owner { tenant: tenant.to_owned(), destinations }
+    }
+
     fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
         Box::pin(async move { query::summarize(&self.context, &filter).await })
     }

@@ -26,6 +26,7 @@ mod prepared;
 mod purge;
 mod schema;
 mod state;
+mod tokens;
 mod url;
 
 use std::sync::Arc;
@@ -39,6 +40,7 @@ use crate::database::Database;
 use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
 use crate::state::PostgresState;
+use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
@@ -48,6 +50,7 @@ const SUSPECT_CONNECTIONS: usize = 1;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
+const TOKEN_CONNECTIONS: usize = 1;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -94,6 +97,7 @@ pub async fn open(
     let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs));
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
+        tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),

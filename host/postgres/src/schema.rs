@@ -8,6 +8,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/1_state.sql"),
     include_str!("../migrations/2_dead_letters.sql"),
     include_str!("../migrations/3_jobs.sql"),
+    include_str!("../migrations/4_tokens.sql"),
 ];
 
 /// The schema version that this program writes, and the newest that it can read.

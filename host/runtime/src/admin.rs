@@ -49,6 +49,7 @@ impl AdminListener {
             dead_letters,
             readiness: readiness::watch(&services, registry.clone()),
             token: self.token.subscribe(),
+            tokens: services.store.tokens.clone(),
             subscriptions: registry.clone(),
             deliveries: services.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),

@@ -2,7 +2,7 @@
 //! `pumphouse-postgres` instead.
 //!
 //! Handled messages and unfinished calls are in one SQLite file, and the index of dead letters is
-//! in another. Leases are in memory, because no other process uses the directory.
+//! in another. A third has what tenants store. Leases are in memory, because no other process uses the directory.
 //!
 //! # Example
 //!
@@ -35,6 +35,7 @@ mod pauses;
 mod space;
 mod sqlite;
 mod store;
+mod tenants;
 mod transfer;
 mod writer;
 
@@ -48,6 +49,7 @@ pub use sqlite::SqliteState;
 pub use transfer::move_to;
 
 use crate::pauses::PauseFiles;
+use crate::tenants::TenantDatabase;
 
 /// Opens the store in `directory`, which is created if it doesn't exist. Blocks, so call it during
 /// startup. If a file is locked or damaged, or the disk is full, requests fail until the problem is
@@ -57,23 +59,25 @@ use crate::pauses::PauseFiles;
 /// Fails if the directory can't be created, or if a file can't be opened, belongs to another
 /// program or was written by a newer version.
 pub fn open(directory: &Path) -> Result<Store, StateOpenError> {
-    Ok(Store {
-        state: Arc::new(SqliteState::open(Some(directory))?),
-        dead_letters: Arc::new(SqliteIndex::open(Some(directory))?),
-        pauses: Arc::new(PauseFiles::new(directory)),
-        cluster: None,
-    })
+    open_with(directory, Some(directory))
 }
 
-/// Like [`open`], for a host whose messages are all in memory. Only the pauses outlast it.
+/// Like [`open`], for a host whose messages are all in memory. What it knows about these messages
+/// ends with it.
 ///
 /// # Errors
 /// A thread can't be started.
 pub fn open_temporary(directory: &Path) -> Result<Store, StateOpenError> {
+    open_with(directory, None)
+}
+
+fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, StateOpenError> {
+    let tenants = Arc::new(TenantDatabase::new(directory));
     Ok(Store {
-        state: Arc::new(SqliteState::open(None)?),
-        dead_letters: Arc::new(SqliteIndex::open(None)?),
+        state: Arc::new(SqliteState::open(for_messages)?),
+        dead_letters: Arc::new(SqliteIndex::open(for_messages)?),
         pauses: Arc::new(PauseFiles::new(directory)),
+        tokens: tenants,
         cluster: None,
     })
 }

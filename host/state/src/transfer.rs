@@ -9,12 +9,14 @@ use pumphouse_contract::dead_letters::Index;
 use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, LeaseResult, Pauses, State, StateError, Store,
 };
+use pumphouse_contract::tokens::Tokens;
 use rusqlite::{Connection, Row, params};
 use tokio::task::spawn_blocking;
 
 use crate::database::{DATABASE_FILE, Database, describe};
 use crate::dead_letters::{self, Export};
 use crate::pauses::{self, PauseFiles};
+use crate::tenants::{self, TenantDatabase};
 
 /// Where the files go afterwards. They stay there in case the operator chose the wrong database.
 const MOVED_DIRECTORY: &str = "moved-to-store";
@@ -23,12 +25,15 @@ const MOVED_DIRECTORY: &str = "moved-to-store";
 const MAX_BUSY_SECONDS: u32 = 20;
 
 /// The main database comes last: while it is in place, the next start repeats the move.
-const FILES: [&str; 9] = [
+const FILES: [&str; 12] = [
     pauses::DIRECTORY,
     dead_letters::FILE,
     "dead-letters.db-wal",
     "dead-letters.db-shm",
     "dead-letters.reserve",
+    "tenants.db-shm",
+    "tenants.db-wal",
+    tenants::FILE,
     "state.opening",
     "state.db-wal",
     "state.db-shm",
@@ -67,12 +72,13 @@ const UNFINISHED_CALLS: Table = Table {
 /// One of the stores fails.
 pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StateError> {
     let path = directory.join(DATABASE_FILE);
-    if !path.exists() {
+    if !path.exists() && !directory.join(tenants::FILE).exists() {
         return Ok(());
     }
     tracing::info!(directory = %directory.display(), "moving state to the shared store");
 
     copy_pauses(directory, &*shared.pauses).await?;
+    copy_tenants(directory, shared).await?;
     let marks = copy_table(&path, MARKS, &*shared.state).await?;
     copy_table(&path, UNFINISHED_CALLS, &*shared.state).await?;
     let dead_letters =
@@ -92,6 +98,19 @@ async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StateE
         if !known.iter().any(|it| it.subscription == pause.subscription && it.revision > 0) {
             shared.set(&pause.subscription, true).await?;
         }
+    }
+    Ok(())
+}
+
+/// Keeps what the shared store already has, because that is newer.
+async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StateError> {
+    if !directory.join(tenants::FILE).exists() {
+        return Ok(());
+    }
+
+    let own = TenantDatabase::new(directory);
+    for token in Tokens::list(&own).await? {
+        shared.tokens.add(&token).await?;
     }
     Ok(())
 }

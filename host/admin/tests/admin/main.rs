@@ -15,7 +15,7 @@ use std::time::Duration;
 use pumphouse_admin::{AdminPorts, Hosts, Metrics, Readiness, serve};
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
-    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Page, Summary,
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
 };
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
@@ -23,6 +23,7 @@ use pumphouse_contract::ports::{
     Tenants, UnreadQueue,
 };
 use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::tokens::{Token, Tokens};
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -73,6 +74,10 @@ impl Deliveries for FakeHost {
 
 /// The end-to-end tests use real dead letters.
 impl DeadLetters for FakeHost {
+    fn owner(&self, tenant: &str) -> Owner {
+        Owner { tenant: tenant.to_owned(), destinations: Vec::new() }
+    }
+
     fn summary(&self, _: Filter) -> IndexResult<'_, Summary> {
         Box::pin(pending())
     }
@@ -177,6 +182,21 @@ impl EffectiveLimits for FakeHost {
     }
 }
 
+/// The end-to-end tests use the tokens of tenants.
+impl Tokens for FakeHost {
+    fn list(&self) -> StoreResult<'_, Vec<Token>> {
+        Box::pin(pending())
+    }
+
+    fn add<'a>(&'a self, _: &'a Token) -> StoreResult<'a, bool> {
+        Box::pin(pending())
+    }
+
+    fn remove<'a>(&'a self, _: &'a str) -> StoreResult<'a, bool> {
+        Box::pin(pending())
+    }
+}
+
 struct Admin {
     host: Arc<FakeHost>,
     address: SocketAddr,
@@ -215,6 +235,7 @@ impl Admin {
                 move || host.not_ready.lock().unwrap().unwrap_or(Readiness::Ready)
             }),
             token: watch::channel(TOKEN.to_owned()).1,
+            tokens: host.clone(),
             dead_letters: host.clone(),
             version: "1.2.3",
         };

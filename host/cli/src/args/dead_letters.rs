@@ -140,7 +140,18 @@ impl FilterOptions {
         let Self { group, subscription, handler, reason, text, since, until, missing } =
             self.clone();
         let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
-        Filter { ids, group, subscription, handler, reason, text, since, until, missing }
+        Filter {
+            ids,
+            group,
+            subscription,
+            handler,
+            reason,
+            text,
+            since,
+            until,
+            missing,
+            owner: None,
+        }
     }
 }
 

@@ -1,12 +1,14 @@
 //! The command line.
 
 pub(crate) mod dead_letters;
+pub(crate) mod tokens;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use pumphouse_config::{parse_duration, parse_size};
+use ureq::http::Uri;
 
 /// Runs message handlers as sandboxed WebAssembly components
 #[derive(Debug, Parser)]
@@ -40,6 +42,8 @@ pub(crate) enum Command {
     Resume(Pause),
     /// Show what the tenants use on one host
     Tenants(Tenants),
+    /// Create, list and revoke the tokens with which tenants use a host
+    Tokens(tokens::Tokens),
     /// Create a handler project
     New(New),
     /// Build a handler project, with its dependencies, into one .wasm file
@@ -203,6 +207,11 @@ pub(crate) struct ConfigFile {
 }
 
 impl ConfigFile {
+    /// Whether the command line names the file.
+    pub(crate) fn is_given(&self) -> bool {
+        self.config.is_some() || self.config_argument.is_some()
+    }
+
     pub(crate) fn path(&self) -> &Path {
         self.config
             .as_deref()
@@ -216,9 +225,37 @@ impl ConfigFile {
 pub(crate) struct HostOptions {
     #[command(flatten)]
     pub(crate) config: ConfigFile,
-    /// The host's admin address, instead of the one in the configuration file
-    #[arg(long, global = true, value_name = "HOST:PORT", value_parser = admin_address)]
-    pub(crate) admin: Option<String>,
+    /// The host's address, instead of the one in the configuration file [env: `PUMPHOUSE_URL`]
+    #[arg(long, global = true, value_name = "URL", value_parser = parse_url)]
+    pub(crate) url: Option<String>,
+}
+
+// The same for commands that need their positional arguments for something else.
+#[derive(Debug, Args)]
+pub(crate) struct RemoteOptions {
+    /// The configuration file of a host on this machine [default: pumphouse.toml]
+    #[arg(long, short, global = true, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The host's address, instead of the one in the configuration file [env: `PUMPHOUSE_URL`]
+    #[arg(long, global = true, value_name = "URL", value_parser = parse_url)]
+    url: Option<String>,
+}
+
+// How a command finds one handler of a running host.
+#[derive(Debug, Args)]
+pub(crate) struct HandlerOptions {
+    /// The handler, as NAME or TENANT/NAME [default: the name of the current folder]
+    #[arg(long, global = true, value_name = "NAME")]
+    pub(crate) handler: Option<String>,
+    #[command(flatten)]
+    pub(crate) host: RemoteOptions,
+}
+
+impl From<&RemoteOptions> for HostOptions {
+    fn from(RemoteOptions { config, url }: &RemoteOptions) -> Self {
+        let config = ConfigFile { config_argument: None, config: config.clone() };
+        Self { config, url: url.clone() }
+    }
 }
 
 #[derive(Debug, Args)]
@@ -337,13 +374,23 @@ pub(crate) struct Completions {
 }
 
 /// Also accepts a URL, as `curl` takes it.
-fn admin_address(text: &str) -> Result<String, &'static str> {
-    let address = text.strip_prefix("http://").unwrap_or(text).trim_end_matches('/');
-    match address.rsplit_once(':') {
-        Some((host, port)) if !host.contains('/') && port.parse::<u16>().is_ok() => {
-            Ok(address.to_owned())
-        }
-        _ => Err("expected a host and a port, for example localhost:9180"),
+/// Returns `SCHEME://HOST:PORT`. Without a scheme, it needs a port and means HTTP.
+pub(crate) fn parse_url(text: &str) -> Result<String, &'static str> {
+    const EXPECTED: &str =
+        "expected an address such as https://pumphouse.example.com:9180 or localhost:9180";
+
+    let uri: Uri = text.parse().map_err(|_| EXPECTED)?;
+    let (scheme, port) = match (uri.scheme_str(), uri.port_u16()) {
+        (Some("https"), port) => ("https", port.unwrap_or(443)),
+        (Some("http"), port) => ("http", port.unwrap_or(80)),
+        (None, Some(port)) => ("http", port),
+        _ => return Err(EXPECTED),
+    };
+
+    let is_only_address = matches!(uri.path(), "" | "/") && !text.contains(['@', '?', '#']);
+    match uri.host() {
+        Some(host) if is_only_address => Ok(format!("{scheme}://{host}:{port}")),
+        _ => Err(EXPECTED),
     }
 }
 
@@ -378,7 +425,7 @@ mod tests {
     fn host_of(line: &str) -> (PathBuf, Option<String>) {
         let host = match parse(line) {
             Command::Run(Run { config, .. }) | Command::Check(Check { config, .. }) => {
-                HostOptions { config, admin: None }
+                HostOptions { config, url: None }
             }
             Command::Publish(Publish { host, .. })
             | Command::Peek(Peek { host, .. })
@@ -390,7 +437,7 @@ mod tests {
             Command::DeadLetters(command) => command.host,
             other => panic!("{other:?}"),
         };
-        (host.config.path().to_owned(), host.admin)
+        (host.config.path().to_owned(), host.url)
     }
 
     #[test]
@@ -419,8 +466,8 @@ mod tests {
 
             if !["run", "check"].contains(&name) {
                 for address in ["localhost:9180", "http://localhost:9180/"] {
-                    let (_, admin) = host_of(&format!("{name} {rest} --admin {address}"));
-                    assert_eq!(admin.as_deref(), Some("localhost:9180"), "{name}");
+                    let (_, url) = host_of(&format!("{name} {rest} --url {address}"));
+                    assert_eq!(url.as_deref(), Some("http://localhost:9180"), "{name}");
                 }
             }
         }

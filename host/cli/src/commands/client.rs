@@ -22,12 +22,13 @@ pub(crate) struct Client {
     agent: Agent,
     base: String,
     token: Option<String>,
+    is_configured: bool,
 }
 
 impl Client {
     /// A client for the host that the command line names.
     pub(crate) fn find(options: &HostOptions) -> Result<Self> {
-        let Target { address, token } = Target::find(options)?;
+        let Target { url, token, is_configured } = Target::find(options)?;
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
@@ -37,7 +38,7 @@ impl Client {
             .max_redirects(0)
             .build()
             .into();
-        Ok(Self { agent, base: format!("http://{address}"), token })
+        Ok(Self { agent, base: url, token, is_configured })
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -75,10 +76,8 @@ impl Client {
     }
 
     fn unreachable(&self) -> String {
-        format!(
-            "no host answers at {} (is `pumphouse run` running with this configuration?)",
-            self.base
-        )
+        let hint = " (is `pumphouse run` running with this configuration?)";
+        format!("no host answers at {}{}", self.base, if self.is_configured { hint } else { "" })
     }
 }
 
@@ -89,8 +88,8 @@ fn read(mut response: Response<Body>) -> Result<String> {
     let text = body.read_to_string().context(UNREADABLE)?;
     if status == StatusCode::UNAUTHORIZED {
         bail!(
-            "the host answers {status}: the token is missing or wrong; run the command as the \
-             host's user and with its configuration, or put its token in {TOKEN_VARIABLE}"
+            "the host answers {status}: the token is missing, wrong or revoked; put a valid one in \
+             {TOKEN_VARIABLE}, or run the command as the host's user and with its configuration"
         );
     }
 

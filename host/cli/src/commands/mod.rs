@@ -4,6 +4,8 @@ mod build;
 mod check;
 mod client;
 mod dead_letters;
+#[allow(dead_code, reason = "the commands that use it follow")]
+mod handler_name;
 mod hosts;
 mod invoke;
 mod messages;
@@ -18,6 +20,7 @@ mod table;
 mod tail;
 mod target;
 mod tenants;
+mod tokens;
 mod wrap;
 
 pub(crate) use build::build;
@@ -32,6 +35,7 @@ pub(crate) use run::run;
 pub(crate) use status::status;
 pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
+pub(crate) use tokens::tokens;
 pub(crate) use wrap::wrap;
 
 use anyhow::{Context, Result};

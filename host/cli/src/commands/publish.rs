@@ -139,8 +139,8 @@ impl Publisher {
         if endpoint.connection.is_embedded() {
             return Ok(Self::Host { client: Client::find(options)?, queue: endpoint.name.clone() });
         }
-        if options.admin.is_some() {
-            bail!("--admin works only for embedded queues, not for {endpoint}");
+        if options.url.is_some() {
+            bail!("--url works only for embedded queues, not for {endpoint}");
         }
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

@@ -3,33 +3,44 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use pumphouse_config::{Config, Secret};
 use pumphouse_runtime::token::{FoundToken, link_path};
 
-use crate::args::HostOptions;
+use crate::args::{HostOptions, parse_url};
 use crate::exit::InvalidConfig;
 use crate::host;
 
-pub(super) const TOKEN_VARIABLE: &str = "PUMPHOUSE_ADMIN_TOKEN";
-const USE_ADMIN: &str = "a running host keeps its earlier configuration; reach it with --admin ADDRESS, by default \
-     --admin 127.0.0.1:9180";
+const URL_VARIABLE: &str = "PUMPHOUSE_URL";
+pub(super) const TOKEN_VARIABLE: &str = "PUMPHOUSE_TOKEN";
+const USE_URL: &str = "a running host keeps its earlier configuration; reach it with --url ADDRESS, by default \
+     --url 127.0.0.1:9180";
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Target {
-    /// `HOST:PORT`.
-    pub(super) address: String,
+    /// `SCHEME://HOST:PORT`.
+    pub(super) url: String,
     pub(super) token: Option<String>,
+    /// Whether the address is that of a configuration file.
+    pub(super) is_configured: bool,
 }
 
 impl Target {
+    /// The command line comes first, then the environment, then `pumphouse.toml`.
     pub(super) fn find(options: &HostOptions) -> Result<Self> {
-        let mut target = match &options.admin {
-            Some(address) => Self::at_address(address, options)?,
-            None => Self::from_config(&load_config(options.config.path())?)?,
+        let configured = || Self::from_config(&load_config(options.config.path())?);
+        let mut target = match (&options.url, variable(URL_VARIABLE)) {
+            (Some(url), _) => Self::at_url(url, options)?,
+            // The token in the environment belongs to the host in the environment.
+            (None, Some(_)) if options.config.is_given() => return configured(),
+            (None, Some(text)) => {
+                let url = parse_url(&text).map_err(|error| anyhow!("{URL_VARIABLE}: {error}"))?;
+                Self::at_url(&url, options)?
+            }
+            (None, None) => configured()?,
         };
 
-        if std::env::var_os(TOKEN_VARIABLE).is_some_and(|value| !value.is_empty()) {
+        if variable(TOKEN_VARIABLE).is_some() {
             target.token = Some(Secret::Env(TOKEN_VARIABLE.to_owned()).resolve_token()?);
         }
         Ok(target)
@@ -40,11 +51,16 @@ impl Target {
             "can't reach the host, because the configuration has admin.listen = \"off\"",
         )?;
         let address = local_address(listen);
-        Ok(Self::choose(&address.to_string(), &[address], FoundToken::from_config(&config.host)))
+        let token = FoundToken::from_config(&config.host);
+        Ok(Self { is_configured: true, ..Self::choose(&address.to_string(), &[address], token) })
     }
 
     /// Works without a valid configuration, so that a host with a rejected file can be reached.
-    fn at_address(address: &str, options: &HostOptions) -> Result<Self> {
+    fn at_url(url: &str, options: &HostOptions) -> Result<Self> {
+        let Some(address) = url.strip_prefix("http://") else {
+            return Ok(Self { url: url.to_owned(), token: None, is_configured: false });
+        };
+
         let resolved =
             address.to_socket_addrs().with_context(|| format!("can't find {address}"))?;
         let resolved: Vec<_> = resolved.map(local_address).collect();
@@ -70,12 +86,20 @@ impl Target {
                 *other == address || (is_on_all && other.ip().is_loopback())
             };
             if resolved.iter().any(is_host) {
-                return Self { address: address.to_string(), token: Some(token) };
+                return Self::plain(&address.to_string(), Some(token));
             }
         }
 
-        Self { address: name.to_owned(), token: None }
+        Self::plain(name, None)
     }
+
+    fn plain(address: &str, token: Option<String>) -> Self {
+        Self { url: format!("http://{address}"), token, is_configured: false }
+    }
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// If the file has errors, also says how to reach the host without it.
@@ -83,7 +107,7 @@ fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
     match host::load(path) {
         Ok(loaded) => Ok(loaded.config),
         Err(InvalidConfig(errors)) if path.is_file() => {
-            Err(InvalidConfig(format!("{}\n{USE_ADMIN}", errors.trim_end())))
+            Err(InvalidConfig(format!("{}\n{USE_URL}", errors.trim_end())))
         }
         Err(error) => Err(error),
     }
@@ -118,10 +142,8 @@ mod tests {
             let found = FoundToken { listen: listen.parse().unwrap(), token: "t".into() };
             let resolved: Vec<_> = resolved.iter().map(|text| text.parse().unwrap()).collect();
 
-            let expected = Target {
-                address: sent_to.unwrap_or("name:9180").into(),
-                token: sent_to.map(|_| "t".into()),
-            };
+            let expected =
+                Target::plain(sent_to.unwrap_or("name:9180"), sent_to.map(|_| "t".into()));
             assert_eq!(Target::choose("name:9180", &resolved, [found]), expected, "{listen}");
         }
     }

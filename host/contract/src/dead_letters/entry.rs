@@ -281,6 +281,37 @@ pub struct Filter {
     /// destinations.
     #[serde(default)]
     pub missing: bool,
+    /// Limits the selection to one tenant. The host sets it from the caller's token.
+    #[serde(skip)]
+    pub owner: Option<Owner>,
+}
+
+/// A tenant, with the destinations that only its subscriptions use.
+///
+/// A destination that tenants share belongs to the operator: senders may forge the metadata there,
+/// and a job would lease the other tenants' messages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Owner {
+    /// The tenant's name.
+    pub tenant: String,
+    /// The names of its destinations.
+    pub destinations: Vec<String>,
+}
+
+impl Owner {
+    /// Whether the tenant may see a dead letter. Another tenant may have used the destination
+    /// before, so the handler must match too, if the dead letter names one.
+    #[must_use]
+    pub fn owns(&self, entry: &Entry) -> bool {
+        self.destinations.contains(&entry.destination)
+            && entry.handler.as_ref().is_none_or(|name| name.starts_with(&self.handler_prefix()))
+    }
+
+    /// How the names of its handlers begin.
+    #[must_use]
+    pub fn handler_prefix(&self) -> String {
+        format!("{}/", self.tenant)
+    }
 }
 
 impl Filter {
@@ -293,8 +324,10 @@ impl Filter {
     /// Whether it selects this dead letter.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
-        let Self { ids, group, subscription, handler, reason, text, since, until, missing } = self;
+        let Self { ids, group, subscription, handler, reason, text, since, until, missing, owner } =
+            self;
         *missing == (entry.state == EntryState::Missing)
+            && owner.as_ref().is_none_or(|owner| owner.owns(entry))
             && ids
                 .as_ref()
                 .is_none_or(|ids| ids.contains(&entry.id) || ids.contains(&entry.message_id))

@@ -21,7 +21,22 @@ pub struct JobRequest {
     pub operator: String,
 }
 
+/// The tenant that started the job with this id. `None` for the operator.
+#[must_use]
+pub fn tenant_of_job(id: &str) -> Option<&str> {
+    id.rsplit_once('.').map(|(tenant, _)| tenant)
+}
+
 impl JobRequest {
+    /// An id for the job. It begins with the tenant, so that every host can tell who may see it.
+    #[must_use]
+    pub fn job_id(&self, random: u64) -> String {
+        match &self.filter.owner {
+            Some(owner) => format!("{}.{random:016x}", owner.tenant),
+            None => format!("{random:016x}"),
+        }
+    }
+
     /// Whether the job only updates the index.
     #[must_use]
     pub fn is_scan(&self) -> bool {

@@ -15,9 +15,12 @@ mod storage;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use entry::{DeadLetter, Entry, EntryState, Filter};
+pub use entry::{DeadLetter, Entry, EntryState, Filter, Owner};
 pub use group::{Group, common_cause};
-pub use job::{DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, Redrive, Via};
+pub use job::{
+    DeadLetterReport, DeadLetterResult, JobRequest, JobStatus, Operation, Redrive, Via,
+    tenant_of_job,
+};
 use serde::{Deserialize, Serialize};
 pub use shared_jobs::{JobSignals, Jobs, SavedJob};
 pub use storage::{
@@ -102,6 +105,9 @@ pub trait Index: Send + Sync {
 
 /// The dead letters of a running host, for the admin API.
 pub trait DeadLetters: Send + Sync {
+    /// Says which dead letters a tenant may see.
+    fn owner(&self, tenant: &str) -> Owner;
+
     /// Groups the dead letters that match.
     fn summary(&self, filter: Filter) -> IndexResult<'_, Summary>;
 

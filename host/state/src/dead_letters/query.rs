@@ -1,7 +1,7 @@
 //! Filters, groups and counts entries.
 
 use pumphouse_contract::dead_letters::{
-    Entry, EntryCount, EntryState, Filter, Group, Query, common_cause,
+    Entry, EntryCount, EntryState, Filter, Group, Owner, Query, common_cause,
 };
 use rusqlite::types::Value;
 use rusqlite::{Connection, Result, Row, params_from_iter};
@@ -20,6 +20,8 @@ const IS_WAITING: &str = "state = 0 AND destination IN (SELECT value FROM json_e
 
 const IS_MISSING: &str =
     "(state = 3 OR state = 0 AND destination NOT IN (SELECT value FROM json_each(?)))";
+
+const IS_IN_DESTINATIONS: &str = "destination IN (SELECT value FROM json_each(?))";
 
 const HAS_ID: &str = "sequence IN (
     SELECT sequence FROM json_each(?) AS wanted
@@ -81,7 +83,9 @@ pub(super) fn list(
 /// Returns `FROM` and `WHERE`, and their parameters. It names the index, because SQLite has no
 /// statistics to choose one.
 fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String, Vec<Value>) {
-    let Filter { ids, group, subscription, handler, reason, text, since, until, missing } = filter;
+    let Filter { ids, group, subscription, handler, reason, text, since, until, missing, owner } =
+        filter;
+    let owner = owner.as_ref();
     let conditions = [
         (if *missing { IS_MISSING } else { IS_WAITING }, json!(configured).to_string().into()),
         (HAS_ID, ids.as_ref().map(|ids| json!(ids).to_string()).into()),
@@ -92,6 +96,8 @@ fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String,
         ("instr(error, ?) > 0", text.clone().into()),
         ("rejected_at >= ?", since.map(to_sql).into()),
         ("rejected_at <= ?", until.map(to_sql).into()),
+        (IS_IN_DESTINATIONS, owner.map(|it| json!(it.destinations).to_string()).into()),
+        ("(handler IS NULL OR instr(handler, ?) = 1)", owner.map(Owner::handler_prefix).into()),
     ];
     let (conditions, values): (Vec<&str>, Vec<Value>) =
         conditions.into_iter().filter(|(_, value)| *value != Value::Null).unzip();

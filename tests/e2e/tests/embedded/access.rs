@@ -31,7 +31,7 @@ fn commands_find_the_generated_token_and_send_it_only_to_its_host() {
     assert_eq!([status_with(&env, ""), status_with(&env, &first_token)], [401, 200]);
 
     // Only the address is known.
-    let by_address = ["status", "--admin", &format!("localhost:{}", env.port())];
+    let by_address = ["status", "--url", &format!("localhost:{}", env.port())];
     let _ = run(env.pumphouse(&by_address).current_dir("/"), "").ok();
 
     // Without a home, the configuration leads to the token.
@@ -43,14 +43,14 @@ fn commands_find_the_generated_token_and_send_it_only_to_its_host() {
     let _ = run(&mut env.pumphouse(&["status"]), "").ok();
     let _ = run(&mut env.pumphouse(&by_address), "").ok();
     let refused = run(env.pumphouse(&by_address).current_dir("/"), "");
-    assert!(refused.stderr.contains("PUMPHOUSE_ADMIN_TOKEN"), "{refused:#?}");
+    assert!(refused.stderr.contains("PUMPHOUSE_TOKEN"), "{refused:#?}");
 
     // Somebody else listens at an address that the command line or a changed file names.
     let stranger = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = stranger.local_addr().unwrap().to_string();
     let moved = format!("host.admin.listen = \"{address}\"");
     fs::write(env.path("moved.toml"), moved).unwrap();
-    for arguments in [["status", "--admin", &address], ["status", "--config", "moved.toml"]] {
+    for arguments in [["status", "--url", &address], ["status", "--config", "moved.toml"]] {
         let mut command = env.pumphouse(&arguments);
         let command = std::thread::spawn(move || run(&mut command, ""));
         let lines = BufReader::new(stranger.accept().unwrap().0).lines().map(Result::unwrap);
@@ -105,8 +105,8 @@ fn a_configured_token_is_checked_and_can_be_replaced() {
     assert_eq!([status_with(&env, first), status_with(&env, second)], [401, 200]);
     let _ = env.command("status", &[]).ok();
 
-    env.set_var("PUMPHOUSE_ADMIN_TOKEN", &format!("{second}\r\n"));
-    let by_address = ["status", "--admin", &env.admin()];
+    env.set_var("PUMPHOUSE_TOKEN", &format!("{second}\r\n"));
+    let by_address = ["status", "--url", &env.admin()];
     let _ = run(env.pumphouse(&by_address).current_dir("/"), "").ok();
 }
 
@@ -161,9 +161,9 @@ fn errors_in_the_configuration_quote_no_lines_of_it() {
     assert_eq!((readiness.status, readiness.json()), (200, json!({ "status": "ready" })));
     for command in [&["status"][..], &["pause", "work"], &["dead-letters"]] {
         let output = run(&mut env.pumphouse(command), "");
-        assert!(output.code == 78 && output.stderr.contains("--admin ADDRESS"), "{output:#?}");
+        assert!(output.code == 78 && output.stderr.contains("--url ADDRESS"), "{output:#?}");
     }
-    let status = run(&mut env.pumphouse(&["status", "--admin", &env.admin()]), "").ok().stdout;
+    let status = run(&mut env.pumphouse(&["status", "--url", &env.admin()]), "").ok().stdout;
     for text in [status, host.log.text(), env.command("run", &[]).stderr] {
         assert!(text.contains("key_0") && !text.contains("hunter2"), "{text}");
     }

@@ -27,7 +27,7 @@ fn an_invalid_command_line_exits_with_64() {
         &["run", "a.toml", "--config", "b.toml"],
         &["run", "a.toml", "b.toml"],
         &["publish"],
-        &["status", "--admin", "localhost"],
+        &["status", "--url", "localhost"],
         &["check", "a.toml", "--jsno"],
         &["invoke", "a.wasm", "m.json", "--deadline", "300"],
         &["invoke", "a.wasm", "m.json", "--memory", "64"],

@@ -1,0 +1,196 @@
+//! The host as one tenant sees it: its own handlers, subscriptions, usage and dead letters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::activity::DeliveryPage;
+use pumphouse_contract::dead_letters::{
+    DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
+    tenant_of_job,
+};
+use pumphouse_contract::ports::{
+    BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
+    TenantStatus, Tenants, UnreadQueue,
+};
+use pumphouse_contract::store::{Heartbeat, StateError, StoreResult};
+use pumphouse_contract::tokens::tenant_of;
+
+use crate::api::AdminPorts;
+use crate::hosts::Hosts;
+use crate::report::HostReport;
+
+/// It names every port, so that a new one can't be added without a decision.
+pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
+    let view = Arc::new(TenantView { tenant: tenant.to_owned(), all: all.clone() });
+    let hosts = all.hosts.clone().map(|all| TenantHosts { tenant: tenant.to_owned(), all });
+
+    AdminPorts {
+        subscriptions: view.clone(),
+        deliveries: view.clone(),
+        dead_letters: view.clone(),
+        handlers: view.clone(),
+        tenants: view,
+        hosts: hosts.map(|hosts| Arc::new(hosts) as _),
+        readiness: all.readiness.clone(),
+        version: all.version,
+
+        // These take a name, which endpoints get from the ports above or from `Caller::handler`.
+        limits: all.limits.clone(),
+
+        // Only for `Caller::operator_ports`.
+        metrics: Arc::new(String::new),
+        queues: None,
+        token: all.token.clone(),
+        tokens: all.tokens.clone(),
+    }
+}
+
+struct TenantView {
+    tenant: String,
+    all: Arc<AdminPorts>,
+}
+
+impl TenantView {
+    fn subscription_names(&self) -> BTreeSet<String> {
+        Subscriptions::list(self).into_iter().map(|status| status.name).collect()
+    }
+
+    fn restrict(&self, filter: Filter) -> Filter {
+        Filter { owner: Some(self.owner(&self.tenant)), ..filter }
+    }
+
+    fn has_job(&self, id: &str) -> bool {
+        tenant_of_job(id) == Some(&self.tenant)
+    }
+}
+
+impl Subscriptions for TenantView {
+    fn list(&self) -> Vec<SubscriptionStatus> {
+        let mut subscriptions = self.all.subscriptions.list();
+        subscriptions.retain(|status| tenant_of(&status.handler) == self.tenant);
+        subscriptions
+    }
+
+    /// The errors quote the operator's file.
+    fn rejected_configuration(&self) -> Option<String> {
+        None
+    }
+
+    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
+        Box::pin(async {
+            let (own, mut depths) =
+                (self.subscription_names(), self.all.subscriptions.depths().await);
+            depths.retain(|name, _| own.contains(name));
+            depths
+        })
+    }
+
+    fn unread_queues(&self) -> Vec<UnreadQueue> {
+        Vec::new()
+    }
+
+    fn set_paused<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, ()> {
+        if !self.subscription_names().contains(subscription) {
+            return Box::pin(async { Ok(()) });
+        }
+        self.all.subscriptions.set_paused(subscription, is_paused)
+    }
+}
+
+impl Deliveries for TenantView {
+    fn read(&self, subscription: Option<&str>, cursor: Option<u64>) -> DeliveryPage {
+        match subscription {
+            Some(name) if self.subscription_names().contains(name) => {
+                self.all.deliveries.read(subscription, cursor)
+            }
+            _ => DeliveryPage::default(),
+        }
+    }
+}
+
+impl Handlers for TenantView {
+    fn list(&self) -> Vec<HandlerStatus> {
+        let mut handlers = self.all.handlers.list();
+        handlers.retain(|status| tenant_of(&status.name) == self.tenant);
+        handlers
+    }
+}
+
+impl Tenants for TenantView {
+    fn list(&self) -> Vec<TenantStatus> {
+        let mut tenants = self.all.tenants.list();
+        tenants.retain(|status| status.name == self.tenant);
+        tenants
+    }
+}
+
+impl DeadLetters for TenantView {
+    fn owner(&self, _: &str) -> Owner {
+        self.all.dead_letters.owner(&self.tenant)
+    }
+
+    fn summary(&self, filter: Filter) -> IndexResult<'_, Summary> {
+        self.all.dead_letters.summary(self.restrict(filter))
+    }
+
+    fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> IndexResult<'_, Page> {
+        self.all.dead_letters.list(self.restrict(filter), after, limit)
+    }
+
+    fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>> {
+        Box::pin(async {
+            let letter = self.all.dead_letters.get(id).await?;
+            Ok(letter.filter(|letter| self.owner(&self.tenant).owns(&letter.entry)))
+        })
+    }
+
+    fn start(&self, request: JobRequest) -> IndexResult<'_, Option<String>> {
+        self.all.dead_letters.start(JobRequest { filter: self.restrict(request.filter), ..request })
+    }
+
+    fn wait<'a>(
+        &'a self,
+        job: &'a str,
+        skip: usize,
+        wait: Duration,
+    ) -> IndexResult<'a, Option<JobStatus>> {
+        if !self.has_job(job) {
+            return Box::pin(async { Ok(None) });
+        }
+        self.all.dead_letters.wait(job, skip, wait)
+    }
+
+    fn cancel<'a>(&'a self, job: &'a str) -> IndexResult<'a, bool> {
+        if !self.has_job(job) {
+            return Box::pin(async { Ok(false) });
+        }
+        self.all.dead_letters.cancel(job)
+    }
+}
+
+struct TenantHosts {
+    tenant: String,
+    all: Arc<dyn Hosts>,
+}
+
+impl Hosts for TenantHosts {
+    fn own_report(&self) -> HostReport {
+        self.all.own_report().for_tenant(&self.tenant)
+    }
+
+    fn store_error(&self) -> Option<StateError> {
+        self.all.store_error()
+    }
+
+    fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
+        Box::pin(async {
+            let mut heartbeats = self.all.other_hosts().await?;
+            for Heartbeat { report, .. } in &mut heartbeats {
+                let own = HostReport::decode(report).map(|all| all.for_tenant(&self.tenant));
+                *report = own.map(HostReport::encode).unwrap_or_default();
+            }
+            Ok(heartbeats)
+        })
+    }
+}

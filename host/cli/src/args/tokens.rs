@@ -1,0 +1,57 @@
+//! The arguments of `pumphouse tokens`.
+
+use clap::{Args, Subcommand};
+use pumphouse_contract::tokens::Role;
+
+use super::RemoteOptions;
+
+#[derive(Debug, Args)]
+pub(crate) struct Tokens {
+    #[command(subcommand)]
+    pub(crate) action: Action,
+    #[command(flatten)]
+    pub(crate) host: RemoteOptions,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Action {
+    /// Create a token and print it; it can't be shown again
+    Create {
+        /// The tenant, and a name that says who uses the token, such as acme/ci
+        #[arg(value_name = "TENANT/NAME", value_parser = token_name)]
+        name: String,
+        /// read, deploy or operate; each includes those before it
+        ///
+        /// read:    see the status, usage, history, logs and dead letters
+        /// deploy:  also deploy, roll back, and change settings and secrets
+        /// operate: also pause and resume, and scan, redrive and discard dead letters
+        #[arg(long, value_parser = role, verbatim_doc_comment)]
+        role: Role,
+    },
+    /// Show the tokens of all tenants
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Revoke a token on all hosts
+    Revoke {
+        /// The token's name
+        #[arg(value_name = "TENANT/NAME", value_parser = token_name)]
+        name: String,
+    },
+}
+
+fn token_name(text: &str) -> Result<String, &'static str> {
+    let is_name = |part: &str| {
+        !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+    };
+    match text.split_once('/') {
+        Some((tenant, name)) if is_name(tenant) && is_name(name) => Ok(text.to_owned()),
+        _ => Err("expected a tenant and a name of letters, digits, `-` and `_`, such as acme/ci"),
+    }
+}
+
+fn role(text: &str) -> Result<Role, &'static str> {
+    Role::from_label(text).ok_or("expected read, deploy or operate")
+}

@@ -1,0 +1,48 @@
+//! `pumphouse tokens`: creates, lists and revokes the tokens of tenants.
+
+use anyhow::{Context, Result};
+use pumphouse_admin::{JsonToken, TokenList, TokenRequest};
+use ureq::http::Method;
+
+use crate::args::tokens::{Action, Tokens};
+use crate::commands::client::Client;
+use crate::commands::table::Column::Left;
+use crate::commands::table::table;
+use crate::exit::{Exit, print};
+
+pub(crate) fn tokens(Tokens { action, host }: &Tokens) -> Result<Exit> {
+    let client = Client::find(&host.into())?;
+    match action {
+        Action::Create { name, role } => {
+            let created = client.post(&path(name), &TokenRequest { role: *role })?;
+            let token: JsonToken = serde_json::from_value(created)?;
+            print(token.secret.context("the host sent no token")?);
+        }
+        Action::List { json } => {
+            let list: TokenList = client.get("/v1/tokens")?;
+            print(if *json { serde_json::to_string(&list)? } else { describe(&list.tokens) });
+        }
+        Action::Revoke { name } => {
+            client.send(Method::DELETE, &path(name))?;
+            print(format!("{name} is revoked"));
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn describe(tokens: &[JsonToken]) -> String {
+    if tokens.is_empty() {
+        return "no tokens; create one with `pumphouse tokens create TENANT/NAME --role ROLE`"
+            .into();
+    }
+
+    let to_row = |token: &JsonToken| {
+        vec![token.name.clone(), token.role.label().to_owned(), token.created_at.rfc3339()]
+    };
+    let rows: Vec<_> = tokens.iter().map(to_row).collect();
+    table(&[Left("TOKEN"), Left("ROLE"), Left("CREATED")], &rows)
+}
+
+fn path(name: &str) -> String {
+    format!("/v1/tokens/{name}")
+}

@@ -1,0 +1,75 @@
+//! The tokens with which tenants use the admin API.
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use utoipa::ToSchema;
+
+use crate::Timestamp;
+use crate::store::StoreResult;
+
+/// What a token may do for its tenant. Each role includes those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Role {
+    /// See the status, usage, history, logs and dead letters.
+    Read,
+    /// Also deploy, roll back, and change settings and secrets.
+    Deploy,
+    /// Also pause and resume subscriptions, and scan, redrive and discard dead letters.
+    Operate,
+}
+
+impl Role {
+    /// The name in the API and in the store.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Deploy => "deploy",
+            Self::Operate => "operate",
+        }
+    }
+
+    /// The role with this label.
+    #[must_use]
+    pub fn from_label(label: &str) -> Option<Self> {
+        [Self::Read, Self::Deploy, Self::Operate].into_iter().find(|role| role.label() == label)
+    }
+}
+
+/// What the store knows about a token. It never has the secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Token {
+    /// `tenant/name`.
+    pub name: String,
+    /// What it may do.
+    pub role: Role,
+    /// The [`hash`] of its secret.
+    pub hash: Vec<u8>,
+    /// When it was created. Only for display.
+    pub created_at: Timestamp,
+}
+
+/// Remembers the tokens of all tenants.
+pub trait Tokens: Send + Sync {
+    /// All tokens, sorted by name.
+    fn list(&self) -> StoreResult<'_, Vec<Token>>;
+
+    /// Adds a token. Returns `false` and changes nothing if its name is in use.
+    fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool>;
+
+    /// Removes a token. Returns whether it existed.
+    fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool>;
+}
+
+/// The SHA-256 of a token's secret. Secrets are long and random, so a fast hash is enough.
+#[must_use]
+pub fn hash(secret: &str) -> Vec<u8> {
+    Sha256::digest(secret).to_vec()
+}
+
+/// The tenant in the name of a token or a handler.
+#[must_use]
+pub fn tenant_of(name: &str) -> &str {
+    name.split_once('/').map_or("", |(tenant, _)| tenant)
+}

@@ -1,0 +1,55 @@
+//! The tokens of all hosts.
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::tokens::{Role, Token, Tokens};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::database::{Database, Result};
+
+const SELECT: &str = "SELECT * FROM pumphouse.tokens ORDER BY name";
+
+const INSERT: &str =
+    "INSERT INTO pumphouse.tokens VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING RETURNING name";
+
+const DELETE: &str = "DELETE FROM pumphouse.tokens WHERE name = $1 RETURNING name";
+
+pub(crate) struct PostgresTokens(pub(crate) Database);
+
+impl PostgresTokens {
+    fn read(&self, row: &Row) -> Result<Token> {
+        let role: String = self.0.get(row, "role")?;
+        Ok(Token {
+            name: self.0.get(row, "name")?,
+            role: Role::from_label(&role).unwrap_or(Role::Read),
+            hash: self.0.get(row, "hash")?,
+            created_at: Timestamp(self.0.get::<i64>(row, "created_at")?.unsigned_abs()),
+        })
+    }
+}
+
+impl Tokens for PostgresTokens {
+    fn list(&self) -> StoreResult<'_, Vec<Token>> {
+        Box::pin(async {
+            self.0.query(SELECT, &[]).await?.iter().map(|row| self.read(row)).collect()
+        })
+    }
+
+    fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool> {
+        Box::pin(async move {
+            let (role, created_at) = (token.role.label(), token.created_at.0.cast_signed());
+            let parameters = [
+                (&token.name as _, Type::TEXT),
+                (&role as _, Type::TEXT),
+                (&token.hash as _, Type::BYTEA),
+                (&created_at as _, Type::INT8),
+            ];
+            Ok(!self.0.query(INSERT, &parameters).await?.is_empty())
+        })
+    }
+
+    fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool> {
+        Box::pin(async move { Ok(!self.0.query(DELETE, &[(&name, Type::TEXT)]).await?.is_empty()) })
+    }
+}
