@@ -56,8 +56,9 @@ pub fn check(
         for handler in config.handlers.values() {
             let key = handler.key_path("component");
             check_secrets(handler, report);
-            report.check_file(&key, &handler.component);
-            match handler.component.is_file().then(|| check_component(handler)) {
+            let Some(component) = &handler.component else { continue };
+            report.check_file(&key, component);
+            match component.is_file().then(|| check_component(handler)) {
                 Some(Ok(used)) => check_grants(handler, &used, report),
                 Some(Err(message)) => report.error(&key, Problem::new(Code::Unsupported, message)),
                 None => {}

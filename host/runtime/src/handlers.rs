@@ -1,7 +1,6 @@
 //! Loads the configured tenants and handlers into the sandbox.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -71,12 +70,14 @@ pub(crate) async fn load(
     let started = Instant::now();
     let loads = handlers.map(|handler| async move {
         let previous = previous.get(&handler.name);
-        let has_new_path =
-            previous.is_some_and(|old| Path::new(&old.status().component) != handler.component);
+        let file = handler.component.as_deref();
+        let has_new_path = previous.is_some_and(|old| old.component_file() != file);
         let timeout = if has_new_path { NEW_PATH_TIMEOUT } else { LOAD_TIMEOUT };
+        // An upload never stands in for a file, nor a file for an upload.
+        let same_kind = previous.filter(|old| old.component_file().is_some() == file.is_some());
         let fallback = Fallback {
             timeout: timeout.saturating_sub(started.elapsed()),
-            version: previous.and_then(|handler| handler.current()),
+            version: same_kind.and_then(|handler| handler.current()),
         };
         let is_working = previous.is_some_and(|old| old.is_callable());
         (handler, load_one(sandbox, handler, fallback, is_working).await)

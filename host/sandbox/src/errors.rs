@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, io};
 
+use pumphouse_contract::Fault;
+
 use crate::util::format_size;
 
 /// The sandbox can't be created, so the host can't start.
@@ -88,6 +90,9 @@ pub enum ComponentError {
     /// The component is valid, but incompatible with this host or with its handler's settings.
     #[error("is incompatible: {0}")]
     Incompatible(String),
+    /// An instance failed before it could take a message.
+    #[error("does not start: {}", .0.detail)]
+    NotStarted(Box<Fault>),
     /// The pool for this kind of component can't be reserved.
     #[error("can't be loaded: {0}")]
     NoPool(SandboxError),
@@ -108,13 +113,37 @@ pub enum ComponentError {
 }
 
 impl ComponentError {
+    /// Whether the component's author must act. Otherwise the host is to blame, and another attempt
+    /// may succeed.
+    #[must_use]
+    pub fn is_permanent(&self) -> bool {
+        match self {
+            Self::Compiler(failure) => !matches!(failure, CompilerFailure::Timeout(_)),
+            Self::TooLarge { .. }
+            | Self::NotAComponent(_)
+            | Self::Invalid(_)
+            | Self::Incompatible(_)
+            | Self::NotStarted(_) => true,
+            Self::Read(_)
+            | Self::FileChanged
+            | Self::CompilerBusy(_)
+            | Self::NoPool(_)
+            | Self::MemoryLimitTooHigh(_)
+            | Self::ShutDown
+            | Self::Host(_) => false,
+        }
+    }
+
     /// How long to wait before trying the same file again. `None` if only a different file can
     /// help.
-    pub(crate) fn retry_after(&self) -> Option<Duration> {
+    #[must_use]
+    pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::NotAComponent(_) | Self::Invalid(_) | Self::Incompatible(_) => None,
             // Compiling is expensive. Another attempt helps only if the machine was overloaded.
             Self::Compiler(_) => Some(Duration::from_secs(600)),
+            // It may have needed a secret or a service that is available later.
+            Self::NotStarted(_) => Some(Duration::from_secs(60)),
             _ => Some(Duration::from_secs(5)),
         }
     }

@@ -88,7 +88,7 @@ pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use file::{Fingerprint, RepeatCounter};
 pub use files::FILES_SECTION;
-pub use handler::{Fallback, LoadedHandler, LoadedVersion};
+pub use handler::{Fallback, LoadedHandler, LoadedVersion, PreparedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use role::NO_STS;
 pub use sandbox::Sandbox;

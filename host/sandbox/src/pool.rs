@@ -348,6 +348,11 @@ impl Instance {
         exports.call(&mut self.store, invocation).await
     }
 
+    /// Starts the component without a message. The instance can't be called afterwards.
+    pub(crate) async fn start(&mut self, component: &LinkedComponent) -> wasmtime::Result<()> {
+        component.start(&mut self.store).await
+    }
+
     pub(crate) fn guest(&self) -> &Guest {
         self.store.data()
     }

@@ -90,7 +90,7 @@ impl Sandbox {
         spec: HandlerSpec,
         fallback: Option<Fallback>,
     ) -> Result<Arc<LoadedHandler>, DeployError> {
-        let path = spec.component.clone();
+        let path = spec.component.clone().unwrap_or_default();
         let handler = LoadedHandler::load(self.shared.resources.clone(), spec, fallback).await;
         let handler = handler.map_err(|error| error.with_path(path))?;
         self.shared.handlers.lock().push(Arc::downgrade(&handler));

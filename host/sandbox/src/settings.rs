@@ -126,8 +126,8 @@ impl CompileWorker {
 pub struct HandlerSpec {
     /// The name, as `tenant/name`.
     pub name: String,
-    /// The path of the component.
-    pub component: PathBuf,
+    /// The path of the component. Without it, the handler takes uploads.
+    pub component: Option<PathBuf>,
     /// Limits for each call.
     pub limits: Limits,
     /// What the handler can access in addition to its message.
@@ -144,7 +144,7 @@ impl HandlerSpec {
     pub fn new(name: impl Into<String>, component: impl Into<PathBuf>) -> Self {
         Self {
             name: name.into(),
-            component: component.into(),
+            component: Some(component.into()),
             limits: Limits::default(),
             grants: Grants::default(),
             watch: true,

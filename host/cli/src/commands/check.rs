@@ -17,7 +17,9 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         if handler.grants.aws_role.is_some() && transports::sts().is_none() {
             return Err(pumphouse_sandbox::NO_STS.to_owned());
         }
-        let HandlerConfig { component, grants, limits, .. } = handler;
+        let HandlerConfig { component: Some(component), grants, limits, .. } = handler else {
+            return Ok([].into());
+        };
         pumphouse_sandbox::check_component(component, grants.wasi_async, limits.memory)
             .map_err(|error| error.to_string())
     });

@@ -104,7 +104,7 @@ async fn load(
     let sandbox = create_sandbox(spec.limits.memory, config.as_ref().map(|config| &config.host))?;
     let spec = HandlerSpec {
         name: HANDLER.to_owned(),
-        component: arguments.component.clone(),
+        component: Some(arguments.component.clone()),
         watch: false,
         ..spec
     };
@@ -132,7 +132,7 @@ fn find_handler<'a>(
     let component =
         component.canonicalize().with_context(|| format!("can't read {}", component.display()))?;
     let has_component = |handler: &&HandlerConfig| {
-        handler.component.canonicalize().is_ok_and(|path| path == component)
+        handler.component.iter().any(|path| path.canonicalize().is_ok_and(|path| path == component))
     };
     let all = || config.handlers.values();
     if let Some(handler) = only(all()).or_else(|| only(all().filter(has_component))) {

@@ -33,7 +33,10 @@ impl Config {
         let handler = self.handlers.get(name)?;
         Some(EffectiveHandler {
             name: handler.name.clone(),
-            component: handler.component.display().to_string(),
+            component: match &handler.component {
+                Some(path) => path.display().to_string(),
+                None => "uploaded with `pumphouse deploy`".to_owned(),
+            },
             instances: match handler.reuse_instances {
                 Some(true) => "reused",
                 Some(false) => "a fresh one for each message",

@@ -74,8 +74,8 @@ pub struct HandlerConfig {
     pub name: String,
     /// The tenant's name.
     pub tenant: String,
-    /// The component's file.
-    pub component: PathBuf,
+    /// The component's file. Without it, the handler takes uploads.
+    pub component: Option<PathBuf>,
     /// Whether an instance handles many messages. `None`: only if the component includes an
     /// interpreter.
     pub reuse_instances: Option<bool>,
@@ -90,7 +90,7 @@ impl HandlerConfig {
         Self {
             name: format!("{tenant}/{name}"),
             tenant: tenant.to_owned(),
-            component: table.required("component", path(table.directory())).unwrap_or_default(),
+            component: table.optional("component", path(table.directory())),
             reuse_instances: table.optional("reuse_instances", boolean()),
             limits: read_limits(&table.table("limits"), defaults),
             grants: Grants::read(&table.table("grants")),

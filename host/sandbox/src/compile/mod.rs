@@ -51,6 +51,8 @@ struct Shared {
 struct Job {
     tenant: Arc<str>,
     path: PathBuf,
+    /// Jobs with the same name reuse each other's compiled functions.
+    name: String,
     /// The digest of the expected code. The file may have changed when it is read.
     digest: String,
     /// The artifact's key in the cache.
@@ -100,6 +102,7 @@ impl Compiler {
     pub(crate) async fn compile(
         &self,
         tenant: &Arc<str>,
+        name: &str,
         path: &Path,
         digest: &str,
     ) -> Result<CompileOutput, ComponentError> {
@@ -108,6 +111,7 @@ impl Compiler {
         let job = Job {
             tenant: tenant.clone(),
             path: path.into(),
+            name: name.into(),
             digest: digest.into(),
             replaces_artifact: self.0.is_cached(&key),
             key: key.clone(),
@@ -204,8 +208,7 @@ impl Shared {
     ) -> Result<Vec<u8>, ComponentError> {
         // Separate for each tenant, so that the time to compile reveals nothing about the functions
         // of others.
-        let path = std::path::absolute(&job.path).map_err(ComponentError::Read)?;
-        let key = format!("functions/{}/{}", job.tenant, path.display());
+        let key = format!("functions/{}/{}", job.tenant, job.name);
         let cache = self.cache.as_ref();
         let mut functions = cache.and_then(|cache| cache.load_bytes(&key)).unwrap_or_default();
         let is_low_priority = self.is_low_priority.load(Relaxed);
@@ -241,7 +244,7 @@ mod tests {
         let compiler = Compiler::start(&SandboxSettings::default(), None).unwrap();
         let tenant: Arc<str> = "acme".into();
         // Reading this file would fail with another error.
-        let compile = || compiler.compile(&tenant, Path::new("missing.wasm"), "digest");
+        let compile = || compiler.compile(&tenant, "orders", Path::new("missing.wasm"), "digest");
         compiler.0.queue.lock().start(tenant.clone(), artifact_key(&tenant, "digest"));
         let (waiting, ()) = tokio::join!(biased; compile(), async { compiler.stop() });
         assert!(matches!(waiting, Err(ComponentError::ShutDown)));

@@ -1,5 +1,6 @@
 //! A version's component: in memory while it is used, otherwise in the disk cache.
 
+use std::path::{Path, absolute};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -44,8 +45,20 @@ pub(super) struct HandlerContext {
     pub(super) compiling: parking_lot::Mutex<Option<String>>,
 }
 
+impl HandlerContext {
+    /// What successive versions have in common: their path, or the handler's name if each version
+    /// has its own file.
+    fn series(&self) -> String {
+        match self.spec.component.as_ref().and_then(|path| absolute(path).ok()) {
+            Some(path) => path.display().to_string(),
+            None => self.spec.name.clone(),
+        }
+    }
+}
+
 /// What a version keeps of its file.
 pub(super) struct Parts {
+    pub(super) path: Arc<Path>,
     pub(super) digest: Arc<str>,
     pub(super) code_digest: Arc<str>,
     pub(super) bundle: Arc<Bundle>,
@@ -54,6 +67,8 @@ pub(super) struct Parts {
 /// Loads a version's component when it is needed.
 pub(super) struct LazyComponent {
     pub(super) handler: Arc<HandlerContext>,
+    /// Read again if neither cache has the component.
+    pub(super) path: Arc<Path>,
     /// The digest of the whole file.
     pub(super) digest: Arc<str>,
     /// The digest without the bundled files. Versions with the same code share an artifact.
@@ -71,10 +86,11 @@ pub(super) struct LazyComponent {
 
 impl LazyComponent {
     pub(super) fn new(handler: &Arc<HandlerContext>, parts: Parts, pool: Arc<Pool>) -> Arc<Self> {
-        let Parts { digest, code_digest, bundle } = parts;
+        let Parts { path, digest, code_digest, bundle } = parts;
         let key = artifact_key(&handler.owner.tenant.name, &code_digest);
         Arc::new(Self {
             handler: handler.clone(),
+            path,
             digest,
             code_digest,
             bundle,
@@ -88,6 +104,7 @@ impl LazyComponent {
 
     pub(super) fn parts(&self) -> Parts {
         Parts {
+            path: self.path.clone(),
             digest: self.digest.clone(),
             code_digest: self.code_digest.clone(),
             bundle: self.bundle.clone(),
@@ -121,7 +138,7 @@ impl LazyComponent {
 
         let this = self.clone();
         let task = self.handler.resources.guest_runtime.spawn(async move {
-            let HandlerSpec { name: handler, component: path, .. } = &*this.handler.spec;
+            let (handler, path) = (&this.handler.spec.name, &*this.path);
             let version = &*this.digest;
             let result = this.load().await.map_err(|error| error.with_path(path).to_string());
             match &result {
@@ -155,18 +172,19 @@ impl LazyComponent {
         let tenant = &owner.tenant.name;
         // After a reload, the previous handler may have started this compilation.
         let is_logged = resources.compiler.is_compiling(&self.key);
+        let series = self.handler.series();
         let mut compiling =
-            pin!(resources.compiler.compile(tenant, &spec.component, &self.code_digest));
+            pin!(resources.compiler.compile(tenant, &series, &self.path, &self.code_digest));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,
             Err(_) => {
-                let size = Fingerprint::read(&spec.component).size;
+                let size = Fingerprint::read(&self.path).size;
                 let code_size = size.saturating_sub(self.bundle.archive_bytes);
                 let seconds = code_size.div_ceil(COMPILED_BYTES_PER_SECOND);
                 tracing::info!(
                     handler = spec.name,
-                    component = %spec.component.display(),
+                    component = %self.path.display(),
                     version = &*self.digest,
                     estimate = format!("up to {}s if a processor is free", seconds.max(2)),
                     "compiling"

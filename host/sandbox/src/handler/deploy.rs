@@ -1,6 +1,7 @@
 //! Turns a file into a component: reads, compiles, checks and links it.
 
 use std::panic::resume_unwind;
+use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
@@ -32,14 +33,16 @@ enum Content {
 /// digest.
 pub(super) async fn from_file(
     handler: &Arc<HandlerContext>,
+    path: &Path,
     current_digest: Option<String>,
 ) -> Result<(Option<Arc<LazyComponent>>, Fingerprint), ComponentError> {
     let resources = &handler.resources;
-    let handler = handler.clone();
+    let is_watched = handler.spec.watch && handler.spec.component.as_deref() == Some(path);
+    let (handler, path) = (handler.clone(), path.to_owned());
     let permit = resources.deploy_limit.acquire().await;
     let inspection = resources.run_blocking(move || {
-        let work = || inspect(&handler, current_digest.as_deref());
-        let is_large = Fingerprint::read(&handler.spec.component).size > LARGE_FILE_BYTES;
+        let work = || inspect(&handler, &path, current_digest.as_deref());
+        let is_large = Fingerprint::read(&path).size > LARGE_FILE_BYTES;
         if is_large { run_at_low_priority(work) } else { work() }
     });
 
@@ -49,14 +52,14 @@ pub(super) async fn from_file(
         Content::Unchanged => return Ok((None, fingerprint)),
         Content::Cached(component) => component,
         Content::NotCompiled(component) => {
-            *component.handler.compiling.lock() = Some(component.digest.to_string());
+            let compiling = CompilingGuard::new(&component);
             let loaded = tokio::select! {
                 loaded = component.compile() => loaded,
-                () = wait_until_replaced(&component, fingerprint), if component.handler.spec.watch => {
+                () = wait_until_replaced(&component, fingerprint), if is_watched => {
                     Err(ComponentError::FileChanged)
                 }
             };
-            *component.handler.compiling.lock() = None;
+            drop(compiling);
             let loaded = loaded?;
             let record = move || {
                 record_compatibility(&component, &loaded);
@@ -68,14 +71,30 @@ pub(super) async fn from_file(
     Ok((Some(component), fingerprint))
 }
 
+/// Shows a compilation in the handler's status until it is dropped.
+struct CompilingGuard<'a>(&'a LazyComponent);
+
+impl<'a> CompilingGuard<'a> {
+    fn new(component: &'a LazyComponent) -> Self {
+        *component.handler.compiling.lock() = Some(component.digest.to_string());
+        Self(component)
+    }
+}
+
+impl Drop for CompilingGuard<'_> {
+    fn drop(&mut self) {
+        self.0.handler.compiling.lock().take_if(|digest| **digest == *self.0.digest);
+    }
+}
+
 /// Returns when the handler's file has another content than this component, and is no longer being
 /// written.
 async fn wait_until_replaced(component: &LazyComponent, mut known: Fingerprint) {
-    let HandlerContext { resources, spec, .. } = &*component.handler;
+    let resources = &component.handler.resources;
     let mut content = RepeatCounter::default();
     loop {
         tokio::time::sleep(resources.settings.scan_interval).await;
-        let path = spec.component.clone();
+        let path = component.path.clone();
         let now = resources.run_blocking(move || Ok(Fingerprint::read(&path))).await;
         let Some(now) = now.ok().filter(|now| *now != known) else { continue };
         let Some(digest) = file_digest(&component.handler).await else { continue };
@@ -107,7 +126,7 @@ pub(super) async fn from_previous(
 /// The digest of the handler's file. `None` if it can't be read.
 pub(super) async fn file_digest(handler: &HandlerContext) -> Option<String> {
     let resources = &handler.resources;
-    let path = handler.spec.component.clone();
+    let path = handler.spec.component.clone()?;
     let limit = resources.settings.max_component_bytes;
     let _permit = resources.deploy_limit.acquire().await;
     let work = move || Ok(sha256(file::read(&path, limit)?.0));
@@ -117,10 +136,11 @@ pub(super) async fn file_digest(handler: &HandlerContext) -> Option<String> {
 /// Reads the handler's file, and looks for its component in the disk cache. Blocks.
 fn inspect(
     handler: &Arc<HandlerContext>,
+    path: &Path,
     current_digest: Option<&str>,
 ) -> Result<(Content, Fingerprint), ComponentError> {
     let HandlerContext { resources, spec, .. } = &**handler;
-    let (bytes, fingerprint) = file::read(&spec.component, resources.settings.max_component_bytes)?;
+    let (bytes, fingerprint) = file::read(path, resources.settings.max_component_bytes)?;
     let digest = sha256(&bytes);
     if current_digest == Some(&digest) {
         return Ok((Content::Unchanged, fingerprint));
@@ -140,7 +160,8 @@ fn inspect(
         }
         None => (digest.clone(), Bundle::empty()),
     };
-    let component = LazyComponent::new(handler, Parts { digest, code_digest, bundle }, pool);
+    let parts = Parts { path: path.into(), digest, code_digest, bundle };
+    let component = LazyComponent::new(handler, parts, pool);
 
     // If the memory cache is full, leave loading to the first call. Otherwise load now, because the
     // file may have changed by the time of that call.

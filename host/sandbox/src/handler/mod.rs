@@ -5,9 +5,11 @@ mod call;
 mod component;
 mod deploy;
 mod faults;
+mod start;
 mod version;
 
 use std::num::NonZeroUsize;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -26,7 +28,9 @@ use crate::settings::{Grants, HandlerSpec};
 use component::HandlerContext;
 use version::NoVersion;
 
-pub use version::LoadedVersion;
+pub use version::{LoadedVersion, PreparedVersion};
+
+const NOT_DEPLOYED: &str = "nothing is deployed yet; upload a component with `pumphouse deploy`";
 
 /// A handler in the sandbox. [`Handler::version`] is cheap, and replacing a version never waits for
 /// calls.
@@ -93,7 +97,7 @@ impl LoadedHandler {
             return Err(ComponentError::MemoryLimitTooHigh(resources.settings.max_memory));
         }
 
-        let fingerprint = Fingerprint::read(&spec.component);
+        let fingerprint = spec.component.as_deref().map(Fingerprint::read).unwrap_or_default();
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
         let role = spec.grants.aws_role.as_ref().map(|role| {
@@ -142,7 +146,13 @@ impl LoadedHandler {
         fallback: Option<Fallback>,
     ) -> Result<(), ComponentError> {
         let _guard = LoadingGuard(&self.is_loading);
-        let Err(error) = self.deploy(None).await else { return Ok(()) };
+        let Some(path) = self.component_file() else {
+            if let Some(fallback) = fallback {
+                self.use_fallback(fallback).await;
+            }
+            return Ok(());
+        };
+        let Err(error) = self.deploy(path, None).await else { return Ok(()) };
         let Some(fallback) = fallback else { return Err(error) };
         self.use_fallback(fallback).await;
         self.reject(fingerprint, error);
@@ -155,6 +165,86 @@ impl LoadedHandler {
         &self.context.spec.name
     }
 
+    /// The file that the handler's settings name. `None` if the handler takes uploads.
+    #[must_use]
+    pub fn component_file(&self) -> Option<&Path> {
+        self.context.spec.component.as_deref()
+    }
+
+    /// Reads, compiles and checks a component, and starts one instance with the handler's limits and
+    /// current grants. The instance gets no message. The version in use doesn't change.
+    ///
+    /// Keep the file while the version is in use: it is compiled again if the cache loses it.
+    /// Dropping the future cancels the work.
+    ///
+    /// # Errors
+    /// See [`ComponentError::is_permanent`] for who is to blame.
+    pub async fn prepare(&self, file: &Path) -> Result<PreparedVersion, ComponentError> {
+        let version = self.prepare_without_start(file).await?;
+
+        // Without its secrets, a correct component may fail to start.
+        if !self.has_grants() {
+            let problem = self.grants_problem();
+            let problem = problem.unwrap_or_else(|| "its AWS role has no keys yet".to_owned());
+            return Err(ComponentError::Host(problem));
+        }
+
+        let spec = self.grants.lock().spec.clone();
+        LoadedVersion::new(version.0.clone(), &spec)?.check_start().await?;
+        Ok(version)
+    }
+
+    /// Like [`Self::prepare`], but runs none of the component's code. Use it for a version that was
+    /// accepted earlier, so that a restart is fast and depends on no other service.
+    ///
+    /// # Errors
+    /// See [`ComponentError::is_permanent`] for who is to blame.
+    pub async fn prepare_without_start(
+        &self,
+        file: &Path,
+    ) -> Result<PreparedVersion, ComponentError> {
+        let (component, _) = deploy::from_file(&self.context, file, None).await?;
+        component.map(PreparedVersion).ok_or(ComponentError::FileChanged)
+    }
+
+    /// Gives later calls to this version, with the current grants, and clears the problem. Running
+    /// calls finish with the old version.
+    ///
+    /// # Errors
+    /// Another handler prepared the version, or the host can't provide the grants.
+    pub fn activate(&self, version: PreparedVersion) -> Result<(), ComponentError> {
+        let PreparedVersion(component) = version;
+        if !Arc::ptr_eq(&component.handler, &self.context) {
+            let reason = "the handler's settings changed while the version was prepared";
+            return Err(ComponentError::Host(reason.to_owned()));
+        }
+
+        let grants = self.grants.lock();
+        let new = LoadedVersion::new(component, &grants.spec)?;
+        let old = self.current.swap(Some(new.clone()));
+        drop(grants);
+        self.set_problem(None);
+
+        let (handler, to) = (self.name(), new.digest());
+        match old {
+            _ if self.is_unloaded() || !self.context.spec.watch => {}
+            Some(old) => tracing::info!(handler, from = old.digest(), to, "handler replaced"),
+            None => tracing::info!(handler, version = to, "handler loaded"),
+        }
+        Ok(())
+    }
+
+    /// Records why the wanted version isn't in use, for the status. Logs each new problem once.
+    pub fn set_problem(&self, problem: Option<String>) {
+        let previous = std::mem::replace(&mut self.file.lock().problem, problem.clone());
+        if let Some(problem) = problem
+            && previous.as_ref() != Some(&problem)
+            && !self.is_unloaded()
+        {
+            self.log_rejection(&problem, previous.is_none());
+        }
+    }
+
     /// The version in use. `None` if there was no usable component yet.
     #[must_use]
     pub fn current(&self) -> Option<Arc<LoadedVersion>> {
@@ -165,13 +255,21 @@ impl LoadedHandler {
     #[must_use]
     pub fn status(&self) -> HandlerStatus {
         let current = self.current();
-        let file_problem = self.file.lock().problem.clone();
+        let compiling = self.context.compiling.lock().clone();
+        let mut problem = self.file.lock().problem.clone().or_else(|| self.grants_problem());
+        if current.is_none() && compiling.is_none() && self.component_file().is_none() {
+            problem.get_or_insert_with(|| NOT_DEPLOYED.to_owned());
+        }
+
         HandlerStatus {
             name: self.context.spec.name.clone(),
             digest: current.as_ref().map(|version| version.digest().to_owned()).unwrap_or_default(),
-            component: self.context.spec.component.display().to_string(),
-            problem: file_problem.or_else(|| self.grants_problem()),
-            compiling: self.context.compiling.lock().clone(),
+            component: self
+                .component_file()
+                .map(|path| path.display().to_string())
+                .unwrap_or_default(),
+            problem,
+            compiling,
         }
     }
 
@@ -229,9 +327,13 @@ impl LoadedHandler {
     /// its secrets at least once.
     #[must_use]
     pub fn is_callable(&self) -> bool {
+        self.current().is_some() && self.has_grants()
+    }
+
+    fn has_grants(&self) -> bool {
         let state = self.grants.lock();
         let has_keys = self.context.role.as_ref().is_none_or(|role| role.is_usable());
-        self.current().is_some() && has_keys && (state.has_values() || state.problem.is_none())
+        has_keys && (state.has_values() || state.problem.is_none())
     }
 
     fn grants_problem(&self) -> Option<String> {
@@ -260,7 +362,8 @@ impl LoadedHandler {
             return;
         }
 
-        let fingerprint = Fingerprint::read(&self.context.spec.component);
+        let Some(path) = self.component_file().map(Path::to_owned) else { return };
+        let fingerprint = Fingerprint::read(&path);
         let mut file = self.file.lock();
         let previous = std::mem::replace(&mut file.last_seen, fingerprint);
         let is_due = file.retry_at.is_some_and(|at| at <= Instant::now());
@@ -283,25 +386,22 @@ impl LoadedHandler {
                 }
             }
             let current_digest = handler.current().map(|version| version.digest().to_owned());
-            if let Err(error) = handler.deploy(current_digest).await {
+            if let Err(error) = handler.deploy(&path, current_digest).await {
                 handler.reject(fingerprint, error);
             }
         });
     }
 
     /// Loads the file, and replaces the current version if the content is new.
-    async fn deploy(&self, current_digest: Option<String>) -> Result<(), ComponentError> {
-        let (component, fingerprint) = deploy::from_file(&self.context, current_digest).await?;
+    async fn deploy(
+        &self,
+        path: &Path,
+        current_digest: Option<String>,
+    ) -> Result<(), ComponentError> {
+        let (component, fingerprint) =
+            deploy::from_file(&self.context, path, current_digest).await?;
         if let Some(component) = component {
-            let grants = self.grants.lock();
-            let new = LoadedVersion::new(component, &grants.spec)?;
-            let handler = self.name();
-            let to = new.digest();
-            match self.current.swap(Some(new.clone())) {
-                _ if !self.is_watched() => {}
-                Some(old) => tracing::info!(handler, from = old.digest(), to, "handler replaced"),
-                None => tracing::info!(handler, version = to, "handler loaded"),
-            }
+            self.activate(PreparedVersion(component))?;
         }
 
         let mut file = self.file.lock();
@@ -326,7 +426,12 @@ impl LoadedHandler {
             Ok(())
         });
 
-        if let Err(error) = result {
+        let Err(error) = result else { return };
+        if self.component_file().is_none() {
+            self.set_problem(Some(format!(
+                "with the new settings, the deployed component {error}"
+            )));
+        } else {
             tracing::debug!(handler = self.name(), %error, "earlier handler version not usable");
         }
     }
@@ -342,12 +447,9 @@ impl LoadedHandler {
         let mut file = self.file.lock();
         file.last_tried = Some(fingerprint);
         file.retry_at = error.retry_after().map(|after| Instant::now() + after);
-        let problem = error.with_path(&self.context.spec.component).to_string();
-        let previous = file.problem.replace(problem.clone());
         drop(file);
-        if previous.as_ref() != Some(&problem) && !self.is_unloaded() {
-            self.log_rejection(&problem, previous.is_none());
-        }
+        let path = self.component_file().map(Path::to_owned).unwrap_or_default();
+        self.set_problem(Some(error.with_path(path).to_string()));
     }
 
     /// Warns only about the first of several problems in a row. A file that is written slowly would

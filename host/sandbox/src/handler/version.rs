@@ -17,6 +17,24 @@ use crate::pool::WarmPool;
 use crate::settings::HandlerSpec;
 use crate::tenant::Author;
 
+/// A component that passed the checks of one handler, but isn't in use yet.
+#[derive(Clone)]
+pub struct PreparedVersion(pub(super) Arc<LazyComponent>);
+
+impl PreparedVersion {
+    /// SHA-256 of the component's file, in hexadecimal.
+    #[must_use]
+    pub fn digest(&self) -> &str {
+        &self.0.digest
+    }
+}
+
+impl fmt::Debug for PreparedVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("PreparedVersion").field(&self.digest()).finish()
+    }
+}
+
 /// A version that runs in the sandbox.
 pub struct LoadedVersion {
     context: Arc<VersionContext>,
@@ -48,6 +66,11 @@ impl LoadedVersion {
 
     pub(super) fn component(&self) -> &Arc<LazyComponent> {
         &self.context.component
+    }
+
+    /// Starts one instance, and drops it.
+    pub(super) async fn check_start(&self) -> Result<(), ComponentError> {
+        super::start::check(self.context.clone()).await
     }
 
     /// Calls the handler on the caller's own task, instead of moving the call to the guests'

@@ -31,6 +31,10 @@ use spin_sqs::{SpinSqs, SpinSqsPre};
 #[error("the handler returned an error")]
 pub(crate) struct HandlerError(pub(crate) String);
 
+/// An optional export, of the type `func() -> result<_, string>`. With it, the runtimes for Python
+/// and JavaScript import the handler's modules, which they otherwise do for the first message.
+const LOAD_EXPORT: &str = "pumphouse-load";
+
 type LinkerKey = (Profile, World);
 
 /// Linkers, shared by all handlers that use the same engine and world.
@@ -104,6 +108,21 @@ impl LinkedComponent {
             Self::Messaging(pre) => Ok(Exports::Messaging(pre.instantiate_async(store).await?)),
             Self::SpinSqs(pre) => Ok(Exports::SpinSqs(pre.instantiate_async(store).await?)),
         }
+    }
+
+    /// Runs all code that an instance runs before it looks at its first message.
+    pub(crate) async fn start(&self, store: &mut Store<Guest>) -> wasmtime::Result<()> {
+        let pre = match self {
+            Self::Handler(pre) => pre.instance_pre(),
+            Self::Messaging(pre) => pre.instance_pre(),
+            Self::SpinSqs(pre) => pre.instance_pre(),
+        };
+        let instance = pre.instantiate_async(&mut *store).await?;
+        let Some(load) = instance.get_func(&mut *store, LOAD_EXPORT) else { return Ok(()) };
+
+        let load = load.typed::<(), (Result<(), String>,)>(&*store)?;
+        let (result,) = load.call_async(store, ()).await?;
+        Ok(result.map_err(HandlerError)?)
     }
 }
 

@@ -97,12 +97,12 @@ async fn only_an_async_func_may_wait() {
         r#"(instantiate $guest (with "host" (instance (export "wait" (func $wait)))))"#;
     let plain = plain.replace("(instantiate $guest)", with_import);
     let file = component(&plain);
-    let handler = load(HandlerSpec { component: file.to_path_buf(), ..spec() }).await;
+    let handler = load(HandlerSpec { component: Some(file.to_path_buf()), ..spec() }).await;
     assert_eq!(call(&handler, "good").await.result, Ok(Outcome::Ack));
     let fault = fault(&handler, "wait").await;
     assert!(fault.detail.contains("`handle: async func`"), "{fault:?}");
 
     let file = component(&plain.replace("$handle (param \"", "$handle async (param \""));
-    let handler = load(HandlerSpec { component: file.to_path_buf(), ..spec() }).await;
+    let handler = load(HandlerSpec { component: Some(file.to_path_buf()), ..spec() }).await;
     assert_eq!(call(&handler, "wait").await.result, Ok(Outcome::Ack));
 }

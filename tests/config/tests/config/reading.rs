@@ -65,7 +65,7 @@ fn a_handler_inherits_its_tenants_limits() {
         (SECONDS(2), SECONDS(5))
     );
     assert_eq!((tenant.limits.instances, handler.limits.concurrency), (Some(32), Some(4)));
-    assert_eq!(handler.component, PathBuf::from("conf/orders.wasm"));
+    assert_eq!(handler.component, Some(PathBuf::from("conf/orders.wasm")));
     assert!(!handler.grants.logging);
     assert_eq!(handler.grants.config["currency"], Setting::Text("EUR".into()));
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
