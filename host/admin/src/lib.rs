@@ -10,7 +10,7 @@
 //! let shutdown = async {
 //!     let _ = tokio::signal::ctrl_c().await;
 //! };
-//! pumphouse_admin::serve(listener, ports, shutdown).await
+//! pumphouse_admin::serve(listener, None, ports, shutdown).await
 //! # }
 //! ```
 //!
@@ -38,6 +38,7 @@ mod stages;
 mod status;
 mod tenant_view;
 mod tenants;
+mod tls;
 mod token_cache;
 mod tokens;
 mod totals;
@@ -48,5 +49,6 @@ pub use deliveries::outcome_json;
 pub use hosts::Hosts;
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
-pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
+pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics};
+pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};

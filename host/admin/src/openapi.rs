@@ -14,7 +14,7 @@ const BASE64: &str =
 #[openapi(
     info(
         title = "Pumphouse admin API",
-        description = "Watch a host, pause its subscriptions, and manage its dead letters."
+        description = "Watch a host, deploy handlers, pause subscriptions, and manage dead letters. A tenant's token reaches only what that tenant owns."
     ),
     components(schemas(JobStatus, Problem)),
     security(("token" = []))

@@ -13,7 +13,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::access::Access;
-use crate::api::{AdminPorts, ApiError};
+use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
 use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants, tokens};
 
@@ -51,6 +51,15 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
         .layer(Extension(ports.readiness.clone()))
         .layer(middleware::from_fn_with_state(Arc::new(Access::new(ports)), access::check))
+}
+
+/// Only what monitoring needs, without a token.
+pub(crate) fn metrics_router(metrics: Metrics, readiness: ReadinessCheck) -> Router {
+    Router::new()
+        .route("/healthz", get(status::health))
+        .route("/readyz", get(status::readiness))
+        .route("/metrics", get(async move || status::metrics_response(&metrics)))
+        .layer(Extension(readiness))
 }
 
 /// Axum's extractors answer in plain text. This gives their errors the same format as ours.

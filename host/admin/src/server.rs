@@ -20,9 +20,10 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::api::AdminPorts;
+use crate::api::{AdminPorts, Metrics, ReadinessCheck};
 use crate::routes;
 use crate::stages::{Stage, StageTracker, Stages};
+use crate::tls::{self, Stream, Tls};
 
 /// Maximum number of open connections: the sum of all stages, and some that are closing.
 const MAX_CONNECTIONS: usize = 512;
@@ -54,12 +55,33 @@ const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// Fails if the listener's address can't be read.
 pub async fn serve(
     listener: TcpListener,
+    tls: Option<Tls>,
     ports: AdminPorts,
     shutdown: impl Future<Output = ()> + Send,
 ) -> io::Result<()> {
     let address = listener.local_addr()?;
-    tracing::info!(%address, "admin listener started");
-    let router = routes::router(ports);
+    tracing::info!(%address, tls = tls.is_some(), "admin listener started");
+    serve_routes(listener, tls, routes::router(ports), shutdown).await;
+    tracing::info!(%address, "admin listener closed");
+    Ok(())
+}
+
+/// Like [`serve`], with only the metrics and the health checks. It asks for no token.
+pub async fn serve_metrics(
+    listener: TcpListener,
+    metrics: Metrics,
+    readiness: ReadinessCheck,
+    shutdown: impl Future<Output = ()> + Send,
+) {
+    serve_routes(listener, None, routes::metrics_router(metrics, readiness), shutdown).await;
+}
+
+async fn serve_routes(
+    listener: TcpListener,
+    tls: Option<Tls>,
+    router: Router,
+    shutdown: impl Future<Output = ()> + Send,
+) {
     let (stop, stopping) = watch::channel(());
     let stages = Arc::<Stages>::default();
     let mut connections = JoinSet::new();
@@ -73,7 +95,7 @@ pub async fn serve(
                 let tracker = Arc::new(StageTracker::new(stages.clone()));
                 let router = router.clone();
                 let stopping = stopping.clone();
-                connections.spawn(serve_connection(stream, router, tracker, stopping));
+                connections.spawn(serve_connection(stream, tls.clone(), router, tracker, stopping));
             }
             Some(result) = connections.join_next() => log_panic(result),
         }
@@ -82,8 +104,6 @@ pub async fn serve(
     drop(listener);
     drop(stop);
     drain(connections).await;
-    tracing::info!(%address, "admin listener closed");
-    Ok(())
 }
 
 /// Waits for the next connection. Ignores clients that have disconnected, and retries after other
@@ -113,12 +133,14 @@ fn is_client_error(error: &io::Error) -> bool {
 /// Serves one request.
 async fn serve_connection(
     stream: TcpStream,
+    tls: Option<Tls>,
     router: Router,
     tracker: Arc<StageTracker>,
     mut stopping: watch::Receiver<()>,
 ) {
     let service_tracker = tracker.clone();
     let Ok(peer) = stream.peer_addr() else { return };
+    let Some(stream) = handshake(stream, tls, &tracker).await else { return };
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer);
         handle(request, router.clone(), service_tracker.clone())
@@ -139,8 +161,8 @@ async fn serve_connection(
             std::pin::Pin::new(&mut connection).graceful_shutdown();
             connection.await
         }
-        () = tracker.evicted() => return abort(connection.into_parts().io.into_inner()),
-        () = sleep(CONNECTION_TIMEOUT) => return abort(connection.into_parts().io.into_inner()),
+        () = tracker.evicted() => return abort(&connection.into_parts().io.into_inner()),
+        () = sleep(CONNECTION_TIMEOUT) => return abort(&connection.into_parts().io.into_inner()),
     };
 
     if let Err(error) = result {
@@ -148,10 +170,20 @@ async fn serve_connection(
     }
 }
 
-/// Closes a slow client's connection, and discards the data that the system would still send.
-fn abort(stream: TcpStream) {
+async fn handshake(stream: TcpStream, tls: Option<Tls>, tracker: &StageTracker) -> Option<Stream> {
+    let Some(tls) = tls else { return Some(Stream::Left(stream)) };
+
+    let result = tokio::select! {
+        result = timeout(HEADER_TIMEOUT, tls.accept(stream)) => result.ok()?,
+        () = tracker.evicted() => return None,
+    };
+    result.inspect_err(|error| tracing::debug!(%error, "admin handshake failed")).ok()
+}
+
+/// Makes closing a slow client's connection discard the data that the system would still send.
+fn abort(stream: &Stream) {
     tracing::debug!("slow admin connection closed");
-    let _ = stream.set_zero_linger();
+    let _ = tls::socket(stream).set_zero_linger();
 }
 
 async fn handle(

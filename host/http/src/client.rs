@@ -31,8 +31,8 @@ const MAX_TLS_SESSIONS: usize = 64;
 pub struct HttpSettings {
     /// PEM files with certificate authorities to trust in addition to the system's.
     pub ca_files: Vec<PathBuf>,
-    /// The host's admin address. No client connects to it.
-    pub admin_address: Option<SocketAddr>,
+    /// The host's addresses for the admin API and for metrics. No client connects to them.
+    pub admin_addresses: Vec<SocketAddr>,
     /// The process's limit on open files, if it has one. Connections use at most half of them.
     pub max_open_files: Option<u64>,
 }
@@ -78,7 +78,7 @@ impl HttpClients {
             ca_files: settings.ca_files,
             resolvers: Resolvers::default(),
             proxies: Arc::new(Proxies::from_variables(&variable)),
-            reserved: Arc::new(ReservedServers::new(settings.admin_address, &variable)),
+            reserved: Arc::new(ReservedServers::new(settings.admin_addresses.clone(), &variable)),
             active_limits: limits(),
             idle_limits: limits(),
             pools: Mutex::default(),

@@ -16,15 +16,12 @@ const CREDENTIAL_VARIABLES: [&str; 3] = [
 
 #[derive(Debug)]
 pub(crate) struct ReservedServers {
-    admin: Option<SocketAddr>,
+    admin: Vec<SocketAddr>,
     credential_servers: Vec<Target>,
 }
 
 impl ReservedServers {
-    pub(crate) fn new(
-        admin: Option<SocketAddr>,
-        variable: impl Fn(&str) -> Option<String>,
-    ) -> Self {
+    pub(crate) fn new(admin: Vec<SocketAddr>, variable: impl Fn(&str) -> Option<String>) -> Self {
         let urls = CREDENTIAL_VARIABLES.into_iter().filter_map(variable);
         Self { admin, credential_servers: urls.filter_map(|url| parse_server(&url)).collect() }
     }
@@ -65,7 +62,7 @@ impl ReservedServers {
     }
 
     fn check_without_lookup(&self, target: &Target, addresses: &[IpAddr]) -> Result<(), Refusal> {
-        if self.admin.is_some_and(|admin| any_reaches(addresses, target.port, admin)) {
+        if self.admin.iter().any(|admin| any_reaches(addresses, target.port, *admin)) {
             return Err(Refusal::Admin);
         }
 

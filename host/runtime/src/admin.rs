@@ -1,10 +1,12 @@
 //! Connects the admin API to the running host.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
+use futures_util::future::OptionFuture;
 use parking_lot::Mutex;
-use pumphouse_admin::AdminPorts;
-use pumphouse_config::Config;
+use pumphouse_admin::{AdminPorts, Metrics, ReadinessCheck, Tls, serve_metrics};
+use pumphouse_config::Host;
 use pumphouse_contract::ports::{Handlers, Subscriptions, Tenants};
 use pumphouse_dead_letters::DeadLetterService;
 use pumphouse_telemetry::HostStatus;
@@ -18,23 +20,31 @@ use crate::registry::Registry;
 use crate::report;
 use crate::token::AdminToken;
 
-/// The admin API's port and token, before it answers requests.
-pub(crate) struct AdminListener {
+/// The host's ports, before they answer requests. Each may be switched off.
+pub(crate) struct Listeners {
+    admin: Option<AdminListener>,
+    metrics: Option<TcpListener>,
+}
+
+struct AdminListener {
     listener: TcpListener,
+    tls: Option<Tls>,
     token: AdminToken,
 }
 
-impl AdminListener {
-    /// Returns `None` if the admin API is switched off.
-    pub(crate) async fn bind(config: &Config) -> Result<Option<Self>> {
-        let Some(listen) = config.host.admin_listen else { return Ok(None) };
-        let listener = TcpListener::bind(listen).await.map_err(|source| Error::Io {
-            problem: format!(
-                "can't listen on {listen}; stop what uses the port, or change host.admin.listen"
-            ),
-            source,
-        })?;
-        Ok(Some(Self { listener, token: AdminToken::open(&config.host, listen)? }))
+impl Listeners {
+    pub(crate) async fn bind(host: &Host) -> Result<Self> {
+        let mut listeners = Self { admin: None, metrics: None };
+        if let Some(address) = host.admin_listen {
+            let listener = bind(address, "host.admin.listen").await?;
+            let tls = host.admin_tls.as_ref().map(|tls| Tls::open(&tls.cert_file, &tls.key_file));
+            let (tls, token) = (tls.transpose()?, AdminToken::open(host, address)?);
+            listeners.admin = Some(AdminListener { listener, tls, token });
+        }
+        if let Some(address) = host.metrics_listen {
+            listeners.metrics = Some(bind(address, "host.admin.metrics_listen").await?);
+        }
+        Ok(listeners)
     }
 
     /// Answers requests until `stop` is cancelled.
@@ -45,9 +55,42 @@ impl AdminListener {
         dead_letters: Arc<DeadLetterService>,
         stop: CancellationToken,
     ) {
+        if self.admin.is_none() && self.metrics.is_none() {
+            return;
+        }
+
+        let readiness = readiness::watch(&services, registry.clone());
+        let metrics = metrics_encoder(&services, &registry);
+        let serving_metrics = self.metrics.map(|listener| {
+            serve_metrics(listener, metrics.clone(), readiness.clone(), stop.cancelled())
+        });
+        let serving_admin = self
+            .admin
+            .map(|admin| admin.serve(&services, registry, dead_letters, metrics, readiness, &stop));
+        tokio::join!(OptionFuture::from(serving_metrics), OptionFuture::from(serving_admin));
+    }
+}
+
+async fn bind(address: SocketAddr, key: &str) -> Result<TcpListener> {
+    TcpListener::bind(address).await.map_err(|source| Error::Io {
+        problem: format!("can't listen on {address}; stop what uses the port, or change {key}"),
+        source,
+    })
+}
+
+impl AdminListener {
+    async fn serve(
+        self,
+        services: &Services,
+        registry: Arc<Registry>,
+        dead_letters: Arc<DeadLetterService>,
+        metrics: Metrics,
+        readiness: ReadinessCheck,
+        stop: &CancellationToken,
+    ) {
         let ports = AdminPorts {
             dead_letters,
-            readiness: readiness::watch(&services, registry.clone()),
+            readiness,
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
             subscriptions: registry.clone(),
@@ -55,23 +98,20 @@ impl AdminListener {
             handlers: Arc::new(services.sandbox.clone()),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
-            hosts: report::hosts(&services, &registry),
-            metrics: metrics_encoder(&services, &registry),
+            hosts: report::hosts(services, &registry),
+            metrics,
             queues: Some(registry),
             version: env!("CARGO_PKG_VERSION"),
         };
         if let Err(error) =
-            pumphouse_admin::serve(self.listener, ports, stop.cancelled_owned()).await
+            pumphouse_admin::serve(self.listener, self.tls, ports, stop.cancelled()).await
         {
             tracing::error!(%error, "admin listener ended");
         }
     }
 }
 
-fn metrics_encoder(
-    services: &Services,
-    registry: &Arc<Registry>,
-) -> Arc<dyn Fn() -> String + Send + Sync> {
+fn metrics_encoder(services: &Services, registry: &Arc<Registry>) -> Metrics {
     let (metrics, registry, sandbox) =
         (services.metrics.clone(), registry.clone(), services.sandbox.clone());
     let membership = services.store.cluster.is_some().then(|| services.membership.clone());

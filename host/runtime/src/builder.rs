@@ -13,7 +13,7 @@ use pumphouse_sandbox::{CompileMode, CompileWorker, Sandbox, SandboxSettings};
 use pumphouse_telemetry::Metrics;
 
 use crate::active::{ActiveConfig, Customize, Services};
-use crate::admin::AdminListener;
+use crate::admin::Listeners;
 use crate::cluster::{self, Membership};
 use crate::connections::Connections;
 use crate::error::{Error, Result};
@@ -112,7 +112,7 @@ impl Builder {
 
         let lock = StateLock::acquire(&config.host.state).await?;
         // Bind before any message is received, so that a port in use costs no deliveries.
-        let admin = AdminListener::bind(&config).await?;
+        let listeners = Listeners::bind(&config.host).await?;
 
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
@@ -157,7 +157,7 @@ impl Builder {
         registry.start(attempts, &services);
         registry.warn_about_unread_queues();
 
-        Ok(Host::new(services, registry, lock, admin))
+        Ok(Host::new(services, registry, lock, listeners))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use pumphouse_admin::TlsError;
 use pumphouse_config::{Diagnostics, SecretError};
 use pumphouse_contract::store::StateError;
 use pumphouse_sandbox::{DeployError, SandboxError};
@@ -51,6 +52,9 @@ pub enum Error {
         /// The system's error.
         source: io::Error,
     },
+    /// The admin listener's certificate can't be used.
+    #[error("host.admin.tls")]
+    Tls(#[from] TlsError),
     /// The store can't be opened.
     #[error(transparent)]
     Store(#[from] StateOpenError),

@@ -33,7 +33,7 @@ pub(crate) fn sandbox_settings(config: &Config, compile_mode: CompileMode) -> Sa
         cache: Some(config.host.state.join("cache")),
         compile_mode,
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
-        admin_address: config.host.admin_listen,
+        admin_addresses: config.host.listen_addresses(),
         max_instances: config.host.max_instances,
         max_heavy_instances: config.host.max_heavy_instances(),
         max_memory: config.max_memory(),

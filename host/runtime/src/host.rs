@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::active::Services;
-use crate::admin::AdminListener;
+use crate::admin::Listeners;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
@@ -50,16 +50,18 @@ impl Host {
         services: Services,
         registry: Arc<Registry>,
         lock: StateLock,
-        admin: Option<AdminListener>,
+        listeners: Listeners,
     ) -> Self {
         let (store, clock) = (&services.store, services.clock.clone());
         let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock));
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
-        if let Some(admin) = admin {
-            let (services, registry) = (services.clone(), registry.clone());
-            tasks.spawn(admin.serve(services, registry, dead_letters.clone(), stopped.clone()));
-        }
+        tasks.spawn(listeners.serve(
+            services.clone(),
+            registry.clone(),
+            dead_letters.clone(),
+            stopped.clone(),
+        ));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(rotation::poll_files(registry.clone()));
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));

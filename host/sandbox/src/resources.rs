@@ -177,7 +177,7 @@ fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
 fn http_clients(settings: &SandboxSettings) -> HttpClients {
     let http = HttpSettings {
         ca_files: settings.http_ca_files.clone(),
-        admin_address: settings.admin_address,
+        admin_addresses: settings.admin_addresses.clone(),
         max_open_files: getrlimit(Resource::Nofile).current,
     };
     HttpClients::new(http, settings.read_variable)

@@ -47,8 +47,8 @@ pub struct SandboxSettings {
     /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the
     /// system's.
     pub http_ca_files: Vec<PathBuf>,
-    /// The host's admin address. Handlers can't connect to it, whatever their grants.
-    pub admin_address: Option<SocketAddr>,
+    /// The host's own addresses. Handlers can't connect to them, whatever their grants.
+    pub admin_addresses: Vec<SocketAddr>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,
     /// Reads one of the host's environment variables. They name the proxy for handlers' requests,
@@ -70,7 +70,7 @@ impl Default for SandboxSettings {
             max_component_bytes: 128 * MIB,
             scan_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
-            admin_address: None,
+            admin_addresses: Vec::new(),
             sts: None,
             read_variable: |name| std::env::var(name).ok(),
         }

@@ -73,8 +73,23 @@ pub fn get_with_token(url: &str, token: &str) -> Option<Response> {
 /// Sends a POST request with JSON.
 #[must_use]
 pub fn post(url: &str, body: &Value) -> Response {
-    let request = agent().post(url).header("authorization", format!("Bearer {}", token(url)));
-    let mut response = request.send_json(body).expect("an answer");
+    request("POST", url, &token(url), body)
+}
+
+/// Sends any request with any token. `Null` sends no body.
+#[must_use]
+pub fn request(method: &str, url: &str, token: &str, body: &Value) -> Response {
+    let request = ureq::http::Request::builder()
+        .method(method)
+        .uri(url)
+        .header("authorization", format!("Bearer {token}"))
+        .header("content-type", "application/json");
+
+    let answer = match body {
+        Value::Null => agent().run(request.body(()).expect("a request")),
+        body => agent().run(request.body(body.to_string()).expect("a request")),
+    };
+    let mut response = answer.expect("an answer");
     let text = response.body_mut().read_to_string().expect("an answer");
     Response { status: response.status().as_u16(), text }
 }

@@ -27,12 +27,13 @@ mod suite;
 mod test_env;
 mod wait;
 
-pub use admin::{Metrics, Response, get, get_with_token, post, publish_to};
+pub use admin::{Metrics, Response, get, get_with_token, post, publish_to, request};
 pub use build::{binary, digest, guest, guests, remove_binary_link, root};
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};
 pub use host::{Host, Signal, resident_bytes};
 pub use log::{Call, Line, Log};
+pub use port::Port;
 pub use suite::{Test, run_all};
 pub use test_env::TestEnv;
 pub use wait::{TIMEOUT, wait_until};

@@ -8,14 +8,18 @@ use std::path::PathBuf;
 /// brokers use the same range and the same lock files.
 const PORTS: std::ops::Range<u16> = 17_000..32_000;
 
+/// A port that no other test uses until it's dropped.
 #[derive(Debug)]
-pub(crate) struct Port {
-    pub(crate) number: u16,
+pub struct Port {
+    /// Its number.
+    pub number: u16,
     _lock: File,
 }
 
 impl Port {
-    pub(crate) fn reserve() -> Self {
+    /// Finds a free port.
+    #[must_use]
+    pub fn reserve() -> Self {
         let user = rustix::process::getuid().as_raw();
         let folder = std::env::temp_dir().join(format!("pumphouse-test-ports-{user}"));
         std::fs::create_dir_all(&folder).expect("a folder for locks");

@@ -133,7 +133,7 @@ impl TestEnv {
     fn set_environment(&self, command: &mut Command) {
         command.env("XDG_CACHE_HOME", self.path("user-cache"));
         command.env("XDG_STATE_HOME", self.path("user-state"));
-        command.env_remove("PUMPHOUSE_TOKEN");
+        command.env_remove("PUMPHOUSE_URL").env_remove("PUMPHOUSE_TOKEN");
         let prefixes = ["AWS_", "PUBSUB_", "GOOGLE_", "CLOUDSDK_", "ROCKETMQ_"];
         let is_hidden = |name: &str| {
             name == "RUST_LOG" || prefixes.iter().any(|prefix| name.starts_with(prefix))

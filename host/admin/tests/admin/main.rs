@@ -240,7 +240,7 @@ impl Admin {
             version: "1.2.3",
         };
         let (stop, stopped) = oneshot::channel();
-        let server = tokio::spawn(serve(listener, ports, async {
+        let server = tokio::spawn(serve(listener, None, ports, async {
             let _ = stopped.await;
         }));
         Self { host, address, stop, server }

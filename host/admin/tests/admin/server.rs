@@ -77,7 +77,7 @@ async fn readiness_is_one_word_and_ignores_what_tenants_break() {
 }
 
 #[tokio::test]
-async fn every_operation_needs_the_token_except_health_and_metrics() {
+async fn every_operation_needs_the_token_except_the_health_checks() {
     let admin = Admin::start().await;
     let (_, api) = admin.get_json("/openapi.json").await;
 
@@ -92,7 +92,7 @@ async fn every_operation_needs_the_token_except_health_and_metrics() {
         }
     }
     public.sort();
-    assert_eq!(public, ["/healthz", "/metrics", "/readyz"]);
+    assert_eq!(public, ["/healthz", "/readyz"]);
 }
 
 #[tokio::test]
@@ -210,7 +210,7 @@ async fn slow_clients_do_not_delay_health_checks() {
         "",
         "GET /healthz HTTP/1.1\r\nx",
         &(head("POST", "/v1/queues/orders/messages") + "content-length: 99\r\n\r\n{"),
-        "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n",
+        &(head("GET", "/metrics") + "\r\n"),
     ] {
         with_stopped_clock(async {
             let mut slow = Vec::new();
@@ -231,7 +231,7 @@ async fn slow_clients_do_not_delay_health_checks() {
 async fn a_client_that_does_not_read_is_cut_off() {
     let admin = Admin::with_metrics(Arc::new(|| "x".repeat(64 * 1024 * 1024))).await;
     let mut stream = admin.connect().await;
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
+    stream.write_all((head("GET", "/metrics") + "\r\n").as_bytes()).await.unwrap();
     with_stopped_clock(stream.read_u8()).await.unwrap();
 
     tokio::time::pause();
@@ -279,7 +279,7 @@ async fn an_idle_connection_does_not_delay_the_shutdown() {
 async fn a_panic_affects_only_its_request() {
     let admin = Admin::with_metrics(Arc::new(|| panic!("metrics are broken"))).await;
     let mut stream = admin.connect().await;
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
+    stream.write_all((head("GET", "/metrics") + "\r\n").as_bytes()).await.unwrap();
     let mut bytes = Vec::new();
     let _ = stream.read_to_end(&mut bytes).await;
     assert!(bytes.is_empty(), "{}", String::from_utf8_lossy(&bytes));

@@ -1,5 +1,6 @@
 //! Calls the admin interface of a running host.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -7,7 +8,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use ureq::http::{Method, Request, Response, StatusCode};
-use ureq::{Agent, AsSendBody, Body};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::{Agent, AsSendBody, Body, Proxy};
 
 use crate::args::HostOptions;
 use crate::commands::target::{TOKEN_VARIABLE, Target};
@@ -29,12 +31,14 @@ impl Client {
     /// A client for the host that the command line names.
     pub(crate) fn find(options: &HostOptions) -> Result<Self> {
         let Target { url, token, is_configured } = Target::find(options)?;
+        let is_encrypted = url.starts_with("https:");
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
-            // `HTTP_PROXY` leads to the internet, not to the host.
-            .proxy(None)
+            // A proxy could read the token of a plain request.
+            .proxy(if is_encrypted { Proxy::try_from_env() } else { None })
+            .tls_config(if is_encrypted { tls_config() } else { TlsConfig::default() })
             .max_redirects(0)
             .build()
             .into();
@@ -72,12 +76,41 @@ impl Client {
         if let Ok(user) = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")) {
             request = request.header("from", encode(&user));
         }
-        self.agent.run(request.body(body)?).with_context(|| self.unreachable())
+        self.agent.run(request.body(body)?).map_err(|error| self.explain(error))
     }
 
-    fn unreachable(&self) -> String {
-        let hint = " (is `pumphouse run` running with this configuration?)";
-        format!("no host answers at {}{}", self.base, if self.is_configured { hint } else { "" })
+    /// Says why a request got no response.
+    fn explain(&self, error: ureq::Error) -> anyhow::Error {
+        let base = &self.base;
+        let problem = match tls_error(&error) {
+            Some(rustls::Error::InvalidCertificate(_)) => format!(
+                "can't trust the certificate of {base}; if a private authority has signed it, put \
+                 that authority's PEM file in SSL_CERT_FILE"
+            ),
+            Some(_) => format!("no TLS connection to {base}; does the host have `admin.tls`?"),
+            None if self.is_configured => format!(
+                "no host answers at {base} (is `pumphouse run` running with this configuration?)"
+            ),
+            None => format!("no host answers at {base}"),
+        };
+        anyhow::Error::new(error).context(problem)
+    }
+}
+
+/// Trusts the system's authorities, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+fn tls_config() -> TlsConfig {
+    let roots = rustls_native_certs::load_native_certs().certs;
+    TlsConfig::builder()
+        .root_certs(RootCerts::from(roots.iter().map(|der| Certificate::from_der(der).to_owned())))
+        .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .build()
+}
+
+fn tls_error(error: &ureq::Error) -> Option<&rustls::Error> {
+    match error {
+        ureq::Error::Rustls(error) => Some(error),
+        ureq::Error::Io(error) => error.get_ref()?.downcast_ref(),
+        _ => None,
     }
 }
 

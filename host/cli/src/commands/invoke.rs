@@ -184,7 +184,7 @@ fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, Sandb
 
     let settings = SandboxSettings {
         http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
-        admin_address: host.and_then(|host| host.admin_listen),
+        admin_addresses: host.map(pumphouse_config::Host::listen_addresses).unwrap_or_default(),
         sts: transports::sts(),
         max_instances: 2,
         max_heavy_instances: 2,

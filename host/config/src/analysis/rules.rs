@@ -60,10 +60,10 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
 
 fn check_admin_listener(config: &Config, report: &Report<'_>) {
     if let Some(address) = config.host.admin_listen.filter(|it| !it.ip().is_loopback())
-        && config.host.admin_token.is_none()
+        && config.host.admin_tls.is_none()
     {
         let message = format!(
-            "{address} isn't on loopback, and `admin.token` isn't set: other machines can read metrics, but don't know the generated token"
+            "{address} isn't on loopback, and `admin.tls` isn't set: tokens and secrets cross the network unencrypted, unless a proxy encrypts them"
         );
         report.warn("host.admin.listen", Problem::new(Code::Exposed, message));
     }

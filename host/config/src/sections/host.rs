@@ -8,7 +8,7 @@ use pumphouse_contract::settings::LogFormat;
 use pumphouse_reader::Secret;
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::units::{HOUR, SECOND};
-use pumphouse_reader::{Parser, Table};
+use pumphouse_reader::{Code, Parser, Problem, Table};
 
 const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
 
@@ -27,6 +27,10 @@ pub struct Host {
     pub admin_listen: Option<SocketAddr>,
     /// `admin.token`.
     pub admin_token: Option<Secret>,
+    /// `admin.tls`.
+    pub admin_tls: Option<TlsFiles>,
+    /// `admin.metrics_listen`. `None` if it's `off`.
+    pub metrics_listen: Option<SocketAddr>,
     /// How long running handlers may finish after SIGTERM.
     pub shutdown_timeout: Duration,
     /// The format and level of the log.
@@ -47,6 +51,11 @@ impl Host {
                 .optional("listen", listen_address())
                 .unwrap_or(Some(DEFAULT_LISTEN)),
             admin_token: table.table("admin").optional("token", Secret::parser(table.directory())),
+            admin_tls: TlsFiles::read(&table.table("admin").table("tls")),
+            metrics_listen: table
+                .table("admin")
+                .optional("metrics_listen", listen_address())
+                .flatten(),
             shutdown_timeout: table
                 .optional("shutdown_timeout", duration(SECOND..=HOUR))
                 .unwrap_or(30 * SECOND),
@@ -62,6 +71,12 @@ impl Host {
         self.max_instances.min(MAX_HEAVY_INSTANCES)
     }
 
+    /// The addresses that the host listens on.
+    #[must_use]
+    pub fn listen_addresses(&self) -> Vec<SocketAddr> {
+        self.admin_listen.into_iter().chain(self.metrics_listen).collect()
+    }
+
     /// Each key, and whether `new` changes it. A change takes effect only after a restart.
     pub(crate) fn compare(&self, new: &Self) -> Vec<(&'static str, bool)> {
         let Self {
@@ -69,6 +84,8 @@ impl Host {
             store,
             admin_listen,
             admin_token,
+            admin_tls,
+            metrics_listen,
             shutdown_timeout,
             log,
             max_instances,
@@ -79,11 +96,35 @@ impl Host {
             ("host.store", *store != new.store),
             ("host.admin.listen", *admin_listen != new.admin_listen),
             ("host.admin.token", *admin_token != new.admin_token),
+            ("host.admin.tls", *admin_tls != new.admin_tls),
+            ("host.admin.metrics_listen", *metrics_listen != new.metrics_listen),
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),
             ("host.log", *log != new.log),
             ("host.max_instances", *max_instances != new.max_instances),
             ("host.http.ca_file", *http_ca_file != new.http_ca_file),
         ]
+    }
+}
+
+/// `host.admin.tls`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TlsFiles {
+    /// The certificate and its chain, in PEM format.
+    pub cert_file: PathBuf,
+    /// Its private key, in PEM format.
+    pub key_file: PathBuf,
+}
+
+impl TlsFiles {
+    fn read(table: &Table<'_>) -> Option<Self> {
+        let [cert_file, key_file] = ["cert_file", "key_file"].map(|key| {
+            if table.exists() && !table.has(key) {
+                let message = format!("`{key}` is missing: TLS needs a certificate and its key");
+                table.error(key, Problem::new(Code::Missing, message));
+            }
+            table.optional_file(key)
+        });
+        Some(Self { cert_file: cert_file?, key_file: key_file? })
     }
 }
 

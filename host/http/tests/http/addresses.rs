@@ -65,8 +65,9 @@ async fn no_rule_allows_the_server_that_has_the_hosts_credentials() {
 
 #[tokio::test]
 async fn a_grant_is_advised_for_a_private_address_unless_it_is_the_admin_address() {
-    let admin_address = "127.0.0.1:9180".parse().ok();
-    let clients = HttpClients::new(HttpSettings { admin_address, ..Default::default() }, |_| None);
+    let admin_addresses = vec!["127.0.0.1:9180".parse().unwrap()];
+    let clients =
+        HttpClients::new(HttpSettings { admin_addresses, ..Default::default() }, |_| None);
     let explain = async |url: &str, rule: Option<HttpRule>| {
         Handler::new(&clients, "acme/orders", rule.as_slice()).explain("GET", url).await
     };

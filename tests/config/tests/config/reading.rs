@@ -32,13 +32,19 @@ fn an_empty_file_is_a_host_with_defaults_and_no_work() {
 fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"
-        host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", admin.listen = "off", shutdown_timeout = "1m30s", max_instances = 7, http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
+        host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", admin = { listen = "off", metrics_listen = "0.0.0.0:9181", tls = { cert_file = "cert.pem", key_file = "key.pem" } }, shutdown_timeout = "1m30s", max_instances = 7, http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
         embedded.store = "memory"
         "#,
     );
     assert_eq!(config.host.state, PathBuf::from("/var/lib/pumphouse"));
     assert_eq!(config.host.store, Some(Secret::Env("DATABASE_URL".into())));
     assert_eq!((config.host.admin_listen, config.host.shutdown_timeout), (None, SECONDS(90)));
+    assert_eq!(config.host.metrics_listen.map(|address| address.port()), Some(9181));
+    let tls = config.host.admin_tls.as_ref().expect("TLS");
+    assert_eq!(
+        [&tls.cert_file, &tls.key_file],
+        [Path::new("conf/cert.pem"), Path::new("conf/key.pem")]
+    );
     assert_eq!(config.host.max_instances, 7);
     assert_eq!(config.host.http_ca_file.as_deref(), Some(Path::new("conf/ca.pem")));
     assert_eq!((config.host.log.format, config.host.log.level), (LogFormat::Json, "debug"));

@@ -28,6 +28,8 @@ mod shutdown;
 mod soak;
 mod status;
 mod tenants;
+mod tls;
+mod tokens;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -53,6 +55,8 @@ fn main() -> std::process::ExitCode {
             shutdown::TESTS,
             status::TESTS,
             tenants::TESTS,
+            tls::TESTS,
+            tokens::TESTS,
         ],
     )
 }

@@ -3,7 +3,8 @@
 use futures_util::future::{join, join_all};
 use pumphouse_contract::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
 use pumphouse_contract::dead_letters::{
-    DeadLetter, Entry, EntryState, Filter, Index, MAX_RECORDED_BYTES, Query, Stored, StoredLetter,
+    DeadLetter, Entry, EntryState, Filter, Index, MAX_RECORDED_BYTES, Owner, Query, Stored,
+    StoredLetter,
 };
 use pumphouse_contract::store::Store;
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
@@ -18,6 +19,7 @@ on_every_store!(
     a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_not,
     pages_are_sorted_by_time_and_continue_after_a_removed_entry,
     lists_and_groups_have_what_the_filter_matches,
+    an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
     a_summary_has_the_causes_times_and_counts,
     an_import_keeps_the_most_advanced_state,
     hosts_change_the_same_entries_in_opposite_orders,
@@ -182,6 +184,29 @@ async fn lists_and_groups_have_what_the_filter_matches(hosts: Hosts) {
         let total: u64 = groups.iter().map(|group| group.count).sum();
         assert_eq!((&*names(&listed), total), (expected, expected.len() as u64), "{filter:?}");
     }
+}
+
+async fn an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations(hosts: Hosts) {
+    let unnamed = |destination, id: &str| {
+        DeadLetter::new(destination, Message { id: id.into(), ..Message::default() }, Timestamp(2))
+    };
+    let letters = vec![
+        letter("acme", "a", 1, "own"),
+        unnamed(DESTINATION, "b"),
+        letter("acme2", "c", 3, "from the time when both tenants used it"),
+        unnamed("sqs removed", "d"),
+    ];
+    let index = &hosts.a.dead_letters;
+    let entries = index.add(letters).await.unwrap();
+
+    let owner = Owner { tenant: "acme".into(), destinations: vec![DESTINATION.into()] };
+    let filter = Filter { owner: Some(owner), ..Filter::default() };
+    assert_eq!(names(&index.list(query(filter.clone()), None, 10).await.unwrap()), "ab");
+    assert_eq!(index.groups(query(filter.clone())).await.unwrap().len(), 2);
+    assert_eq!(entries.iter().filter(|entry| filter.matches(entry)).count(), 2);
+
+    let missing = Filter { missing: true, ..filter };
+    assert_eq!(index.list(query(missing), None, 10).await.unwrap(), []);
 }
 
 async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {

@@ -28,4 +28,5 @@ mod jobs;
 mod leases;
 mod pauses;
 mod shared;
+mod tokens;
 mod transfer;

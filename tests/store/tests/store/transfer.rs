@@ -3,10 +3,12 @@
 use futures_util::future::join_all;
 use pumphouse_contract::dead_letters::{EntryState, StoredLetter};
 use pumphouse_contract::store::{Change, Store};
+use pumphouse_contract::tokens::Role;
 
 use crate::common::{HOUR, Hosts, commit, is_handled, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
+use crate::tokens::token;
 
 #[tokio::test]
 async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
@@ -17,6 +19,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     commit(&single, &suspect("m"), Change::UnfinishedCalls(2)).await;
     single.pauses.set("orders", true).await.unwrap();
     single.pauses.set("resumed-since", true).await.unwrap();
+    single.tokens.add(&token("acme/ci", Role::Deploy)).await.unwrap();
     drop(single);
 
     let hosts = Hosts::on_postgres().await;
@@ -29,6 +32,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     assert!(!handled.contains(&false));
     assert_eq!(b.state.unfinished_calls(&suspect("m")).await, Ok(2));
     assert_eq!(paused(b).await, ["orders"]);
+    assert_eq!(b.tokens.list().await.unwrap(), [token("acme/ci", Role::Deploy)]);
 
     b.pauses.set("orders", false).await.unwrap();
     pumphouse_state::move_to(directory.path(), a).await.unwrap();

@@ -1,0 +1,136 @@
+//! Encrypts the connections of the admin listener.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use rustls::ServerConfig;
+use rustls::crypto::ring::default_provider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
+
+/// How often the files are read again.
+const READ_INTERVAL: Duration = Duration::from_secs(2);
+/// The first byte that a TLS client sends.
+const HANDSHAKE: u8 = 0x16;
+const USE_HTTPS: &[u8] = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n\
+    this host needs https://; if the request had a token, revoke it, because it wasn't encrypted\n";
+
+pub(crate) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
+/// Why a certificate can't be used. The text names the file, and never has a part of the key.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct TlsError(String);
+
+/// The certificate of a listener. It follows its files, so renewing it needs no restart.
+#[derive(Clone)]
+pub struct Tls(TlsAcceptor);
+
+impl Tls {
+    /// Reads a certificate chain and its private key from PEM files. Needs a Tokio runtime.
+    ///
+    /// # Errors
+    /// A file can't be read, or the key doesn't belong to the certificate.
+    pub fn open(cert_file: &Path, key_file: &Path) -> Result<Self, TlsError> {
+        let current = Arc::new(Current(RwLock::new(read(cert_file, key_file)?)));
+        tokio::spawn(poll_files(Arc::downgrade(&current), cert_file.into(), key_file.into()));
+
+        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_safe_default_protocol_versions()
+            .map_err(|error| TlsError(error.to_string()))?
+            .with_no_client_auth()
+            .with_cert_resolver(current);
+        Ok(Self(Arc::new(config).into()))
+    }
+
+    /// Clients on the same machine may use plain HTTP. They connect by an address that the
+    /// certificate rarely has, and their data never crosses a network.
+    pub(crate) async fn accept(&self, mut stream: TcpStream) -> io::Result<Stream> {
+        let mut first = [0];
+        stream.peek(&mut first).await?;
+        if first == [HANDSHAKE] {
+            return Ok(Either::Right(Box::new(self.0.accept(stream).await?)));
+        }
+
+        let (peer, own) = (stream.peer_addr()?.ip(), stream.local_addr()?.ip());
+        if peer == own {
+            return Ok(Either::Left(stream));
+        }
+
+        stream.write_all(USE_HTTPS).await?;
+        stream.shutdown().await?;
+        // Closing with unread data would discard the answer.
+        tokio::io::copy(&mut stream.take(1 << 20), &mut tokio::io::sink()).await?;
+        Err(io::Error::other("plain HTTP from another machine"))
+    }
+}
+
+pub(crate) fn socket(stream: &Stream) -> &TcpStream {
+    match stream {
+        Either::Left(plain) => plain,
+        Either::Right(encrypted) => encrypted.get_ref().0,
+    }
+}
+
+#[derive(Debug)]
+struct Current(RwLock<Arc<CertifiedKey>>);
+
+impl ResolvesServerCert for Current {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.0.read().clone())
+    }
+}
+
+fn read(cert_file: &Path, key_file: &Path) -> Result<Arc<CertifiedKey>, TlsError> {
+    let (cert_name, key_name) = (cert_file.display(), key_file.display());
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(&read_file(cert_file)?).flatten().collect();
+    if chain.is_empty() {
+        return Err(TlsError(format!("{cert_name} has no certificate in PEM format")));
+    }
+
+    let key = PrivateKeyDer::from_pem_slice(&read_file(key_file)?).map_err(|_| {
+        TlsError(format!("{key_name} has no unencrypted private key in PEM format"))
+    })?;
+    CertifiedKey::from_der(chain, key, &default_provider()).map(Arc::new).map_err(|error| {
+        TlsError(format!("{key_name} isn't a usable key for the certificate {cert_name}: {error}"))
+    })
+}
+
+fn read_file(path: &Path) -> Result<Vec<u8>, TlsError> {
+    std::fs::read(path).map_err(|error| TlsError(format!("can't read {}: {error}", path.display())))
+}
+
+/// Keeps the certificate while the files are unusable, for example if only one is replaced yet.
+async fn poll_files(current: Weak<Current>, cert_file: PathBuf, key_file: PathBuf) {
+    let mut has_warned = false;
+    loop {
+        sleep(READ_INTERVAL).await;
+        let (cert_file, key_file) = (cert_file.clone(), key_file.clone());
+        let result = spawn_blocking(move || read(&cert_file, &key_file)).await;
+        let (Ok(result), Some(current)) = (result, current.upgrade()) else { return };
+
+        match &result {
+            Ok(new) if new.cert != current.0.read().cert => {
+                *current.0.write() = new.clone();
+                tracing::info!("admin certificate replaced");
+            }
+            Err(error) if !has_warned => {
+                tracing::warn!(%error, "admin certificate not replaced; the earlier one stays");
+            }
+            Ok(_) | Err(_) => {}
+        }
+        has_warned = result.is_err();
+    }
+}

@@ -1,0 +1,282 @@
+//! What a tenant's token can do, and what it can't.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use pumphouse_e2e::script::{done, reject, reject_until_redriven};
+use pumphouse_e2e::{Output, Response, TIMEOUT, TestEnv, get, get_with_token, post, request, run};
+use serde_json::{Value, json};
+
+pumphouse_e2e::tests! {
+    another_tenant_learns_and_changes_nothing_with_any_operation,
+    a_tenant_redrives_its_own_dead_letters_but_not_those_in_a_shared_destination,
+    a_role_includes_only_the_roles_before_it,
+    revoking_a_token_ends_its_open_requests,
+    a_tenant_with_too_many_open_requests_does_not_affect_others,
+}
+
+/// Every name of the tenant `victim` contains that word. Both tenants use the queue `shared`.
+const TENANTS: &str = r#"
+[tenants.victim.handlers.victim-handler]
+component = "{guests}/conformance.wasm"
+
+[tenants.other.handlers.work]
+component = "{guests}/conformance.wasm"
+
+[subscriptions.victim-subscription]
+source.embedded.queue = "victim-source"
+handler = "victim/victim-handler"
+dead_letter.embedded.queue = "victim-dead"
+invalid_message.embedded.queue = "shared"
+
+[subscriptions.work]
+source.embedded.queue = "work"
+handler = "other/work"
+dead_letter.embedded.queue = "dead"
+invalid_message.embedded.queue = "shared"
+"#;
+
+pub(crate) fn create_token(env: &TestEnv, name: &str, role: &str) -> String {
+    let created = run(&mut env.pumphouse(&["tokens", "create", name, "--role", role]), "").ok();
+    created.stdout.trim().to_owned()
+}
+
+/// Runs a command as a tenant does: with an address and a token, but no configuration file.
+fn as_tenant(env: &TestEnv, token: &str, arguments: &[&str]) -> Output {
+    let mut command = env.pumphouse(arguments);
+    command.current_dir("/").env("PUMPHOUSE_URL", env.admin()).env("PUMPHOUSE_TOKEN", token);
+    run(&mut command, "")
+}
+
+fn dead_letters(env: &TestEnv) -> Vec<Value> {
+    let page = get(&(env.admin() + "/v1/dead-letters")).unwrap().json();
+    page["entries"].as_array().unwrap().clone()
+}
+
+fn unacceptable() -> Value {
+    json!({ "do": "reject", "reason": "unacceptable", "text": "on purpose" })
+}
+
+/// The names that a request can contain.
+struct Names {
+    /// The tenant, and the beginning of all its names.
+    tenant: &'static str,
+    dead_letter: String,
+    job: String,
+}
+
+impl Names {
+    fn path(&self, template: &str) -> String {
+        let Self { tenant, dead_letter, job } = self;
+        let id = if template.contains("jobs") { job } else { dead_letter };
+        let name = match template.split('/').nth(2) {
+            Some("tenants") => (*tenant).to_owned(),
+            Some("subscriptions") => format!("{tenant}-subscription"),
+            _ => format!("{tenant}_name"),
+        };
+
+        let path = template
+            .replace("{tenant}", tenant)
+            .replace("{handler}", &format!("{tenant}-handler"))
+            .replace("{queue}", &format!("{tenant}-dead"))
+            .replace("{name}", &name)
+            .replace("{id}", id);
+        assert!(!path.contains('{'), "the test has no value for a parameter of {template}");
+        path
+    }
+
+    /// The queries and bodies to try. An operation with a body must be listed here.
+    fn inputs(&self, operation: &Value) -> Vec<(String, Value)> {
+        let Self { tenant, dead_letter, .. } = self;
+        let (subscription, handler) =
+            (format!("{tenant}-subscription"), format!("{tenant}/{tenant}-handler"));
+        let bodies = |all: &[Value]| all.iter().map(|body| (String::new(), body.clone())).collect();
+        let queries = |all: &[&str]| all.iter().map(|it| (format!("?{it}"), Value::Null)).collect();
+        let filters = [
+            json!({ "filter": { "ids": [dead_letter] } }),
+            json!({ "filter": { "subscription": subscription } }),
+            json!({ "filter": { "handler": handler } }),
+        ];
+
+        match operation["operationId"].as_str().unwrap() {
+            "scan" => bodies(&[&filters[..], &[json!({})]].concat()),
+            "discard" => bodies(&[&filters[..], &[json!({ "all": true })]].concat()),
+            "redrive" => {
+                let all = [json!({ "all": true }), json!({ "all": true, "to": subscription })];
+                bodies(&[&filters[..], &all].concat())
+            }
+            "list_dead_letters" | "summarize_dead_letters" => queries(&[
+                "",
+                "missing=true",
+                &format!("ids={dead_letter}"),
+                &format!("handler={handler}"),
+            ]),
+            "list_handlers" => queries(&["", &format!("tenant={tenant}")]),
+            "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
+            "status" => queries(&["", "waiting=true"]),
+            "publish" => bodies(&[json!({ "body": "" })]),
+            "create_token" => bodies(&[json!({ "role": "operate" })]),
+            name if operation.get("requestBody").is_some() => panic!("no body for {name}"),
+            _ => queries(&[""]),
+        }
+    }
+
+    /// The answer without the names that the request had, and without its own job's id.
+    fn anonymize(&self, response: &Response) -> String {
+        let Self { tenant, dead_letter, job } = self;
+        let mut text = response.text.replace(dead_letter, "ID").replace(job, "JOB");
+        if let Some(own_job) = response.json()["id"].as_str() {
+            text = text.replace(own_job, "OWN JOB");
+        }
+        format!("{} {}", response.status, text.replace(tenant, "TENANT"))
+    }
+}
+
+/// Sends a request, and waits for the end of a job that it starts.
+fn call(env: &TestEnv, token: &str, method: &str, path: &str, body: &Value) -> Response {
+    let mut response = request(method, &(env.admin() + path), token, body);
+    while response.status == 202 {
+        let job = format!("{}/v1/jobs/{}", env.admin(), response.json()["id"].as_str().unwrap());
+        response = get_with_token(&job, token).unwrap();
+    }
+    response
+}
+
+/// Everything that the operator sees of the tenant `victim`.
+fn state_of_victim(env: &TestEnv) -> Vec<Value> {
+    let paths = ["/status", "/v1/tokens", "/v1/dead-letters"];
+    let mut state = Vec::from(paths.map(|path| get(&(env.admin() + path)).unwrap().json()));
+    state.extend(["victim-source", "victim-dead", "shared"].map(|it| env.peek(it).len().into()));
+    state
+}
+
+/// Each answer about the victim's names must be the same as that about names that nobody has.
+fn another_tenant_learns_and_changes_nothing_with_any_operation() {
+    let env = TestEnv::new(TENANTS);
+    let host = env.start();
+    let own_token = create_token(&env, "victim/victim_name", "operate");
+    let token = create_token(&env, "other/attacker", "operate");
+    env.publish_all("victim-subscription", &[], &[reject(), unacceptable()]);
+    host.wait_until(TIMEOUT, "two dead letters", || dead_letters(&env).len() == 2);
+    host.wait_until_settled(TIMEOUT);
+
+    let entries = dead_letters(&env);
+    let entry = entries.iter().find(|entry| entry["reason"] == "delivery-error").unwrap();
+    let job = call(&env, &own_token, "POST", "/v1/dead-letters/scan", &json!({})).json();
+    let id_of = |object: &Value| object["id"].as_str().unwrap().to_owned();
+    let victim = Names { tenant: "victim", dead_letter: id_of(entry), job: id_of(&job) };
+    let nobody =
+        Names { tenant: "nobody", dead_letter: "f".repeat(16), job: "nobody.ffff".to_owned() };
+    let before = state_of_victim(&env);
+
+    let api = get(&(env.admin() + "/openapi.json")).unwrap().json();
+    for (template, operations) in api["paths"].as_object().unwrap() {
+        for (method, operation) in operations.as_object().unwrap() {
+            let method = method.to_uppercase();
+            let answers = |names: &Names, token: &str| -> Vec<Response> {
+                let send = |(query, body): (String, Value)| {
+                    call(&env, token, &method, &(names.path(template) + &query), &body)
+                };
+                names.inputs(operation).into_iter().map(send).collect()
+            };
+
+            for (real, made_up) in answers(&victim, &token).iter().zip(answers(&nobody, &token)) {
+                assert!(!made_up.text.contains("victim"), "{method} {template}: {made_up:?}");
+                assert!(!made_up.text.contains("shared"), "{method} {template}: {made_up:?}");
+                assert_eq!(victim.anonymize(real), nobody.anonymize(&made_up), "{template}");
+            }
+
+            // Shows that the names are right, and that a tenant can read what it owns.
+            if method == "GET" {
+                let statuses =
+                    Vec::from_iter(answers(&victim, &own_token).iter().map(|it| it.status));
+                let expected = if is_for_operator(template) { 403 } else { 200 };
+                assert!(statuses.iter().all(|it| *it == expected), "{template}: {statuses:?}");
+            }
+        }
+    }
+
+    assert_eq!(state_of_victim(&env), before);
+}
+
+fn is_for_operator(path: &str) -> bool {
+    ["/metrics", "/v1/queues", "/v1/tokens"].iter().any(|prefix| path.starts_with(prefix))
+}
+
+fn a_tenant_redrives_its_own_dead_letters_but_not_those_in_a_shared_destination() {
+    let env = TestEnv::new(TENANTS);
+    let host = env.start();
+    let token = create_token(&env, "other/on-call", "operate");
+    env.publish_all("work", &[], &[reject_until_redriven(&done()), unacceptable()]);
+    env.publish("victim-subscription", &reject_until_redriven(&done()));
+    host.wait_until(TIMEOUT, "three dead letters", || dead_letters(&env).len() == 3);
+
+    let summary = get_with_token(&(env.admin() + "/v1/dead-letters/summary"), &token).unwrap();
+    assert_eq!(summary.json()["total"], 1);
+    let _ = as_tenant(&env, &token, &["dead-letters", "redrive", "--all"]).ok();
+
+    let waiting = ["dead", "shared", "victim-dead"].map(|queue| env.peek(queue).len());
+    assert_eq!(waiting, [0, 1, 1]);
+    assert!(host.log.text().contains("with token other/on-call"));
+}
+
+fn a_role_includes_only_the_roles_before_it() {
+    let env = TestEnv::new(TENANTS);
+    let host = env.start();
+
+    for (role, may_pause) in [("read", false), ("deploy", false), ("operate", true)] {
+        let token = create_token(&env, &format!("other/{role}"), role);
+        assert!(as_tenant(&env, &token, &["status"]).ok().stdout.contains("other/work"));
+
+        let pause = as_tenant(&env, &token, &["pause", "work"]);
+        assert_eq!(pause.code == 0, may_pause, "{pause:#?}");
+        assert_eq!(pause.stderr.contains("needs the role operate"), !may_pause, "{pause:#?}");
+        assert!(!host.log.text().contains(&token));
+    }
+
+    let again = post(&(env.admin() + "/v1/tokens/other/read"), &json!({ "role": "operate" }));
+    assert_eq!(again.status, 409);
+}
+
+/// A request whose body never arrives.
+fn open_request(env: &TestEnv, token: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(("127.0.0.1", env.port())).unwrap();
+    let head = format!(
+        "POST /v1/dead-letters/scan HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\
+         content-type: application/json\r\ncontent-length: 2\r\nexpect: 100-continue\r\n\r\n"
+    );
+    stream.write_all(head.as_bytes()).unwrap();
+
+    // The host asks for the body after it has accepted the token.
+    let mut answer = [0; 25];
+    stream.read_exact(&mut answer).unwrap();
+    assert_eq!(&answer, b"HTTP/1.1 100 Continue\r\n\r\n");
+    stream
+}
+
+fn revoking_a_token_ends_its_open_requests() {
+    let env = TestEnv::new(TENANTS);
+    let _host = env.start();
+    let token = create_token(&env, "other/laptop", "operate");
+    let mut stream = open_request(&env, &token);
+
+    let url = env.admin() + "/v1/tokens/other/laptop";
+    assert_eq!(request("DELETE", &url, &env.token(), &Value::Null).status, 204);
+
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
+    assert!(as_tenant(&env, &token, &["status"]).stderr.contains("revoked"));
+    assert!(!run(&mut env.pumphouse(&["tokens", "list"]), "").ok().stdout.contains("laptop"));
+}
+
+fn a_tenant_with_too_many_open_requests_does_not_affect_others() {
+    let env = TestEnv::new(TENANTS);
+    let _host = env.start();
+    let tokens = ["other/flood", "victim/ci"].map(|name| create_token(&env, name, "operate"));
+
+    let _open = Vec::from_iter((0..16).map(|_| open_request(&env, &tokens[0])));
+
+    let status = |token: String| get_with_token(&(env.admin() + "/status"), &token).unwrap().status;
+    assert_eq!(tokens.map(status), [429, 200]);
+}
