@@ -20,6 +20,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
 use crate::hosts::Hosts;
+use crate::versions::Deployments;
 
 const PROBLEM_JSON: &str = "application/problem+json";
 const DEFAULT_PAGE_SIZE: usize = 100;
@@ -56,6 +57,8 @@ pub struct AdminPorts {
     pub dead_letters: Arc<dyn DeadLetters>,
     /// The handlers.
     pub handlers: Arc<dyn Handlers>,
+    /// The versions of handlers that take uploads.
+    pub deployments: Arc<dyn Deployments>,
     /// The tenants and their usage.
     pub tenants: Arc<dyn Tenants>,
     /// The current limits and grants of tenants and handlers.

@@ -41,6 +41,7 @@ mod tenants;
 mod token_cache;
 mod tokens;
 mod totals;
+mod versions;
 
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
@@ -48,5 +49,9 @@ pub use deliveries::outcome_json;
 pub use hosts::Hosts;
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
-pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
+pub use server::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
+pub use versions::{
+    Author, DeploymentError, DeploymentResult, Deployments, HostRollout, RollbackRequest, Rollout,
+    RolloutState, Upload, UploadError,
+};

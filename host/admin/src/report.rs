@@ -62,6 +62,9 @@ pub(crate) struct HandlerReport {
     pub(crate) problem: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) last_error: Option<LastError>,
+    /// The number of the last change in the handler's history that the host couldn't follow.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) failed_change: Option<u64>,
 }
 
 impl HostReport {
@@ -80,7 +83,8 @@ impl HostReport {
 
         let handlers = handlers.list().into_iter().map(|status| {
             let (digest, last_error) = (short(&status.digest), last_errors.remove(&status.name));
-            (status.name, HandlerReport { digest, problem: status.problem, last_error })
+            let problem = status.problem;
+            (status.name, HandlerReport { digest, problem, last_error, failed_change: None })
         });
         let reports = statuses.into_iter().map(|status| {
             let embedded_depth = embedded_depths.get(&status.name).copied();
@@ -95,6 +99,15 @@ impl HostReport {
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
         }
+    }
+
+    /// Adds the number of the last change that this host couldn't follow, by handler.
+    #[must_use]
+    pub fn with_failed_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.failed_change = numbers.get(name).copied();
+        }
+        self
     }
 
     /// Removes what concerns other tenants, or only the operator.

@@ -15,7 +15,7 @@ use utoipa_axum::routes;
 use crate::access::Access;
 use crate::api::{AdminPorts, ApiError};
 use crate::openapi::{self, Description};
-use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants, tokens};
+use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants, tokens, versions};
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
 
@@ -30,6 +30,9 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(tenants::get_tenant))
         .routes(routes!(tenants::list_handlers))
         .routes(routes!(tenants::get_handler))
+        .routes(routes!(versions::get_history, versions::deploy))
+        .routes(routes!(versions::roll_back))
+        .routes(routes!(versions::get_rollout))
         .routes(routes!(deliveries::read_deliveries))
         .routes(routes!(queues::publish, queues::peek))
         .routes(routes!(dead_letters::summarize_dead_letters))

@@ -33,6 +33,9 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum duration of a connection. Each carries one request.
 pub const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How much longer the connection of a deployment or a rollback may last.
+pub const DEPLOYMENT_TIMEOUT: Duration = Duration::from_hours(1);
+
 /// How long open connections may last after the shutdown begins.
 pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -45,10 +48,10 @@ const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// Serves requests on `listener` until `shutdown` completes. Then finishes open requests, for at
 /// most [`SHUTDOWN_TIMEOUT`].
 ///
-/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`]. The client must send
-/// the request's headers within [`HEADER_TIMEOUT`]. The size of the body is limited. If too many
-/// connections are at the same stage of a request, the oldest of them is closed. Dropping the
-/// future closes all connections.
+/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`], unless it deploys.
+/// The client must send the request's headers within [`HEADER_TIMEOUT`]. The size of the body is
+/// limited. If too many connections are at the same stage of a request, the oldest of them is
+/// closed. Dropping the future closes all connections.
 ///
 /// # Errors
 /// Fails if the listener's address can't be read.
@@ -140,11 +143,18 @@ async fn serve_connection(
             connection.await
         }
         () = tracker.evicted() => return abort(connection.into_parts().io.into_inner()),
-        () = sleep(CONNECTION_TIMEOUT) => return abort(connection.into_parts().io.into_inner()),
+        () = time_out(&tracker) => return abort(connection.into_parts().io.into_inner()),
     };
 
     if let Err(error) = result {
         tracing::debug!(%error, "admin connection failed");
+    }
+}
+
+async fn time_out(tracker: &StageTracker) {
+    sleep(CONNECTION_TIMEOUT).await;
+    if tracker.is_deployment() {
+        sleep(DEPLOYMENT_TIMEOUT).await;
     }
 }
 
@@ -155,11 +165,12 @@ fn abort(stream: TcpStream) {
 }
 
 async fn handle(
-    request: Request<Incoming>,
+    mut request: Request<Incoming>,
     router: Router,
     tracker: Arc<StageTracker>,
 ) -> Result<Response, Infallible> {
     tracker.enter(Stage::Handling);
+    request.extensions_mut().insert(tracker.clone());
     let response = TowerToHyperService::new(router).call(request).await;
     tracker.enter(Stage::Response);
     response

@@ -3,6 +3,7 @@
 //! Slow clients therefore only evict each other, and fast ones are served.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -13,6 +14,8 @@ pub(crate) enum Stage {
     Request,
     /// The host prepares the response. The client may still send a body.
     Handling,
+    /// Like `Handling`, but it takes minutes, so other requests must not evict it.
+    Deployment,
     /// The client reads the response.
     Response,
 }
@@ -25,6 +28,8 @@ impl Stage {
             Self::Request => 256,
             // Each may use 4 MiB for a message.
             Self::Handling => 128,
+            // Each may use 2 MiB for buffers. One tenant can have only a few.
+            Self::Deployment => 64,
             // Each may use many MiB for a response.
             Self::Response => 32,
         }
@@ -35,18 +40,17 @@ impl Stage {
 #[derive(Debug, Default)]
 pub(crate) struct Stages(Mutex<Vec<(Stage, Arc<Notify>)>>);
 
-impl Stages {}
-
 /// Tracks the stage of one connection until it is dropped.
 #[derive(Debug)]
 pub(crate) struct StageTracker {
     stages: Arc<Stages>,
     evicted: Arc<Notify>,
+    is_deployment: AtomicBool,
 }
 
 impl StageTracker {
     pub(crate) fn new(stages: Arc<Stages>) -> Self {
-        let tracker = Self { stages, evicted: Arc::default() };
+        let tracker = Self { stages, evicted: Arc::default(), is_deployment: false.into() };
         tracker.enter(Stage::Request);
         tracker
     }
@@ -63,6 +67,16 @@ impl StageTracker {
         {
             all.remove(oldest).1.notify_one();
         }
+    }
+
+    /// Gives the connection time for an upload and a compilation. Check the caller's role first.
+    pub(crate) fn begin_deployment(&self) {
+        self.is_deployment.store(true, Ordering::Relaxed);
+        self.enter(Stage::Deployment);
+    }
+
+    pub(crate) fn is_deployment(&self) -> bool {
+        self.is_deployment.load(Ordering::Relaxed)
     }
 
     /// Completes when this connection must close to make room for a newer one.

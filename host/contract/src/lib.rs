@@ -58,6 +58,7 @@ pub mod time;
 pub mod tokens;
 pub mod trace;
 pub mod usage;
+pub mod versions;
 
 pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
 use crate::tokens::Tokens;
+use crate::versions::Versions;
 
 /// A host counts as dead if its last heartbeat is older than this.
 pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,6 +26,8 @@ pub struct Store {
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
+    /// The versions of handlers that take uploads.
+    pub versions: Arc<dyn Versions>,
     /// The other hosts. `None` if the store can't be shared.
     pub cluster: Option<Arc<dyn Cluster>>,
 }

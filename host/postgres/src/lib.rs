@@ -28,6 +28,7 @@ mod schema;
 mod state;
 mod tokens;
 mod url;
+mod versions;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,6 +43,7 @@ use crate::jobs::PostgresJobs;
 use crate::state::PostgresState;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
+use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
 /// For the purge. Leases and marks have two more, with prepared statements.
@@ -98,6 +100,7 @@ pub async fn open(
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
+        versions: Arc::new(PostgresVersions::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),

@@ -9,6 +9,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/2_dead_letters.sql"),
     include_str!("../migrations/3_jobs.sql"),
     include_str!("../migrations/4_tokens.sql"),
+    include_str!("../migrations/5_versions.sql"),
 ];
 
 /// The schema version that this program writes, and the newest that it can read.

@@ -16,6 +16,7 @@ use pumphouse_telemetry::Metrics;
 use crate::cluster::Membership;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
+use crate::versions::Followers;
 
 /// Changes a subscription before its pump starts.
 pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send + Sync>;
@@ -27,6 +28,7 @@ pub(crate) struct Services {
     pub(crate) sandbox: Sandbox,
     pub(crate) store: Store,
     pub(crate) membership: Arc<Membership>,
+    pub(crate) followers: Arc<Followers>,
     /// The name under which the status lists this host.
     pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,

@@ -17,6 +17,7 @@ use crate::readiness;
 use crate::registry::Registry;
 use crate::report;
 use crate::token::AdminToken;
+use crate::versions::Deployer;
 
 /// The admin API's port and token, before it answers requests.
 pub(crate) struct AdminListener {
@@ -53,6 +54,7 @@ impl AdminListener {
             subscriptions: registry.clone(),
             deliveries: services.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),
+            deployments: Arc::new(Deployer::new(services.clone(), registry.clone())),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
             hosts: report::hosts(&services, &registry),

@@ -24,6 +24,7 @@ use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
+use crate::versions::Followers;
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
 #[must_use = "call `start` to run the host"]
@@ -134,6 +135,7 @@ impl Builder {
             Some(_) => Membership::load(&config.host.state),
             None => Membership::default(),
         });
+        let followers = Arc::new(Followers::new(store.versions.clone(), &config.host.state));
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
@@ -144,6 +146,7 @@ impl Builder {
             sandbox,
             store,
             membership,
+            followers,
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
             indexed_depths: Arc::new(indexed_depths),

@@ -20,7 +20,7 @@ use crate::admin::AdminListener;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
-use crate::{cluster, reload, rotation, usage};
+use crate::{cluster, reload, rotation, usage, versions};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -63,6 +63,8 @@ impl Host {
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(rotation::poll_files(registry.clone()));
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
+        let followers = services.followers.clone();
+        tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
         tasks.close();
 
         tracing::info!(

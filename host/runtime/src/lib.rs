@@ -22,7 +22,8 @@
 //! [`Builder::compile_worker`] if it doesn't trust the components.
 //!
 //! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
-//! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.
+//! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step, and
+//! `versions` runs what tenants upload.
 
 mod active;
 mod admin;
@@ -49,6 +50,7 @@ mod subscription;
 pub mod token;
 mod usage;
 mod validation;
+mod versions;
 mod watch;
 
 pub use builder::Builder;

@@ -20,6 +20,7 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
         &services.sandbox,
         &depths::of_embedded_sources(&registry.active()),
     )
+    .with_failed_changes(&services.followers.failed_changes())
 }
 
 /// The machine's name. The admin port distinguishes hosts on one machine.

@@ -154,7 +154,7 @@ impl State for SqliteState {
 }
 
 /// The time at which this duration ends, if it starts now.
-fn after(duration: Duration) -> Timestamp {
+pub(crate) fn after(duration: Duration) -> Timestamp {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     Timestamp(now.saturating_add(duration).as_millis().try_into().unwrap_or(u64::MAX))
 }

@@ -10,6 +10,7 @@ use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, LeaseResult, Pauses, State, StateError, Store,
 };
 use pumphouse_contract::tokens::Tokens;
+use pumphouse_contract::versions::Versions;
 use rusqlite::{Connection, Row, params};
 use tokio::task::spawn_blocking;
 
@@ -111,6 +112,23 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StateError
     let own = TenantDatabase::new(directory);
     for token in Tokens::list(&own).await? {
         shared.tokens.add(&token).await?;
+    }
+    copy_versions(&own, &*shared.versions).await
+}
+
+async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), StateError> {
+    let (handlers, known) = (own.list().await?.value, shared.list().await?.value);
+
+    for handler in handlers.keys().filter(|handler| !known.contains_key(*handler)) {
+        let history = own.history(handler).await?.value;
+        for digest in history.digests() {
+            let mut index = 0;
+            while let Some(chunk) = own.chunk(handler, digest, index).await? {
+                shared.put_chunk(handler, digest, index, chunk).await?;
+                index += 1;
+            }
+        }
+        shared.replace(handler, 0, &history).await?;
     }
     Ok(())
 }

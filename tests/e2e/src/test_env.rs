@@ -155,6 +155,13 @@ impl TestEnv {
         run(&mut command, "")
     }
 
+    /// Runs a command about one handler, such as `deploy`, to its end.
+    #[must_use]
+    pub fn for_handler(&self, handler: &str, arguments: &[&str]) -> Output {
+        // A host compiles at low priority, which is slow on a busy machine.
+        run_within(3 * TIMEOUT, self.pumphouse(arguments).args(["--handler", handler]), "")
+    }
+
     /// Runs `pumphouse dead-letters …` to its end.
     #[must_use]
     pub fn dead_letters(&self, arguments: &[&str]) -> Output {

@@ -12,7 +12,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_admin::{AdminPorts, Hosts, Metrics, Readiness, serve};
+use pumphouse_admin::{
+    AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Readiness,
+    Upload, serve,
+};
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
@@ -24,6 +27,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::tokens::{Token, Tokens};
+use pumphouse_contract::versions::{History, HistoryEntry};
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -197,6 +201,35 @@ impl Tokens for FakeHost {
     }
 }
 
+/// The end-to-end tests deploy real components.
+impl Deployments for FakeHost {
+    fn history<'a>(&'a self, _: &'a str) -> DeploymentResult<'a, History> {
+        Box::pin(pending())
+    }
+
+    fn deploy<'a>(
+        &'a self,
+        _: &'a str,
+        _: Upload,
+        _: Author,
+    ) -> DeploymentResult<'a, HistoryEntry> {
+        Box::pin(pending())
+    }
+
+    fn roll_back<'a>(
+        &'a self,
+        _: &'a str,
+        _: Option<&'a str>,
+        _: Author,
+    ) -> DeploymentResult<'a, HistoryEntry> {
+        Box::pin(pending())
+    }
+
+    fn own_report(&self) -> HostReport {
+        HostReport::default()
+    }
+}
+
 struct Admin {
     host: Arc<FakeHost>,
     address: SocketAddr,
@@ -236,6 +269,7 @@ impl Admin {
             }),
             token: watch::channel(TOKEN.to_owned()).1,
             tokens: host.clone(),
+            deployments: host.clone(),
             dead_letters: host.clone(),
             version: "1.2.3",
         };

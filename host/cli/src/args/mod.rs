@@ -2,6 +2,7 @@
 
 pub(crate) mod dead_letters;
 pub(crate) mod tokens;
+pub(crate) mod versions;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -48,6 +49,12 @@ pub(crate) enum Command {
     New(New),
     /// Build a handler project, with its dependencies, into one .wasm file
     Build(Build),
+    /// Upload a new version of a handler, and wait until every host runs it
+    Deploy(versions::Deploy),
+    /// Show the deployments and rollbacks of a handler
+    History(versions::History),
+    /// Return a handler to an earlier version
+    Rollback(versions::Rollback),
     /// Turn a WebAssembly module from another toolchain into a handler component
     Wrap(Wrap),
     /// Print the version

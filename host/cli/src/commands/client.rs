@@ -1,13 +1,16 @@
 //! Calls the admin interface of a running host.
 
+use std::io::Read;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use pumphouse_admin::DEPLOYMENT_TIMEOUT;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use ureq::http::request::Builder;
 use ureq::http::{Method, Request, Response, StatusCode};
-use ureq::{Agent, AsSendBody, Body};
+use ureq::{Agent, AsSendBody, Body, SendBody};
 
 use crate::args::HostOptions;
 use crate::commands::target::{TOKEN_VARIABLE, Target};
@@ -17,6 +20,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
 const UNREADABLE: &str = "can't read the host's response";
+const NO_RESULT: &str =
+    "the host didn't answer; `pumphouse history` shows whether the version became active";
 
 pub(crate) struct Client {
     agent: Agent,
@@ -54,16 +59,43 @@ impl Client {
         parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
     }
 
+    /// Sends a deployment or a rollback, which can take minutes.
+    pub(crate) fn post_slowly<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        content_type: &str,
+        size: usize,
+        body: &mut dyn Read,
+    ) -> Result<T> {
+        let request = self
+            .begin(Method::POST, path, content_type)
+            .header("content-length", size)
+            // If the host refuses the request, its answer arrives before the body is sent.
+            .header("expect", "100-continue")
+            .body(SendBody::from_reader(body))?;
+        let request = self.agent.configure_request(request);
+        let request =
+            request.timeout_global(Some(DEPLOYMENT_TIMEOUT)).timeout_await_100(Some(TIMEOUT));
+
+        let response = self.agent.run(request.build());
+        parse(&read(response.context(NO_RESULT)?)?)
+    }
+
     /// Sends a request that has no body and gets none.
     pub(crate) fn send(&self, method: Method, path: &str) -> Result<()> {
         read(self.request(method, path, "")?).map(drop)
     }
 
     fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {
+        let request = self.begin(method, path, "application/json").body(body)?;
+        self.agent.run(request).with_context(|| self.unreachable())
+    }
+
+    fn begin(&self, method: Method, path: &str, content_type: &str) -> Builder {
         let mut request = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.base))
-            .header("content-type", "application/json");
+            .header("content-type", content_type);
         if let Some(token) = &self.token {
             request = request.header("authorization", format!("Bearer {token}"));
         }
@@ -72,7 +104,7 @@ impl Client {
         if let Ok(user) = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")) {
             request = request.header("from", encode(&user));
         }
-        self.agent.run(request.body(body)?).with_context(|| self.unreachable())
+        request
     }
 
     fn unreachable(&self) -> String {

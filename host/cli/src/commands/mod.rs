@@ -4,7 +4,6 @@ mod build;
 mod check;
 mod client;
 mod dead_letters;
-#[allow(dead_code, reason = "the commands that use it follow")]
 mod handler_name;
 mod hosts;
 mod invoke;
@@ -21,6 +20,7 @@ mod tail;
 mod target;
 mod tenants;
 mod tokens;
+mod versions;
 mod wrap;
 
 pub(crate) use build::build;
@@ -36,6 +36,7 @@ pub(crate) use status::status;
 pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
 pub(crate) use tokens::tokens;
+pub(crate) use versions::{deploy, history, rollback};
 pub(crate) use wrap::wrap;
 
 use anyhow::{Context, Result};

@@ -2,6 +2,7 @@
 //! delays deduplication.
 
 mod tokens;
+mod versions;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,7 +27,7 @@ const SETTINGS: &str = "
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: &[&str] = &[include_str!("1_tokens.sql")];
+const MIGRATIONS: &[&str] = &[include_str!("1_tokens.sql"), include_str!("2_versions.sql")];
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

@@ -20,6 +20,7 @@ mod rocketmq;
 mod soak;
 mod sqs;
 mod tls;
+mod versions;
 
 use lifecycle::tests_on;
 
@@ -34,6 +35,7 @@ fn main() -> std::process::ExitCode {
             tests_on!(sqs::Sqs),
             soak::TESTS,
             hosts::TESTS,
+            versions::TESTS,
             rocketmq::TESTS,
             pubsub::TESTS,
             sqs::TESTS,

@@ -28,6 +28,7 @@ mod shutdown;
 mod soak;
 mod status;
 mod tenants;
+mod versions;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -36,6 +37,7 @@ fn main() -> std::process::ExitCode {
         &[
             new_project::TESTS,
             soak::TESTS,
+            versions::TESTS,
             access::TESTS,
             commands::TESTS,
             components::TESTS,

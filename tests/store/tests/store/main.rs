@@ -29,3 +29,4 @@ mod leases;
 mod pauses;
 mod shared;
 mod transfer;
+mod versions;

@@ -7,6 +7,7 @@ use pumphouse_contract::store::{Change, Store};
 use crate::common::{HOUR, Hosts, commit, is_handled, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
+use crate::versions::{ORDERS, deploy, get, history};
 
 #[tokio::test]
 async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
@@ -33,6 +34,29 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     b.pauses.set("orders", false).await.unwrap();
     pumphouse_state::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
+}
+
+#[tokio::test]
+async fn versions_move_unless_the_shared_store_has_some() {
+    let hosts = Hosts::on_postgres().await;
+    let move_host = async |components: [&[u8]; 2]| {
+        let directory = tempfile::tempdir().unwrap();
+        let single = pumphouse_state::open(directory.path()).unwrap();
+        for component in components {
+            deploy(&single, component).await;
+        }
+
+        let before = history(&single).await;
+        drop(single);
+        pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+        before
+    };
+
+    let first = move_host([b"one", b"two"]).await;
+    move_host([b"three", b"four"]).await;
+
+    assert_eq!(history(&hosts.b).await, first);
+    assert_eq!(get(&hosts.b, ORDERS, &first.previous().unwrap()).await, b"one");
 }
 
 #[tokio::test]

@@ -1,0 +1,113 @@
+//! The endpoints that deploy a handler, roll it back, and show its history.
+
+mod port;
+mod rollout;
+mod upload;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::{Path, Query};
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use pumphouse_contract::tokens::Role;
+use pumphouse_contract::versions::{Digest, History, HistoryEntry};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+pub use self::port::{Author, DeploymentError, DeploymentResult, Deployments};
+pub use self::rollout::{HostRollout, Rollout, RolloutState};
+pub use self::upload::{Upload, UploadError};
+use crate::api::{ApiError, ApiResult, Problem, json_response};
+use crate::caller::Caller;
+use crate::hosts::Reports;
+use crate::stages::StageTracker;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DeployQuery {
+    /// The SHA-256 of the body, in hexadecimal digits.
+    #[param(value_type = String, pattern = "^[0-9a-f]{64}$")]
+    digest: Digest,
+}
+
+/// Which version a rollback returns to.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RollbackRequest {
+    /// A number from the history, or the first six or more digits of a digest. The default is the
+    /// version that was active before.
+    pub version: Option<String>,
+}
+
+/// Show a handler's recent deployments and rollbacks
+#[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}/versions",
+    responses((status = OK, description = "The history", body = History), Problem))]
+pub(crate) async fn get_history(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
+    let (ports, handler) = caller.handler(Role::Read, &path)?;
+    Ok(json_response(StatusCode::OK, ports.deployments.history(&handler).await?))
+}
+
+/// Deploy a component
+///
+/// The host compiles, checks and starts it first, which can take minutes. If that fails, or the
+/// client disconnects, nothing changes. The rollout shows when all hosts run it.
+#[utoipa::path(post, path = "/v1/handlers/{tenant}/{handler}/versions", params(DeployQuery),
+    request_body(description = "The component", content(("application/octet-stream"))),
+    responses((status = OK, description = "The version is active", body = HistoryEntry), Problem))]
+pub(crate) async fn deploy(
+    caller: Caller,
+    Path(path): Path<(String, String)>,
+    Extension(connection): Extension<Arc<StageTracker>>,
+    query: Result<Query<DeployQuery>, QueryRejection>,
+    body: Body,
+) -> ApiResult {
+    let (ports, handler) = caller.handler(Role::Deploy, &path)?;
+    let upload = Upload::new(query?.0.digest, body);
+
+    connection.begin_deployment();
+    let entry = ports.deployments.deploy(&handler, upload, Author::of(&caller)).await?;
+    Ok(json_response(StatusCode::OK, entry))
+}
+
+/// Return to an earlier version
+///
+/// The host checks it first, like a new one.
+#[utoipa::path(post, path = "/v1/handlers/{tenant}/{handler}/rollback",
+    request_body = RollbackRequest,
+    responses((status = OK, description = "The version is active", body = HistoryEntry), Problem))]
+pub(crate) async fn roll_back(
+    caller: Caller,
+    Path(path): Path<(String, String)>,
+    Extension(connection): Extension<Arc<StageTracker>>,
+    request: Result<Json<RollbackRequest>, JsonRejection>,
+) -> ApiResult {
+    let (ports, handler) = caller.handler(Role::Deploy, &path)?;
+    let Json(RollbackRequest { version }) = request?;
+
+    connection.begin_deployment();
+    let entry =
+        ports.deployments.roll_back(&handler, version.as_deref(), Author::of(&caller)).await?;
+    Ok(json_response(StatusCode::OK, entry))
+}
+
+/// Show which hosts run a handler's active version
+#[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}/rollout",
+    responses((status = OK, description = "The rollout", body = Rollout), Problem))]
+pub(crate) async fn get_rollout(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
+    let (ports, handler) = caller.handler(Role::Read, &path)?;
+    let desired = ports.deployments.history(&handler).await?.desired;
+
+    let rollout = if let Some(hosts) = &ports.hosts {
+        let reports = Reports::collect(&**hosts, false).await;
+        if let Some(problem) = reports.store_problem {
+            return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, problem));
+        }
+        Rollout::new(&handler, desired, &reports.living())
+    } else {
+        Rollout::new(&handler, desired, &[&ports.deployments.own_report()])
+    };
+    Ok(json_response(StatusCode::OK, rollout))
+}

@@ -1,0 +1,106 @@
+//! What the endpoints about versions need from a running host.
+
+use axum::http::StatusCode;
+use pumphouse_contract::ports::{BoxFuture, StateError};
+use pumphouse_contract::versions::{ChangeError, History, HistoryEntry};
+
+use super::upload::{Upload, UploadError};
+use crate::api::ApiError;
+use crate::caller::Caller;
+use crate::report::HostReport;
+
+/// The result of a request about a handler's versions.
+pub type DeploymentResult<'a, T> = BoxFuture<'a, Result<T, DeploymentError>>;
+
+/// Changes the versions of handlers, which are named `tenant/name`.
+///
+/// Dropping a future before the store has got the change cancels it.
+pub trait Deployments: Send + Sync {
+    /// A handler's recent changes.
+    fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History>;
+
+    /// Receives a component and checks it. Then makes it the active version for all hosts.
+    fn deploy<'a>(
+        &'a self,
+        handler: &'a str,
+        upload: Upload,
+        author: Author,
+    ) -> DeploymentResult<'a, HistoryEntry>;
+
+    /// Does the same with a version from the history. The default is the previous one.
+    fn roll_back<'a>(
+        &'a self,
+        handler: &'a str,
+        version: Option<&'a str>,
+        author: Author,
+    ) -> DeploymentResult<'a, HistoryEntry>;
+
+    /// The current status of this host.
+    fn own_report(&self) -> HostReport;
+}
+
+/// Who asks for a change.
+#[derive(Debug)]
+pub struct Author {
+    /// The name of the token, for the history.
+    pub token: String,
+    /// For the audit log.
+    pub description: String,
+}
+
+impl Author {
+    pub(super) fn of(caller: &Caller) -> Self {
+        Self { token: caller.name.clone(), description: caller.description.clone() }
+    }
+}
+
+/// Why a deployment or a rollback failed.
+#[derive(Debug, thiserror::Error)]
+pub enum DeploymentError {
+    /// The handler's configuration names a file.
+    #[error(
+        "the handler takes no uploads, because it runs a file on the host; the operator can remove `component` from its configuration"
+    )]
+    HasFile,
+    /// The tenant has this many in progress on this host.
+    #[error("the tenant already has {0} deployments in progress; try again when one has ended")]
+    TooManyInProgress(usize),
+    /// The tenant has started this many on this host in the last minute.
+    #[error("the tenant has started {0} deployments in the last minute; try again later")]
+    TooFrequent(usize),
+    /// The component didn't arrive.
+    #[error(transparent)]
+    Upload(#[from] UploadError),
+    /// The component can't run. The text continues "the component".
+    #[error("the version was refused, and nothing has changed: the component {0}")]
+    Refused(String),
+    /// The host is to blame. The text continues "the component".
+    #[error("nothing has changed; try again later: the component {0}")]
+    Unavailable(String),
+    /// The history doesn't allow the change, or the store failed.
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+}
+
+impl From<StateError> for DeploymentError {
+    fn from(error: StateError) -> Self {
+        Self::Change(error.into())
+    }
+}
+
+impl From<DeploymentError> for ApiError {
+    fn from(error: DeploymentError) -> Self {
+        use DeploymentError as Error;
+
+        let status = match &error {
+            Error::Change(ChangeError::Store(error)) => return error.clone().into(),
+            Error::Change(ChangeError::UnknownVersion(_)) => StatusCode::NOT_FOUND,
+            Error::HasFile | Error::Change(_) => StatusCode::CONFLICT,
+            Error::TooManyInProgress(_) | Error::TooFrequent(_) => StatusCode::TOO_MANY_REQUESTS,
+            Error::Upload(error) => error.status(),
+            Error::Refused(_) => StatusCode::UNPROCESSABLE_ENTITY,
+            Error::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self(status, error.to_string())
+    }
+}

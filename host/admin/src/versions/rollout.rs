@@ -1,0 +1,66 @@
+//! How far each host is with a handler's latest change.
+
+use pumphouse_contract::versions::DesiredState;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::report::HostReport;
+
+/// What the hosts must run for a handler, and what they do run.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Rollout {
+    /// What they must run.
+    pub desired: DesiredState,
+    /// The living hosts that have the handler, sorted by name.
+    pub hosts: Vec<HostRollout>,
+}
+
+/// A handler on one host.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct HostRollout {
+    /// The machine's name, and the port of the admin API.
+    pub name: String,
+    /// How far it is.
+    pub state: RolloutState,
+    /// The beginning of the digest that it runs. Empty if it has no version.
+    pub digest: String,
+    /// What doesn't work there.
+    pub problem: Option<String>,
+}
+
+/// Whether a host runs the active version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RolloutState {
+    /// It does.
+    Running,
+    /// Not yet.
+    Waiting,
+    /// It can't load the version, and keeps the one that it has.
+    Failed,
+}
+
+impl Rollout {
+    pub(super) fn new(handler: &str, desired: DesiredState, living: &[&HostReport]) -> Self {
+        let hosts = living.iter().filter_map(|host| HostRollout::new(handler, &desired, host));
+        let mut hosts: Vec<_> = hosts.collect();
+        hosts.sort_by(|a, b| a.name.cmp(&b.name));
+        Self { desired, hosts }
+    }
+}
+
+impl HostRollout {
+    fn new(handler: &str, desired: &DesiredState, host: &HostReport) -> Option<Self> {
+        let report = host.handlers.get(handler)?;
+        let state = if desired.active.as_ref().is_some_and(|it| it.short() == report.digest) {
+            RolloutState::Running
+        } else if report.failed_change == Some(desired.number) {
+            RolloutState::Failed
+        } else {
+            RolloutState::Waiting
+        };
+
+        let (digest, problem) = (report.digest.clone(), report.problem.clone());
+        Some(Self { name: host.name.clone(), state, digest, problem })
+    }
+}

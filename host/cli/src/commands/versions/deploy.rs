@@ -1,0 +1,84 @@
+//! `pumphouse deploy` and `pumphouse rollback`.
+
+use std::io::{self, Read};
+
+use anyhow::Result;
+use indicatif::{HumanBytes, ProgressBar};
+use pumphouse_admin::RollbackRequest;
+use pumphouse_contract::versions::{Digest, History, HistoryEntry};
+
+use super::rollout::wait_for_hosts;
+use super::spinner;
+use crate::args::Build;
+use crate::args::versions::{Deploy, Rollback};
+use crate::commands::build::build_component;
+use crate::commands::handler_name::connect;
+use crate::commands::read;
+use crate::exit::{Exit, print};
+
+const CHECKING: &str = "the host compiles and checks the version";
+
+pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
+    let (client, handler) = connect(&arguments.handler)?;
+    let path = format!("/v1/handlers/{handler}/versions");
+    // Fails before a long build if the handler takes no uploads.
+    client.get::<History>(&path)?;
+
+    let project = Build { folder: ".".into(), entry: arguments.entry.clone(), output: None };
+    let file = arguments.file.clone().map_or_else(|| build_component(&project), Ok)?;
+    let component = read(&file)?;
+
+    let path = format!("{path}?digest={}", Digest::of(&component));
+    let size = component.len();
+    let mut body = Progress { rest: &component, size, spinner: spinner("uploading") };
+    let entry: HistoryEntry =
+        client.post_slowly(&path, "application/octet-stream", size, &mut body)?;
+    drop(body);
+
+    print(format!(
+        "deployed version {} of {handler} as number {}",
+        entry.digest.short(),
+        entry.number
+    ));
+    wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
+}
+
+pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
+    let (client, handler) = connect(&arguments.handler)?;
+    let path = format!("/v1/handlers/{handler}/rollback");
+    let request = serde_json::to_vec(&RollbackRequest { version: arguments.to.clone() })?;
+
+    let spinner = spinner(CHECKING);
+    let entry: HistoryEntry =
+        client.post_slowly(&path, "application/json", request.len(), &mut request.as_slice())?;
+    drop(spinner);
+
+    print(format!(
+        "rolled {handler} back to version {} as number {}",
+        entry.digest.short(),
+        entry.number
+    ));
+    wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
+}
+
+/// Shows how much of a component has been read.
+struct Progress<'a> {
+    rest: &'a [u8],
+    size: usize,
+    spinner: ProgressBar,
+}
+
+impl Read for Progress<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.rest.read(buffer)?;
+
+        if self.rest.is_empty() {
+            self.spinner.set_message(CHECKING);
+        } else {
+            let [sent, size] =
+                [self.size - self.rest.len(), self.size].map(|n| HumanBytes(n as u64));
+            self.spinner.set_message(format!("uploading: {sent} of {size}"));
+        }
+        Ok(count)
+    }
+}

@@ -1,0 +1,54 @@
+//! `pumphouse history`.
+
+use anyhow::Result;
+use pumphouse_contract::versions::{History, HistoryEntry};
+use pumphouse_telemetry::Escaped;
+
+use crate::args::versions;
+use crate::commands::handler_name::connect;
+use crate::commands::table::Column::{Left, Right};
+use crate::commands::table::table;
+use crate::exit::{Exit, print};
+
+pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
+    let (client, handler) = connect(&arguments.handler)?;
+    let history: History = client.get(&format!("/v1/handlers/{handler}/versions"))?;
+
+    if arguments.json {
+        print(serde_json::to_string(&history)?);
+    } else if history.entries.is_empty() {
+        print(format!("{handler} has no versions yet; upload one with `pumphouse deploy`"));
+    } else {
+        let columns = [
+            Right("NUMBER"),
+            Left("VERSION"),
+            Left("TIME"),
+            Left("AUTHOR"),
+            Left("CHANGE"),
+            Left("NOTE"),
+        ];
+        let rows: Vec<_> = history.entries.iter().rev().map(|it| row(it, &history)).collect();
+        print(table(&columns, &rows));
+    }
+    Ok(Exit::Done)
+}
+
+fn row(entry: &HistoryEntry, history: &History) -> Vec<String> {
+    let note = match (&entry.error, &history.desired.canary) {
+        (Some(error), _) => Escaped(error.lines().next().unwrap_or_default()).to_string(),
+        (None, Some(canary)) if entry.number == history.desired.number => {
+            format!("gets {}% of the messages", canary.plan.percent)
+        }
+        _ if history.last_activation() == Some(entry) => "active".to_owned(),
+        _ => String::new(),
+    };
+
+    vec![
+        entry.number.to_string(),
+        entry.digest.short().to_owned(),
+        entry.at.rfc3339(),
+        Escaped(&entry.author).to_string(),
+        entry.kind.label().to_owned(),
+        note,
+    ]
+}

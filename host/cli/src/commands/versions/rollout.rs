@@ -1,0 +1,83 @@
+//! Waits until every host runs a version.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use pumphouse_admin::{HostRollout, Rollout, RolloutState};
+use pumphouse_contract::versions::Digest;
+use pumphouse_telemetry::Escaped;
+
+use super::spinner;
+use crate::commands::client::Client;
+use crate::commands::render::count;
+use crate::exit::{Exit, print};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Long enough for a load balancer to drop a dead host.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
+
+const STAYS_ACTIVE: &str =
+    "The version stays active; `pumphouse rollback` returns to the previous one.";
+
+/// Fails if a host can't load the version, if another one replaces it, or after `timeout`.
+pub(super) fn wait_for_hosts(
+    client: &Client,
+    handler: &str,
+    version: &Digest,
+    timeout: Duration,
+) -> Result<Exit> {
+    let (started, spinner) = (Instant::now(), spinner("waiting for the hosts"));
+
+    loop {
+        let Rollout { desired, hosts } = read_rollout(client, handler)?;
+        if desired.active.as_ref() != Some(version) {
+            bail!(
+                "another deployment or rollback has replaced this version; see `pumphouse history`"
+            );
+        }
+
+        let behind: Vec<_> = hosts.iter().filter(|it| it.state != RolloutState::Running).collect();
+        let all = count(hosts.len() as u64, "host");
+        if behind.is_empty() && !hosts.is_empty() {
+            drop(spinner);
+            print(format!("it runs on {all}"));
+            return Ok(Exit::Done);
+        }
+
+        let progress = format!("it runs on {} of {all}", hosts.len() - behind.len());
+        if behind.iter().any(|host| host.state == RolloutState::Failed) {
+            bail!(
+                "a host can't load the version; {progress}\n{}\n{STAYS_ACTIVE}",
+                describe(&behind)
+            );
+        }
+        if started.elapsed() > timeout {
+            bail!("timed out; {progress}\n{}\n{STAYS_ACTIVE}", describe(&behind));
+        }
+
+        spinner.set_message(progress);
+        sleep(POLL_INTERVAL);
+    }
+}
+
+fn read_rollout(client: &Client, handler: &str) -> Result<Rollout> {
+    let started = Instant::now();
+    loop {
+        match client.get(&format!("/v1/handlers/{handler}/rollout")) {
+            Ok(rollout) => return Ok(rollout),
+            Err(_) if started.elapsed() < MAX_SILENCE => sleep(POLL_INTERVAL),
+            Err(error) => {
+                return Err(error.context("the version is active, but its rollout is unknown"));
+            }
+        }
+    }
+}
+
+fn describe(hosts: &[&HostRollout]) -> String {
+    let line = |host: &&HostRollout| {
+        let problem = host.problem.as_deref().unwrap_or("hasn't loaded it yet");
+        format!("  {}: {}", Escaped(&host.name), Escaped(problem))
+    };
+    hosts.iter().map(line).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,427 @@
+//! The versions of handlers that take uploads.
+//!
+//! Each handler has a [`History`]. [`History::apply`] has the rules for changing it, so a store
+//! only keeps it and replaces it with compare-and-set.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+use utoipa::ToSchema;
+
+use crate::Timestamp;
+use crate::copy::shorten;
+use crate::store::{StateError, StoreResult};
+
+/// A store keeps a component in chunks of this size, so that each request is short.
+pub const CHUNK_BYTES: usize = 1 << 20;
+
+/// The number of different components that a history keeps.
+pub const MAX_COMPONENTS: usize = 10;
+/// Limits a history that names the same components again and again.
+const MAX_ENTRIES: usize = 50;
+/// A handler chooses the text of its errors.
+const MAX_ERROR_BYTES: usize = 4096;
+
+const DIGEST_LENGTH: usize = 64;
+const SHORT_DIGEST_LENGTH: usize = 12;
+/// Shorter text is a number, even if a digest begins with it.
+const MIN_PREFIX_LENGTH: usize = 6;
+
+/// The SHA-256 of a component, in lowercase hexadecimal digits. It is a safe file name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(try_from = "String")]
+#[schema(value_type = String, pattern = "^[0-9a-f]{64}$")]
+pub struct Digest(String);
+
+impl Digest {
+    /// The digest of a whole component.
+    #[must_use]
+    pub fn of(component: &[u8]) -> Self {
+        let mut hasher = Hasher::default();
+        hasher.update(component);
+        hasher.finish()
+    }
+
+    /// All digits.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Enough digits to distinguish versions.
+    #[must_use]
+    pub fn short(&self) -> &str {
+        self.0.get(..SHORT_DIGEST_LENGTH).unwrap_or(&self.0)
+    }
+}
+
+impl TryFrom<String> for Digest {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        if text.len() == DIGEST_LENGTH && text.bytes().all(is_digit) {
+            Ok(Self(text))
+        } else {
+            Err("expected a SHA-256 digest of 64 lowercase hexadecimal digits")
+        }
+    }
+}
+
+impl fmt::Display for Digest {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+/// Computes the [`Digest`] of a component that arrives in pieces.
+#[derive(Debug, Default)]
+pub struct Hasher(Sha256);
+
+impl Hasher {
+    /// Adds the next piece.
+    pub fn update(&mut self, bytes: &[u8]) {
+        sha2::Digest::update(&mut self.0, bytes);
+    }
+
+    /// The digest of all pieces.
+    #[must_use]
+    pub fn finish(self) -> Digest {
+        let bytes = sha2::Digest::finalize(self.0);
+        Digest(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat())
+    }
+}
+
+/// What the hosts must run for a handler.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DesiredState {
+    /// The number of the latest change. 0 before the first deployment.
+    pub number: u64,
+    /// The version that handles the messages. Absent before the first deployment.
+    pub active: Option<Digest>,
+    /// A new version that gets a share of the messages.
+    pub canary: Option<Canary>,
+}
+
+/// A new version that is on trial.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Canary {
+    /// The new version.
+    pub digest: Digest,
+    /// When the trial began, by the store's clock.
+    pub started_at: Timestamp,
+    /// Its share, and when it is promoted.
+    pub plan: CanaryPlan,
+}
+
+/// The share of a canary, and what it needs to be promoted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CanaryPlan {
+    /// Its share of the messages.
+    pub percent: u8,
+    /// How long it must run.
+    pub min_seconds: u64,
+    /// How many messages it must handle.
+    pub min_messages: u64,
+}
+
+/// One change in a history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HistoryEntry {
+    /// Counts the handler's changes, from 1.
+    pub number: u64,
+    /// What happened.
+    pub kind: ChangeKind,
+    /// The version that became active. For the kinds about a canary, the canary.
+    pub digest: Digest,
+    /// When it happened, by the store's clock.
+    pub at: Timestamp,
+    /// The name of the token that asked for it.
+    pub author: String,
+    /// Why a canary was rolled back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// What a [`HistoryEntry`] records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeKind {
+    /// An uploaded version became active.
+    Deploy,
+    /// An earlier version became active.
+    Rollback,
+    /// An uploaded version became the canary.
+    CanaryStarted,
+    /// The canary became active.
+    CanaryPromoted,
+    /// The canary failed, and the active version stayed.
+    CanaryRolledBack,
+}
+
+impl ChangeKind {
+    /// The name for people.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Deploy => "deploy",
+            Self::Rollback => "rollback",
+            Self::CanaryStarted => "canary started",
+            Self::CanaryPromoted => "canary promoted",
+            Self::CanaryRolledBack => "canary rolled back",
+        }
+    }
+
+    fn activates(self) -> bool {
+        matches!(self, Self::Deploy | Self::Rollback | Self::CanaryPromoted)
+    }
+}
+
+/// A request to change what a handler runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum VersionChange {
+    /// Activates a new version, and ends a canary.
+    Deploy(Digest),
+    /// Activates a version from the history, and ends a canary.
+    Rollback(Digest),
+    /// Puts a new version on trial.
+    StartCanary(Digest, CanaryPlan),
+    /// Activates the canary.
+    PromoteCanary,
+    /// Ends the canary because of this error.
+    RollBackCanary(String),
+}
+
+/// Why a history wasn't changed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ChangeError {
+    /// Another change came first.
+    #[error(
+        "another deployment or rollback of this handler finished first; check the history, and try again"
+    )]
+    Conflict,
+    /// No entry has this number or digest.
+    #[error("the history has no version {0:?}; it keeps the last {MAX_COMPONENTS} components")]
+    UnknownVersion(String),
+    /// Several digests begin with this text.
+    #[error("several versions begin with {0:?}; give more digits")]
+    AmbiguousVersion(String),
+    /// A rollback has no version to return to.
+    #[error("the handler has no earlier version")]
+    NoEarlierVersion,
+    /// A canary needs a version to be compared with.
+    #[error("the handler has no version yet, so the first one can't be a canary")]
+    NoActiveVersion,
+    /// A canary must differ from the active version.
+    #[error("this version is already active, so it can't be a canary")]
+    AlreadyActive,
+    /// A handler has at most one canary.
+    #[error("the handler already has a canary; wait for its result, or roll it back")]
+    CanaryRunning,
+    /// There is no canary to promote or roll back.
+    #[error("the handler has no canary")]
+    NoCanary,
+    /// The store failed. The change may still have been made.
+    #[error(transparent)]
+    Store(#[from] StateError),
+}
+
+/// A handler's recent changes, and their result.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct History {
+    /// What the hosts must run now.
+    pub desired: DesiredState,
+    /// Oldest first. The store has the component of each.
+    pub entries: Vec<HistoryEntry>,
+}
+
+impl History {
+    /// Records a change, and forgets the oldest entries if there are too many.
+    ///
+    /// # Errors
+    /// The change isn't possible in this state. The history is unchanged then.
+    pub fn apply(
+        &mut self,
+        change: VersionChange,
+        author: &str,
+        now: Timestamp,
+    ) -> Result<(), ChangeError> {
+        let (mut canary, mut error) = (None, None);
+        let (kind, digest) = match change {
+            VersionChange::Deploy(digest) => (ChangeKind::Deploy, digest),
+            VersionChange::Rollback(digest) => (ChangeKind::Rollback, self.find(digest.as_str())?),
+            VersionChange::StartCanary(digest, plan) => {
+                self.check_new_canary(&digest)?;
+                canary = Some(Canary { digest: digest.clone(), started_at: now, plan });
+                (ChangeKind::CanaryStarted, digest)
+            }
+            VersionChange::PromoteCanary => (ChangeKind::CanaryPromoted, self.canary_digest()?),
+            VersionChange::RollBackCanary(text) => {
+                error = Some(shorten(&text, MAX_ERROR_BYTES));
+                (ChangeKind::CanaryRolledBack, self.canary_digest()?)
+            }
+        };
+
+        let number = self.desired.number + 1;
+        let active =
+            if kind.activates() { Some(digest.clone()) } else { self.desired.active.take() };
+        self.desired = DesiredState { number, active, canary };
+
+        let author = author.to_owned();
+        self.entries.push(HistoryEntry { number, kind, digest, at: now, author, error });
+        self.forget_old_entries();
+        Ok(())
+    }
+
+    /// Finds a version by the number of an entry, or by the first six or more digits of its digest.
+    ///
+    /// # Errors
+    /// There is no such version, or several.
+    pub fn find(&self, version: &str) -> Result<Digest, ChangeError> {
+        if let Some(entry) = self.entries.iter().find(|it| version.parse() == Ok(it.number)) {
+            return Ok(entry.digest.clone());
+        }
+
+        let is_prefix = version.len() >= MIN_PREFIX_LENGTH;
+        let mut found = self.digests().into_iter().filter(|it| it.0.starts_with(version));
+        match (found.next(), found.next()) {
+            (Some(digest), None) if is_prefix => Ok(digest.clone()),
+            (Some(_), Some(_)) if is_prefix => Err(ChangeError::AmbiguousVersion(version.into())),
+            _ => Err(ChangeError::UnknownVersion(version.into())),
+        }
+    }
+
+    /// The version that a rollback returns to by default: the one that was active before. During a
+    /// canary, that is the active one.
+    ///
+    /// # Errors
+    /// No other version was ever active.
+    pub fn previous(&self) -> Result<Digest, ChangeError> {
+        let digest = match self.desired.canary {
+            Some(_) => self.desired.active.as_ref(),
+            None => self.previous_activation().map(|entry| &entry.digest),
+        };
+        digest.cloned().ok_or(ChangeError::NoEarlierVersion)
+    }
+
+    /// The components that the store must keep.
+    #[must_use]
+    pub fn digests(&self) -> BTreeSet<&Digest> {
+        self.entries.iter().map(|entry| &entry.digest).collect()
+    }
+
+    /// The entry that made the active version active.
+    #[must_use]
+    pub fn last_activation(&self) -> Option<&HistoryEntry> {
+        self.entries.iter().rfind(|entry| entry.kind.activates())
+    }
+
+    fn previous_activation(&self) -> Option<&HistoryEntry> {
+        let active = self.desired.active.as_ref()?;
+        self.entries.iter().rfind(|entry| entry.kind.activates() && entry.digest != *active)
+    }
+
+    fn canary_digest(&self) -> Result<Digest, ChangeError> {
+        let canary = self.desired.canary.as_ref().ok_or(ChangeError::NoCanary)?;
+        Ok(canary.digest.clone())
+    }
+
+    fn check_new_canary(&self, digest: &Digest) -> Result<(), ChangeError> {
+        match &self.desired.active {
+            None => Err(ChangeError::NoActiveVersion),
+            Some(active) if active == digest => Err(ChangeError::AlreadyActive),
+            Some(_) if self.desired.canary.is_some() => Err(ChangeError::CanaryRunning),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Keeps the active version and the one before it, however many canaries have failed since.
+    fn forget_old_entries(&mut self) {
+        let needed = [self.last_activation(), self.previous_activation()];
+        let needed = needed.map(|entry| entry.map(|entry| entry.number));
+
+        while self.entries.len() > MAX_ENTRIES || self.digests().len() > MAX_COMPONENTS {
+            let is_optional = |entry: &HistoryEntry| !needed.contains(&Some(entry.number));
+            let Some(oldest) = self.entries.iter().position(is_optional) else { return };
+            self.entries.remove(oldest);
+        }
+    }
+}
+
+/// Something that was read from a store, with the time of the store's clock.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Snapshot<T> {
+    /// What was read.
+    pub value: T,
+    /// When it was read.
+    pub now: Timestamp,
+}
+
+/// The histories and components of all handlers, by `tenant/name`. Handlers share no components, so
+/// a digest is of no use to another tenant.
+pub trait Versions: Send + Sync {
+    /// The desired state of each handler that has a history.
+    fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>>;
+
+    /// A handler's history. It is empty before the first deployment.
+    fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>>;
+
+    /// Replaces a history, if its latest change still has the number `expected`. Returns whether it
+    /// did. In the same step, removes the handler's components that the new history doesn't name.
+    fn replace<'a>(
+        &'a self,
+        handler: &'a str,
+        expected: u64,
+        history: &'a History,
+    ) -> StoreResult<'a, bool>;
+
+    /// Stores a chunk of a component. Chunks count from 0, and all but the last have
+    /// [`CHUNK_BYTES`].
+    ///
+    /// Read the number that you will pass as `expected` before the first chunk. If another change
+    /// removes the chunks in the meantime, yours then fails.
+    fn put_chunk<'a>(
+        &'a self,
+        handler: &'a str,
+        digest: &'a Digest,
+        index: u32,
+        bytes: Vec<u8>,
+    ) -> StoreResult<'a, ()>;
+
+    /// Reads a chunk of a component. `None` after the last one.
+    fn chunk<'a>(
+        &'a self,
+        handler: &'a str,
+        digest: &'a Digest,
+        index: u32,
+    ) -> StoreResult<'a, Option<Vec<u8>>>;
+}
+
+impl dyn Versions {
+    /// Changes a history whose latest change has the number `expected`, and returns the new entry.
+    /// Of several callers that expect the same number, one succeeds.
+    ///
+    /// # Errors
+    /// Another change came first, this one isn't possible, or the store failed.
+    pub async fn change(
+        &self,
+        handler: &str,
+        expected: u64,
+        change: VersionChange,
+        author: &str,
+    ) -> Result<HistoryEntry, ChangeError> {
+        let Snapshot { value: mut history, now } = self.history(handler).await?;
+        if history.desired.number != expected {
+            return Err(ChangeError::Conflict);
+        }
+
+        history.apply(change, author, now)?;
+        let is_replaced = self.replace(handler, expected, &history).await?;
+        match history.entries.pop() {
+            Some(entry) if is_replaced => Ok(entry),
+            _ => Err(ChangeError::Conflict),
+        }
+    }
+}

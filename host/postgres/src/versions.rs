@@ -1,0 +1,164 @@
+//! The histories and components of handlers that take uploads.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::versions::{DesiredState, Digest, History, Snapshot, Versions};
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::REQUEST_TIMEOUT;
+use crate::connect::Connector;
+use crate::database::{Database, Result};
+
+/// A transfer takes a connection for one chunk at a time, so a large one doesn't block the others.
+const TRANSFER_CONNECTIONS: usize = 2;
+/// Removing a large component takes longer than other statements.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(20);
+
+const LIST: &str = "
+    SELECT (date_part('epoch', now()) * 1000)::bigint AS now,
+        coalesce(json_object_agg(handler, desired::json)::text, '{}') AS value
+    FROM pumphouse.histories";
+
+const SELECT_HISTORY: &str = "
+    SELECT (date_part('epoch', now()) * 1000)::bigint AS now, (
+        SELECT json_build_object('desired', desired::json, 'entries', entries::json)::text
+        FROM pumphouse.histories WHERE handler = $1
+    ) AS value";
+
+const REPLACE: &str = "
+    WITH inserted AS (
+        INSERT INTO pumphouse.histories SELECT $1, $3, $4, $5 WHERE $2 = 0
+        ON CONFLICT DO NOTHING RETURNING 1
+    ), updated AS (
+        UPDATE pumphouse.histories SET number = $3, desired = $4, entries = $5
+        WHERE handler = $1 AND number = $2 RETURNING 1
+    ), result AS (
+        SELECT EXISTS (TABLE inserted) OR EXISTS (TABLE updated) AS is_replaced
+    ), removed AS (
+        DELETE FROM pumphouse.component_chunks
+        WHERE handler = $1 AND digest != ALL ($6) AND (TABLE result)
+    )
+    TABLE result";
+
+/// Uploading a component again repairs it, and otherwise writes nothing.
+const PUT_CHUNK: &str = "
+    INSERT INTO pumphouse.component_chunks VALUES ($1, $2, $3, $4)
+    ON CONFLICT (handler, digest, position) DO UPDATE
+    SET bytes = excluded.bytes WHERE component_chunks.bytes != excluded.bytes";
+
+const SELECT_CHUNK: &str = "
+    SELECT bytes FROM pumphouse.component_chunks
+    WHERE handler = $1 AND digest = $2 AND position = $3";
+
+pub(crate) struct PostgresVersions {
+    /// For reading histories, which must not wait for components.
+    reads: Database,
+    transfers: Database,
+}
+
+impl PostgresVersions {
+    pub(crate) fn new(connector: &Connector) -> Self {
+        Self {
+            reads: Database::new(connector.clone(), 1, REQUEST_TIMEOUT),
+            transfers: Database::new(connector.clone(), TRANSFER_CONNECTIONS, TRANSFER_TIMEOUT),
+        }
+    }
+
+    /// A `value` that is null becomes the default.
+    fn read_snapshot<T: Default>(
+        &self,
+        row: &Row,
+        parse: impl FnOnce(&str) -> serde_json::Result<T>,
+    ) -> Result<Snapshot<T>> {
+        let now = Timestamp(self.reads.get::<i64>(row, "now")?.unsigned_abs());
+        let json: Option<String> = self.reads.get(row, "value")?;
+
+        let value = json.as_deref().map(parse).transpose();
+        let value =
+            value.map_err(|error| self.reads.failure(format!("damaged history: {error}")))?;
+        Ok(Snapshot { value: value.unwrap_or_default(), now })
+    }
+}
+
+impl Versions for PostgresVersions {
+    fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>> {
+        Box::pin(async {
+            let row = self.reads.query_one(LIST, &[]).await?;
+            self.read_snapshot(&row, |json| serde_json::from_str(json))
+        })
+    }
+
+    fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>> {
+        Box::pin(async move {
+            let row = self.reads.query_one(SELECT_HISTORY, &[(&handler, Type::TEXT)]).await?;
+            self.read_snapshot(&row, |json| serde_json::from_str(json))
+        })
+    }
+
+    fn replace<'a>(
+        &'a self,
+        handler: &'a str,
+        expected: u64,
+        history: &'a History,
+    ) -> StoreResult<'a, bool> {
+        Box::pin(async move {
+            let (expected, number) = (expected.cast_signed(), history.desired.number.cast_signed());
+            let desired = serde_json::json!(history.desired).to_string();
+            let entries = serde_json::json!(history.entries).to_string();
+            let digests: Vec<&str> = history.digests().into_iter().map(Digest::as_str).collect();
+            let parameters = [
+                (&handler as _, Type::TEXT),
+                (&expected as _, Type::INT8),
+                (&number as _, Type::INT8),
+                (&desired as _, Type::TEXT),
+                (&entries as _, Type::TEXT),
+                (&digests as _, Type::TEXT_ARRAY),
+            ];
+
+            let row = self.transfers.query_one(REPLACE, &parameters).await?;
+            self.transfers.get(&row, "is_replaced")
+        })
+    }
+
+    fn put_chunk<'a>(
+        &'a self,
+        handler: &'a str,
+        digest: &'a Digest,
+        index: u32,
+        bytes: Vec<u8>,
+    ) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            let (digest, index) = (digest.as_str(), i64::from(index));
+            let parameters = [
+                (&handler as _, Type::TEXT),
+                (&digest as _, Type::TEXT),
+                (&index as _, Type::INT8),
+                (&bytes as _, Type::BYTEA),
+            ];
+            self.transfers.query(PUT_CHUNK, &parameters).await.map(drop)
+        })
+    }
+
+    fn chunk<'a>(
+        &'a self,
+        handler: &'a str,
+        digest: &'a Digest,
+        index: u32,
+    ) -> StoreResult<'a, Option<Vec<u8>>> {
+        Box::pin(async move {
+            let (digest, index) = (digest.as_str(), i64::from(index));
+            let parameters = [
+                (&handler as _, Type::TEXT),
+                (&digest as _, Type::TEXT),
+                (&index as _, Type::INT8),
+            ];
+
+            let row = self.transfers.query(SELECT_CHUNK, &parameters).await?.pop();
+            row.map(|row| self.transfers.get(&row, "bytes")).transpose()
+        })
+    }
+}

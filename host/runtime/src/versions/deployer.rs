@@ -1,0 +1,172 @@
+//! Deploys and rolls back for the admin API. A version becomes active only after this host has
+//! compiled, checked and started it.
+
+use std::sync::Arc;
+
+use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, HostReport, Upload};
+use pumphouse_contract::tokens::tenant_of;
+use pumphouse_contract::versions::{History, HistoryEntry, VersionChange};
+use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::folder::Component;
+use super::limiter::DeploymentLimiter;
+use crate::active::Services;
+use crate::registry::Registry;
+use crate::report::own_report;
+
+type Result<T> = std::result::Result<T, DeploymentError>;
+
+pub(crate) struct Deployer {
+    services: Services,
+    registry: Arc<Registry>,
+    uploads: DeploymentLimiter,
+    /// Separate, so that a tenant that has uploaded too much can still roll back.
+    rollbacks: DeploymentLimiter,
+}
+
+/// A version that may become active.
+struct Candidate {
+    handler: Arc<LoadedHandler>,
+    component: Component,
+    /// The number of the handler's latest change when the request began.
+    expected: u64,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Deployer {
+    pub(crate) fn new(services: Services, registry: Arc<Registry>) -> Self {
+        let (uploads, rollbacks) = Default::default();
+        Self { services, registry, uploads, rollbacks }
+    }
+
+    fn find(&self, name: &str) -> Result<Arc<LoadedHandler>> {
+        match self.registry.active().handlers.get(name) {
+            Some(handler) if handler.component_file().is_none() => Ok(handler.clone()),
+            Some(_) => Err(DeploymentError::HasFile),
+            None => Err(host_error("the host is reloading its configuration")),
+        }
+    }
+
+    async fn read_history(&self, handler: &str) -> Result<History> {
+        Ok(self.services.store.versions.history(handler).await?.value)
+    }
+
+    /// Goes on if the client disconnects, so that every change is logged.
+    async fn commit(
+        &self,
+        candidate: Candidate,
+        change: VersionChange,
+        author: Author,
+    ) -> Result<HistoryEntry> {
+        let (services, registry) = (self.services.clone(), self.registry.clone());
+
+        run_to_end(async move {
+            let (handler, versions) = (candidate.handler.name(), &services.store.versions);
+            let entry = versions.change(handler, candidate.expected, change, &author.token).await?;
+            tracing::info!(
+                target: "pumphouse::audit",
+                handler,
+                change = entry.kind.label(),
+                number = entry.number,
+                version = entry.digest.as_str(),
+                operator = author.description,
+                "handler version changed"
+            );
+
+            // While the candidate still keeps the file.
+            services.followers.refresh(&registry).await;
+            drop(candidate);
+            Ok(entry)
+        })
+        .await
+    }
+}
+
+impl Candidate {
+    /// Goes on if the client disconnects. If a proxy gives up on a long compilation, the next attempt
+    /// then finds the result in the cache.
+    async fn check(self) -> Result<Self> {
+        run_to_end(async move {
+            self.handler.prepare(self.component.path()).await.map_err(|error| describe(&error))?;
+            Ok(self)
+        })
+        .await
+    }
+}
+
+impl Deployments for Deployer {
+    fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History> {
+        Box::pin(async {
+            self.find(handler)?;
+            self.read_history(handler).await
+        })
+    }
+
+    fn deploy<'a>(
+        &'a self,
+        name: &'a str,
+        mut upload: Upload,
+        author: Author,
+    ) -> DeploymentResult<'a, HistoryEntry> {
+        Box::pin(async move {
+            let handler = self.find(name)?;
+            upload.check_size(SandboxSettings::default().max_component_bytes)?;
+            let permit = self.uploads.acquire(tenant_of(name))?;
+            let expected = self.read_history(name).await?.desired.number;
+
+            let digest = upload.digest().clone();
+            let component = self.services.followers.folder(name).component(&digest);
+            component.receive(&mut upload).await?;
+
+            let candidate = Candidate { handler, component, expected, _permit: permit };
+            let candidate = candidate.check().await?;
+            candidate.component.publish().await?;
+            self.commit(candidate, VersionChange::Deploy(digest), author).await
+        })
+    }
+
+    fn roll_back<'a>(
+        &'a self,
+        name: &'a str,
+        version: Option<&'a str>,
+        author: Author,
+    ) -> DeploymentResult<'a, HistoryEntry> {
+        Box::pin(async move {
+            let handler = self.find(name)?;
+            let permit = self.rollbacks.acquire(tenant_of(name))?;
+            let history = self.read_history(name).await?;
+
+            let digest = version.map_or_else(|| history.previous(), |it| history.find(it))?;
+            let component = self.services.followers.folder(name).component(&digest);
+            component.fetch().await.map_err(|error| describe(&error))?;
+
+            let expected = history.desired.number;
+            let candidate = Candidate { handler, component, expected, _permit: permit };
+            self.commit(candidate.check().await?, VersionChange::Rollback(digest), author).await
+        })
+    }
+
+    fn own_report(&self) -> HostReport {
+        own_report(&self.services, &self.registry)
+    }
+}
+
+/// Dropping the result doesn't cancel the work.
+async fn run_to_end<T: Send + 'static>(
+    work: impl Future<Output = Result<T>> + Send + 'static,
+) -> Result<T> {
+    tokio::spawn(work).await.unwrap_or_else(|_| Err(host_error("the host is stopping")))
+}
+
+fn describe(error: &ComponentError) -> DeploymentError {
+    if error.is_permanent() {
+        DeploymentError::Refused(error.to_string())
+    } else {
+        DeploymentError::Unavailable(error.to_string())
+    }
+}
+
+fn host_error(reason: &str) -> DeploymentError {
+    describe(&ComponentError::Host(reason.to_owned()))
+}

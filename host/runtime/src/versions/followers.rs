@@ -1,0 +1,160 @@
+//! Reads the store for all handlers that take uploads, and passes each its desired state. Each has
+//! its own task, so a slow one delays no other. If the store fails, they keep what they run.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_contract::store::StateError;
+use pumphouse_contract::versions::{DesiredState, Versions};
+use pumphouse_sandbox::LoadedHandler;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::folder::Folder;
+use super::follower::{Follower, Wanted};
+use crate::handlers::LoadedHandlers;
+use crate::registry::Registry;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) struct Followers {
+    store: Arc<dyn Versions>,
+    state: PathBuf,
+    /// By handler. They outlast reloads, because an upload may be using one.
+    folders: Mutex<BTreeMap<String, Arc<Folder>>>,
+    /// By handler.
+    tasks: Mutex<BTreeMap<String, Task>>,
+    /// Keeps an older answer of the store from replacing a newer one.
+    refreshing: tokio::sync::Mutex<()>,
+}
+
+/// The task of a [`Follower`].
+struct Task {
+    handler: Arc<LoadedHandler>,
+    folder: Arc<Folder>,
+    /// `None` until the store has answered or failed.
+    wanted: watch::Sender<Option<Arc<Wanted>>>,
+    failed_change: Arc<AtomicU64>,
+    _task: AbortOnDropHandle<()>,
+}
+
+/// Runs until `stop` is cancelled.
+pub(crate) async fn follow_store(
+    followers: Arc<Followers>,
+    registry: Arc<Registry>,
+    stop: CancellationToken,
+) {
+    let rounds = async {
+        loop {
+            followers.refresh(&registry).await;
+            sleep(INTERVAL).await;
+        }
+    };
+
+    stop.run_until_cancelled(rounds).await;
+    followers.tasks.lock().clear();
+}
+
+impl Followers {
+    pub(crate) fn new(store: Arc<dyn Versions>, state: &Path) -> Self {
+        Self {
+            store,
+            state: state.to_owned(),
+            folders: Mutex::default(),
+            tasks: Mutex::default(),
+            refreshing: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The number of the last change that this host couldn't follow, by handler.
+    pub(crate) fn failed_changes(&self) -> BTreeMap<String, u64> {
+        let tasks = self.tasks.lock();
+        let all = tasks.iter().map(|(name, it)| (name, it.failed_change.load(Ordering::Relaxed)));
+        all.filter(|(_, number)| *number > 0).map(|(name, number)| (name.clone(), number)).collect()
+    }
+
+    pub(super) fn folder(&self, handler: &str) -> Arc<Folder> {
+        let new = || Folder::new(&self.state, handler, self.store.clone());
+        self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
+    }
+
+    /// Sends one request to the store, or none if no handler takes uploads.
+    pub(super) async fn refresh(&self, registry: &Registry) {
+        let _refreshing = self.refreshing.lock().await;
+        self.update_tasks(&registry.active().handlers);
+        if self.tasks.lock().is_empty() {
+            return;
+        }
+
+        let mut answer = self.store.list().await;
+        for (name, task) in &*self.tasks.lock() {
+            match &mut answer {
+                Ok(all) => task.set_desired(all.value.remove(name).unwrap_or_default()),
+                Err(error) => task.start_without_store(error),
+            }
+        }
+    }
+
+    /// A reload adds, removes and replaces handlers.
+    fn update_tasks(&self, handlers: &LoadedHandlers) {
+        let mut tasks = self.tasks.lock();
+        let mut old = std::mem::take(&mut *tasks);
+
+        for (name, handler) in handlers.iter().filter(|(_, it)| it.component_file().is_none()) {
+            let task = match old.remove(name) {
+                Some(task) if Arc::ptr_eq(&task.handler, handler) => task,
+                replaced => {
+                    let wanted = replaced.map(|task| task.wanted).unwrap_or_default();
+                    Task::spawn(handler.clone(), self.folder(name), wanted)
+                }
+            };
+            tasks.insert(name.clone(), task);
+        }
+    }
+}
+
+impl Task {
+    fn spawn(
+        handler: Arc<LoadedHandler>,
+        folder: Arc<Folder>,
+        wanted: watch::Sender<Option<Arc<Wanted>>>,
+    ) -> Self {
+        let failed_change = Arc::<AtomicU64>::default();
+        let follower = Follower {
+            handler: handler.clone(),
+            folder: folder.clone(),
+            failed_change: failed_change.clone(),
+            running: None,
+        };
+
+        let task = AbortOnDropHandle::new(tokio::spawn(follower.run(wanted.subscribe())));
+        Self { handler, folder, wanted, failed_change, _task: task }
+    }
+
+    fn set_desired(&self, desired: DesiredState) {
+        let is_known = self.wanted.borrow().as_ref().is_some_and(|it| it.desired == desired);
+        if !is_known {
+            self.wanted.send_replace(Some(Wanted::new(desired, &self.folder)));
+        }
+    }
+
+    /// Uses the version on the disk, unless the store has named one since the start.
+    fn start_without_store(&self, error: &StateError) {
+        if self.wanted.borrow().is_some() {
+            return;
+        }
+
+        if let Some(digest) = self.folder.last_run() {
+            self.set_desired(DesiredState { active: Some(digest), ..DesiredState::default() });
+        } else {
+            let problem = format!("can't read its version from the store: {}", error.text);
+            self.handler.set_problem(Some(problem));
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! The histories and components of a single host's handlers.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pumphouse_contract::store::StoreResult;
+use pumphouse_contract::versions::{DesiredState, Digest, History, Snapshot, Versions};
+use rusqlite::types::Type;
+use rusqlite::{Error, OptionalExtension, Result, Row, params};
+use serde_json::{from_str, json};
+
+use super::TenantDatabase;
+use crate::sqlite::after;
+
+const SELECT_NUMBER: &str = "SELECT coalesce(max(number), 0) FROM histories WHERE handler = ?";
+
+const REMOVE_COMPONENTS: &str = "
+    DELETE FROM component_chunks
+    WHERE handler = ? AND digest NOT IN (SELECT value FROM json_each(?))";
+
+const SELECT_CHUNK: &str =
+    "SELECT bytes FROM component_chunks WHERE handler = ? AND digest = ? AND position = ?";
+
+impl Versions for TenantDatabase {
+    fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>> {
+        self.run(|sql| {
+            let mut select = sql.prepare_cached("SELECT handler, desired FROM histories")?;
+            let rows = select.query_map([], |row| {
+                Ok((row.get(0)?, from_str(row.get_ref(1)?.as_str()?).map_err(damaged)?))
+            })?;
+            Ok(snapshot(rows.collect::<Result<_>>()?))
+        })
+    }
+
+    fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>> {
+        let handler = handler.to_owned();
+        self.run(move |sql| {
+            let select = "SELECT desired, entries FROM histories WHERE handler = ?";
+            let history = sql.query_row(select, [handler], read_history).optional()?;
+            Ok(snapshot(history.unwrap_or_default()))
+        })
+    }
+
+    fn replace<'a>(
+        &'a self,
+        handler: &'a str,
+        expected: u64,
+        history: &'a History,
+    ) -> StoreResult<'a, bool> {
+        let (handler, number) = (handler.to_owned(), history.desired.number.cast_signed());
+        let [desired, entries, digests] =
+            [json!(history.desired), json!(history.entries), json!(history.digests())]
+                .map(|value| value.to_string());
+
+        self.run(move |sql| {
+            let transaction = sql.transaction()?;
+            let found: i64 = transaction.query_row(SELECT_NUMBER, [&handler], |row| row.get(0))?;
+            if found != expected.cast_signed() {
+                return Ok(false);
+            }
+
+            let values = params![handler, number, desired, entries];
+            transaction.execute("INSERT OR REPLACE INTO histories VALUES (?, ?, ?, ?)", values)?;
+            transaction.execute(REMOVE_COMPONENTS, [&handler, &digests])?;
+            transaction.commit()?;
+            Ok(true)
+        })
+    }
+
+    fn put_chunk<'a>(
+        &'a self,
+        handler: &'a str,
+        digest: &'a Digest,
+        index: u32,
+        bytes: Vec<u8>,
+    ) -> StoreResult<'a, ()> {
+        let (handler, digest) = (handler.to_owned(), digest.to_string());
+        self.run(move |sql| {
+            let insert = "INSERT OR REPLACE INTO component_chunks VALUES (?, ?, ?, ?)";
+            sql.execute(insert, params![handler, digest, index, bytes]).map(drop)
+        })
+    }
+
+    fn chunk<'a>(
+        &'a self,
+        handler: &'a str,
+        digest: &'a Digest,
+        index: u32,
+    ) -> StoreResult<'a, Option<Vec<u8>>> {
+        let (handler, digest) = (handler.to_owned(), digest.to_string());
+        self.run(move |sql| {
+            sql.query_row(SELECT_CHUNK, params![handler, digest, index], |row| row.get(0))
+                .optional()
+        })
+    }
+}
+
+fn snapshot<T>(value: T) -> Snapshot<T> {
+    Snapshot { value, now: after(Duration::ZERO) }
+}
+
+fn read_history(row: &Row<'_>) -> Result<History> {
+    let (desired, entries): (String, String) = row.try_into()?;
+    Ok(History {
+        desired: from_str(&desired).map_err(damaged)?,
+        entries: from_str(&entries).map_err(damaged)?,
+    })
+}
+
+fn damaged(error: serde_json::Error) -> Error {
+    Error::FromSqlConversionFailure(0, Type::Text, error.into())
+}

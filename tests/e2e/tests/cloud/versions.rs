@@ -1,0 +1,105 @@
+//! Deploys versions to hosts that share PostgreSQL.
+
+use std::fs;
+
+use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, digest, guest};
+use pumphouse_test_brokers::Postgres;
+
+use crate::common::block_on;
+
+pumphouse_e2e::tests! {
+    every_host_gets_the_active_version_from_postgres,
+    deploy_fails_unless_every_host_on_postgres_runs_the_version,
+}
+
+const ORDERS: &str = "acme/orders";
+const ONE: &str = "version_one";
+const TWO: &str = "version_two";
+
+fn config(limits: &str) -> String {
+    let subscription = "handler = \"acme/orders\"\nsource.embedded.queue = \"orders\"";
+    format!("[tenants.acme.handlers.orders]\n{limits}\n[subscriptions.orders]\n{subscription}\n")
+}
+
+/// A new machine, with an empty disk.
+fn machine(url: &str, limits: &str) -> TestEnv {
+    let mut env = TestEnv::with_host("store.env = \"DATABASE_URL\"", &config(limits));
+    env.set_var("DATABASE_URL", url);
+    env
+}
+
+fn start(env: &TestEnv) -> Host {
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+    host
+}
+
+fn deploy(env: &TestEnv, name: &str, extra: &[&str]) -> Output {
+    env.for_handler(ORDERS, &[&["deploy", guest(name).to_str().unwrap()], extra].concat())
+}
+
+fn runs(host: &Host, name: &str) -> bool {
+    host.status_of("handlers", ORDERS)["digest"] == digest(&guest(name))
+}
+
+fn every_host_gets_the_active_version_from_postgres() {
+    let mut postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let (a, b) = (machine(&url, ""), machine(&url, ""));
+    fs::remove_file(b.path("state/cache")).unwrap();
+
+    let host_a = start(&a);
+    let _ = deploy(&a, ONE, &[]).ok();
+    let host_b = b.start();
+    assert!(runs(&host_b, ONE));
+
+    assert!(deploy(&a, TWO, &[]).ok().stdout.contains("it runs on 2 hosts"));
+    assert!(runs(&host_a, TWO) && runs(&host_b, TWO));
+    let _ = b.for_handler(ORDERS, &["rollback"]).ok();
+    assert!(runs(&host_a, ONE) && runs(&host_b, ONE));
+
+    postgres.crash();
+    assert_eq!(deploy(&a, TWO, &[]).code, 1);
+    assert!(runs(&host_a, ONE));
+    host_b.kill();
+    let host_b = b.spawn();
+    host_b.wait_until(TIMEOUT, "the version on the disk", || runs(&host_b, ONE));
+
+    block_on(postgres.restart()).unwrap();
+    host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &[]).code == 0);
+    host_b.wait_until(TIMEOUT, "the new version", || runs(&host_b, TWO));
+}
+
+fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let (a, b) = (machine(&url, ""), machine(&url, "limits.memory = \"64KiB\""));
+    let (host_a, host_b) = (start(&a), start(&b));
+
+    let output = deploy(&a, ONE, &[]);
+    let problem = format!(":{}: version {} is incompatible", b.port(), &digest(&guest(ONE))[..12]);
+    assert!(output.code == 1 && output.stderr.contains(&problem), "{output:#?}");
+
+    b.configure(&config(""));
+    host_b.wait_until(TIMEOUT, "the version", || runs(&host_b, ONE));
+    let _ = deploy(&a, TWO, &[]).ok();
+
+    // The frozen host must count as living, however long the commands take.
+    host_b.signal(Signal::STOP);
+    let database = block_on(Postgres::connect(&url)).unwrap();
+    let keep_alive = "UPDATE pumphouse.hosts SET seen_at = now() + interval '1 hour'";
+    block_on(database.batch_execute(keep_alive)).unwrap();
+
+    let output = deploy(&a, ONE, &["--timeout", "1s"]);
+    assert!(output.code == 1 && output.stderr.contains("timed out"), "{output:#?}");
+
+    std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| deploy(&a, ONE, &[]));
+        let changes = || host_a.log.with_message("handler version changed").len();
+        host_a.wait_until(TIMEOUT, "the deployment", || changes() == 4);
+        let _ = a.for_handler(ORDERS, &["rollback"]).ok();
+
+        let output = waiting.join().unwrap();
+        assert!(output.code == 1 && output.stderr.contains("has replaced"), "{output:#?}");
+    });
+}

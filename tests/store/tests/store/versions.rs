@@ -1,0 +1,187 @@
+//! The histories and components of handlers.
+
+use futures_util::future::join_all;
+use pumphouse_contract::store::Store;
+use pumphouse_contract::versions::VersionChange::{
+    Deploy, PromoteCanary, RollBackCanary, Rollback, StartCanary,
+};
+use pumphouse_contract::versions::{
+    CHUNK_BYTES, CanaryPlan, ChangeError, ChangeKind, Digest, History, HistoryEntry,
+    MAX_COMPONENTS, VersionChange,
+};
+
+use crate::common::Hosts;
+
+on_every_store![
+    every_host_sees_deployments_and_rollbacks,
+    of_concurrent_changes_one_succeeds,
+    a_component_belongs_to_its_handler,
+    old_components_are_removed,
+    a_canary_is_promoted_rolled_back_or_replaced,
+    failed_canaries_never_remove_the_last_two_active_versions,
+];
+
+pub(crate) const ORDERS: &str = "acme/orders";
+const PLAN: CanaryPlan = CanaryPlan { percent: 10, min_seconds: 60, min_messages: 100 };
+
+pub(crate) async fn history(store: &Store) -> History {
+    store.versions.history(ORDERS).await.unwrap().value
+}
+
+async fn change(store: &Store, change: VersionChange) -> Result<HistoryEntry, ChangeError> {
+    let expected = history(store).await.desired.number;
+    store.versions.change(ORDERS, expected, change, "laptop").await
+}
+
+async fn put(store: &Store, handler: &str, component: &[u8]) -> Digest {
+    let digest = Digest::of(component);
+    for (index, chunk) in (0..).zip(component.chunks(CHUNK_BYTES)) {
+        store.versions.put_chunk(handler, &digest, index, chunk.to_vec()).await.unwrap();
+    }
+    digest
+}
+
+/// Empty if the store doesn't have it.
+pub(crate) async fn get(store: &Store, handler: &str, digest: &Digest) -> Vec<u8> {
+    let (mut component, mut index) = (Vec::new(), 0);
+    while let Some(chunk) = store.versions.chunk(handler, digest, index).await.unwrap() {
+        component.extend(chunk);
+        index += 1;
+    }
+    component
+}
+
+pub(crate) async fn deploy(store: &Store, component: &[u8]) -> Digest {
+    let digest = put(store, ORDERS, component).await;
+    change(store, Deploy(digest)).await.unwrap().digest
+}
+
+async fn every_host_sees_deployments_and_rollbacks(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    assert!(b.versions.list().await.unwrap().value.is_empty());
+    let one = deploy(a, b"one").await;
+    assert_eq!(history(b).await.previous(), Err(ChangeError::NoEarlierVersion));
+
+    let two = deploy(b, b"two").await;
+    deploy(b, b"two").await;
+    assert_eq!(history(a).await.previous(), Ok(one.clone()));
+    let entry = change(a, Rollback(one.clone())).await.unwrap();
+    assert_eq!((entry.number, entry.kind, &*entry.author), (4, ChangeKind::Rollback, "laptop"));
+
+    let (history, list) = (history(b).await, b.versions.list().await.unwrap());
+    assert_eq!(history.entries.last(), Some(&entry));
+    assert_eq!(history.desired.active, Some(one));
+    assert_eq!(list.value.get(ORDERS), Some(&history.desired));
+    assert!(list.now >= entry.at && entry.at.rfc3339().starts_with("20"));
+
+    assert_eq!(history.find("2"), Ok(two.clone()));
+    assert_eq!(history.find(two.short()), Ok(two));
+    // The second one is how the digest of "one" begins.
+    for unknown in ["", "7", "5"] {
+        assert_eq!(history.find(unknown), Err(ChangeError::UnknownVersion(unknown.into())));
+    }
+}
+
+async fn of_concurrent_changes_one_succeeds(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    for expected in 0..5 {
+        let attempts = [a, b, a, b].into_iter().zip(0..).map(|(store, host)| async move {
+            let digest = put(store, ORDERS, &[expected, host]).await;
+            store.versions.change(ORDERS, expected.into(), Deploy(digest), "laptop").await
+        });
+        let mut results = join_all(attempts).await;
+
+        results.retain(|result| *result != Err(ChangeError::Conflict));
+        let winner = results.pop().unwrap().unwrap().digest;
+        assert_eq!(results, []);
+        assert_eq!(Digest::of(&get(a, ORDERS, &winner).await), winner);
+        assert_eq!(history(a).await.desired.active, Some(winner));
+    }
+
+    let before = history(a).await;
+    for stale in [0, 4] {
+        assert_eq!(a.versions.replace(ORDERS, stale, &History::default()).await, Ok(false));
+    }
+    assert_eq!(history(b).await, before);
+    assert!(!get(b, ORDERS, &before.desired.active.unwrap()).await.is_empty());
+}
+
+async fn a_component_belongs_to_its_handler(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let component: Vec<u8> = (0..=250).cycle().take(2 * CHUNK_BYTES + 17).collect();
+    let digest = deploy(a, &component).await;
+    assert!(get(b, ORDERS, &digest).await == component);
+
+    assert!(get(b, "other/orders", &digest).await.is_empty());
+    let stolen = b.versions.change("other/orders", 0, Rollback(digest.clone()), "thief").await;
+    assert_eq!(stolen, Err(ChangeError::UnknownVersion(digest.to_string())));
+}
+
+async fn old_components_are_removed(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let of_other_handler = put(a, "other/orders", b"0").await;
+    let abandoned = put(a, ORDERS, b"abandoned").await;
+
+    let mut digests = Vec::new();
+    for number in 0..MAX_COMPONENTS + 2 {
+        digests.push(deploy(a, number.to_string().as_bytes()).await);
+    }
+
+    for (number, digest) in digests.iter().enumerate() {
+        assert_eq!(get(b, ORDERS, digest).await.is_empty(), number < 2, "{number}");
+    }
+    assert_eq!(history(b).await.entries.len(), MAX_COMPONENTS);
+    assert!(get(b, ORDERS, &abandoned).await.is_empty());
+    assert_eq!(get(b, "other/orders", &of_other_handler).await, b"0");
+}
+
+async fn a_canary_is_promoted_rolled_back_or_replaced(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let start = async |name: &[u8]| change(a, StartCanary(put(a, ORDERS, name).await, PLAN)).await;
+    let state = async || {
+        let desired = b.versions.list().await.unwrap().value.remove(ORDERS).unwrap();
+        (desired.active.unwrap(), desired.canary)
+    };
+
+    assert_eq!(start(b"one").await, Err(ChangeError::NoActiveVersion));
+    let one = deploy(a, b"one").await;
+    assert_eq!(start(b"one").await, Err(ChangeError::AlreadyActive));
+    assert_eq!(change(b, PromoteCanary).await, Err(ChangeError::NoCanary));
+
+    let bad = start(b"bad").await.unwrap();
+    let canary = state().await.1.unwrap();
+    assert_eq!((&canary.digest, canary.started_at, canary.plan), (&bad.digest, bad.at, PLAN));
+    assert_eq!(start(b"two").await, Err(ChangeError::CanaryRunning));
+    assert_eq!(history(b).await.previous(), Ok(one.clone()));
+
+    change(b, RollBackCanary("line 7:\0".into())).await.unwrap();
+    assert_eq!(state().await, (one.clone(), None));
+    assert_eq!(history(a).await.entries.pop().unwrap().error.as_deref(), Some("line 7:\0"));
+
+    let two = start(b"two").await.unwrap().digest;
+    let late = b.versions.change(ORDERS, bad.number, PromoteCanary, "host").await;
+    assert_eq!(late, Err(ChangeError::Conflict));
+    change(b, PromoteCanary).await.unwrap();
+    assert_eq!(state().await, (two, None));
+    assert_eq!(history(b).await.previous(), Ok(one));
+
+    start(b"three").await.unwrap();
+    let four = deploy(b, b"four").await;
+    assert_eq!(state().await, (four, None));
+}
+
+async fn failed_canaries_never_remove_the_last_two_active_versions(hosts: Hosts) {
+    let store = &hosts.a;
+    let (one, two) = (deploy(store, b"one").await, deploy(store, b"two").await);
+
+    for number in 0..MAX_COMPONENTS {
+        let digest = put(store, ORDERS, number.to_string().as_bytes()).await;
+        change(store, StartCanary(digest, PLAN)).await.unwrap();
+        change(store, RollBackCanary("failed".into())).await.unwrap();
+    }
+
+    assert_eq!(history(store).await.digests().len(), MAX_COMPONENTS);
+    assert_eq!(history(store).await.previous(), Ok(one.clone()));
+    assert_eq!(get(store, ORDERS, &one).await, b"one");
+    assert_eq!(get(store, ORDERS, &two).await, b"two");
+}
