@@ -43,8 +43,7 @@ struct Setup {
 impl Setup {
     fn new() -> Self {
         let mut env = TestEnv::new(&config(""));
-        let host = env.spawn();
-        host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+        let host = start(&env);
 
         let token = create_token(&env, "acme/laptop", "deploy");
         env.set_var("PUMPHOUSE_TOKEN", &token);
@@ -110,6 +109,13 @@ impl Setup {
     }
 }
 
+/// Unlike [`TestEnv::start`], accepts handlers without a version.
+fn start(env: &TestEnv) -> Host {
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+    host
+}
+
 fn one() -> PathBuf {
     guest("version_one")
 }
@@ -172,7 +178,7 @@ fn a_tenant_deploys_and_rolls_back() {
     assert_eq!(setup.host.stop(), 0);
     let file = format!("state/components/acme/orders/{}.wasm", digest(&two()));
     fs::copy(one(), setup.env.path(&file)).unwrap();
-    setup.host = setup.env.start();
+    setup.host = start(&setup.env);
     setup.wait_until_handled(&setup.publish(), 2);
 }
 
