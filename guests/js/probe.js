@@ -15,6 +15,8 @@ import { useUnsupported } from "./probe/unsupported.js";
 
 export { handler } from "./probe/lambda.js";
 
+if (process.env.IMPORT_ERROR) throw new Error(process.env.IMPORT_ERROR); // place: import
+
 const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
 let calls = await Promise.resolve(0);

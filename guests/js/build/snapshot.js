@@ -14,9 +14,10 @@ import { writePlaces } from "./places.js";
 /** The engine keeps the text of each function, also inside that of the functions around it. */
 const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" };
 
-const MAIN = `import { createHandler } from "./runtime.js";
+const MAIN = `import { checkLoad, createHandler } from "./runtime.js";
 import libraries from "./libraries.js";
-export const incomingHandler = createHandler(libraries);`;
+export const incomingHandler = createHandler(libraries);
+export const pumphouseLoad = checkLoad;`;
 
 export async function updateSnapshot(project, work, libraries) {
   const [record, component] = [path.join(work, "snapshot.json"), path.join(work, "component.wasm")];

@@ -27,6 +27,17 @@ export function createHandler(libraries) {
   return { handle };
 }
 
+/** Checks that the handler's modules run. This instance gets no messages. */
+export function checkLoad() {
+  try {
+    load();
+  } catch (error) {
+    throw describeError(error);
+  } finally {
+    flushOutput();
+  }
+}
+
 function handle(fields) {
   try {
     call ??= load();

@@ -12,6 +12,9 @@ import sample_token
 from pricing import price
 from pumphouse import Ack, Message, Reject, fetch, hold, setting
 
+if "IMPORT_ERROR" in os.environ:
+    raise ValueError(os.environ["IMPORT_ERROR"])  # place: import
+
 
 def probe(message: Message):
     match message.id:

@@ -37,6 +37,20 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
         raise Err(description)
 
 
+class WitWorld(wit_world.WitWorld):
+    def pumphouse_load(self):
+        """Checks that the handler can be imported. This instance gets no messages."""
+        try:
+            entry = start_instance()
+            load(entry["module"], entry["function"])
+            return
+        except BaseException as error:
+            description = errors.describe(error)
+        finally:
+            exchange.close_all()
+        raise Err(description)
+
+
 def start_instance() -> dict:
     """Prepares an instance for its first message, and returns what the build found out about the project."""
     snapshot.resume()

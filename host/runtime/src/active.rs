@@ -14,6 +14,7 @@ use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
 
 use crate::cluster::Membership;
+use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
 
@@ -25,6 +26,7 @@ pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send
 pub(crate) struct Services {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
+    pub(crate) watcher: ComponentWatcher,
     pub(crate) store: Store,
     pub(crate) membership: Arc<Membership>,
     /// The name under which the status lists this host.

@@ -15,6 +15,7 @@ use pumphouse_telemetry::Metrics;
 use crate::active::{ActiveConfig, Customize, Services};
 use crate::admin::AdminListener;
 use crate::cluster::{self, Membership};
+use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::error::{Error, Result};
 use crate::handlers;
@@ -24,6 +25,7 @@ use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
+use crate::watch::SCAN_INTERVAL;
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
 #[must_use = "call `start` to run the host"]
@@ -124,7 +126,8 @@ impl Builder {
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
         let names: Vec<String> = config.handlers.keys().cloned().collect();
-        let loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
+        let watcher = ComponentWatcher::start(SCAN_INTERVAL);
+        let loaded = handlers::load(&sandbox, &watcher, &config, &names, &BTreeMap::new()).await?;
 
         let subscriptions: Vec<String> =
             config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
@@ -142,6 +145,7 @@ impl Builder {
         let services = Services {
             clock,
             sandbox,
+            watcher,
             store,
             membership,
             host_name: report::host_name(registry.active().config.host.admin_listen),

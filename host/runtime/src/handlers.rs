@@ -9,10 +9,11 @@ use futures_util::stream;
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::with_causes;
 use pumphouse_sandbox::{
-    CompileMode, Fallback, Grants, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox,
-    SandboxSettings,
+    CompileMode, Grants, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings,
 };
+use tokio::time::timeout_at;
 
+use crate::components::{ComponentWatcher, Fallback};
 use crate::error::{Error, Result, run_blocking};
 use crate::grants;
 
@@ -62,6 +63,7 @@ pub(crate) fn set_tenants<'a>(
 /// them.
 pub(crate) async fn load(
     sandbox: &Sandbox,
+    watcher: &ComponentWatcher,
     config: &Config,
     names: &[String],
     previous: &LoadedHandlers,
@@ -80,7 +82,7 @@ pub(crate) async fn load(
             version: same_kind.and_then(|handler| handler.current()),
         };
         let is_working = previous.is_some_and(|old| old.is_callable());
-        (handler, load_one(sandbox, handler, fallback, is_working).await)
+        (handler, load_one(sandbox, watcher, handler, fallback, is_working).await)
     });
     // Collected first, because the closure would keep the future from being `Send`.
     let loads: Vec<_> = loads.collect();
@@ -102,6 +104,7 @@ pub(crate) async fn load(
 
 async fn load_one(
     sandbox: &Sandbox,
+    watcher: &ComponentWatcher,
     handler: &HandlerConfig,
     fallback: Fallback,
     is_working: bool,
@@ -114,11 +117,32 @@ async fn load_one(
         Err(error) => (grants::without_values(handler), Some(with_causes(&error))),
     };
 
-    let loaded = sandbox.load_with_fallback(spec_with(handler, grants), fallback).await?;
+    let loaded = sandbox.create(spec_with(handler, grants))?;
     if let Some(problem) = problem {
         loaded.set_grants_problem(problem);
     }
+
+    load_first_version(&loaded, watcher, fallback).await;
+    sandbox.register(&loaded);
     Ok(loaded)
+}
+
+/// Loads the handler's file, or keeps the version that was uploaded before the reload.
+async fn load_first_version(
+    handler: &Arc<LoadedHandler>,
+    watcher: &ComponentWatcher,
+    fallback: Fallback,
+) {
+    let deadline = Instant::now() + fallback.timeout;
+    if handler.component_file().is_some() {
+        watcher.watch(handler, fallback).await;
+    } else if let Some(version) = fallback.version
+        && let Err(error) = handler.inherit(&version).await
+    {
+        handler.set_problem(Some(format!("with the new settings, the deployed component {error}")));
+    }
+
+    let _ = timeout_at(deadline.into(), handler.wait_for_aws_keys()).await;
 }
 
 /// Describes a configured handler for the sandbox. Reads its secrets, so don't call it in async
@@ -136,7 +160,6 @@ fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec {
         component: handler.component.clone(),
         limits: handler.limits,
         grants,
-        watch: true,
         instances: handler
             .reuse_instances
             .map(|reuse| if reuse { InstancePolicy::Reused } else { InstancePolicy::Fresh }),

@@ -23,12 +23,14 @@
 //!
 //! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
 //! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.
+//! `components/` deploys the files of handlers when they change.
 
 mod active;
 mod admin;
 mod builder;
 mod catalog;
 mod cluster;
+mod components;
 mod connections;
 mod depths;
 mod error;
@@ -52,6 +54,7 @@ mod validation;
 mod watch;
 
 pub use builder::Builder;
+pub use components::{ComponentWatcher, Fallback};
 pub use connections::Connections;
 pub use error::{Error, Result};
 pub use handlers::to_spec;

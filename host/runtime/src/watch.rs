@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use pumphouse_sandbox::{Fingerprint, RepeatCounter};
+use pumphouse_sandbox::Fingerprint;
 
-/// How often to check the file.
-const SCAN_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to check a file.
+pub(crate) const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Larger files can't be configurations, so they aren't read for a comparison.
 const MAX_FILE_BYTES: u64 = 16 << 20;
@@ -53,6 +53,23 @@ impl FileWatcher {
     fn read(&self) -> Option<Vec<u8>> {
         let is_readable = (1..=MAX_FILE_BYTES).contains(&self.last_seen.size);
         is_readable.then(|| std::fs::read(&self.path))?.ok()
+    }
+}
+
+/// Detects that a file is no longer being written although its [`Fingerprint`] keeps changing, as
+/// it does on some network file systems.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RepeatCounter<T> {
+    content: T,
+    scans: u32,
+}
+
+impl<T: PartialEq> RepeatCounter<T> {
+    /// Returns how many scans in a row have found this content, including this one.
+    pub(crate) fn record(&mut self, content: T) -> u32 {
+        self.scans = if content == self.content { self.scans.saturating_add(1) } else { 1 };
+        self.content = content;
+        self.scans
     }
 }
 

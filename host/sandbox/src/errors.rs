@@ -39,7 +39,7 @@ pub enum SandboxError {
 /// A component can't be deployed. The previous version stays in use.
 #[derive(Debug, thiserror::Error)]
 pub struct DeployError {
-    /// The component's file.
+    /// The component's file. Empty if the handler takes uploads.
     pub path: PathBuf,
     /// What went wrong.
     pub cause: ComponentError,
@@ -51,6 +51,7 @@ impl fmt::Display for DeployError {
             cause @ ComponentError::NotAComponent(_) => {
                 write!(f, "{} {cause}", self.path.display())
             }
+            cause if self.path.as_os_str().is_empty() => write!(f, "the component {cause}"),
             cause => write!(f, "component {} {cause}", self.path.display()),
         }
     }
@@ -148,7 +149,8 @@ impl ComponentError {
         }
     }
 
-    pub(crate) fn with_path(self, path: impl Into<PathBuf>) -> DeployError {
+    /// Adds the component's path to the error.
+    pub fn with_path(self, path: impl Into<PathBuf>) -> DeployError {
         DeployError { path: path.into(), cause: self }
     }
 }

@@ -53,7 +53,7 @@
 //! | `schedule` | Shares processors and instances fairly among tenants. |
 //! | `compile` | Compiles components in a separate process. |
 //! | `cache` | Keeps compiled components on disk and in memory. |
-//! | `engine`, `file` | Configures wasmtime; reads and watches files. |
+//! | `engine`, `file` | Configures wasmtime; reads files. |
 //! | `files` | Holds the files that a guest sees: bundled and temporary ones. |
 //! | `memory` | Counts the memory of one instance. |
 //! | `settings`, `errors`, `util` | Types and helpers for all of these. |
@@ -86,9 +86,9 @@ use pumphouse_features as _;
 
 pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
-pub use file::{Fingerprint, RepeatCounter};
+pub use file::Fingerprint;
 pub use files::FILES_SECTION;
-pub use handler::{Fallback, LoadedHandler, LoadedVersion, PreparedVersion};
+pub use handler::{LoadedHandler, LoadedVersion, PreparedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use role::NO_STS;
 pub use sandbox::Sandbox;

@@ -19,15 +19,12 @@ use crate::errors::{ComponentError, SandboxError};
 use crate::os;
 use crate::pool::Pool;
 use crate::settings::SandboxSettings;
-use crate::tenant::TenantRegistry;
+use crate::tenant::{MAX_CONCURRENT_DEPLOYS, TenantRegistry};
 use crate::worlds::{LinkedComponent, Linkers};
 
 /// Threads that load components: they read, hash and link. The compiler has a separate thread.
-const LOADING_THREADS: usize = 4;
-
-/// Maximum number of threads that read new deployments. The others load components for waiting
-/// messages.
-const MAX_CONCURRENT_DEPLOYS: usize = LOADING_THREADS / 2;
+/// Deployments get half of them, and the others load components for waiting messages.
+const LOADING_THREADS: usize = 2 * MAX_CONCURRENT_DEPLOYS;
 
 /// Guest threads in addition to one per core: as many as the calls that one tenant runs
 /// concurrently by default. The host does some work for guests that a tick can't interrupt, such as
@@ -56,7 +53,7 @@ pub(crate) struct Resources {
     /// Identifies this build of the host.
     pub(crate) build_id: String,
     /// Limits how many deployments read their files concurrently.
-    pub(crate) deploy_limit: Semaphore,
+    pub(crate) deploy_limit: Arc<Semaphore>,
     /// Guests have a separate runtime, so that they never delay brokers' connections and timers.
     pub(crate) guest_runtime: Handle,
     /// Keeps the guests' runtime alive until the shutdown.
@@ -88,7 +85,7 @@ impl Resources {
             linkers: Linkers::default(),
             http_clients: http_clients(&settings),
             build_id: build_id(),
-            deploy_limit: Semaphore::new(MAX_CONCURRENT_DEPLOYS),
+            deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
             guest_runtime: runtime.handle().clone(),
             runtime: Mutex::new(Some(runtime)),
             settings,
@@ -167,8 +164,8 @@ fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
         Err("`limits.memory` must be between 1 byte and 4 GiB")
     } else if settings.guest_threads == Some(0) {
         Err("`guest_threads` must be at least 1")
-    } else if settings.scan_interval.is_zero() {
-        Err("`scan_interval` must not be zero")
+    } else if settings.cleanup_interval.is_zero() {
+        Err("`cleanup_interval` must not be zero")
     } else {
         Ok(())
     }

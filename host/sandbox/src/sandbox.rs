@@ -1,21 +1,22 @@
 //! Loads handlers and lists them.
 
 use std::collections::BTreeMap;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{HandlerStatus, Handlers, TenantStatus, Tenants};
 
 use crate::errors::{DeployError, SandboxError};
-use crate::file::Watcher;
-use crate::handler::{Fallback, LoadedHandler};
+use crate::handler::LoadedHandler;
 use crate::resources::Resources;
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
+use crate::util::spawn_thread;
 
 /// Loads and runs handlers. Clones share everything.
 ///
-/// The sandbox starts its own threads: a runtime for guests, a timer, a compiler and a file
-/// watcher. They end with [`Sandbox::shutdown`], or when the last clone and the last handler are
+/// The sandbox starts its own threads: a runtime for guests, a timer, a compiler and one that
+/// cleans up. They end with [`Sandbox::shutdown`], or when the last clone and the last handler are
 /// dropped.
 #[derive(Debug, Clone)]
 pub struct Sandbox {
@@ -27,7 +28,8 @@ struct Shared {
     resources: Arc<Resources>,
     /// In the order in which they were loaded. The caller of `load` owns the handler.
     handlers: Mutex<Vec<Weak<LoadedHandler>>>,
-    watcher: Mutex<Option<Watcher>>,
+    /// Dropping this ends the thread that cleans up.
+    cleanup: Mutex<Option<SyncSender<()>>>,
 }
 
 impl Sandbox {
@@ -37,64 +39,59 @@ impl Sandbox {
     /// The machine can't provide the resources that the settings require, or the cache can't be
     /// trusted.
     pub fn new(settings: SandboxSettings) -> Result<Self, SandboxError> {
-        let scan_interval = settings.scan_interval;
+        let interval = settings.cleanup_interval;
+        let (cleanup, stopped) = sync_channel(0);
         let shared = Arc::new(Shared {
             resources: Arc::new(Resources::new(settings)?),
             handlers: Mutex::new(Vec::new()),
-            watcher: Mutex::new(None),
+            cleanup: Mutex::new(Some(cleanup)),
         });
 
         let weak = Arc::downgrade(&shared);
-        let list = move || weak.upgrade().map(|shared| shared.start_scan());
-        let check = |handler: Weak<LoadedHandler>| {
-            if let Some(handler) = handler.upgrade() {
-                handler.check_file();
+        spawn_thread("pumphouse-clean", move || {
+            while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                let Some(shared) = weak.upgrade() else { return };
+                shared.clean_up();
             }
-        };
-        *shared.watcher.lock() = Some(Watcher::start(scan_interval, list, check)?);
+        })?;
         Ok(Self { shared })
     }
 
-    /// Loads a handler. Compiles its component unless the cache has it. If the memory for
-    /// components is full, a cached component is loaded at its first call.
-    ///
-    /// The handler is listed and watched until its last reference is dropped or
-    /// [`LoadedHandler::unload`] is called. If several handlers have the same name, only the last
-    /// one is listed. This allows preparing a new configuration while the current one is in use.
-    ///
-    /// Dropping the future stops the wait, but not the compilation.
+    /// Creates a handler, loads its component once, and [registers](Self::register) it. Compiles the
+    /// component unless the cache has it. If the memory for components is full, a cached component
+    /// is loaded at its first call. Dropping the future cancels the compilation.
     ///
     /// # Errors
     /// The file can't be read, isn't a component, or is incompatible with this host; or a limit
     /// exceeds the host's own.
     pub async fn load(&self, spec: HandlerSpec) -> Result<Arc<LoadedHandler>, DeployError> {
-        self.register(spec, None).await
+        let handler = self.create(spec)?;
+        if let Some(path) = handler.component_file() {
+            let version = handler.prepare_without_start(path).await;
+            let result = version.and_then(|version| handler.set_first_version(version));
+            result.map_err(|error| error.with_path(path))?;
+        }
+
+        handler.wait_for_aws_keys().await;
+        self.register(&handler);
+        Ok(handler)
     }
 
-    /// Like [`Sandbox::load`], but succeeds even if the component can't be used yet. Until then the
-    /// handler has no version, or uses the fallback's. It loads the file as soon as that is
-    /// possible.
+    /// Creates a handler that has no version and isn't listed yet. See [`LoadedHandler::prepare`].
     ///
     /// # Errors
     /// A limit exceeds the host's own.
-    pub async fn load_with_fallback(
-        &self,
-        spec: HandlerSpec,
-        fallback: Fallback,
-    ) -> Result<Arc<LoadedHandler>, DeployError> {
-        self.register(spec, Some(fallback)).await
+    pub fn create(&self, spec: HandlerSpec) -> Result<Arc<LoadedHandler>, DeployError> {
+        let path = spec.component.clone().unwrap_or_default();
+        LoadedHandler::new(self.shared.resources.clone(), spec)
+            .map_err(|error| error.with_path(path))
     }
 
-    async fn register(
-        &self,
-        spec: HandlerSpec,
-        fallback: Option<Fallback>,
-    ) -> Result<Arc<LoadedHandler>, DeployError> {
-        let path = spec.component.clone().unwrap_or_default();
-        let handler = LoadedHandler::load(self.shared.resources.clone(), spec, fallback).await;
-        let handler = handler.map_err(|error| error.with_path(path))?;
-        self.shared.handlers.lock().push(Arc::downgrade(&handler));
-        Ok(handler)
+    /// Lists a handler until its last reference is dropped or [`LoadedHandler::unload`] is called.
+    /// If several handlers have the same name, only the last one is listed. This allows preparing a
+    /// new configuration while the current one is in use.
+    pub fn register(&self, handler: &Arc<LoadedHandler>) {
+        self.shared.handlers.lock().push(Arc::downgrade(handler));
     }
 
     /// Sets the limits that all handlers of a tenant share. Applies immediately.
@@ -114,10 +111,9 @@ impl Sandbox {
         self.shared.resources.memory_cache.len()
     }
 
-    /// Stops watching files and aborts all calls, which end with a fault of the kind `host`. Does
-    /// not wait.
+    /// Aborts all calls, which end with a fault of the kind `host`. Does not wait.
     pub fn shutdown(&self) {
-        drop(self.shared.watcher.lock().take());
+        drop(self.shared.cleanup.lock().take());
         self.shared.resources.stop();
     }
 }
@@ -140,13 +136,10 @@ impl Handlers for Sandbox {
 }
 
 impl Shared {
-    /// Does the periodic cleanup, and returns the handlers whose files to check.
-    fn start_scan(&self) -> Vec<Weak<LoadedHandler>> {
+    fn clean_up(&self) {
         self.resources.tenants.report_dropped_logs();
         self.resources.pools().for_each(|pool| pool.drop_expired());
         self.resources.http_clients.close_expired();
-        let mut handlers = self.handlers.lock();
-        handlers.retain(|handler| handler.strong_count() > 0);
-        handlers.clone()
+        self.handlers.lock().retain(|handler| handler.strong_count() > 0);
     }
 }

@@ -42,8 +42,8 @@ pub struct SandboxSettings {
     pub max_memory: u64,
     /// Maximum size of a component's file, in bytes.
     pub max_component_bytes: u64,
-    /// How often the host checks watched files for changes.
-    pub scan_interval: Duration,
+    /// How often the host drops expired instances and connections.
+    pub cleanup_interval: Duration,
     /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the
     /// system's.
     pub http_ca_files: Vec<PathBuf>,
@@ -68,7 +68,7 @@ impl Default for SandboxSettings {
             idle_timeout: Duration::from_secs(300),
             max_memory: 64 * MIB,
             max_component_bytes: 128 * MIB,
-            scan_interval: Duration::from_secs(1),
+            cleanup_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
             admin_address: None,
             sts: None,
@@ -132,22 +132,19 @@ pub struct HandlerSpec {
     pub limits: Limits,
     /// What the handler can access in addition to its message.
     pub grants: Grants,
-    /// Whether to watch the file and replace the handler when it changes.
-    pub watch: bool,
     /// Whether an instance handles more than one message. By default, only instances that include
     /// an interpreter do.
     pub instances: Option<InstancePolicy>,
 }
 
 impl HandlerSpec {
-    /// Creates a watched handler with the default limits and grants.
+    /// Creates a handler with the default limits and grants.
     pub fn new(name: impl Into<String>, component: impl Into<PathBuf>) -> Self {
         Self {
             name: name.into(),
             component: Some(component.into()),
             limits: Limits::default(),
             grants: Grants::default(),
-            watch: true,
             instances: None,
         }
     }

@@ -68,7 +68,6 @@ impl Shared {
 async fn load(sandbox: &Sandbox, guest: Guest) -> Result<Arc<LoadedHandler>> {
     let spec = HandlerSpec {
         grants: Grants { logging: true, ..Grants::default() },
-        watch: false,
         ..HandlerSpec::new(format!("test/{guest:?}"), guest.component())
     };
     sandbox.load(spec).await.context("build the guests first: cargo xtask guests")

@@ -24,7 +24,7 @@ static FIXTURE: LazyLock<Fixture> = LazyLock::new(|| {
     let sandbox = Sandbox::new(settings).unwrap();
     let file = write_temp_file(&assemble("answer-arbitrary"));
     let mut spec = HandlerSpec::new("fuzzed/guest", &*file);
-    (spec.watch, spec.limits.deadline) = (false, Duration::from_secs(20));
+    spec.limits.deadline = Duration::from_secs(20);
     let handler = runtime.block_on(sandbox.load(spec)).unwrap();
     Fixture { runtime, handler, _sandbox: sandbox, _file: file }
 });

@@ -27,7 +27,7 @@ pub fn component(data: &[u8]) {
     let (runtime, sandbox) = &*FIXTURE;
     let file = write_temp_file(data);
     let mut spec = HandlerSpec::new("fuzzed/component", &*file);
-    (spec.watch, spec.limits.deadline) = (false, Duration::from_millis(100));
+    spec.limits.deadline = Duration::from_millis(100);
     runtime.block_on(async {
         match sandbox.load(spec).await {
             Ok(handler) => {
@@ -69,8 +69,7 @@ fn assert_acks(cache: &Path, component: &Path) {
         ..SandboxSettings::default()
     };
     let sandbox = Sandbox::new(settings).unwrap();
-    let mut spec = HandlerSpec::new("fuzzed/artefact", component);
-    spec.watch = false;
+    let spec = HandlerSpec::new("fuzzed/artefact", component);
     let report = FIXTURE.0.block_on(async {
         let handler = sandbox.load(spec).await.unwrap();
         handler.version().call(invocation()).await

@@ -45,7 +45,7 @@ impl Harness {
         let folder = tempfile::tempdir()?;
         let settings = SandboxSettings {
             guest_threads: Some(GUEST_THREADS),
-            scan_interval: Duration::from_millis(50),
+            cleanup_interval: Duration::from_millis(50),
             ..environment()
         };
         let sandbox = Sandbox::new(settings)?;

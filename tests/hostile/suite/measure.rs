@@ -19,9 +19,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::generated;
-use crate::harness::{guest, settings};
+use crate::harness::{guest, settings, spec};
 use crate::row::{Component, Expected, Row};
-use crate::trial::unwatched_spec;
 
 /// The maximum ratio.
 pub(crate) const MAX_RATIO: f64 = 2.0;
@@ -146,7 +145,7 @@ impl Setup {
 
     async fn call_workloads(&self, row: &Row) -> Result<Workloads> {
         let path = self.files.first().context("a component")?;
-        let handler = self.sandbox.load(unwatched_spec(row, path)).await?;
+        let handler = self.sandbox.load(spec(row, path)).await?;
         let invocation = invocation((row.message)());
         let mut max_duration = Duration::ZERO;
         let (solo, before) = (Instant::now(), processor_time());
@@ -172,8 +171,7 @@ impl Setup {
     }
 
     async fn deploy_workloads(&self, row: &Row) -> Result<Workloads> {
-        let specs: Vec<HandlerSpec> =
-            self.files.iter().map(|path| unwatched_spec(row, path)).collect();
+        let specs: Vec<HandlerSpec> = self.files.iter().map(|path| spec(row, path)).collect();
         let mut max_duration = Duration::ZERO;
         for spec in specs.iter().take(SOLO_CALLS) {
             let start = Instant::now();
@@ -191,7 +189,6 @@ impl Setup {
     /// Loads an honest handler for its own tenant.
     async fn busy(&self, tenant: &str) -> Result<Arc<LoadedHandler>> {
         let mut spec = HandlerSpec::new(format!("{tenant}/busy"), guest("hostile")?);
-        spec.watch = false;
         spec.limits.deadline = Duration::from_secs(60);
         Ok(self.sandbox.load(spec).await?)
     }
@@ -267,8 +264,7 @@ async fn deploy_fresh(sandbox: Sandbox, folder: std::path::PathBuf, stop: Arc<At
         if std::fs::write(&path, bytes).is_err() {
             return;
         }
-        let mut spec = HandlerSpec::new("honest/fresh", path);
-        spec.watch = false;
+        let spec = HandlerSpec::new("honest/fresh", path);
         drop(sandbox.load(spec).await);
     }
 }

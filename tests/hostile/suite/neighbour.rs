@@ -16,12 +16,11 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::generated;
-use crate::harness::{GUEST_THREADS, Harness};
+use crate::harness::{GUEST_THREADS, Harness, spec};
 use crate::measure::invocation;
 use crate::row::{Component, Expected, Row, body};
 use crate::rows::hostile;
 use crate::subscription::{TestSubscription, WAIT_TIMEOUT, wait_until};
-use crate::trial::unwatched_spec;
 
 /// Concurrent calls of an attack. The sandbox runs four for each thread, so these are more than it
 /// has room for.
@@ -89,7 +88,7 @@ async fn load_attacker(
     harness.sandbox.set_tenant(&tenant, limits);
 
     let name = format!("{tenant}/attacker");
-    let mut spec = HandlerSpec { name, ..unwatched_spec(row, &harness.file(&component)?) };
+    let mut spec = HandlerSpec { name, ..spec(row, &harness.file(&component)?) };
     spec.limits.deadline = NO_DEADLINE;
     Ok(harness.sandbox.load(spec).await?)
 }

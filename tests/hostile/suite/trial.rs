@@ -10,7 +10,7 @@ use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
 use crate::calls::Call;
 use crate::generated;
-use crate::harness::{Harness, guest, replace, spec};
+use crate::harness::{Harness, guest, replace};
 use crate::neighbour;
 use crate::row::{Answer, Component, Expected, Recovery, Row};
 use crate::rows::credentials::HIDDEN;
@@ -124,10 +124,10 @@ async fn check_next_succeeds(subscription: &TestSubscription) -> Result<()> {
     bail!("the next {MAX_STARVED_CALLS} messages were starved")
 }
 
+/// Doesn't check the start, because a busy machine could exceed the row's short deadline.
 async fn swap(handler: &LoadedHandler, path: &Path) -> Result<()> {
-    let before = handler.status().digest;
     replace(path, &generated::honest()?)?;
-    wait_until("the handler is swapped", || handler.status().digest != before).await
+    Ok(handler.activate(handler.prepare_without_start(path).await?)?)
 }
 
 async fn check_harmless(harness: &Harness, row: &Row, answer: Answer) -> Result<()> {
@@ -171,7 +171,7 @@ async fn check_refused(harness: &Harness, row: &Row, words: &[&str]) -> Result<(
     let handler = harness.load(row, &path).await?;
     let subscription = TestSubscription::start(handler.clone()).await?;
     replace(&path, &bytes_of(components.first().context("a component")?)?)?;
-    wait_until("it is refused", || handler.status().problem.is_some()).await?;
+    ensure!(handler.prepare(&path).await.is_err(), "it was accepted as a replacement");
     check_next_succeeds(&subscription).await?;
     subscription.stop().await
 }
@@ -249,9 +249,4 @@ fn files_of(folder: &Path) -> Result<Vec<std::path::PathBuf>> {
         if path.is_dir() { files.extend(files_of(&path)?) } else { files.push(path) }
     }
     Ok(files)
-}
-
-/// The row's handler without watching its file.
-pub(crate) fn unwatched_spec(row: &Row, path: &Path) -> HandlerSpec {
-    HandlerSpec { watch: false, ..spec(row, path) }
 }

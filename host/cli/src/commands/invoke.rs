@@ -105,7 +105,6 @@ async fn load(
     let spec = HandlerSpec {
         name: HANDLER.to_owned(),
         component: Some(arguments.component.clone()),
-        watch: false,
         ..spec
     };
     let handler = sandbox.load(spec).await?;

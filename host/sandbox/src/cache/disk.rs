@@ -4,7 +4,7 @@
 //! an artifact only if no other user can have written it, and if its digest is the one in its
 //! manifest. See docs/adr/0019.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, Read, Seek};
@@ -28,9 +28,10 @@ use crate::util::sha256;
 const FORMAT: u32 = 4;
 const ARTIFACT: &str = ".cwasm";
 const MANIFEST: &str = ".json";
+const TENANT_HASH_DIGITS: usize = 16;
 const MAX_ARTIFACT_BYTES: u64 = 1024 * 1024 * 1024;
 const MAX_MANIFEST_BYTES: u64 = 64 * 1024;
-/// Maximum total size of the artifacts that no handler uses. The oldest are removed first.
+/// Maximum total size of the artifacts that no handler uses. See [`DiskCache::prune`].
 const MAX_UNUSED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// Maximum number of compatibility results in a manifest. The oldest is dropped and must be checked
 /// again.
@@ -58,8 +59,8 @@ pub(crate) struct DiskCache {
 #[derive(Default)]
 struct IndexEntry {
     size: u64,
-    /// `None` if the artifact is pinned, but not stored yet.
-    stored_at: Option<SystemTime>,
+    /// When it was stored or last seen pinned. `None` if it is pinned, but not stored yet.
+    used_at: Option<SystemTime>,
     pin: ArtifactPin,
 }
 
@@ -103,9 +104,11 @@ impl DiskCache {
         // Forget components that never compiled. Doing it at powers of two keeps the average cost
         // constant.
         if index.len().is_power_of_two() {
-            index.retain(|_, entry| entry.stored_at.is_some() || entry.is_pinned());
+            index.retain(|_, entry| entry.used_at.is_some() || entry.is_pinned());
         }
-        index.entry(self.key(component)).or_default().pin.clone()
+        let entry = index.entry(self.key(component)).or_default();
+        entry.mark_used();
+        entry.pin.clone()
     }
 
     /// Whether the cache has an artifact of the component. Doesn't read or verify it.
@@ -144,7 +147,7 @@ impl DiskCache {
         let mut index = self.index.lock();
         let entry = index.entry(manifest.key).or_default();
         entry.size = size;
-        entry.stored_at = Some(SystemTime::now());
+        entry.used_at = Some(SystemTime::now());
         drop(index);
         self.prune(MAX_UNUSED_BYTES);
         true
@@ -210,9 +213,12 @@ impl DiskCache {
         unsafe { Component::deserialize(engine, artifact.bytes()?) }
     }
 
-    /// The name of a component's files, without the suffix.
+    /// The name of a component's files, without the suffix. It starts with a hash of the tenant,
+    /// which is the second part of the component's name.
     fn key(&self, component: &str) -> String {
-        sha256(format!("{FORMAT}/{}/{component}", self.engine))
+        let mut tenant = sha256(component.split('/').nth(1).unwrap_or_default());
+        tenant.truncate(TENANT_HASH_DIGITS);
+        format!("{tenant}-{}", sha256(format!("{FORMAT}/{}/{component}", self.engine)))
     }
 
     fn has_artifact(&self, manifest: &Manifest) -> bool {
@@ -260,32 +266,55 @@ impl DiskCache {
         result.is_ok()
     }
 
-    /// Removes the oldest unused artifacts until the remaining unused ones have at most
-    /// `max_bytes`.
+    /// Removes unused artifacts until the remaining unused ones have at most `max_bytes`.
+    ///
+    /// A rollback should find its code. So the tenant with the most unused bytes loses the artifact
+    /// that it used longest ago, and a tenant that deploys all day displaces only its own.
     fn prune(&self, max_bytes: u64) {
         let mut index = self.index.lock();
+        index.values_mut().filter(|entry| entry.is_pinned()).for_each(IndexEntry::mark_used);
         let unused = || index.iter().filter(|(_, entry)| !entry.is_pinned());
         let mut total: u64 = unused().map(|(_, entry)| entry.size).sum();
         if total <= max_bytes {
             return;
         }
 
-        let mut keys: Vec<_> =
-            unused().map(|(key, entry)| (entry.stored_at, key.clone())).collect();
-        keys.sort_unstable();
+        let mut tenants: HashMap<String, Unused> = HashMap::new();
+        for (key, entry) in unused() {
+            let tenant = key.split_once('-').map_or("", |(tenant, _)| tenant);
+            let tenant = tenants.entry(tenant.to_owned()).or_default();
+            tenant.bytes += entry.size;
+            tenant.artifacts.insert((entry.used_at, key.clone(), entry.size));
+        }
 
-        for (_, key) in keys {
-            if total <= max_bytes {
-                break;
-            }
-            total = total.saturating_sub(index.remove(&key).map_or(0, |entry| entry.size));
+        while total > max_bytes
+            && let Some(largest) = tenants.values_mut().max_by_key(|tenant| tenant.bytes)
+            && let Some((_, key, size)) = largest.artifacts.pop_first()
+        {
+            largest.bytes -= size;
+            total -= size;
+            index.remove(&key);
             let _ = fs::remove_file(self.folder.join(format!("{key}{MANIFEST}")));
             let _ = fs::remove_file(self.folder.join(format!("{key}{ARTIFACT}")));
         }
     }
 }
 
+/// The artifacts of one tenant that no handler uses.
+#[derive(Default)]
+struct Unused {
+    bytes: u64,
+    /// The time of last use, key and size of each.
+    artifacts: BTreeSet<(Option<SystemTime>, String, u64)>,
+}
+
 impl IndexEntry {
+    fn mark_used(&mut self) {
+        if let Some(time) = &mut self.used_at {
+            *time = SystemTime::now();
+        }
+    }
+
     fn is_pinned(&self) -> bool {
         Arc::strong_count(&self.pin.0) > 1
     }
@@ -331,8 +360,8 @@ fn build_index(folder: &Path) -> io::Result<HashMap<String, IndexEntry>> {
             && let Ok(metadata) = file.metadata()
         {
             let size = metadata.len();
-            let stored_at = metadata.modified().ok();
-            index.insert(key.to_owned(), IndexEntry { size, stored_at, pin: Default::default() });
+            let used_at = metadata.modified().ok();
+            index.insert(key.to_owned(), IndexEntry { size, used_at, pin: Default::default() });
         }
     }
 

@@ -153,7 +153,7 @@ fn a_folder_that_others_can_write_to_is_made_private() {
 }
 
 #[test]
-fn the_oldest_unused_artifacts_are_removed() {
+fn the_artifacts_that_were_used_longest_ago_are_removed() {
     let dir = tempfile::tempdir().unwrap();
     let cache = open(&dir);
     let pin = cache.pin("used");
@@ -167,8 +167,23 @@ fn the_oldest_unused_artifacts_are_removed() {
     drop(pin);
     cache.insert("last", b"ten bytes.");
     cache.prune(25);
-    assert!(!is_cached("used"), "nobody uses it any more, and it is the oldest");
+    assert!(is_cached("used"), "it was stored first, but a rollback would need it");
+    assert_eq!(["new", "newest", "last"].map(is_cached), [false, false, true]);
     assert_eq!(fs::read_dir(dir.path().join("cache")).unwrap().count(), 4);
+}
+
+#[test]
+fn a_tenant_that_deploys_often_displaces_only_its_own_artifacts() {
+    let fixture = Fixture::new();
+    fixture.cache.insert(&artifact_key("quiet", "1"), b"ten bytes.");
+
+    let cache = fixture.reopen();
+    for digest in ["1", "2", "3", "4"] {
+        cache.insert(&artifact_key("busy", digest), b"ten bytes.");
+        cache.prune(30);
+    }
+    assert!(cache.contains(&artifact_key("quiet", "1")));
+    assert_eq!(fs::read_dir(&cache.folder).unwrap().count(), 6);
 }
 
 /// Running code is mapped from a file. Changing or truncating the stored artifact must not change

@@ -186,7 +186,7 @@ impl Shared {
             return Ok(CompileOutput { artifact: None, is_cached: true });
         }
 
-        let (bytes, _) = file::read(&job.path, self.max_component_bytes)?;
+        let bytes = file::read(&job.path, self.max_component_bytes)?;
         let (component, _) = files::split(&bytes);
         if sha256(component) != job.digest {
             return Err(ComponentError::FileChanged);

@@ -9,7 +9,7 @@ use super::component::{HandlerContext, LazyComponent, Parts};
 use super::version::LoadedVersion;
 use crate::engine::Profile;
 use crate::errors::ComponentError;
-use crate::file::{self, Fingerprint, RepeatCounter};
+use crate::file::{self, Fingerprint};
 use crate::files::{self, Bundle};
 use crate::os::lower_thread_priority;
 use crate::resources::LoadedComponent;
@@ -20,55 +20,33 @@ use crate::worlds::{compat, precheck};
 /// calls, and a tenant may deploy any number of them.
 const LARGE_FILE_BYTES: u64 = 1 << 20;
 
-/// What a handler's file contains.
+/// What a file contains.
 enum Content {
-    /// The version in use.
-    Unchanged,
     /// A compatible component that the disk cache has.
     Cached(Arc<LazyComponent>),
     NotCompiled(Arc<LazyComponent>),
 }
 
-/// Loads the component in the handler's file. Returns none if the file still has the current
-/// digest.
+/// Loads the component in a file.
 pub(super) async fn from_file(
     handler: &Arc<HandlerContext>,
     path: &Path,
-    current_digest: Option<String>,
-) -> Result<(Option<Arc<LazyComponent>>, Fingerprint), ComponentError> {
-    let resources = &handler.resources;
-    let is_watched = handler.spec.watch && handler.spec.component.as_deref() == Some(path);
-    let (handler, path) = (handler.clone(), path.to_owned());
-    let permit = resources.deploy_limit.acquire().await;
-    let inspection = resources.run_blocking(move || {
-        let work = || inspect(&handler, &path, current_digest.as_deref());
-        let is_large = Fingerprint::read(&path).size > LARGE_FILE_BYTES;
-        if is_large { run_at_low_priority(work) } else { work() }
-    });
-
-    let (content, fingerprint) = inspection.await?;
-    drop(permit);
-    let component = match content {
-        Content::Unchanged => return Ok((None, fingerprint)),
-        Content::Cached(component) => component,
-        Content::NotCompiled(component) => {
-            let compiling = CompilingGuard::new(&component);
-            let loaded = tokio::select! {
-                loaded = component.compile() => loaded,
-                () = wait_until_replaced(&component, fingerprint), if is_watched => {
-                    Err(ComponentError::FileChanged)
-                }
-            };
-            drop(compiling);
-            let loaded = loaded?;
-            let record = move || {
-                record_compatibility(&component, &loaded);
-                Ok(component)
-            };
-            resources.run_blocking(record).await?
-        }
+) -> Result<Arc<LazyComponent>, ComponentError> {
+    let context = handler.clone();
+    let component = match read_in_turn(handler, path, move |path| inspect(&context, path)).await? {
+        Content::Cached(component) => return Ok(component),
+        Content::NotCompiled(component) => component,
     };
-    Ok((Some(component), fingerprint))
+
+    let compiling = CompilingGuard::new(&component);
+    let loaded = component.compile().await?;
+    drop(compiling);
+
+    let record = move || {
+        record_compatibility(&component, &loaded);
+        Ok(component)
+    };
+    handler.resources.run_blocking(record).await
 }
 
 /// Shows a compilation in the handler's status until it is dropped.
@@ -84,26 +62,6 @@ impl<'a> CompilingGuard<'a> {
 impl Drop for CompilingGuard<'_> {
     fn drop(&mut self) {
         self.0.handler.compiling.lock().take_if(|digest| **digest == *self.0.digest);
-    }
-}
-
-/// Returns when the handler's file has another content than this component, and is no longer being
-/// written.
-async fn wait_until_replaced(component: &LazyComponent, mut known: Fingerprint) {
-    let resources = &component.handler.resources;
-    let mut content = RepeatCounter::default();
-    loop {
-        tokio::time::sleep(resources.settings.scan_interval).await;
-        let path = component.path.clone();
-        let now = resources.run_blocking(move || Ok(Fingerprint::read(&path))).await;
-        let Some(now) = now.ok().filter(|now| *now != known) else { continue };
-        let Some(digest) = file_digest(&component.handler).await else { continue };
-
-        if *digest == *component.digest {
-            known = now;
-        } else if content.record(digest) == 2 {
-            return;
-        }
     }
 }
 
@@ -123,36 +81,45 @@ pub(super) async fn from_previous(
     handler.resources.run_blocking(link).await
 }
 
-/// The digest of the handler's file. `None` if it can't be read.
-pub(super) async fn file_digest(handler: &HandlerContext) -> Option<String> {
-    let resources = &handler.resources;
-    let path = handler.spec.component.clone()?;
-    let limit = resources.settings.max_component_bytes;
-    let _permit = resources.deploy_limit.acquire().await;
-    let work = move || Ok(sha256(file::read(&path, limit)?.0));
-    resources.run_blocking(move || run_at_low_priority(work)).await.ok()
+pub(super) async fn file_digest(
+    handler: &HandlerContext,
+    path: &Path,
+) -> Result<String, ComponentError> {
+    let limit = handler.resources.settings.max_component_bytes;
+    read_in_turn(handler, path, move |path| Ok(sha256(file::read(path, limit)?))).await
 }
 
-/// Reads the handler's file, and looks for its component in the disk cache. Blocks.
-fn inspect(
-    handler: &Arc<HandlerContext>,
+/// Runs work that reads a file on a loading thread. A tenant waits for its own earlier reads first,
+/// so however many it requests, only a few are ahead of another tenant's.
+async fn read_in_turn<T: Send + 'static>(
+    handler: &HandlerContext,
     path: &Path,
-    current_digest: Option<&str>,
-) -> Result<(Content, Fingerprint), ComponentError> {
-    let HandlerContext { resources, spec, .. } = &**handler;
-    let (bytes, fingerprint) = file::read(path, resources.settings.max_component_bytes)?;
-    let digest = sha256(&bytes);
-    if current_digest == Some(&digest) {
-        return Ok((Content::Unchanged, fingerprint));
-    }
+    work: impl Fn(&Path) -> Result<T, ComponentError> + Send + Sync + 'static,
+) -> Result<T, ComponentError> {
+    let tenant_permit = handler.owner.tenant.deploy_limit.clone().acquire_owned().await;
+    let host_permit = handler.resources.deploy_limit.clone().acquire_owned().await;
 
+    let path = path.to_owned();
+    let read = move || {
+        // The thread keeps the permits, because it goes on if the caller stops waiting.
+        let _permits = (host_permit, tenant_permit);
+        let is_large = Fingerprint::read(&path).size > LARGE_FILE_BYTES;
+        if is_large { run_at_low_priority(|| work(&path)) } else { work(&path) }
+    };
+    handler.resources.run_blocking(read).await
+}
+
+/// Reads a file, and looks for its component in the disk cache. Blocks.
+fn inspect(handler: &Arc<HandlerContext>, path: &Path) -> Result<Content, ComponentError> {
+    let HandlerContext { resources, spec, .. } = &**handler;
+    let bytes = file::read(path, resources.settings.max_component_bytes)?;
     precheck::check_header(&bytes).map_err(ComponentError::NotAComponent)?;
     let (code, archive) = files::split(&bytes);
     let profile = Profile::choose(code);
     compat::check_profile(profile, &spec.grants)?;
     let pool = resources.pool(profile).map_err(ComponentError::NoPool)?;
 
-    let digest = Arc::<str>::from(digest);
+    let digest = Arc::<str>::from(sha256(&bytes));
     let (code_digest, bundle) = match archive {
         Some(archive) => {
             let bundle = Bundle::read(archive, resources.settings.cache.as_deref());
@@ -169,17 +136,17 @@ fn inspect(
         && let Some(cache) = &resources.disk_cache
         && cache.is_compatible(&component.key, &settings_digest(&component))
     {
-        return Ok((Content::Cached(component), fingerprint));
+        return Ok(Content::Cached(component));
     }
 
     if let Some(loaded) = component.load_cached().transpose()? {
         record_compatibility(&component, &loaded);
     } else {
         precheck::check_interfaces(code)?;
-        return Ok((Content::NotCompiled(component), fingerprint));
+        return Ok(Content::NotCompiled(component));
     }
 
-    Ok((Content::Cached(component), fingerprint))
+    Ok(Content::Cached(component))
 }
 
 fn record_compatibility(component: &LazyComponent, loaded: &LoadedComponent) {

@@ -1,4 +1,4 @@
-//! A handler: the version in use, and the file for the next one.
+//! A handler: the version in use, and the steps to the next one.
 
 mod advice;
 mod call;
@@ -12,16 +12,13 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
 
 use crate::errors::ComponentError;
-use crate::file::{Fingerprint, RepeatCounter};
 use crate::resources::Resources;
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
@@ -39,10 +36,9 @@ pub struct LoadedHandler {
     context: Arc<HandlerContext>,
     /// `None` until there is a usable component.
     current: ArcSwapOption<LoadedVersion>,
-    /// Whether the file is being loaded.
-    is_loading: AtomicBool,
     is_unloaded: AtomicBool,
-    file: Mutex<FileState>,
+    /// Why the wanted version isn't in use.
+    problem: Mutex<Option<String>>,
     /// Also locked while `current` changes, so that no version misses new grants.
     grants: Mutex<GrantsState>,
 }
@@ -61,43 +57,16 @@ impl GrantsState {
     }
 }
 
-#[derive(Debug, Default)]
-struct FileState {
-    /// The state of the file at the last scan.
-    last_seen: Fingerprint,
-    /// The state of the file when it was last loaded or rejected.
-    last_tried: Option<Fingerprint>,
-    /// The digest of a file whose metadata keeps changing.
-    content: RepeatCounter<String>,
-    /// When to try the same file again.
-    retry_at: Option<Instant>,
-    /// Why the current file is not in use.
-    problem: Option<String>,
-}
-
-/// What a handler does while its component can't be used.
-#[derive(Debug, Clone)]
-pub struct Fallback {
-    /// How long loading waits for the component. After that, compilation continues in the
-    /// background.
-    pub timeout: Duration,
-    /// The version whose component the handler uses meanwhile, with its own limits and grants.
-    pub version: Option<Arc<LoadedVersion>>,
-}
-
 impl LoadedHandler {
-    /// Creates a handler and loads its first version. With a fallback, an unusable component is not
-    /// an error.
-    pub(crate) async fn load(
+    /// Creates a handler without a version.
+    pub(crate) fn new(
         resources: Arc<Resources>,
         spec: HandlerSpec,
-        fallback: Option<Fallback>,
     ) -> Result<Arc<Self>, ComponentError> {
         if spec.limits.memory > resources.settings.max_memory {
             return Err(ComponentError::MemoryLimitTooHigh(resources.settings.max_memory));
         }
 
-        let fingerprint = spec.component.as_deref().map(Fingerprint::read).unwrap_or_default();
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
         let role = spec.grants.aws_role.as_ref().map(|role| {
@@ -105,7 +74,7 @@ impl LoadedHandler {
             Arc::new(AssumedRole::start(&spec.name, role, sts, &resources.guest_runtime))
         });
         let spec = Arc::new(spec);
-        let handler = Arc::new(Self {
+        Ok(Arc::new(Self {
             grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None }),
             context: Arc::new(HandlerContext {
                 resources,
@@ -116,47 +85,16 @@ impl LoadedHandler {
                 compiling: Mutex::default(),
             }),
             current: ArcSwapOption::empty(),
-            is_loading: AtomicBool::new(true),
             is_unloaded: AtomicBool::new(false),
-            file: Mutex::new(FileState { last_seen: fingerprint, ..FileState::default() }),
-        });
-
-        let first_load = handler.clone().load_first(fingerprint, fallback.clone());
-        let task = handler.context.resources.guest_runtime.spawn(first_load);
-        let max_wait = fallback.as_ref().map_or(Duration::MAX, |fallback| fallback.timeout);
-        let started = Instant::now();
-        if let Ok(result) = timeout(max_wait, task).await {
-            result.unwrap_or(Err(ComponentError::ShutDown))?;
-        } else if let Some(fallback) = fallback {
-            tracing::debug!(handler = handler.name(), "handler still loading");
-            handler.use_fallback(fallback).await;
-        }
-
-        if let Some(role) = &handler.context.role {
-            let max_wait = max_wait.saturating_sub(started.elapsed());
-            let _ = timeout(max_wait, role.wait_for_first_attempt()).await;
-        }
-
-        Ok(handler)
+            problem: Mutex::default(),
+        }))
     }
 
-    async fn load_first(
-        self: Arc<Self>,
-        fingerprint: Fingerprint,
-        fallback: Option<Fallback>,
-    ) -> Result<(), ComponentError> {
-        let _guard = LoadingGuard(&self.is_loading);
-        let Some(path) = self.component_file() else {
-            if let Some(fallback) = fallback {
-                self.use_fallback(fallback).await;
-            }
-            return Ok(());
-        };
-        let Err(error) = self.deploy(path, None).await else { return Ok(()) };
-        let Some(fallback) = fallback else { return Err(error) };
-        self.use_fallback(fallback).await;
-        self.reject(fingerprint, error);
-        Ok(())
+    /// Waits for the first attempt to get the keys of the handler's AWS role, if it has one.
+    pub async fn wait_for_aws_keys(&self) {
+        if let Some(role) = &self.context.role {
+            role.wait_for_first_attempt().await;
+        }
     }
 
     /// The name, as `tenant/name`.
@@ -183,6 +121,7 @@ impl LoadedHandler {
         let version = self.prepare_without_start(file).await?;
 
         // Without its secrets, a correct component may fail to start.
+        self.wait_for_aws_keys().await;
         if !self.has_grants() {
             let problem = self.grants_problem();
             let problem = problem.unwrap_or_else(|| "its AWS role has no keys yet".to_owned());
@@ -203,8 +142,12 @@ impl LoadedHandler {
         &self,
         file: &Path,
     ) -> Result<PreparedVersion, ComponentError> {
-        let (component, _) = deploy::from_file(&self.context, file, None).await?;
-        component.map(PreparedVersion).ok_or(ComponentError::FileChanged)
+        deploy::from_file(&self.context, file).await.map(PreparedVersion)
+    }
+
+    /// The digest that a version from this file would have. `None` if the file can't be read.
+    pub async fn read_digest(&self, file: &Path) -> Option<String> {
+        deploy::file_digest(&self.context, file).await.ok()
     }
 
     /// Gives later calls to this version, with the current grants, and clears the problem. Running
@@ -227,7 +170,7 @@ impl LoadedHandler {
 
         let (handler, to) = (self.name(), new.digest());
         match old {
-            _ if self.is_unloaded() || !self.context.spec.watch => {}
+            _ if self.is_unloaded() => {}
             Some(old) => tracing::info!(handler, from = old.digest(), to, "handler replaced"),
             None => tracing::info!(handler, version = to, "handler loaded"),
         }
@@ -236,7 +179,7 @@ impl LoadedHandler {
 
     /// Records why the wanted version isn't in use, for the status. Logs each new problem once.
     pub fn set_problem(&self, problem: Option<String>) {
-        let previous = std::mem::replace(&mut self.file.lock().problem, problem.clone());
+        let previous = std::mem::replace(&mut *self.problem.lock(), problem.clone());
         if let Some(problem) = problem
             && previous.as_ref() != Some(&problem)
             && !self.is_unloaded()
@@ -256,7 +199,7 @@ impl LoadedHandler {
     pub fn status(&self) -> HandlerStatus {
         let current = self.current();
         let compiling = self.context.compiling.lock().clone();
-        let mut problem = self.file.lock().problem.clone().or_else(|| self.grants_problem());
+        let mut problem = self.problem.lock().clone().or_else(|| self.grants_problem());
         if current.is_none() && compiling.is_none() && self.component_file().is_none() {
             problem.get_or_insert_with(|| NOT_DEPLOYED.to_owned());
         }
@@ -341,115 +284,38 @@ impl LoadedHandler {
         problem.or_else(|| self.context.role.as_ref()?.problem())
     }
 
-    /// Stops listing and watching the handler. It can still be called. A compilation continues
+    /// Stops listing the handler. It can still be called. A compilation continues
     /// silently, because the handler's replacement may need the result.
     pub fn unload(&self) {
         self.is_unloaded.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_unloaded(&self) -> bool {
+    /// Whether [`Self::unload`] was called.
+    #[must_use]
+    pub fn is_unloaded(&self) -> bool {
         self.is_unloaded.load(Ordering::Relaxed)
     }
 
-    fn is_watched(&self) -> bool {
-        self.context.spec.watch && !self.is_unloaded()
-    }
-
-    /// Checks the file. Loads it in the background if it is new and didn't change since the last
-    /// scan, or if another attempt is due.
-    pub(crate) fn check_file(self: &Arc<Self>) {
-        if !self.is_watched() || self.is_loading.load(Ordering::Acquire) {
-            return;
-        }
-
-        let Some(path) = self.component_file().map(Path::to_owned) else { return };
-        let fingerprint = Fingerprint::read(&path);
-        let mut file = self.file.lock();
-        let previous = std::mem::replace(&mut file.last_seen, fingerprint);
-        let is_due = file.retry_at.is_some_and(|at| at <= Instant::now());
-        if previous.size != fingerprint.size || (file.last_tried == Some(fingerprint) && !is_due) {
-            return;
-        }
-
-        drop(file);
-        self.is_loading.store(true, Ordering::Release);
-        let handler = self.clone();
-
-        self.context.resources.guest_runtime.spawn(async move {
-            let _guard = LoadingGuard(&handler.is_loading);
-            if previous != fingerprint {
-                let Some(digest) = deploy::file_digest(&handler.context).await else { return };
-                let scans = handler.file.lock().content.record(digest);
-                // The second scan loads the content, and later ones only retry.
-                if scans < 2 || (scans > 2 && !is_due) {
-                    return;
-                }
-            }
-            let current_digest = handler.current().map(|version| version.digest().to_owned());
-            if let Err(error) = handler.deploy(&path, current_digest).await {
-                handler.reject(fingerprint, error);
-            }
-        });
-    }
-
-    /// Loads the file, and replaces the current version if the content is new.
-    async fn deploy(
-        &self,
-        path: &Path,
-        current_digest: Option<String>,
-    ) -> Result<(), ComponentError> {
-        let (component, fingerprint) =
-            deploy::from_file(&self.context, path, current_digest).await?;
-        if let Some(component) = component {
-            self.activate(PreparedVersion(component))?;
-        }
-
-        let mut file = self.file.lock();
-        file.last_tried = Some(fingerprint);
-        file.retry_at = None;
-        file.problem = None;
-        Ok(())
-    }
-
-    /// Uses the component of an earlier version with the new limits and grants, unless there is
-    /// already a new version.
-    async fn use_fallback(&self, fallback: Fallback) {
-        let Some(previous) = fallback.version else { return };
+    /// Uses the component of an earlier handler's version, with this handler's limits and grants.
+    /// Does nothing if this handler already has a version.
+    ///
+    /// # Errors
+    /// The component doesn't fit these limits or grants.
+    pub async fn inherit(&self, previous: &LoadedVersion) -> Result<(), ComponentError> {
         if self.current().is_some() {
-            return;
+            return Ok(());
         }
 
-        let result = deploy::from_previous(&self.context, &previous).await.and_then(|component| {
-            let grants = self.grants.lock();
-            let version = LoadedVersion::new(component, &grants.spec)?;
-            self.current.compare_and_swap(&None::<Arc<LoadedVersion>>, Some(version));
-            Ok(())
-        });
-
-        let Err(error) = result else { return };
-        if self.component_file().is_none() {
-            self.set_problem(Some(format!(
-                "with the new settings, the deployed component {error}"
-            )));
-        } else {
-            tracing::debug!(handler = self.name(), %error, "earlier handler version not usable");
-        }
+        let component = deploy::from_previous(&self.context, previous).await?;
+        self.set_first_version(PreparedVersion(component))
     }
 
-    fn reject(&self, fingerprint: Fingerprint, error: ComponentError) {
-        // Record nothing: the next scans notice the change and load the file when it no longer
-        // changes.
-        if matches!(error, ComponentError::FileChanged) {
-            self.file.lock().content = RepeatCounter::default();
-            return;
-        }
-
-        let mut file = self.file.lock();
-        file.last_tried = Some(fingerprint);
-        file.retry_at = error.retry_after().map(|after| Instant::now() + after);
-        drop(file);
-        let path = self.component_file().map(Path::to_owned).unwrap_or_default();
-        self.set_problem(Some(error.with_path(path).to_string()));
+    /// Logs nothing, and never replaces a version.
+    pub(crate) fn set_first_version(&self, version: PreparedVersion) -> Result<(), ComponentError> {
+        let grants = self.grants.lock();
+        let version = LoadedVersion::new(version.0, &grants.spec)?;
+        self.current.compare_and_swap(&None::<Arc<LoadedVersion>>, Some(version));
+        Ok(())
     }
 
     /// Warns only about the first of several problems in a row. A file that is written slowly would
@@ -465,15 +331,6 @@ impl LoadedHandler {
         } else {
             tracing::warn!(handler, problem, "handler not available: its messages wait");
         }
-    }
-}
-
-/// Resets the flag when dropped, even after a panic.
-struct LoadingGuard<'a>(&'a AtomicBool);
-
-impl Drop for LoadingGuard<'_> {
-    fn drop(&mut self) {
-        self.0.store(false, Ordering::Release);
     }
 }
 

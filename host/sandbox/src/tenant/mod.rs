@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use pumphouse_contract::{HandlerUsage, TenantStatus};
+use tokio::sync::Semaphore;
 
 use crate::schedule::{ConcurrencyLimiter, FairSemaphore};
 use crate::settings::TenantLimits;
@@ -18,6 +19,9 @@ use usage::UsageRecorder;
 pub(crate) use log_limiter::Author;
 pub(crate) use usage::LogUsage;
 
+/// Maximum number of deployments that read their files concurrently, for one tenant and for all.
+pub(crate) const MAX_CONCURRENT_DEPLOYS: usize = 2;
+
 /// One tenant, shared by its handlers.
 #[derive(Debug)]
 pub(crate) struct Tenant {
@@ -25,6 +29,8 @@ pub(crate) struct Tenant {
     pub(crate) id: usize,
     pub(crate) name: Arc<str>,
     pub(crate) concurrency: ConcurrencyLimiter,
+    /// Limits its deployments that read their files, or wait for the host's own limit.
+    pub(crate) deploy_limit: Arc<Semaphore>,
     limits: ArcSwap<TenantLimits>,
     usage: UsageRecorder,
     log_limiter: LogLimiter,
@@ -155,6 +161,7 @@ impl TenantRegistry {
         let tenant = Arc::new(Tenant {
             id: state.tenants.len(),
             name: name.into(),
+            deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
             concurrency: ConcurrencyLimiter::new(limits.max_running),
             limits: ArcSwap::from_pointee(limits),
             usage: UsageRecorder::new(),

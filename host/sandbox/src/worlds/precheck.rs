@@ -28,7 +28,7 @@ pub fn check_component(
     max_memory: u64,
 ) -> Result<BTreeSet<&'static str>, DeployError> {
     let check = || {
-        let (bytes, _) = file::read(path, SandboxSettings::default().max_component_bytes)?;
+        let bytes = file::read(path, SandboxSettings::default().max_component_bytes)?;
         check_header(&bytes).map_err(ComponentError::NotAComponent)?;
         let profile = Profile::choose(&bytes);
         compat::check_profile(profile, &Grants { wasi_async: allow_async, ..Grants::default() })?;

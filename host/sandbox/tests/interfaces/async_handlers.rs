@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{Fallback, HandlerSpec, InstancePolicy, Limits, LoadedHandler};
+use pumphouse_sandbox::{HandlerSpec, InstancePolicy, Limits, LoadedHandler};
 
 use crate::common::{self, call, component, deadline_ms, description, fault, guest};
 use crate::http::{grant, rule, server};
@@ -27,8 +27,8 @@ async fn an_async_component_needs_its_grant() {
     let error = common::shared().load(spec.clone()).await.unwrap_err().to_string();
     assert!(error.contains("`grants.async = true`"), "{error}");
 
-    let fallback = Fallback { timeout: Duration::MAX, version: granted.current() };
-    let reloaded = common::shared().load_with_fallback(spec, fallback).await.unwrap();
+    let reloaded = common::shared().create(spec).unwrap();
+    assert!(reloaded.inherit(&granted.current().unwrap()).await.is_err());
     assert!(reloaded.current().is_none(), "the earlier version outlived its grant");
 }
 

@@ -9,7 +9,7 @@ use pumphouse_sandbox::{
     SandboxSettings, SecretText,
 };
 
-use crate::common::{self, call, description, eventually, guest};
+use crate::common::{self, call, description, guest};
 
 /// Returns the guest `files` with these bundled files.
 fn with_files(files: &[(&str, &str)]) -> Vec<u8> {
@@ -106,11 +106,11 @@ async fn a_version_that_changes_only_files_is_not_compiled() {
     let sandbox = Sandbox::new(settings).unwrap();
     let path = folder.path().join("handler.wasm");
     std::fs::write(&path, with_files(&[("a", "first")])).unwrap();
-    let handler = sandbox.load(HandlerSpec { watch: true, ..spec("edited", &path) }).await.unwrap();
+    let handler = sandbox.load(spec("edited", &path)).await.unwrap();
     let (first, compiled) = (handler.version(), file_sizes(&cache));
 
     std::fs::write(&path, with_files(&[("a", "second")])).unwrap();
-    eventually("the new version", || handler.version().digest() != first.digest()).await;
+    common::deploy(&handler, &path).await;
     check(&handler, &[("read /a", "second")]).await;
     assert_eq!(file_sizes(&cache), compiled);
 

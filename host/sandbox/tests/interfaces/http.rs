@@ -42,7 +42,6 @@ pub(crate) fn grant(rules: Vec<HttpRule>) -> HttpGrant {
 pub(crate) fn spec(name: &str, grant: HttpGrant) -> HandlerSpec {
     HandlerSpec {
         grants: Grants { http: Some(grant), ..Grants::default() },
-        watch: false,
         ..HandlerSpec::new(format!("test/{name}"), guest("http"))
     }
 }

@@ -38,7 +38,6 @@ async fn tenants_cannot_read_each_others_secrets() {
         let grants = Grants { config, secrets: secrets.collect(), ..Grants::default() };
         let spec = HandlerSpec {
             grants,
-            watch: false,
             ..HandlerSpec::new(format!("{tenant}/secrets"), guest("secrets"))
         };
         common::shared().load(spec).await.unwrap()

@@ -230,13 +230,12 @@ async fn a_new_version_drops_the_instances_of_the_previous_one() {
     let path = folder.path().join("counter.wasm");
     let write = |by| std::fs::write(&path, wat::parse_str(counter(by)).unwrap()).unwrap();
     write(1);
-    let spec = HandlerSpec { watch: true, ..reused("reused-swap", &path, InstancePolicy::Reused) };
+    let spec = reused("reused-swap", &path, InstancePolicy::Reused);
     let handler = common::shared().load(spec).await.unwrap();
     assert_eq!((count(&handler).await, count(&handler).await), (1, 2));
     for (by, first) in [(10, 10), (1, 1)] {
-        let before = handler.version().digest().to_owned();
         write(by);
-        eventually("the swap", || handler.version().digest() != before).await;
+        common::deploy(&handler, &path).await;
         assert_eq!((count(&handler).await, count(&handler).await), (first, 2 * first));
     }
 }

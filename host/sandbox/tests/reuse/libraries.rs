@@ -26,6 +26,7 @@ use crate::languages::{built, orders};
 
 in_languages! {
     an_error_has_its_text_file_and_line: in_c in_go in_ts in_python;
+    a_version_that_fails_at_import_is_refused: in_ts in_python;
     a_hold_belongs_to_the_call_that_asked_for_it: in_c in_go in_ts in_python;
     a_long_error_keeps_its_place: in_c in_go in_ts in_python;
     a_bug_has_its_text_place_and_stack_trace: in_c in_go in_python;
@@ -117,6 +118,18 @@ async fn an_error_has_its_text_file_and_line(language: &'static str) {
     let fault = probe.fault("fail", "boom").await;
     assert_eq!(fault.kind, FaultKind::Error, "{fault:?}");
     assert!(fault.detail.ends_with(&format!("boom {}", probe.place("fail"))), "{fault:?}");
+}
+
+async fn a_version_that_fails_at_import_is_refused(language: &'static str) {
+    let probe = Probe::of(language).await;
+    let file = probe.handler.component_file().unwrap();
+    probe.handler.prepare(file).await.unwrap();
+
+    let secrets = [("IMPORT_ERROR".into(), SecretText::new(TOKEN))].into();
+    probe.handler.set_grants(Grants { secrets, ..Grants::default() });
+    let error = probe.handler.prepare(file).await.unwrap_err();
+    let expected = format!("[secret IMPORT_ERROR] {}", probe.place("import"));
+    assert!(error.is_permanent() && error.to_string().ends_with(&expected), "{error}");
 }
 
 async fn a_hold_belongs_to_the_call_that_asked_for_it(language: &'static str) {

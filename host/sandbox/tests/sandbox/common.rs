@@ -53,6 +53,33 @@ pub(crate) fn handler_with(fields: &str) -> String {
     frame.expect("the frame of handlers").replace(";; FIELDS", fields)
 }
 
+/// Creates a component that rejects each message, with its version as the description.
+pub(crate) fn version(number: u32) -> Vec<u8> {
+    let text = handler_with(&format!(
+        r#"(core module $guest
+          (memory (export "memory") 1)
+          (data (i32.const 24) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
+          (data (i32.const 64) "{number:04}")
+          (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
+          (func (export "handle") (param i32) (result i32) (i32.const 16))
+          (func (export "post") (param i32)))"#
+    ));
+    wat::parse_str(text).expect("a component in text")
+}
+
+/// The digest of a version with these bytes.
+pub(crate) fn sha256(bytes: &[u8]) -> String {
+    use sha2::Digest;
+    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Creates a component that runs these instructions when it starts.
+pub(crate) fn starting_with(instructions: &str) -> Vec<u8> {
+    let start = format!("(func $start {instructions}) (start $start) (memory");
+    let fields = read_wat("handlers/ack.wat").replacen("(memory", &start, 1);
+    wat::parse_str(handler_with(&fields)).expect("a component in text")
+}
+
 /// Reads a file in `guests/hostile/wat`.
 pub(crate) fn read_wat(name: &str) -> String {
     let text = std::fs::read_to_string(root().join("guests/hostile/wat").join(name));
@@ -63,7 +90,7 @@ pub(crate) fn read_wat(name: &str) -> String {
 pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings {
         cache: Some(Path::new(env!("CARGO_TARGET_TMPDIR")).join("compiled")),
-        scan_interval: Duration::from_millis(50),
+        cleanup_interval: Duration::from_millis(50),
         ..SandboxSettings::default()
     }
 }
@@ -81,16 +108,20 @@ pub(crate) fn small() -> Sandbox {
     Sandbox::new(settings).expect("a sandbox")
 }
 
-/// Describes a handler that isn't watched and may use the log and settings.
+/// Describes a handler that may use the log and settings.
 pub(crate) fn spec(name: &str, component: &Path) -> HandlerSpec {
     HandlerSpec {
         grants: Grants {
             config: Some([("greeting".into(), "Hi".into())].into()),
             ..Grants::default()
         },
-        watch: false,
         ..HandlerSpec::new(format!("test/{name}"), component)
     }
+}
+
+/// Describes a handler that takes uploads.
+pub(crate) fn uploads(name: &str) -> HandlerSpec {
+    HandlerSpec { component: None, ..spec(name, Path::new("")) }
 }
 
 /// Loads a handler into the shared sandbox.
@@ -113,6 +144,11 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         count: Count(0),
         receipt_handle: None,
     }
+}
+
+/// Replaces the handler's version with the component in a file.
+pub(crate) async fn deploy(handler: &LoadedHandler, file: &Path) {
+    handler.activate(handler.prepare(file).await.unwrap()).unwrap();
 }
 
 /// Calls the handler's current version.

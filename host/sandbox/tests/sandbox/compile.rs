@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, Fallback,
-    HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
+    CompileMode, CompileWorker, CompilerFailure, ComponentError, DeployError, HandlerSpec,
+    LoadedHandler, Sandbox, SandboxSettings,
 };
 use rustix::process::{Pid, getpriority_process};
 use tempfile::{TempDir, TempPath};
@@ -206,6 +206,14 @@ fn is_gone(pid: &str) -> bool {
     status.is_empty() || status.contains("State:\tZ")
 }
 
+/// Creates a handler, and deploys its file in the background.
+fn start_deploying(sandbox: &Sandbox, spec: HandlerSpec) -> Arc<LoadedHandler> {
+    let handler = sandbox.create(spec).unwrap();
+    let task = handler.clone();
+    tokio::spawn(async move { task.activate(task.prepare(task.component_file().unwrap()).await?) });
+    handler
+}
+
 /// A sandbox whose workers wait for [`Paused::resume`] before they compile a component from
 /// [`heavy`].
 struct Paused {
@@ -230,9 +238,7 @@ impl Paused {
     }
 
     async fn start_loading(&self, name: &str, path: &Path) -> Arc<LoadedHandler> {
-        let fallback = Fallback { timeout: Duration::ZERO, version: None };
-        let handler =
-            self.sandbox.load_with_fallback(HandlerSpec::new(name, path), fallback).await.unwrap();
+        let handler = start_deploying(&self.sandbox, HandlerSpec::new(name, path));
         eventually("it is queued", || handler.status().compiling.is_some()).await;
         handler
     }
@@ -266,13 +272,26 @@ async fn a_tenant_with_many_components_does_not_delay_others() {
 }
 
 #[tokio::test]
-async fn replacing_the_file_cancels_its_compilation() {
+async fn cancelling_a_preparation_kills_its_worker() {
     let (paused, path) = (Paused::new(), heavy(500));
-    let handler = paused.start_loading("test/outdated", &path).await;
-    eventually("a worker", || paused.workers().len() == 1).await;
-    fs::rename(ack(), &path).unwrap();
-    eventually("the newer version", || handler.current().is_some()).await;
+    let handler = paused.sandbox.create(common::spec("outdated", &path)).unwrap();
+    tokio::select! {
+        result = handler.prepare(&path) => panic!("{result:?}"),
+        () = eventually("a worker", || paused.workers().len() == 1) => {}
+    }
+    assert_eq!(handler.status().compiling, None);
     eventually("the worker is gone", || is_gone(&paused.workers()[0])).await;
+}
+
+#[tokio::test]
+async fn a_rollback_is_not_compiled_again() {
+    let (paused, [old, new]) = (Paused::new(), [500, 501].map(heavy));
+    paused.resume();
+    let handler = paused.sandbox.load(common::uploads("rolled-back")).await.unwrap();
+    for file in [&old, &new, &old] {
+        common::deploy(&handler, file).await;
+    }
+    assert_eq!(paused.workers().len(), 2);
 }
 
 #[tokio::test]
@@ -334,8 +353,7 @@ async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
     let sandbox =
         sandbox(shell(&format!(r#"[ $4 -gt 20000 ] && exec sleep 600; exec {program:?} "$@""#)));
     let (slow, quick) = (heavy(3_000), ack());
-    let fallback = Fallback { timeout: Duration::ZERO, version: None };
-    let handler = sandbox.load_with_fallback(common::spec("stuck", &slow), fallback).await.unwrap();
+    let handler = start_deploying(&sandbox, common::spec("stuck", &slow));
     eventually("it is logged", || log.lines_with("test/stuck").concat().contains("compiling"))
         .await;
     sandbox.load(common::spec("quick", &quick)).await.unwrap();
@@ -359,8 +377,7 @@ async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() 
     let sandbox = Sandbox::new(settings).unwrap();
     for (number, name, gets_functions) in [(1, "a/h", false), (2, "a/h", true), (3, "b/h", false)] {
         // A custom section of 1 MiB makes the component large enough.
-        let bytes =
-            [crate::watch::version(number), vec![0, 0x80, 0x80, 0x40], vec![0; 1 << 20]].concat();
+        let bytes = [common::version(number), vec![0, 0x80, 0x80, 0x40], vec![0; 1 << 20]].concat();
         fs::write(&path, &bytes).unwrap();
         let mut spec = common::spec("versions", &path);
         spec.name = name.to_owned();

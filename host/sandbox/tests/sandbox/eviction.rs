@@ -9,8 +9,7 @@ use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tempfile::TempDir;
 
-use crate::common::{self, call, description, eventually, fault, invocation};
-use crate::watch::version;
+use crate::common::{self, call, description, fault, invocation, version};
 
 /// A folder for components and for a cache that several sandboxes use in turn.
 struct Fixture {
@@ -77,7 +76,6 @@ async fn more_handlers_than_fit_in_memory_answer_in_any_order() {
     let mut handlers = Vec::new();
     for number in 0..HANDLERS {
         let spec = common::spec(&number.to_string(), &fixture.component(number));
-        let spec = HandlerSpec { watch: number < SWAPPED, ..spec };
         handlers.push(sandbox.load(spec).await.unwrap());
     }
     assert!(sandbox.loaded_components() <= 16, "{}", sandbox.loaded_components());
@@ -97,12 +95,11 @@ async fn more_handlers_than_fit_in_memory_answer_in_any_order() {
     for number in 0..SWAPPED {
         fs::write(fixture.dir.path().join("new"), version(number + HANDLERS)).unwrap();
         fs::rename(fixture.dir.path().join("new"), fixture.component(number)).unwrap();
+        common::deploy(&handlers[number as usize], &fixture.component(number)).await;
     }
     tasks.join_all().await;
     for number in 0..SWAPPED {
         let handler = &handlers[number as usize];
-        let digest = crate::watch::sha256(&version(number + HANDLERS));
-        eventually("the new version", || handler.status().digest == digest).await;
         assert_eq!(ask_number(handler).await, number + HANDLERS);
     }
     assert!(sandbox.loaded_components() <= 16, "{}", sandbox.loaded_components());

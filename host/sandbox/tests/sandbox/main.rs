@@ -18,4 +18,4 @@ mod faults;
 mod logs;
 mod tenancy;
 mod tenants;
-mod watch;
+mod versions;

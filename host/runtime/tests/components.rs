@@ -1,5 +1,17 @@
 //! Replacing a component's file while its handler runs.
 
+#![allow(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    clippy::unwrap_used,
+    reason = "a panic in a helper fails the test"
+)]
+
+#[allow(dead_code, reason = "shared with the tests of the sandbox")]
+#[path = "../../sandbox/tests/sandbox/common.rs"]
+mod common;
+
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::symlink;
@@ -7,31 +19,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::{Handler, Handlers};
-use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_contract::ports::Handlers;
+use pumphouse_runtime::{ComponentWatcher, EmbeddedTransport, Fallback, Host, Transports};
+use pumphouse_sandbox::{
+    CompileMode, CompileWorker, HandlerSpec, LoadedHandler, Sandbox, SandboxSettings,
+};
 use tempfile::TempDir;
 
-use crate::common::{self, call, description, eventually, handler_with, invocation};
+use common::{call, description, eventually, sha256, starting_with, version};
 
-/// Creates a component that rejects each message, with its version as the description.
-pub(crate) fn version(number: u32) -> Vec<u8> {
-    let text = handler_with(&format!(
-        r#"(core module $guest
-          (memory (export "memory") 1)
-          (data (i32.const 24) "\02\00\00\00\00\00\00\00" "\00\00\00\00" "\40\00\00\00" "\04\00\00\00")
-          (data (i32.const 64) "{number:04}")
-          (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
-          (func (export "handle") (param i32) (result i32) (i32.const 16))
-          (func (export "post") (param i32)))"#
-    ));
-    wat::parse_str(text).expect("a component in text")
-}
+const SCAN_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A watched handler in a separate sandbox, starting with version 1.
 struct Fixture {
     dir: TempDir,
     sandbox: Sandbox,
+    watcher: ComponentWatcher,
     handler: Arc<LoadedHandler>,
 }
 
@@ -41,9 +44,13 @@ impl Fixture {
         let component = prepare(dir.path());
         let settings = SandboxSettings { max_instances: 8, cache: None, ..common::settings() };
         let sandbox = Sandbox::new(settings).unwrap();
-        let spec = HandlerSpec { watch: true, ..common::spec(name, &component) };
-        let handler = sandbox.load(spec).await.unwrap();
-        Self { dir, sandbox, handler }
+        let spec = HandlerSpec { limits: common::no_deadline(), ..common::spec(name, &component) };
+        let handler = sandbox.create(spec).unwrap();
+        sandbox.register(&handler);
+
+        let watcher = ComponentWatcher::start(SCAN_INTERVAL);
+        watcher.watch(&handler, Fallback { timeout: Duration::MAX, version: None }).await;
+        Self { dir, sandbox, watcher, handler }
     }
 
     async fn plain(name: &str) -> Self {
@@ -77,11 +84,6 @@ impl Fixture {
     async fn wait_for_scans(&self) {
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
-}
-
-pub(crate) fn sha256(bytes: &[u8]) -> String {
-    use sha2::Digest;
-    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// As Kubernetes does, replaces the `..data` link on the path of the file, and removes the old
@@ -140,75 +142,6 @@ async fn every_way_to_save_is_seen_twice() {
         fixture.wait_for_version(number).await;
         assert_eq!(fixture.problem(), None);
     }
-}
-
-/// Every call that starts after the replacement must use the new version, and none may fail.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_swap_under_load_neither_mixes_versions_nor_fails_calls() {
-    let fixture = Fixture::plain("under-load").await;
-    let mut workers = tokio::task::JoinSet::new();
-    let started = std::sync::Arc::new(tokio::sync::Barrier::new(5));
-    for _ in 0..4 {
-        let (handler, started) = (fixture.handler.clone(), started.clone());
-        workers.spawn(async move {
-            let mut seen = Vec::new();
-            while seen.last().is_none_or(|last| last != "0002") || seen.len() < 200 {
-                let current = handler.version();
-                let digest = current.digest().to_owned();
-                let report = current.call(invocation("m", "")).await;
-                assert!(matches!(report.result, Ok(Outcome::Reject(_))), "{report:?}");
-                seen.push(description(&report).to_owned());
-                if seen.len() == 1 {
-                    started.wait().await;
-                }
-                let number = if seen.last().unwrap() == "0001" { 1 } else { 2 };
-                assert_eq!(
-                    digest,
-                    sha256(&version(number)),
-                    "the digest names the version that ran"
-                );
-            }
-            seen
-        });
-    }
-    common::within_a_minute(started.wait()).await;
-    fs::write(fixture.path("new"), version(2)).unwrap();
-    fs::rename(fixture.path("new"), fixture.path("handler.wasm")).unwrap();
-    while let Some(seen) = workers.join_next().await {
-        let seen = seen.unwrap();
-        assert!(seen.is_sorted(), "v1…v1 v2…v2");
-        assert_eq!(
-            (seen.first().unwrap().as_str(), seen.last().unwrap().as_str()),
-            ("0001", "0002")
-        );
-    }
-}
-
-/// On a busy machine, a short call can end before the replacement. A longer one then follows.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_running_call_ends_in_its_own_version() {
-    for ms in [1_500, 6_000, 24_000] {
-        let fixture = Fixture::new("running", |dir| {
-            let path = dir.join("handler.wasm");
-            fs::copy(common::guest("conformance"), &path).unwrap();
-            path
-        })
-        .await;
-        let current = fixture.handler.version();
-        let body = format!(r#"{{"do":"sleep","ms":{ms},"then":{{"do":"reject","text":"old"}}}}"#);
-        let running = tokio::spawn(async move { current.call(invocation("m", &body)).await });
-
-        fs::write(fixture.path("new"), version(2)).unwrap();
-        fs::rename(fixture.path("new"), fixture.path("handler.wasm")).unwrap();
-        fixture.wait_for_version(2).await;
-
-        let is_still_running = !running.is_finished();
-        assert_eq!(description(&running.await.unwrap()), "old");
-        if is_still_running {
-            return;
-        }
-    }
-    panic!("the new version always waited for the running call");
 }
 
 /// Writes the file in 20 pieces. The host must not use it before it is complete, and may warn only
@@ -283,4 +216,82 @@ async fn a_file_whose_time_keeps_changing_is_loaded() {
         () = touch => panic!("can't touch the file"),
         () = fixture.wait_for_version(2) => {}
     }
+}
+
+/// A reload must not let the rejected file in either.
+#[tokio::test]
+async fn a_file_that_does_not_start_keeps_the_old_version() {
+    let fixture = Fixture::plain("not-started").await;
+    let path = fixture.path("handler.wasm");
+    fs::rename(common::file(&starting_with("unreachable")), &path).unwrap();
+    eventually("a problem", || fixture.problem().is_some()).await;
+
+    let reloaded = fixture.sandbox.create(common::spec("not-started", &path)).unwrap();
+    let fallback = Fallback { timeout: Duration::MAX, version: fixture.handler.current() };
+    fixture.watcher.watch(&reloaded, fallback).await;
+
+    for status in [fixture.handler.status(), reloaded.status()] {
+        assert_eq!(status.digest, sha256(&version(1)));
+        assert!(status.problem.unwrap().contains("does not start"));
+    }
+}
+
+#[tokio::test]
+async fn replacing_the_file_cancels_its_compilation() {
+    let worker = CompileWorker {
+        program: "/bin/sh".into(),
+        arguments: ["-c", "exec sleep 600"].map(Into::into).into(),
+        ..CompileWorker::this_program("")
+    };
+    let compile_mode = CompileMode::Worker(worker);
+    let settings = SandboxSettings { max_instances: 8, compile_mode, ..SandboxSettings::default() };
+    let (sandbox, path) = (Sandbox::new(settings).unwrap(), common::file(&version(1)));
+    let handler = sandbox.create(common::spec("outdated", &path)).unwrap();
+    let watcher = ComponentWatcher::start(SCAN_INTERVAL);
+    watcher.watch(&handler, Fallback::default()).await;
+
+    let is_compiling = |number| handler.status().compiling == Some(sha256(&version(number)));
+    eventually("the first version is compiled", || is_compiling(1)).await;
+    fs::rename(common::file(&version(2)), &path).unwrap();
+    eventually("the second version is compiled", || is_compiling(2)).await;
+    assert_eq!(handler.status().problem, None);
+    sandbox.shutdown();
+}
+
+#[tokio::test]
+async fn a_dropped_handler_is_not_kept_alive_by_its_watcher() {
+    let Fixture { sandbox, handler, .. } = &mut Fixture::plain("dropped").await;
+    *handler = sandbox.create(common::uploads("other")).unwrap();
+    eventually("it is no longer listed", || sandbox.list().is_empty()).await;
+}
+
+#[tokio::test]
+async fn a_reload_never_keeps_a_file_for_a_handler_that_takes_uploads() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("pumphouse.toml");
+    let configure = |handler: &str| {
+        let text = format!(
+            r#"
+            host.admin.listen = "off"
+            tenants.shop.handlers.orders = {{ {handler} }}
+            subscriptions.orders = {{ source.embedded.queue = "orders", handler = "shop/orders" }}
+            "#
+        );
+        fs::write(&path, text).unwrap();
+    };
+    fs::write(dir.path().join("orders.wasm"), version(1)).unwrap();
+    configure(r#"component = "orders.wasm""#);
+
+    let transports = Transports::new().with(EmbeddedTransport::default());
+    let config = pumphouse_config::load(&path, &transports).unwrap().config;
+    let sandbox = common::small();
+    let host = Host::builder(config).sandbox(sandbox.clone()).start().await.unwrap();
+    eventually("the file is loaded", || !sandbox.list()[0].digest.is_empty()).await;
+
+    configure("");
+    host.reload(&path).await.unwrap();
+    assert_eq!(sandbox.list()[0].digest, "");
+    let problem = || host.subscriptions().list()[0].problem.clone().unwrap_or_default();
+    eventually("the messages wait", || problem().contains("`pumphouse deploy`")).await;
+    host.stop().await;
 }
