@@ -22,14 +22,15 @@
 //! [`Builder::compile_worker`] if it doesn't trust the components.
 //!
 //! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
-//! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step, and
-//! `versions` runs what tenants upload.
+//! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.
+//! `components/` deploys the files of handlers when they change, and `versions/` their uploads.
 
 mod active;
 mod admin;
 mod builder;
 mod catalog;
 mod cluster;
+mod components;
 mod connections;
 mod depths;
 mod error;
@@ -54,6 +55,7 @@ mod versions;
 mod watch;
 
 pub use builder::Builder;
+pub use components::{ComponentWatcher, Fallback};
 pub use connections::Connections;
 pub use error::{Error, Result};
 pub use handlers::to_spec;
