@@ -42,6 +42,7 @@ mod tls;
 mod token_cache;
 mod tokens;
 mod totals;
+mod versions;
 
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
@@ -49,6 +50,10 @@ pub use deliveries::outcome_json;
 pub use hosts::Hosts;
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
-pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics};
+pub use server::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics};
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
+pub use versions::{
+    Author, DeploymentError, DeploymentResult, Deployments, HostRollout, RollbackRequest, Rollout,
+    RolloutState, Upload, UploadError,
+};

@@ -19,6 +19,7 @@ use crate::readiness;
 use crate::registry::Registry;
 use crate::report;
 use crate::token::AdminToken;
+use crate::versions::Deployer;
 
 /// The host's ports, before they answer requests. Each may be switched off.
 pub(crate) struct Listeners {
@@ -96,6 +97,7 @@ impl AdminListener {
             subscriptions: registry.clone(),
             deliveries: services.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),
+            deployments: Arc::new(Deployer::new(services.clone(), registry.clone())),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
             hosts: report::hosts(services, &registry),

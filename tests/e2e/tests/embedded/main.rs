@@ -30,6 +30,7 @@ mod status;
 mod tenants;
 mod tls;
 mod tokens;
+mod versions;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -38,6 +39,7 @@ fn main() -> std::process::ExitCode {
         &[
             new_project::TESTS,
             soak::TESTS,
+            versions::TESTS,
             access::TESTS,
             commands::TESTS,
             components::TESTS,

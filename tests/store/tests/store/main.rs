@@ -30,3 +30,4 @@ mod pauses;
 mod shared;
 mod tokens;
 mod transfer;
+mod versions;
