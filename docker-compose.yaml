@@ -1,6 +1,6 @@
-# Servers to try Pumphouse against, if you have a container engine. None needs a license
-# token, and each listens only on loopback. The project's own tests don't use these: they start
-# the same versions as plain processes, see tests/brokers/README.md.
+# Servers to try Pumphouse against, and two hosts, if you have a container engine. None needs a
+# license token, and each listens only on loopback. The project's own tests don't use these: they
+# start the same versions as plain processes, see tests/brokers/README.md.
 #
 #   docker compose up -d sqs
 #   AWS_ACCESS_KEY_ID=x AWS_SECRET_ACCESS_KEY=x AWS_REGION=us-east-1 \
@@ -67,3 +67,47 @@ services:
       POSTGRES_DB: pumphouse
     ports:
       - "127.0.0.1:5432:5432"
+    healthcheck:
+      # Over TCP, because the server that creates the database listens only on a socket.
+      test: [CMD, pg_isready, --host=127.0.0.1, --username=pumphouse]
+      interval: 2s
+      retries: 30
+
+  # Two hosts that share PostgreSQL and receive from SQS, with deploy/compose/pumphouse.toml.
+  # Everybody knows the token and the key below, so use them only on your own machine.
+  #
+  #   docker compose up -d host-1 host-2
+  #   PUMPHOUSE_URL=http://127.0.0.1:9180 PUMPHOUSE_TOKEN=only-for-your-own-machine pumphouse status
+  host-1: &host
+    build:
+      context: .
+      args:
+        FEATURES: sqs,postgres
+    environment:
+      AWS_ACCESS_KEY_ID: x
+      AWS_SECRET_ACCESS_KEY: x
+      AWS_REGION: us-east-1
+      AWS_ENDPOINT_URL: http://sqs:9324
+      DATABASE_URL: postgres://pumphouse:pumphouse@postgres/pumphouse?sslmode=disable
+      PUMPHOUSE_TOKEN: only-for-your-own-machine
+      SECRETS_KEY: a-key-that-is-only-for-your-own-machine
+    volumes:
+      - ./deploy/compose:/etc/pumphouse:ro
+      - /var/lib/pumphouse
+    tmpfs: /tmp
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    # host.shutdown_timeout, and 10 seconds more.
+    stop_grace_period: 40s
+    restart: on-failure
+    depends_on:
+      postgres: { condition: service_healthy }
+      sqs: { condition: service_started }
+    ports:
+      - "127.0.0.1:9180:9180"
+
+  host-2:
+    <<: *host
+    ports:
+      - "127.0.0.1:9280:9180"

@@ -45,4 +45,9 @@ jobs:
       - name: Allow the namespaces that some tests create
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: docker compose config --quiet
+      - run: docker build --check .
+      - name: Check the manifests for Kubernetes
+        run: |
+          kubectl kustomize deploy/kubernetes > "$RUNNER_TEMP/manifests.yaml"
+          pipx run kubernetes-validate --strict "$RUNNER_TEMP/manifests.yaml"
       - run: .ci/run

@@ -46,6 +46,7 @@ fn main() -> ExitCode {
         Command::Tenants(tenants) => commands::tenants(&tenants),
         Command::New(new) => commands::new(&new),
         Command::Build(build) => commands::build(&build),
+        Command::Test(test) => commands::test(&test),
         Command::Wrap(wrap) => commands::wrap(&wrap),
         Command::Version(version) => commands::version(&version),
         Command::Completions(completions) => commands::completions(&completions),

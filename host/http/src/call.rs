@@ -66,6 +66,9 @@ impl Call {
 
     pub(crate) fn report_refusal(&self, explanation: String) {
         (self.on_denied)(&explanation);
+        if let Some(mock) = &self.client.mock {
+            mock.report_refusal(&explanation);
+        }
         *self.last_refusal.lock() = Some(explanation);
     }
 

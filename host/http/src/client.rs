@@ -13,6 +13,7 @@ use crate::connect::Connector;
 use crate::dns::Resolvers;
 use crate::grant::{HttpGrant, HttpScheme};
 use crate::limit::{Limit, Limits};
+use crate::mock::HttpMock;
 use crate::pool::Pool;
 use crate::proxy::Proxies;
 use crate::reserved::ReservedServers;
@@ -35,12 +36,15 @@ pub struct HttpSettings {
     pub admin_address: Option<SocketAddr>,
     /// The process's limit on open files, if it has one. Connections use at most half of them.
     pub max_open_files: Option<u64>,
+    /// Answers all requests. No client opens a connection or looks up a name then.
+    pub mock: Option<Arc<dyn HttpMock>>,
 }
 
 /// The resources that all handlers share for outgoing HTTP.
 #[derive(Debug)]
 pub struct HttpClients {
     ca_files: Vec<PathBuf>,
+    mock: Option<Arc<dyn HttpMock>>,
     resolvers: Resolvers,
     proxies: Arc<Proxies>,
     reserved: Arc<ReservedServers>,
@@ -76,6 +80,7 @@ impl HttpClients {
 
         Self {
             ca_files: settings.ca_files,
+            mock: settings.mock,
             resolvers: Resolvers::default(),
             proxies: Arc::new(Proxies::from_variables(&variable)),
             reserved: Arc::new(ReservedServers::new(settings.admin_address, &variable)),
@@ -92,7 +97,8 @@ impl HttpClients {
     /// A rule requires TLS, but there is no trusted certificate authority.
     pub fn create(&self, handler: &str, grant: &HttpGrant) -> Result<HttpClient, String> {
         let tenant = handler.split_once('/').map_or("", |(tenant, _)| tenant);
-        let needs_tls = grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
+        let needs_tls =
+            self.mock.is_none() && grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
         let connector = Connector {
             resolver: self.resolvers.for_tenant(tenant),
             reserved: self.reserved.clone(),
@@ -112,6 +118,7 @@ impl HttpClients {
             active_limit: self.active_limits.for_tenant(tenant),
             pool,
             aws: None,
+            mock: self.mock.clone(),
         })
     }
 
@@ -147,6 +154,7 @@ pub struct HttpClient {
     pub(crate) active_limit: Limit,
     pub(crate) pool: Arc<Pool>,
     pub(crate) aws: Option<Arc<AwsEndpoint>>,
+    pub(crate) mock: Option<Arc<dyn HttpMock>>,
 }
 
 impl HttpClient {

@@ -61,6 +61,17 @@ impl Connector {
         Ok(Connection::new(stream, target.clone(), is_private).await?)
     }
 
+    /// Refuses what [`Connector::connect`] would refuse, as far as the URL shows it.
+    pub(crate) fn check_url(&self, target: &Target, rule: &HttpRule) -> Result<(), Refusal> {
+        if let Some(refusal) = self.reserved.find_by_url(target) {
+            return Err(refusal);
+        }
+        if has_private(&target.known_addresses()) && !rule.allows_private() {
+            return Err(Refusal::Private);
+        }
+        Ok(())
+    }
+
     /// Returns the server's addresses, unless one of them is reserved.
     async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, Failure> {
         let addresses = self.resolver.resolve(&target.host).await?;

@@ -20,11 +20,11 @@ use crate::connection::{Connection, SendError};
 use crate::errors::{self, Failure, Refusal};
 use crate::grant::HttpRule;
 use crate::limit::Permit;
-use crate::pool;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::target::Target;
 use crate::trace::add_trace;
+use crate::{mock, pool};
 
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
 const MAX_INTERIM_RESPONSES: usize = 16;
@@ -94,6 +94,13 @@ impl Exchange<'_> {
         // `source` lives until the response arrives, so that the guest can still flush its stream.
         let (mut head, mut source) = request.into_parts();
         let body = RequestBody::read(&head.method, &mut head.headers, &mut source, call).await?;
+        if let Some(mock) = &call.client.mock {
+            call.client.connector.check_url(target, rule)?;
+            add_trace(&mut head.headers, &call.trace);
+            // Boxed so that it doesn't enlarge every request's future.
+            let response = Box::pin(mock::send(&**mock, head, body)).await?;
+            return Ok((response, Box::new(ready(Ok(())))));
+        }
         self.prepare(&mut head)?;
 
         let permit = timeout_at(self.connect_deadline(), call.client.active_limit.acquire()).await;

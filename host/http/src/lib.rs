@@ -8,7 +8,8 @@
 //! perhaps through a `proxy`. There is no second lookup that could return another address. The host
 //! doesn't follow redirects: a guest that follows one sends a new request, which is checked again.
 //! The guest's `call` runs its `open_requests`, and ends them. Their `memory` is counted. The host
-//! itself answers a request for the handler's `aws` keys.
+//! itself answers a request for the handler's `aws` keys. In a handler's tests, a `mock` answers
+//! all others.
 //!
 //! # Example
 //!
@@ -52,6 +53,7 @@ mod grant;
 mod gzip;
 mod limit;
 mod memory;
+mod mock;
 mod open_requests;
 mod pool;
 mod proxy;
@@ -68,5 +70,6 @@ pub use aws::AwsEndpoint;
 pub use client::{HttpClient, HttpClients, HttpSettings};
 pub use fetch::{FetchRequest, FetchResponse};
 pub use grant::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use mock::HttpMock;
 pub use open_requests::OpenRequests;
 pub use wasi::{HttpState, add_to_linker};

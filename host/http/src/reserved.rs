@@ -1,6 +1,6 @@
 //! The servers that no rule can allow, because they would give a handler the host's powers.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use crate::address;
 use crate::dns::Resolver;
@@ -57,11 +57,7 @@ impl ReservedServers {
 
     /// Why a server is reserved, if its URL alone shows that.
     pub(crate) fn find_by_url(&self, target: &Target) -> Option<Refusal> {
-        let addresses = match target.host.as_str() {
-            "localhost" => vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
-            host => host.parse().into_iter().collect(),
-        };
-        self.check_without_lookup(target, &addresses).err()
+        self.check_without_lookup(target, &target.known_addresses()).err()
     }
 
     fn check_without_lookup(&self, target: &Target, addresses: &[IpAddr]) -> Result<(), Refusal> {

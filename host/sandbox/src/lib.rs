@@ -89,7 +89,7 @@ pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use file::{Fingerprint, RepeatCounter};
 pub use files::FILES_SECTION;
 pub use handler::{Fallback, LoadedHandler, LoadedVersion};
-pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use pumphouse_http::{HttpGrant, HttpHost, HttpMock, HttpRule, HttpScheme};
 pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{

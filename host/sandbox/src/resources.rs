@@ -179,6 +179,7 @@ fn http_clients(settings: &SandboxSettings) -> HttpClients {
         ca_files: settings.http_ca_files.clone(),
         admin_address: settings.admin_address,
         max_open_files: getrlimit(Resource::Nofile).current,
+        mock: settings.http_mock.clone(),
     };
     HttpClients::new(http, settings.read_variable)
 }

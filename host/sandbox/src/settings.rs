@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::{AwsRole, Sts};
 pub use pumphouse_contract::settings::{Limits, TenantLimits};
-use pumphouse_http::HttpGrant;
+use pumphouse_http::{HttpGrant, HttpMock};
 
 use crate::os;
 
@@ -47,6 +47,8 @@ pub struct SandboxSettings {
     /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the
     /// system's.
     pub http_ca_files: Vec<PathBuf>,
+    /// Answers the handlers' HTTP requests in place of the network.
+    pub http_mock: Option<Arc<dyn HttpMock>>,
     /// The host's admin address. Handlers can't connect to it, whatever their grants.
     pub admin_address: Option<SocketAddr>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
@@ -70,6 +72,7 @@ impl Default for SandboxSettings {
             max_component_bytes: 128 * MIB,
             scan_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
+            http_mock: None,
             admin_address: None,
             sts: None,
             read_variable: |name| std::env::var(name).ok(),

@@ -39,6 +39,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-postgres",
             "pumphouse-pubsub",
             "pumphouse-pump",
+            "pumphouse-reader",
             "pumphouse-rocketmq",
             "pumphouse-runtime",
             "pumphouse-sandbox",

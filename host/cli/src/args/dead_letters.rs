@@ -51,6 +51,17 @@ pub(crate) enum DeadLetterCommand {
     Discard(DiscardOptions),
     /// Print dead letters as JSON, one per line, for `invoke` and `publish --message`
     Export(Selection),
+    /// Save a dead letter in the current project, as a case for `pumphouse test` that expects `ack`
+    SaveTest(SaveTestOptions),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SaveTestOptions {
+    /// The id of a dead letter, or of its original message
+    pub(crate) id: String,
+    /// The name of the case [default: dead-letter-ID]
+    #[arg(long)]
+    pub(crate) name: Option<String>,
 }
 
 #[derive(Debug, Args)]

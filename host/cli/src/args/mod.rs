@@ -44,6 +44,8 @@ pub(crate) enum Command {
     New(New),
     /// Build a handler project, with its dependencies, into one .wasm file
     Build(Build),
+    /// Build a handler project and run its test cases, without the network
+    Test(Test),
     /// Turn a WebAssembly module from another toolchain into a handler component
     Wrap(Wrap),
     /// Print the version
@@ -306,6 +308,44 @@ pub(crate) struct Build {
     /// Where to write the component [default: the folder's name with `.wasm`, inside it]
     #[arg(long, short, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Each .toml file in the project's folder `test-cases` is a case:
+
+  [message]
+  body = '{\"quantity\": 2}'
+
+  [expect]
+  outcome = \"ack\"    # or defer, reject, fault
+
+  [secrets]          # optional, like [settings] and [[http]]
+  token = \"test-token\"
+
+  [[http]]
+  url = \"https://api.example.com/price\"
+  response.body = '{\"cents\": 250}'")]
+pub(crate) struct Test {
+    /// Run only the cases that have this text in their name
+    #[arg(value_name = "NAME")]
+    pub(crate) filter: Option<String>,
+    /// Also write the results to this file, as JUnit XML
+    #[arg(long, value_name = "FILE")]
+    pub(crate) junit: Option<PathBuf>,
+    /// The project's folder
+    #[arg(long, default_value = ".")]
+    pub(crate) directory: PathBuf,
+    /// The function to call in Python or JavaScript, as for `build`
+    #[arg(long, value_name = "MODULE.FUNCTION")]
+    pub(crate) entry: Option<String>,
+    /// Test this component instead of building the project
+    #[arg(long, value_name = "FILE", conflicts_with = "entry")]
+    pub(crate) component: Option<PathBuf>,
+    /// The handler in the project's pumphouse.toml whose grants and limits apply [default: the one
+    /// with this component]
+    #[arg(long, value_name = "TENANT/NAME")]
+    pub(crate) handler: Option<String>,
 }
 
 #[derive(Debug, Args)]

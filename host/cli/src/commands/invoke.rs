@@ -1,6 +1,7 @@
 //! `pumphouse invoke`: calls a handler without a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +12,8 @@ use pumphouse_contract::CallReport;
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
 use pumphouse_contract::ports::{Handler, Invocation, Version};
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, Sandbox,
-    SandboxError, SandboxSettings, SecretText,
+    CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler,
+    Sandbox, SandboxError, SandboxSettings, SecretText,
 };
 use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
@@ -24,7 +25,8 @@ use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
 use crate::{host, transports};
 
-const HANDLER: &str = "invoke/handler";
+/// The cache keeps tenants apart, so all local commands use this name.
+pub(super) const HANDLER: &str = "invoke/handler";
 const GRANTS_HINT: &str =
     "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
 
@@ -70,7 +72,7 @@ fn input(arguments: &Invoke) -> Result<Vec<SavedMessage>> {
     Ok(vec![saved])
 }
 
-fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
+pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocation {
     let SavedMessage { mut message, source, count } =
         if keep_rejection { saved } else { saved.into_original() };
     if message.id.is_empty() {
@@ -97,14 +99,38 @@ async fn load(
     let config = arguments.grants.as_deref().map(host::load).transpose()?;
     let config = config.map(|loaded| loaded.config);
     let spec = match &config {
-        Some(config) => host::to_spec(find_handler(config, arguments, messages)?)?,
+        Some(config) => {
+            let name = arguments.handler.as_deref();
+            host::to_spec(find_handler(config, name, &arguments.component, messages)?)?
+        }
         None => spec_from_options(arguments)?,
     };
 
-    let sandbox = create_sandbox(spec.limits.memory, config.as_ref().map(|config| &config.host))?;
+    let host = config.as_ref().map(|config| &config.host);
+    let (sandbox, handler) = load_component(&arguments.component, spec, host).await?;
+    Ok((sandbox, handler.version()))
+}
+
+/// Loads a component into a new sandbox, with the user's cache of compiled components.
+pub(super) async fn load_component(
+    component: &Path,
+    spec: HandlerSpec,
+    host: Option<&Host>,
+) -> Result<(Sandbox, Arc<LoadedHandler>)> {
+    let sandbox = create_sandbox(sandbox_settings(spec.limits.memory, host))?;
+    let handler = load_into(&sandbox, component, spec).await?;
+    Ok((sandbox, handler))
+}
+
+/// Loads a component with the limits and grants of `spec`.
+pub(super) async fn load_into(
+    sandbox: &Sandbox,
+    component: &Path,
+    spec: HandlerSpec,
+) -> Result<Arc<LoadedHandler>> {
     let spec = HandlerSpec {
         name: HANDLER.to_owned(),
-        component: arguments.component.clone(),
+        component: component.to_owned(),
         watch: false,
         ..spec
     };
@@ -112,23 +138,23 @@ async fn load(
     if let Some(problem) = handler.status().problem {
         bail!("{problem}");
     }
-    Ok((sandbox, handler.version()))
+    Ok(handler)
 }
 
 /// The handler that `--handler` names. Without it: the only one in the file, the only one with this
 /// component, or the one that rejected all messages.
-fn find_handler<'a>(
+pub(super) fn find_handler<'a>(
     config: &'a Config,
-    arguments: &Invoke,
+    name: Option<&str>,
+    component: &Path,
     messages: &[SavedMessage],
 ) -> Result<&'a HandlerConfig> {
     let names = config.handlers.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-    if let Some(name) = &arguments.handler {
+    if let Some(name) = name {
         let found = config.handlers.get(name);
         return found.with_context(|| format!("no handler {name:?}; the file has: {names}"));
     }
 
-    let component = &arguments.component;
     let component =
         component.canonicalize().with_context(|| format!("can't read {}", component.display()))?;
     let has_component = |handler: &&HandlerConfig| {
@@ -171,7 +197,7 @@ fn spec_from_options(arguments: &Invoke) -> Result<HandlerSpec> {
     })
 }
 
-fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, SandboxError> {
+pub(super) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxSettings {
     // The compiler's limits protect other tenants. Here there are none, and the user can press
     // Ctrl-C.
     let day = Duration::from_secs(86_400);
@@ -182,7 +208,7 @@ fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, Sandb
         ..host::compile_worker()
     };
 
-    let settings = SandboxSettings {
+    SandboxSettings {
         http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
         admin_address: host.and_then(|host| host.admin_listen),
         sts: transports::sts(),
@@ -192,12 +218,15 @@ fn create_sandbox(max_memory: u64, host: Option<&Host>) -> Result<Sandbox, Sandb
         max_memory: max_memory.max(SandboxSettings::default().max_memory),
         compile_mode: CompileMode::Worker(worker),
         ..SandboxSettings::default()
-    };
+    }
+}
 
+/// Creates a sandbox that keeps compiled components in the user's cache.
+pub(super) fn create_sandbox(settings: SandboxSettings) -> Result<Sandbox, SandboxError> {
     let cache = super::cache_home().map(|folder| folder.join("pumphouse"));
     match Sandbox::new(SandboxSettings { cache, ..settings.clone() }) {
         Err(error @ SandboxError::Cache(..)) => {
-            tracing::warn!(%error, "compiled component not cached");
+            note(format!("warning: the compiled component won't be cached: {error}"));
             Sandbox::new(settings)
         }
         result => result,
@@ -237,7 +266,7 @@ fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
     Ok(host::grants::allow_http(&grants))
 }
 
-fn describe(report: &CallReport, digest: &str) -> Value {
+pub(super) fn describe(report: &CallReport, digest: &str) -> Value {
     let mut answer = match &report.result {
         Ok(outcome) => outcome_json(outcome),
         Err(fault) => json!({

@@ -9,7 +9,7 @@ use pumphouse_contract::{Count, Message, Timestamp};
 use serde_json::{Deserializer, Value, from_slice};
 
 /// A message from a file.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct SavedMessage {
     pub(super) message: Message,
     pub(super) source: String,
@@ -17,7 +17,7 @@ pub(super) struct SavedMessage {
 }
 
 impl SavedMessage {
-    fn from_json(json: JsonMessage) -> Result<Self> {
+    pub(super) fn from_json(json: JsonMessage) -> Result<Self> {
         let source = json.source.clone();
         let count = Count(json.delivery_count);
         Ok(Self { message: json.into_message().map_err(Error::msg)?, source, count })

@@ -18,6 +18,7 @@ mod table;
 mod tail;
 mod target;
 mod tenants;
+mod test;
 mod wrap;
 
 pub(crate) use build::build;
@@ -32,6 +33,7 @@ pub(crate) use run::run;
 pub(crate) use status::status;
 pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
+pub(crate) use test::test;
 pub(crate) use wrap::wrap;
 
 use anyhow::{Context, Result};

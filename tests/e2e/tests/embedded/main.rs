@@ -20,6 +20,9 @@ mod kill;
 mod logs;
 mod new_project;
 mod openapi;
+// These need a program with SQS and PostgreSQL.
+#[cfg(feature = "cloud")]
+mod packages;
 mod reload;
 mod sandbox;
 mod secrets;
@@ -28,6 +31,7 @@ mod shutdown;
 mod soak;
 mod status;
 mod tenants;
+mod test_cases;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -46,6 +50,8 @@ fn main() -> std::process::ExitCode {
             kill::TESTS,
             logs::TESTS,
             openapi::TESTS,
+            #[cfg(feature = "cloud")]
+            packages::TESTS,
             reload::TESTS,
             sandbox::TESTS,
             secrets::TESTS,
@@ -53,6 +59,7 @@ fn main() -> std::process::ExitCode {
             shutdown::TESTS,
             status::TESTS,
             tenants::TESTS,
+            test_cases::TESTS,
         ],
     )
 }

@@ -172,6 +172,11 @@ fn build(env: &TestEnv, language: &str, test_summary: &str) {
     };
     assert!(printed(test_summary), "{output:#?}");
     assert_eq!(output.last().unwrap().stdout, "ack\n", "{output:#?}");
+
+    let tested = shell(env, env.path("orders"), "pumphouse test");
+    assert!(tested.stdout.ends_with("\n3 passed, 0 failed\n"), "{tested:#?}");
+    let has_case = |bytes: &[u8]| bytes == b"accepts-an-order";
+    assert!(!fs::read(component(env)).unwrap().windows(16).any(has_case));
 }
 
 fn is_installed(tool: &str) -> bool {

@@ -16,7 +16,7 @@ mod tool;
 
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
@@ -45,6 +45,12 @@ impl Built {
 }
 
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
+    build_component(arguments)?;
+    Ok(Exit::Done)
+}
+
+/// Returns the path of the component.
+pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     let project = Project::open(&arguments.folder, arguments.entry.clone())?;
     let _lock = project.lock()?;
 
@@ -62,7 +68,7 @@ pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     let output = output.strip_prefix(".").unwrap_or(output);
     replace(output, &component).with_context(|| format!("can't write {}", output.display()))?;
     print(format!("created {} ({} KiB)", output.display(), component.len().div_ceil(1024)));
-    Ok(Exit::Done)
+    Ok(output.to_owned())
 }
 
 /// Writes the file in one step, because a running host may be watching it.

@@ -8,6 +8,7 @@ use ignore::{DirEntry, WalkBuilder};
 
 use super::host_files;
 use crate::commands::cache_home;
+use crate::commands::test::CASES_FOLDER;
 
 /// The folder in a project where builds keep their intermediate results.
 const WORK_FOLDER: &str = ".pumphouse";
@@ -147,7 +148,8 @@ fn should_bundle(entry: &DirEntry) -> bool {
 
     if path.is_dir() {
         let is_host_state = name == "state" && !path.join("__init__.py").exists();
-        let is_reserved = entry.depth() == 1 && (name == "tmp" || is_host_state);
+        let is_reserved =
+            entry.depth() == 1 && (name == "tmp" || name == CASES_FOLDER || is_host_state);
         let is_installed = name == "node_modules" || path.join("pyvenv.cfg").exists();
         return !is_reserved && !is_installed && name != "__pycache__";
     }
@@ -192,6 +194,7 @@ mod tests {
             "deploy/token",
             "deploy/state/admin.token",
             "orders.wasm",
+            "test-cases/order.toml",
             "venv/pyvenv.cfg",
             "node_modules/a/index.js",
         ];

@@ -3,6 +3,7 @@
 mod discard;
 mod job;
 mod leftovers;
+mod save_test;
 mod show;
 
 use std::collections::BTreeMap;
@@ -25,14 +26,19 @@ use crate::exit::{Exit, note, print, try_print};
 const PAGE_SIZE: usize = 1_000;
 
 pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
-    use DeadLetterCommand::{Discard, Export, List, Redrive, Show};
-    let selection = arguments.command.as_ref().map(|command| match command {
-        List { selection, .. } | Show { selection, .. } => selection,
-        Discard(DiscardOptions { selection, .. }) => selection,
-        Redrive(RedriveOptions { selection, .. }) | Export(selection) => selection,
-    });
-    let filter = arguments.filter.with_ids(selection.map_or(&[], |selection| &selection.ids));
-    let all = selection.is_some_and(|selection| selection.all);
+    use DeadLetterCommand::{Discard, Export, List, Redrive, SaveTest, Show};
+    let (ids, all) = match &arguments.command {
+        None => (&[][..], false),
+        Some(SaveTest(options)) => (std::slice::from_ref(&options.id), false),
+        Some(
+            List { selection, .. }
+            | Show { selection, .. }
+            | Discard(DiscardOptions { selection, .. })
+            | Redrive(RedriveOptions { selection, .. })
+            | Export(selection),
+        ) => (selection.ids.as_slice(), selection.all),
+    };
+    let filter = arguments.filter.with_ids(ids);
     let needs_selection = !matches!(arguments.command, None | Some(List { .. }));
     if needs_selection && !all && filter.selects_all() {
         note("error: select dead letters with ids, a filter such as --group, or --all");
@@ -47,7 +53,7 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         Some(Redrive(options)) => return selected.redrive(options),
         Some(Discard(options)) => return selected.discard(options),
         Some(Export(_)) => arguments.scan || selected.filter.ids.is_none(),
-        None | Some(List { .. } | Show { .. }) => arguments.scan,
+        None | Some(List { .. } | Show { .. } | SaveTest(_)) => arguments.scan,
     };
     let scan = if must_scan { Some(selected.scan()?.report()) } else { None };
 
@@ -66,6 +72,7 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         None => selected.print_summary(&summary, is_certain)?,
         Some(List { max, .. }) => selected.list(if all { usize::MAX } else { *max }, is_certain)?,
         Some(Redrive(_) | Discard(_)) => {}
+        Some(SaveTest(options)) => selected.save_test(options)?,
         Some(Export(_)) => {
             selected.print_each(|letter| Ok(serde_json::to_string(&letter.message)?))?
         }

@@ -18,6 +18,13 @@ macro_rules! guests {
     };
 }
 
+/// The cases for `pumphouse test`, which are the same in all languages.
+const CASES: Files = &[
+    ("test-cases/accepts-an-order.toml", template!("test-cases/accepts-an-order.toml")),
+    ("test-cases/defers-a-large-order.toml", template!("test-cases/defers-a-large-order.toml")),
+    ("test-cases/rejects-an-empty-order.toml", template!("test-cases/rejects-an-empty-order.toml")),
+];
+
 const RUST: Files = &[
     ("Cargo.toml", template!("rust/Cargo.toml.in")),
     (".cargo/config.toml", guests!(".cargo/config.toml")),
@@ -138,7 +145,7 @@ impl Project {
     pub(super) fn files(&self, name: &str) -> Vec<(&'static str, String)> {
         let message = ("message.json", template!("message.json.in"));
         let config = ("pumphouse.toml", template!("pumphouse.toml.in"));
-        let files = self.files.iter().copied().flatten().chain([&message, &config]);
+        let files = self.files.iter().copied().flatten().chain(CASES).chain([&message, &config]);
         files.map(|(path, text)| (*path, fill(text, name))).collect()
     }
 

@@ -1,0 +1,33 @@
+# An image that runs a host, without root and without a shell. It can't build handlers.
+#
+#   docker build --tag pumphouse .
+#   docker build --tag pumphouse --build-arg FEATURES=sqs,postgres .    # quicker and smaller
+
+FROM rust:1.95-bookworm AS build
+ARG FEATURES=default
+# The final image has no zlib.
+ENV LIBZ_SYS_STATIC=1
+WORKDIR /source
+COPY . .
+RUN --mount=type=cache,target=/usr/local/cargo/registry \
+    --mount=type=cache,target=/source/target \
+    cargo build --locked --release --package pumphouse --no-default-features --features "$FEATURES" \
+    && cp target/release/pumphouse /pumphouse \
+    && mkdir /empty
+
+# The same Debian release as above, so that the C library fits. It has the certificate authorities.
+FROM gcr.io/distroless/cc-debian12:nonroot
+COPY --from=build /pumphouse /usr/local/bin/pumphouse
+COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/pumphouse/
+# For `host.state`. A new volume gets the owner of this folder.
+COPY --from=build --chown=65532:65532 /empty /var/lib/pumphouse
+# Kubernetes can only tell from a number that the user isn't root.
+USER 65532:65532
+# Fails the build if a library is missing.
+RUN ["/usr/local/bin/pumphouse", "version"]
+
+# All commands look for pumphouse.toml in the current folder.
+WORKDIR /etc/pumphouse
+EXPOSE 9180 9181
+ENTRYPOINT ["/usr/local/bin/pumphouse"]
+CMD ["run"]

@@ -1,0 +1,10 @@
+# The admin API. The hosts speak TLS themselves, so a load balancer in front can pass TCP through.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pumphouse
+spec:
+  selector:
+    app.kubernetes.io/name: pumphouse
+  ports:
+    - { name: admin, port: 9180, targetPort: admin, appProtocol: https }

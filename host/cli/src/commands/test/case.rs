@@ -1,0 +1,231 @@
+//! Reads the files of test cases. `docs/handlers.md` describes their keys.
+
+use std::collections::BTreeMap;
+use std::io::IsTerminal as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, Uri};
+use ignore::WalkBuilder;
+use pumphouse_contract::{Count, Message, Reason, Timestamp};
+use pumphouse_reader::parser::{integer, one_of, string};
+use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
+
+use crate::commands::messages::SavedMessage;
+use crate::exit::InvalidConfig;
+
+pub(super) struct Case {
+    /// The file's path in the folder of cases, without `.toml`.
+    pub(super) name: String,
+    pub(super) path: PathBuf,
+    pub(super) message: SavedMessage,
+    pub(super) expected: Expected,
+    pub(super) settings: BTreeMap<String, String>,
+    pub(super) secrets: BTreeMap<String, String>,
+    pub(super) exchanges: Vec<Exchange>,
+}
+
+/// `[expect]`
+pub(super) struct Expected {
+    /// `ack`, `defer`, `reject` or `fault`.
+    pub(super) outcome: &'static str,
+    pub(super) reason: Option<Reason>,
+    pub(super) error_contains: Option<String>,
+}
+
+/// `[[http]]`: a request that the handler must send, and its response.
+#[derive(Debug, Clone)]
+pub(super) struct Exchange {
+    pub(super) method: Method,
+    pub(super) url: Uri,
+    /// The request may have other headers too.
+    pub(super) headers: HeaderMap,
+    /// `None` accepts any body.
+    pub(super) body: Option<Bytes>,
+    pub(super) response: Response<Bytes>,
+}
+
+/// Reads at least one case, in the order of their names. Reports the mistakes of all files together.
+pub(super) fn read_all(folder: &Path, filter: Option<&str>) -> Result<Vec<Case>> {
+    let mut files = list(folder)?;
+    ensure!(
+        !files.is_empty(),
+        "{} has no test cases; add a file such as order.toml with the lines \
+         `message.body = \"hello\"` and `expect.outcome = \"ack\"`",
+        folder.display()
+    );
+    if let Some(filter) = filter {
+        files.retain(|name, _| name.contains(filter));
+        ensure!(!files.is_empty(), "no case in {} has {filter:?} in its name", folder.display());
+    }
+
+    let is_terminal = std::io::stderr().is_terminal();
+    let (mut cases, mut mistakes) = (Vec::new(), Vec::new());
+    for (name, path) in files {
+        match std::fs::read_to_string(&path).map(|text| parse(name, &path, &text)) {
+            Ok(Ok(case)) => cases.push(case),
+            Ok(Err(found)) if is_terminal => mistakes.push(found.render(true)),
+            Ok(Err(found)) => mistakes.push(found.to_string()),
+            Err(error) => mistakes.push(format!("can't read {}: {error}", path.display())),
+        }
+    }
+    ensure!(mistakes.is_empty(), InvalidConfig(mistakes.join("\n")));
+    Ok(cases)
+}
+
+/// The paths of the cases by name.
+fn list(folder: &Path) -> Result<BTreeMap<String, PathBuf>> {
+    let mut files = BTreeMap::new();
+    if !folder.exists() {
+        return Ok(files);
+    }
+
+    // Editors keep hidden copies of open files.
+    for entry in
+        WalkBuilder::new(folder).standard_filters(false).hidden(true).follow_links(true).build()
+    {
+        let path = entry.with_context(|| format!("can't read {}", folder.display()))?.into_path();
+        if let Some(name) = path.strip_prefix(folder)?.to_string_lossy().strip_suffix(".toml") {
+            files.insert(name.to_owned(), path.clone());
+        }
+    }
+    Ok(files)
+}
+
+fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
+    let report = Report::new(path, text);
+    let case = read_document(&report, |root| {
+        let mut exchanges = Vec::new();
+        root.table_list("http", |table| exchanges.extend(read_exchange(table)));
+        let message = read_message(&root.table("message"));
+        let settings = root.named_values("settings", any_text());
+        let secrets = root.named_values("secrets", any_text());
+        let expected = read_expected(&root.table("expect"))?;
+        Some(Case { name, path: path.to_owned(), message, expected, settings, secrets, exchanges })
+    });
+
+    let mistakes = report.finish();
+    case.flatten().filter(|_| mistakes.is_empty()).ok_or(mistakes)
+}
+
+fn read_message(table: &Table<'_>) -> SavedMessage {
+    let date = string("a date such as \"2026-12-24T18:00:00Z\"", |text| {
+        Timestamp::parse(text).ok_or_else(|| format!("invalid date {text:?}"))
+    });
+
+    let message = Message {
+        body: read_body(table).unwrap_or_default(),
+        headers: read_headers(table).into_iter().collect(),
+        id: table.optional("id", any_text()).unwrap_or_else(|| "test-1".to_owned()),
+        content_type: table.optional("content_type", any_text()),
+        ordering_key: table.optional("ordering_key", any_text()),
+        published_at: table.optional("published_at", date),
+    };
+    SavedMessage {
+        message,
+        source: table.optional("source", any_text()).unwrap_or_default(),
+        count: Count(table.optional("delivery_count", integer(0..=u32::MAX)).unwrap_or(0)),
+    }
+}
+
+fn read_expected(table: &Table<'_>) -> Option<Expected> {
+    let outcomes = ["ack", "defer", "reject", "fault"].map(|word| (word, word));
+    let outcome = table.required("outcome", one_of(outcomes));
+    let reason = table.optional("reason", one_of(Reason::ALL.map(|it| (it.label(), it))));
+    let error_contains = table.optional("error_contains", string("text", |text| Ok(text.into())));
+    table.require(None);
+    let outcome = outcome?;
+
+    let contradict = |key, outcomes| {
+        let message = format!("only {outcomes} has this, and the outcome is \"{outcome}\"");
+        table.key_error(key, Problem::new(Code::Contradiction, message));
+    };
+    if reason.is_some() && outcome != "reject" {
+        contradict("reason", "\"reject\"");
+    }
+    if error_contains.is_some() && !matches!(outcome, "reject" | "fault") {
+        contradict("error_contains", "\"reject\" or \"fault\"");
+    }
+    Some(Expected { outcome, reason, error_contains })
+}
+
+fn read_exchange(table: &Table<'_>) -> Option<Exchange> {
+    let method = string("a method such as \"POST\"", |text| {
+        text.to_ascii_uppercase().parse::<Method>().map_err(|_| format!("invalid method {text:?}"))
+    });
+    let url = string("http or https URL", |text| {
+        let url = text.parse::<Uri>().ok();
+        let url = url.filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
+        url.ok_or_else(|| format!("invalid URL {text:?}"))
+    });
+    let method = table.optional("method", method).unwrap_or(Method::GET);
+    let url = table.required("url", url);
+
+    let request = table.table("request");
+    let (headers, body) = (read_http_headers(&request), read_body(&request));
+    let response = read_response(&table.table("response"));
+    Some(Exchange { method, url: url?, headers, body, response })
+}
+
+fn read_response(table: &Table<'_>) -> Response<Bytes> {
+    let status = table.optional("status", integer(200..=599));
+    let status = status.and_then(|status| StatusCode::from_u16(status).ok());
+
+    let mut response = Response::new(read_body(table).unwrap_or_default());
+    *response.status_mut() = status.unwrap_or(StatusCode::OK);
+    *response.headers_mut() = read_http_headers(table);
+    response
+}
+
+fn read_body(table: &Table<'_>) -> Option<Bytes> {
+    let base64 = string("base64", |text| {
+        STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}"))
+    });
+    let text = table.optional("body", any_text());
+    let binary = table.optional("body_base64", base64);
+
+    if text.is_some() && binary.is_some() {
+        let problem = Problem::new(Code::Contradiction, "`body` is set too; remove one of them");
+        table.key_error("body_base64", problem);
+    }
+    text.map(String::into_bytes).or(binary).map(Bytes::from)
+}
+
+/// A list stands for a header that is repeated.
+fn read_headers(table: &Table<'_>) -> Vec<(String, String)> {
+    let values = Parser::new("a string, or a list of strings", |value| match value.as_array() {
+        Some(items) => items.iter().map(as_text).collect(),
+        None => as_text(value).map(|text| vec![text]),
+    });
+
+    let headers = table.named_values("headers", values).into_iter();
+    headers
+        .flat_map(|(name, values)| values.into_iter().map(move |it| (name.clone(), it)))
+        .collect()
+}
+
+fn read_http_headers(table: &Table<'_>) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    for (name, value) in read_headers(table) {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(&name), HeaderValue::try_from(value)) {
+            headers.append(name, value);
+        } else {
+            let message = format!("the header {name:?} has a character that HTTP doesn't allow");
+            table.key_error("headers", Problem::wrong_value(message));
+        }
+    }
+    headers
+}
+
+/// Unlike the values of a configuration, these may be empty.
+fn any_text() -> Parser<String> {
+    Parser::new("a string", as_text)
+}
+
+fn as_text(value: &toml_span::Value<'_>) -> Result<String, Problem> {
+    let problem = || Problem::new(Code::WrongType, "put the value in quotes, such as '{\"a\": 1}'");
+    value.as_str().map(str::to_owned).ok_or_else(problem)
+}

@@ -1,0 +1,106 @@
+//! Compares what a case expects with what the handler did. Each difference is a text for people.
+
+use bytes::Bytes;
+use http::{HeaderValue, Request};
+use pumphouse_contract::{CallReport, Outcome};
+use pumphouse_telemetry::Escaped;
+use serde_json::Value;
+use similar::TextDiff;
+
+use super::case::{Exchange, Expected};
+use crate::commands::{invoke, render};
+
+/// Maximum number of lines that show the difference between two bodies.
+const MAX_DIFF_LINES: usize = 60;
+
+const VALUES_HINT: &str = "\nhint: tests read no variables or files; add the value to [secrets] or [settings] in the case";
+
+pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<String> {
+    let (outcome, reason, error) = match &call.result {
+        Ok(Outcome::Ack) => ("ack", None, ""),
+        Ok(Outcome::Defer(_)) => ("defer", None, ""),
+        Ok(Outcome::Reject(rejection)) => {
+            ("reject", Some(rejection.reason), rejection.description.as_str())
+        }
+        Err(fault) => ("fault", None, fault.detail.as_str()),
+    };
+    let is_expected = outcome == expected.outcome
+        && (expected.reason.is_none() || reason == expected.reason)
+        && expected.error_contains.as_ref().is_none_or(|part| error.contains(part));
+    if is_expected {
+        return None;
+    }
+
+    let reason = expected.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+    let part = expected.error_contains.as_ref().map(|part| format!(" with {part:?} in its error"));
+    let answer = invoke::describe(call, "");
+    // The sandbox's advice is for a real host.
+    let lacks_value = ["grants.secrets", "grants.config"].iter().any(|key| error.contains(key));
+    let hint = if lacks_value { VALUES_HINT } else { "" };
+    Some(format!(
+        "expected: {}{reason}{}\nactual:   {}{}{hint}",
+        expected.outcome,
+        part.unwrap_or_default(),
+        render::result(&answer),
+        render::indented(&answer, "backtrace"),
+    ))
+}
+
+/// The differences in the headers and the body.
+pub(super) fn of_request(expected: &Exchange, request: &Request<Bytes>) -> Vec<String> {
+    let mut differences = Vec::new();
+    for (name, value) in &expected.headers {
+        let sent: Vec<&HeaderValue> = request.headers().get_all(name).iter().collect();
+        if !sent.contains(&value) {
+            let sent: Vec<_> = sent.iter().map(|value| quote(value)).collect();
+            let sent = if sent.is_empty() { "no such header".to_owned() } else { sent.join(", ") };
+            differences.push(format!(
+                "has another header `{name}`\nexpected: {}\nactual:   {sent}",
+                quote(value)
+            ));
+        }
+    }
+
+    differences.extend(expected.body.as_ref().and_then(|body| of_body(body, request.body())));
+    differences
+}
+
+fn quote(value: &HeaderValue) -> String {
+    format!("{:?}", String::from_utf8_lossy(value.as_bytes()))
+}
+
+/// In JSON, spaces and the order of keys don't count, because they differ between libraries.
+fn of_body(expected: &[u8], actual: &[u8]) -> Option<String> {
+    let (expected, actual) = match (normalize_json(expected), normalize_json(actual)) {
+        (Some(expected), Some(actual)) => (expected, actual),
+        _ => (escape_lines(expected), escape_lines(actual)),
+    };
+    if expected == actual {
+        return None;
+    }
+
+    let diff = TextDiff::from_lines(&expected, &actual);
+    let diff = diff.unified_diff().missing_newline_hint(false).to_string();
+    let mut lines: Vec<_> = diff.lines().map(|line| Escaped(line).to_string()).collect();
+    if lines.len() > MAX_DIFF_LINES {
+        lines.truncate(MAX_DIFF_LINES);
+        lines.push("…".to_owned());
+    }
+    Some(format!("has another body (- expected, + actual)\n{}", lines.join("\n")))
+}
+
+fn normalize_json(body: &[u8]) -> Option<String> {
+    let mut json: Value = serde_json::from_slice(body).ok()?;
+    json.sort_all_objects();
+    Some(format!("{json:#}\n"))
+}
+
+/// Different bytes always give different texts.
+fn escape_lines(body: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in body.utf8_chunks() {
+        text += &chunk.valid().replace('\\', r"\\").replace('\r', r"\r");
+        text += &chunk.invalid().escape_ascii().to_string();
+    }
+    text + "\n"
+}

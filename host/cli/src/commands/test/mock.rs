@@ -1,0 +1,112 @@
+//! Takes the place of the network: of the servers that a handler calls, and of AWS for its role.
+
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use http::{Request, Response, Uri};
+use parking_lot::Mutex;
+use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts};
+use pumphouse_sandbox::HttpMock;
+
+use super::case::Exchange;
+use super::difference;
+
+/// A handler may send requests in a loop until its deadline.
+const MAX_PROBLEMS: usize = 20;
+
+/// Answers with the responses of the current case, each of them once.
+#[derive(Debug, Default)]
+pub(super) struct PreparedResponses(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    unused: Vec<Exchange>,
+    used: Vec<Exchange>,
+    problems: Vec<String>,
+}
+
+impl PreparedResponses {
+    pub(super) fn start_case(&self, exchanges: Vec<Exchange>) {
+        *self.0.lock() = State { unused: exchanges, ..State::default() };
+    }
+
+    /// Returns what was wrong with the requests of the case.
+    pub(super) fn finish_case(&self) -> Vec<String> {
+        let State { unused, mut problems, .. } = std::mem::take(&mut *self.0.lock());
+        problems.extend(unused.iter().map(|Exchange { method, url, .. }| {
+            format!("the response for {method} {url} was never used")
+        }));
+        problems
+    }
+}
+
+impl HttpMock for PreparedResponses {
+    fn answer(&self, request: &Request<Bytes>) -> Option<Response<Bytes>> {
+        let mut state = self.0.lock();
+        let name = format!("{} {}", request.method(), request.uri());
+
+        // Concurrent requests arrive in any order, so this takes the first that fits best.
+        let candidates = state.unused.iter().enumerate().filter(|(_, it)| is_for(it, request));
+        let candidates = candidates.map(|(index, it)| (index, difference::of_request(it, request)));
+        let Some((index, differences)) = candidates.min_by_key(|(_, it)| it.len()) else {
+            let advice = if state.used.iter().any(|it| is_for(it, request)) {
+                "each is used once, so add another [[http]] table"
+            } else {
+                "add an [[http]] table"
+            };
+            state.add_problem(format!("{name} has no prepared response; {advice}"));
+            return None;
+        };
+
+        for difference in differences {
+            state.add_problem(format!("{name} {difference}"));
+        }
+        let exchange = state.unused.remove(index);
+        let response = exchange.response.clone();
+        state.used.push(exchange);
+        Some(response)
+    }
+
+    fn report_refusal(&self, explanation: &str) {
+        self.0.lock().add_problem(format!("{explanation} (in pumphouse.toml)"));
+    }
+}
+
+impl State {
+    fn add_problem(&mut self, problem: String) {
+        if self.problems.len() < MAX_PROBLEMS && !self.problems.contains(&problem) {
+            self.problems.push(problem);
+        }
+    }
+}
+
+/// A URL without a query stands for any query.
+fn is_for(exchange: &Exchange, request: &Request<Bytes>) -> bool {
+    let (expected, actual) = (&exchange.url, request.uri());
+    exchange.method == request.method()
+        && origin(expected) == origin(actual)
+        && expected.path() == actual.path()
+        && (expected.query().is_none() || expected.query() == actual.query())
+}
+
+fn origin(url: &Uri) -> (Option<&str>, Option<String>, u16) {
+    let default_port = if url.scheme_str() == Some("https") { 443 } else { 80 };
+    let host = url.host().map(str::to_ascii_lowercase);
+    (url.scheme_str(), host, url.port_u16().unwrap_or(default_port))
+}
+
+/// Gives every role keys that are good for nothing, so that an AWS SDK can sign its requests.
+#[derive(Debug)]
+pub(super) struct ExampleKeys;
+
+impl Sts for ExampleKeys {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, String>> {
+        Box::pin(std::future::ready(Ok(AwsKeys {
+            access_key_id: "example-access-key-id".into(),
+            secret_access_key: "example-secret-access-key".into(),
+            session_token: "example-session-token".into(),
+            expires: SystemTime::now() + Duration::from_hours(1),
+            region: "us-east-1".into(),
+        })))
+    }
+}

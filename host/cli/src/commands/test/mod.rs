@@ -1,0 +1,75 @@
+//! `pumphouse test`: builds a project, and calls its handler with each of its test cases.
+//!
+//! `case` reads the files, `run` calls the handler, `mock` takes the place of the network, and
+//! `report` shows the results.
+
+mod case;
+mod difference;
+mod mock;
+mod report;
+mod run;
+
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+
+use self::report::CaseResult;
+use self::run::Runner;
+use crate::args::{Build, Test};
+use crate::exit::{Exit, print};
+
+/// The folder of a project that has its test cases. Python can't import a name with a hyphen, so
+/// leaving it out of the component never removes code.
+pub(super) const CASES_FOLDER: &str = "test-cases";
+
+pub(crate) fn test(arguments: &Test) -> Result<Exit> {
+    let results = run_cases(arguments);
+    // Also after an error, so that the report of an earlier run doesn't stay.
+    let written = arguments.junit.as_ref().map(|path| report::write_junit(path, &results));
+    let results = results?;
+
+    let failed = results.iter().filter(|result| !result.has_passed()).count();
+    print(format!("\n{} passed, {failed} failed", results.len() - failed));
+    written.transpose()?;
+    Ok(if failed == 0 { Exit::Done } else { Exit::Failed })
+}
+
+fn run_cases(arguments: &Test) -> Result<Vec<CaseResult>> {
+    // Before the build, which may take long.
+    let folder = arguments.directory.join(CASES_FOLDER);
+    let folder = folder.strip_prefix(".").unwrap_or(&folder);
+    let cases = case::read_all(folder, arguments.filter.as_deref())?;
+
+    let component = match &arguments.component {
+        Some(path) => path.clone(),
+        None => super::build::build_component(&Build {
+            folder: arguments.directory.clone(),
+            entry: arguments.entry.clone(),
+            output: None,
+        })?,
+    };
+
+    let config = arguments.directory.join("pumphouse.toml");
+    let config = config.exists().then_some(config.as_path());
+    ensure!(
+        config.is_some() || arguments.handler.is_none(),
+        "--handler names a handler in pumphouse.toml, and the project has no such file"
+    );
+
+    pumphouse_sandbox::raise_open_files();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async {
+        let runner = Runner::new(component, config, arguments.handler.as_deref())?;
+        let mut results = Vec::new();
+        for case in cases {
+            let handler = runner.load(&case).await?;
+            let started = Instant::now();
+            let (problems, call) = runner.call(&handler, &case).await;
+
+            let result = CaseResult::new(case, problems, call, started.elapsed());
+            print(&result);
+            results.push(result);
+        }
+        Ok(results)
+    })
+}

@@ -1,0 +1,94 @@
+//! Shows the results of test cases, as text and as JUnit XML.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use pumphouse_contract::CallReport;
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+
+use super::CASES_FOLDER;
+use super::case::Case;
+
+pub(super) struct CaseResult {
+    name: String,
+    path: PathBuf,
+    /// Each may have several lines.
+    problems: Vec<String>,
+    /// The handler's last lines. The sandbox has escaped them.
+    log: Vec<String>,
+    duration: Duration,
+}
+
+impl CaseResult {
+    pub(super) fn new(
+        case: Case,
+        problems: Vec<String>,
+        call: CallReport,
+        duration: Duration,
+    ) -> Self {
+        let log = call.result.err().map_or(call.output, |fault| fault.last_logs);
+        Self { name: case.name, path: case.path, problems, log, duration }
+    }
+
+    pub(super) fn has_passed(&self) -> bool {
+        self.problems.is_empty()
+    }
+
+    fn to_junit(&self) -> TestCase {
+        let status = match self.has_passed() {
+            true => TestCaseStatus::success(),
+            false => failure(NonSuccessKind::Failure, &self.problems.join("\n")),
+        };
+
+        let mut case = TestCase::new(self.name.as_str(), status);
+        case.set_classname(CASES_FOLDER).set_time(self.duration);
+        if !self.log.is_empty() {
+            case.set_system_out(self.log.join("\n"));
+        }
+        case
+    }
+}
+
+impl fmt::Display for CaseResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.has_passed() {
+            return write!(f, "ok    {}", self.name);
+        }
+
+        write!(f, "FAIL  {} ({})", self.name, self.path.display())?;
+        for line in self.problems.iter().flat_map(|problem| problem.lines()) {
+            write!(f, "\n      {line}")?;
+        }
+        for line in &self.log {
+            write!(f, "\n      log: {line}")?;
+        }
+        Ok(())
+    }
+}
+
+/// An error that stopped the run appears as the case `setup`.
+pub(super) fn write_junit(path: &Path, results: &Result<Vec<CaseResult>>) -> Result<()> {
+    let mut suite = TestSuite::new(CASES_FOLDER);
+    match results {
+        Ok(results) => suite.add_test_cases(results.iter().map(CaseResult::to_junit)),
+        Err(error) => {
+            let status = failure(NonSuccessKind::Error, &format!("{error:#}"));
+            suite.add_test_case(TestCase::new("setup", status))
+        }
+    };
+
+    let mut report = Report::new("pumphouse");
+    report.add_test_suite(suite);
+    let xml = report.to_string()?;
+    std::fs::create_dir_all(path.parent().unwrap_or(Path::new("")))
+        .and_then(|()| std::fs::write(path, xml))
+        .with_context(|| format!("can't write {}", path.display()))
+}
+
+fn failure(kind: NonSuccessKind, text: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::non_success(kind);
+    status.set_message(text.lines().next().unwrap_or_default()).set_description(text);
+    status
+}

@@ -1,0 +1,99 @@
+//! Calls a component as `invoke` does, but without the network and the user's secrets.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use pumphouse_config::{HandlerConfig, Setting};
+use pumphouse_contract::CallReport;
+use pumphouse_contract::ports::Handler as _;
+use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, SecretText};
+
+use super::case::Case;
+use super::difference;
+use super::mock::{ExampleKeys, PreparedResponses};
+use crate::commands::invoke;
+use crate::exit::note;
+use crate::host;
+
+/// A longer wait needs an explanation.
+const SLOW_LOAD: Duration = Duration::from_secs(3);
+
+pub(super) struct Runner {
+    sandbox: Sandbox,
+    component: PathBuf,
+    /// The limits and grants that all cases share.
+    spec: HandlerSpec,
+    responses: Arc<PreparedResponses>,
+}
+
+impl Runner {
+    /// `handler` names a handler in the configuration.
+    pub(super) fn new(
+        component: PathBuf,
+        config: Option<&Path>,
+        handler: Option<&str>,
+    ) -> Result<Self> {
+        let config = config.map(host::load).transpose()?.map(|loaded| loaded.config);
+        let spec = match &config {
+            Some(config) => {
+                let handler = invoke::find_handler(config, handler, &component, &[])?;
+                host::to_spec(&without_references(handler))?
+            }
+            None => HandlerSpec::new(invoke::HANDLER, &component),
+        };
+
+        let responses = Arc::new(PreparedResponses::default());
+        let host = config.as_ref().map(|config| &config.host);
+        let sandbox = invoke::create_sandbox(SandboxSettings {
+            http_mock: Some(responses.clone()),
+            sts: Some(Arc::new(ExampleKeys)),
+            ..invoke::sandbox_settings(spec.limits.memory, host)
+        })?;
+        Ok(Self { sandbox, component, spec, responses })
+    }
+
+    /// Each case gets a new handler, so that it doesn't depend on the cases before it.
+    pub(super) async fn load(&self, case: &Case) -> Result<Arc<LoadedHandler>> {
+        let mut spec = self.spec.clone();
+        if !case.settings.is_empty() {
+            spec.grants.config.get_or_insert_default().extend(case.settings.clone());
+        }
+        let secrets = case.secrets.iter();
+        spec.grants.secrets =
+            secrets.map(|(name, value)| (name.clone(), SecretText::new(&**value))).collect();
+
+        let mut load = std::pin::pin!(invoke::load_into(&self.sandbox, &self.component, spec));
+        match tokio::time::timeout(SLOW_LOAD, &mut load).await {
+            Ok(result) => result,
+            Err(_) => {
+                note("still loading; new runtimes and libraries are compiled once");
+                load.await
+            }
+        }
+    }
+
+    /// Also returns the differences from what the case expects.
+    pub(super) async fn call(
+        &self,
+        handler: &LoadedHandler,
+        case: &Case,
+    ) -> (Vec<String>, CallReport) {
+        self.responses.start_case(case.exchanges.clone());
+        let call = handler.version().call(invoke::invocation(case.message.clone(), true)).await;
+
+        // A wrong request often causes a wrong outcome, so it comes first.
+        let mut problems = self.responses.finish_case();
+        problems.extend(difference::of_outcome(&case.expected, &call));
+        (problems, call)
+    }
+}
+
+/// Leaves out the values in variables and files, so that a case passes on any machine.
+fn without_references(handler: &HandlerConfig) -> HandlerConfig {
+    let mut handler = handler.clone();
+    handler.grants.secrets.clear();
+    handler.grants.config.retain(|_, setting| matches!(setting, Setting::Text(_)));
+    handler
+}

@@ -1,0 +1,47 @@
+//! Answers requests in place of the network, for `pumphouse test`.
+
+use std::fmt;
+
+use bytes::Bytes;
+use http::header::CONTENT_LENGTH;
+use http::request::Parts;
+use http::{Request, Response};
+use http_body_util::{BodyExt as _, Full};
+use wasmtime_wasi_http::{Error, WasiBody};
+
+use crate::request_body::RequestBody;
+
+/// A mock gets each body in one piece, so the host must hold it.
+const MAX_BODY_BYTES: usize = 64 * 1024 * 1024;
+
+/// Takes the place of all servers. The grant still decides which requests are allowed.
+pub trait HttpMock: fmt::Debug + Send + Sync {
+    /// Answers an allowed request. With `None`, the request fails.
+    fn answer(&self, request: &Request<Bytes>) -> Option<Response<Bytes>>;
+
+    /// Reports a request that isn't allowed.
+    fn report_refusal(&self, explanation: &str);
+}
+
+/// Passes a whole request to the mock.
+pub(crate) async fn send(
+    mock: &dyn HttpMock,
+    head: Parts,
+    mut body: RequestBody,
+) -> Result<Response<WasiBody>, Error> {
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        if bytes.len() > MAX_BODY_BYTES {
+            return Err(Error::HttpRequestBodySize(Some(bytes.len() as u64)));
+        }
+    }
+
+    let response = mock.answer(&Request::from_parts(head, bytes.into()));
+    let mut response =
+        response.ok_or_else(|| Error::InternalError(Some("no response is prepared".into())))?;
+
+    let length = response.body().len();
+    response.headers_mut().entry(CONTENT_LENGTH).or_insert(length.into());
+    Ok(response.map(|body| Full::new(body).map_err(Error::from).boxed_unsync()))
+}

@@ -1,0 +1,69 @@
+//! Checks the configurations in `deploy/`, and that the files around them agree with them.
+
+use std::fs;
+
+use pumphouse_e2e::{TestEnv, root, run};
+
+pumphouse_e2e::tests! {
+    the_configuration_for_compose_is_valid,
+    the_configuration_for_kubernetes_is_valid,
+    a_host_is_killed_ten_seconds_after_its_shutdown_timeout,
+}
+
+const COMPOSE: &str = "docker-compose.yaml";
+const COMPOSE_CONFIG: &str = "deploy/compose/pumphouse.toml";
+const DEPLOYMENT: &str = "deploy/kubernetes/deployment.yaml";
+const KUBERNETES_CONFIG: &str = "deploy/kubernetes/pumphouse.toml";
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap()
+}
+
+/// The rest of the first line that starts with `key`.
+fn value(path: &str, key: &str) -> String {
+    let text = read(path);
+    let value = text.lines().find_map(|line| line.trim().strip_prefix(key));
+    value.unwrap_or_else(|| panic!("{key} in {path}")).to_owned()
+}
+
+fn the_configuration_for_compose_is_valid() {
+    let env = TestEnv::new("");
+    let mut check = env.pumphouse(&["check"]);
+    check.arg(root().join(COMPOSE_CONFIG));
+    for name in ["DATABASE_URL", "PUMPHOUSE_TOKEN", "SECRETS_KEY"] {
+        check.env(name, value(COMPOSE, &format!("{name}: ")));
+    }
+
+    assert!(run(&mut check, "").ok().stdout.contains("orders: SQS orders → acme/orders"));
+}
+
+fn the_configuration_for_kubernetes_is_valid() {
+    let env = TestEnv::new("");
+    for (folder, file, text) in [
+        ("host", "database-url", value(COMPOSE, "DATABASE_URL: ")),
+        ("host", "admin-token", value(COMPOSE, "PUMPHOUSE_TOKEN: ")),
+        ("host", "secrets-key", value(COMPOSE, "SECRETS_KEY: ")),
+        ("tls", "tls.crt", String::new()),
+        ("tls", "tls.key", String::new()),
+    ] {
+        assert!(read(DEPLOYMENT).contains(&format!("mountPath: /secrets/{folder},")));
+        let folder = env.path("secrets").join(folder);
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join(file), text).unwrap();
+    }
+    fs::write(env.config(), read(KUBERNETES_CONFIG).replace("\"/secrets/", "\"secrets/")).unwrap();
+
+    let printed = env.command("check", &[]).ok().stdout;
+    assert!(printed.ends_with("0 errors, 0 warnings\n"), "{printed}");
+}
+
+fn a_host_is_killed_ten_seconds_after_its_shutdown_timeout() {
+    let seconds = |path, key| value(path, key).trim_matches(['"', 's']).parse::<u64>().unwrap();
+    let timeout = |path| seconds(path, "shutdown_timeout = ");
+
+    assert_eq!(seconds(COMPOSE, "stop_grace_period: "), timeout(COMPOSE_CONFIG) + 10);
+    assert_eq!(
+        seconds(DEPLOYMENT, "terminationGracePeriodSeconds: "),
+        seconds(DEPLOYMENT, "seconds: ") + timeout(KUBERNETES_CONFIG) + 10
+    );
+}
