@@ -50,7 +50,9 @@ pub use deliveries::outcome_json;
 pub use hosts::Hosts;
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
-pub use server::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics};
+pub use server::{
+    CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,
+};
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use versions::{

@@ -50,6 +50,7 @@ fn main() -> ExitCode {
         Command::Deploy(deploy) => commands::deploy(&deploy),
         Command::History(history) => commands::history(&history),
         Command::Rollback(rollback) => commands::rollback(&rollback),
+        Command::Test(test) => commands::test(&test),
         Command::Wrap(wrap) => commands::wrap(&wrap),
         Command::Version(version) => commands::version(&version),
         Command::Completions(completions) => commands::completions(&completions),
