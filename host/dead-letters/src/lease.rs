@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pumphouse_contract::dead_letters::LEASE_LOST;
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State};
 use tokio::time::{Instant, sleep};
 
@@ -11,9 +12,6 @@ use crate::context::JobResult;
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// An older answer proves nothing: the host may have been frozen while it waited.
 const MAX_ANSWER_AGE: Duration = Duration::from_secs(10);
-
-const LOST: &str = "the job lost its lease, because its host was frozen or couldn't reach the \
-    store; repeat the command";
 
 /// The right to read a destination. It ends when it's dropped, or when its host dies.
 pub(crate) struct DestinationLease<'a> {
@@ -33,13 +31,18 @@ impl<'a> DestinationLease<'a> {
         }
     }
 
-    /// Fails if another job may have the destination by now. Call it before each step that changes
-    /// anything. Concurrent calls share one request to the store.
+    /// For writes to the index, which checks the lease itself.
+    pub(crate) fn key_lease(&self) -> &KeyLease {
+        &self.lease
+    }
+
+    /// Fails if another job may have the destination by now. Call it before each call, publish and
+    /// removal. Concurrent calls share one request to the store.
     pub(crate) async fn confirm(&self) -> JobResult {
         loop {
             let asked_at = Instant::now();
             if self.state.commit(&self.lease, Change::Renew).await? == CommitResult::LeaseLost {
-                return Err(LOST.into());
+                return Err(LEASE_LOST.into());
             }
             if asked_at.elapsed() < MAX_ANSWER_AGE {
                 return Ok(());

@@ -181,9 +181,8 @@ impl<'a> Redriver<'a> {
             Err(RedriveError::Handler(error)) => {
                 let error = shorten(&error, MAX_TEXT_BYTES);
                 // If the index fails, the operator still sees the error in the result.
-                if self.lease.confirm().await.is_ok() {
-                    let _ = self.context.index.add_failure(entry.id.clone(), error.clone()).await;
-                }
+                let (index, lease) = (&self.context.index, self.lease.key_lease());
+                let _ = index.add_failure(lease, entry.id.clone(), error.clone()).await;
                 Err(error)
             }
         }

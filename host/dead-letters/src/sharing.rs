@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
-use pumphouse_contract::store::{Cluster, StateError};
+use pumphouse_contract::store::{Cluster, HOST_TIMEOUT, StateError};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 
@@ -15,13 +15,13 @@ use crate::job::{CANCELLED, Job};
 
 /// The delay between two saves of a job, and between two polls.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// The host gives up on a job that has ended if it couldn't save it for this long.
-const MAX_OUTAGE: Duration = Duration::from_secs(60);
 
+const NOT_SAVED: &str = "its host was frozen or couldn't reach the store";
 const HOST_LOST: &str = "stopped early, because its host died or can't reach the store; its last \
     results may be missing; repeat it for the rest";
 
-/// Saves a job until the store has its last result. `tasks` is closed when the host stops.
+/// Saves a job until the store has its last result, or takes no more. `tasks` is closed when the
+/// host stops.
 pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Job>, tasks: TaskTracker) {
     let (mut saved_results, mut saved_at) = (0, Instant::now());
     let mut _waiter;
@@ -31,11 +31,12 @@ pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Job>, tasks:
         let mut signals = JobSignals::default();
         match cluster.jobs().save(&status).await {
             Ok(_) if status.done => return,
+            Ok(answer) if answer.has_ended => return job.stop(NOT_SAVED),
             Ok(answer) => {
                 (signals, saved_results, saved_at) = (answer, status.next, Instant::now())
             }
             Err(error)
-                if job.has_ended() && (tasks.is_closed() || saved_at.elapsed() > MAX_OUTAGE) =>
+                if job.has_ended() && (tasks.is_closed() || saved_at.elapsed() > HOST_TIMEOUT) =>
             {
                 tracing::warn!(job = job.id, %error, "end of dead-letter job not saved");
                 return;

@@ -7,23 +7,24 @@ use tokio_postgres::types::Type;
 
 use crate::database::{Database, Result};
 
-/// Returns no row for a job that has ended, so a delayed save can't undo the last one.
+/// Changes nothing and returns no row if the job has ended, or if a poll may have said so. So
+/// neither a delayed save nor a host that was frozen can undo the end.
 const SAVE: &str = "
-    WITH results AS (
+    WITH job AS (
+        INSERT INTO pumphouse.jobs VALUES ($1, $2, $3, now())
+        ON CONFLICT (id) DO UPDATE SET status = $2, has_ended = $3, saved_at = now()
+        WHERE NOT jobs.has_ended AND jobs.saved_at > clock_timestamp() - make_interval(secs => $6)
+        RETURNING polled_at > now() - interval '1 second' AS has_waiter, is_cancelled
+    ), results AS (
         INSERT INTO pumphouse.job_results
         SELECT $1, $4 - cardinality($5) + number, report
-        FROM unnest($5) WITH ORDINALITY AS new (report, number)
+        FROM job, unnest($5) WITH ORDINALITY AS new (report, number)
         ON CONFLICT DO NOTHING
     )
-    INSERT INTO pumphouse.jobs VALUES ($1, $2, $3, now())
-    ON CONFLICT (id) DO UPDATE SET status = $2, has_ended = $3, saved_at = now()
-    WHERE NOT jobs.has_ended
-    RETURNING polled_at > now() - interval '1 second' AS has_waiter, is_cancelled";
+    TABLE job";
 
 const POLL: &str = "
-    UPDATE pumphouse.jobs
-    SET polled_at = now(),
-        is_cancelled = is_cancelled OR saved_at < now() - make_interval(secs => $4)
+    UPDATE pumphouse.jobs SET polled_at = now()
     WHERE id = $1 AND saved_at > now() - interval '1 hour'
     RETURNING status,
         NOT has_ended AND saved_at < now() - make_interval(secs => $4) AS is_host_lost,
@@ -95,20 +96,23 @@ impl Jobs for PostgresJobs {
             }
 
             let (id, next) = (status.id.as_bytes(), to_bigint(status.next));
+            let seconds = HOST_TIMEOUT.as_secs_f64();
             let parameters = [
                 (&id as _, Type::BYTEA),
                 (&progress as _, Type::BYTEA),
                 (&status.done as _, Type::BOOL),
                 (&next as _, Type::INT8),
                 (&reports as _, Type::BYTEA_ARRAY),
+                (&seconds as _, Type::FLOAT8),
             ];
 
             let Some(row) = self.database.query(SAVE, &parameters).await?.pop() else {
-                return Ok(JobSignals::default());
+                return Ok(JobSignals { has_ended: true, ..JobSignals::default() });
             };
             Ok(JobSignals {
                 has_waiter: self.database.get(&row, "has_waiter")?,
                 is_cancelled: self.database.get(&row, "is_cancelled")?,
+                has_ended: false,
             })
         })
     }

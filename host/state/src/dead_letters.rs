@@ -13,6 +13,7 @@ use pumphouse_contract::dead_letters::{
     Query, Stored, StoredLetter, room_in_share, stored_size,
 };
 use pumphouse_contract::ports::{BoxFuture, StateError};
+use pumphouse_contract::store::KeyLease;
 use pumphouse_contract::{Message, Timestamp};
 use rusqlite::types::Type;
 use rusqlite::{Connection, Error, OpenFlags, OptionalExtension, Result, Row, params};
@@ -210,13 +211,14 @@ impl SqliteIndex {
     }
 }
 
+/// Ignores the leases, because those of a single host don't expire.
 impl Index for SqliteIndex {
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()> {
         let request: Request = Box::new(move |database| database.record(&letter));
         Box::pin(async { _ = self.requests.send_timeout(request, RECORD_TIMEOUT).await })
     }
 
-    fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>> {
+    fn add<'a>(&'a self, _: &'a KeyLease, letters: Vec<DeadLetter>) -> IndexResult<'a, Vec<Entry>> {
         self.request(move |database| database.add(&letters))
     }
 
@@ -268,7 +270,12 @@ impl Index for SqliteIndex {
         })
     }
 
-    fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()> {
+    fn set_state<'a>(
+        &'a self,
+        _: &'a KeyLease,
+        ids: Vec<String>,
+        state: EntryState,
+    ) -> IndexResult<'a, ()> {
         self.transaction(move |sql| {
             for id in ids {
                 sql.prepare_cached(SET_STATE)?.execute(params![state as u8, id])?;
@@ -278,7 +285,7 @@ impl Index for SqliteIndex {
         })
     }
 
-    fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()> {
+    fn forget<'a>(&'a self, _: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()> {
         self.transaction(move |sql| {
             ids.iter().try_for_each(|id| sql.prepare_cached(DELETE_ENTRY)?.execute([id]).map(drop))
         })
@@ -288,11 +295,21 @@ impl Index for SqliteIndex {
         self.request(|database| database.connection.as_ref().map_or(Ok(()), truncate_log))
     }
 
-    fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()> {
+    fn add_failure<'a>(
+        &'a self,
+        _: &'a KeyLease,
+        id: String,
+        error: String,
+    ) -> IndexResult<'a, ()> {
         self.transaction(|sql| sql.prepare_cached(ADD_FAILURE)?.execute([error, id]).map(drop))
     }
 
-    fn set_leased(&self, destination: String, is_leased: bool) -> IndexResult<'_, bool> {
+    fn set_leased<'a>(
+        &'a self,
+        _: &'a KeyLease,
+        destination: String,
+        is_leased: bool,
+    ) -> IndexResult<'a, bool> {
         self.transaction(move |sql| {
             let rows = sql.execute("DELETE FROM leased WHERE destination = ?", [&destination])?;
             if is_leased {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use pumphouse_contract::dead_letters::{DeadLetter, EntryState, Filter, Index, Query};
+use pumphouse_contract::store::{Key, KeyKind, KeyLease};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use pumphouse_state::SqliteIndex;
 
@@ -20,12 +21,18 @@ fn letter(id: &str, at: u64) -> DeadLetter {
     DeadLetter::new("sqs dead", message, Timestamp(at))
 }
 
+/// SQLite's index accepts any lease.
+fn any_lease() -> KeyLease {
+    let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
+    KeyLease::new(key, 0, || ())
+}
+
 #[tokio::test]
 async fn an_index_of_the_first_version_keeps_its_entries_and_a_newer_one_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let open = || SqliteIndex::open(Some(folder.path())).unwrap();
     let letters = vec![letter("a", 1), letter("b", 2)];
-    open().add(letters.clone()).await.unwrap();
+    open().add(&any_lease(), letters.clone()).await.unwrap();
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     let downgrade = "
@@ -80,13 +87,13 @@ async fn removed_bodies_leave_the_disk_and_their_space_comes_back() {
     let body =
         |number: usize| format!("secret:{number:04};").repeat([1, 4, 9, 30, 500][number % 5]);
     let letters = (0..COUNT).map(|number| letter_of("acme", number, body(number)));
-    let entries = index.add(letters.collect()).await.unwrap();
+    let entries = index.add(&any_lease(), letters.collect()).await.unwrap();
     let size_before = read_all_files(folder.path()).unwrap().len();
 
     let order: Vec<_> = (0..COUNT).map(|step| step * 617 % COUNT).collect();
     let (kept, removed) = order.split_at(COUNT / 10);
     let ids = removed.iter().map(|number| entries[*number].id.clone()).collect();
-    index.set_state(ids, EntryState::Removed).await.unwrap();
+    index.set_state(&any_lease(), ids, EntryState::Removed).await.unwrap();
     index.erase_deleted().await.unwrap();
 
     let files = read_all_files(folder.path()).unwrap();

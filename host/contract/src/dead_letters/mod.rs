@@ -26,6 +26,11 @@ pub use storage::{
 use utoipa::ToSchema;
 
 use crate::ports::{BoxFuture, StateError};
+use crate::store::KeyLease;
+
+/// Why a job stops if another one may have taken over its destination.
+pub const LEASE_LOST: &str = "the job lost its lease, because its host was frozen or couldn't \
+    reach the store; repeat the command";
 
 /// The result of a request to the [`Index`].
 pub type IndexResult<'a, T> = BoxFuture<'a, Result<T, StateError>>;
@@ -43,6 +48,9 @@ pub enum Stored {
 
 /// The dead letters that the hosts of one store have seen. If the index is lost, a scan of the
 /// destinations fills it again.
+///
+/// The writes of a job take its lease on the destination. If that has ended, they change nothing,
+/// and fail with [`LEASE_LOST`].
 pub trait Index: Send + Sync {
     /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the
     /// message if the index fails or its tenant's share is full. This host's later requests see it.
@@ -50,7 +58,11 @@ pub trait Index: Send + Sync {
 
     /// Adds messages that were read from a destination, unless the index has them or has no room.
     /// Returns the entries of all, in order.
-    fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>>;
+    fn add<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        letters: Vec<DeadLetter>,
+    ) -> IndexResult<'a, Vec<Entry>>;
 
     /// Adds the contents of another index, even if they exceed a share. If both have a dead letter,
     /// resolved and removed replace waiting, and all replace missing.
@@ -82,19 +94,34 @@ pub trait Index: Send + Sync {
     fn get(&self, id: String) -> IndexResult<'_, Option<DeadLetter>>;
 
     /// Changes the state of dead letters. Deletes the messages of resolved and removed ones.
-    fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()>;
+    fn set_state<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        ids: Vec<String>,
+        state: EntryState,
+    ) -> IndexResult<'a, ()>;
 
     /// Deletes entries with their messages. If a job receives one again, it is a new dead letter.
-    fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()>;
+    fn forget<'a>(&'a self, lease: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()>;
 
     /// Erases what is left of deleted messages on the host's disk.
     fn erase_deleted(&self) -> IndexResult<'_, ()>;
 
     /// Records that the handler didn't acknowledge a redriven message.
-    fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()>;
+    fn add_failure<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        id: String,
+        error: String,
+    ) -> IndexResult<'a, ()>;
 
     /// Records whether this host may hold leases in a destination. Returns the previous value.
-    fn set_leased(&self, destination: String, is_leased: bool) -> IndexResult<'_, bool>;
+    fn set_leased<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        destination: String,
+        is_leased: bool,
+    ) -> IndexResult<'a, bool>;
 
     /// Waits until the recorded messages are stored, for at most a second.
     fn flush(&self) -> BoxFuture<'_, ()>;

@@ -8,6 +8,8 @@ use crate::store::StoreResult;
 pub trait Jobs: Send + Sync {
     /// Adds or updates a job of this host. Its results must continue those that are saved, and may
     /// overlap them, so it is safe to repeat after an error.
+    ///
+    /// Stores nothing if the job [has ended](JobSignals::has_ended).
     fn save<'a>(&'a self, status: &'a JobStatus) -> StoreResult<'a, JobSignals>;
 
     /// Returns a job without its first `skip` results, and records that somebody waits for it.
@@ -24,6 +26,9 @@ pub struct JobSignals {
     pub has_waiter: bool,
     /// Whether it must stop.
     pub is_cancelled: bool,
+    /// Whether the store refused the save, because it has the job's last one, or because it had
+    /// none for [`HOST_TIMEOUT`](crate::store::HOST_TIMEOUT).
+    pub has_ended: bool,
 }
 
 /// The answer to [`Jobs::poll`].
@@ -32,7 +37,7 @@ pub struct SavedJob {
     /// The job's progress at its last save.
     pub status: JobStatus,
     /// Whether its host hasn't saved the unfinished job for
-    /// [`HOST_TIMEOUT`](crate::store::HOST_TIMEOUT). It then counts as ended. The poll also cancels
-    /// it, in case the host returns.
+    /// [`HOST_TIMEOUT`](crate::store::HOST_TIMEOUT). It then counts as ended, even if the host
+    /// returns.
     pub is_host_lost: bool,
 }

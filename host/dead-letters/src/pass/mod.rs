@@ -5,8 +5,10 @@
 //! removed, in this order (D-1). After a crash, it is still in the destination. The next pass
 //! removes it if it has the mark, and otherwise redrives it again.
 //!
-//! A pass confirms its lease on the destination before each step that changes anything, so that it
-//! stops if another job has taken over.
+//! A pass stops if it has lost its lease on the destination. The index refuses its writes. Brokers
+//! and handlers can't, so the pass confirms the lease before each call, publish and removal. If its
+//! host freezes just then, the step is late. A late call or publish is only a duplicate, and a late
+//! removal is of a dead letter that is already redriven or discarded.
 
 mod coverage;
 mod idle;
@@ -148,8 +150,8 @@ impl<'a> Pass<'a> {
 
     /// Records whether a pass may hold messages of the destination. Returns the previous value.
     async fn set_leased(&self, is_leased: bool) -> JobResult<bool> {
-        self.lease.confirm().await?;
-        Ok(self.context.index.set_leased(self.destination.name.clone(), is_leased).await?)
+        let name = self.destination.name.clone();
+        Ok(self.context.index.set_leased(self.lease.key_lease(), name, is_leased).await?)
     }
 
     async fn load_index(&mut self) -> JobResult {
@@ -218,10 +220,8 @@ impl<'a> Pass<'a> {
 
     /// Keeps matching messages in memory if the index has no room for them.
     async fn add_to_index(&mut self, letters: Vec<DeadLetter>) -> JobResult<Vec<Received>> {
-        self.lease.confirm().await?;
-
         let Context { index, overflow, .. } = self.context;
-        let entries = index.add(letters.clone()).await?;
+        let entries = index.add(self.lease.key_lease(), letters.clone()).await?;
         let stored = index.stored(entries.iter().map(|entry| entry.id.clone()).collect()).await?;
 
         let mut received = Vec::new();
@@ -411,7 +411,7 @@ impl<'a> Pass<'a> {
         }
 
         if self.discards_copies() {
-            return Ok(self.context.index.forget(removed).await?);
+            return Ok(self.context.index.forget(self.lease.key_lease(), removed).await?);
         }
         self.set_state(left, EntryState::Resolved).await?;
         self.set_state(removed, EntryState::Removed).await
@@ -419,8 +419,7 @@ impl<'a> Pass<'a> {
 
     async fn set_state(&self, ids: Vec<String>, state: EntryState) -> JobResult {
         if !ids.is_empty() {
-            self.lease.confirm().await?;
-            self.context.index.set_state(ids, state).await?;
+            self.context.index.set_state(self.lease.key_lease(), ids, state).await?;
         }
         Ok(())
     }

@@ -1,21 +1,26 @@
-//! A pass that loses its lease on the destination. `tests/store` has jobs on two hosts.
+//! A pass that loses its lease on the destination. `tests/store` has jobs on two hosts, and the
+//! index that refuses their writes.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 
-use pumphouse_contract::dead_letters::DeadLetterResult::{
-    Discarded, Failed, Handled, NotRemoved, Published,
-};
+use pumphouse_contract::dead_letters::DeadLetterResult::{Failed, NotRemoved};
 use pumphouse_contract::dead_letters::EntryState::{Resolved, Waiting};
 use pumphouse_contract::dead_letters::{DeadLetterResult, EntryState, Operation, Redrive, Via};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{
-    Change, CommitResult, Key, KeyLease, LeaseResult, State, StoreResult,
+    Change, CommitResult, Key, KeyKind, KeyLease, LeaseResult, State, StoreResult,
 };
 
 use crate::host::{Host, job};
 use crate::redrive;
+
+/// SQLite's index accepts any lease.
+pub(crate) fn any_lease() -> KeyLease {
+    let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
+    KeyLease::new(key, 0, || ())
+}
 
 /// The real store, whose leases are lost after a number of commits.
 pub(crate) struct ExpiringState {
@@ -92,20 +97,12 @@ async fn effects_of_losing_the_lease(operation: Operation) -> Vec<Effects> {
 }
 
 #[tokio::test]
-async fn a_pass_that_has_lost_its_lease_takes_no_further_step() {
+async fn a_pass_that_has_lost_its_lease_calls_publishes_and_removes_nothing() {
     let publish = Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() });
 
-    for (operation, redrives, success) in
-        [(redrive(), 1, Handled), (publish, 1, Published), (Operation::Discard, 0, Discarded)]
-    {
-        let expected = [
-            (None, 0, 1, None),
-            (Some(Waiting), 0, 1, Some(Failed)),
-            (Some(Waiting), redrives, 1, Some(NotRemoved)),
-            (Some(Resolved), redrives, 1, Some(NotRemoved)),
-            (Some(Resolved), redrives, 0, Some(success)),
-            (None, redrives, 0, Some(success)),
-        ];
+    for (operation, redrives) in [(redrive(), 1), (publish, 1), (Operation::Discard, 0)] {
+        let expected =
+            [(Some(Waiting), 0, 1, Some(Failed)), (Some(Resolved), redrives, 1, Some(NotRemoved))];
         assert_eq!(effects_of_losing_the_lease(operation).await, expected);
     }
 }
@@ -114,7 +111,8 @@ async fn a_pass_that_has_lost_its_lease_takes_no_further_step() {
 async fn a_job_for_one_dead_letter_does_not_forget_the_leases_of_a_dead_host() {
     let host = Host::start().await;
     let entry = host.reject(None, "a").await;
-    let mark_as_leased = async || host.index.set_leased("dead".into(), true).await.unwrap();
+    let mark_as_leased =
+        async || host.index.set_leased(&any_lease(), "dead".into(), true).await.unwrap();
     mark_as_leased().await;
 
     host.results(job(redrive(), &[&entry])).await;

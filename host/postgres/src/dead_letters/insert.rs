@@ -4,10 +4,12 @@ use std::collections::HashMap;
 
 use pumphouse_contract::Message;
 use pumphouse_contract::dead_letters::{StoredLetter, stored_size};
+use pumphouse_contract::store::KeyLease;
 use serde_json::json;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
 
+use super::fence::write_if_held;
 use super::{as_bytes, to_sql};
 use crate::database::{Database, Parameter, Result};
 
@@ -33,10 +35,15 @@ const ON_CONFLICT: &str = "
         envelope = coalesce(known.envelope, excluded.envelope),
         body = coalesce(known.body, excluded.body)";
 
-/// Stores the letters without checking their shares. Safe to repeat.
+/// Stores the letters without checking their shares. Safe to repeat. A job passes its lease.
 ///
-/// The statement returns no rows. A frozen host wouldn't read them, and so would keep its locks.
-pub(super) async fn insert(database: &Database, letters: &[StoredLetter]) -> Result<()> {
+/// The statement returns no entries. A frozen host wouldn't read them, and so would keep its
+/// locks.
+pub(super) async fn insert(
+    database: &Database,
+    lease: Option<&KeyLease>,
+    letters: &[StoredLetter],
+) -> Result<()> {
     const BYTES: Type = Type::BYTEA_ARRAY;
     const NUMBERS: Type = Type::INT8_ARRAY;
 
@@ -67,17 +74,21 @@ pub(super) async fn insert(database: &Database, letters: &[StoredLetter]) -> Res
     let parameters: Vec<Parameter<'_>> =
         columns.iter().map(|(values, kind)| (&**values as _, kind.clone())).collect();
     let arrays = Vec::from_iter((1..=columns.len()).map(|number| format!("${number}"))).join(", ");
+    let condition = if lease.is_some() { "WHERE EXISTS (TABLE held)" } else { "" };
 
     // Numbers the letters in their given order, and then locks them in the order of their ids.
     let statement = format!(
         "INSERT INTO pumphouse.dead_letters AS known (sequence, {COLUMNS})
         SELECT DISTINCT ON (id) * FROM (
             SELECT nextval('pumphouse.dead_letters_sequence_seq') AS sequence, *
-            FROM unnest({arrays}) AS letter ({COLUMNS})
+            FROM unnest({arrays}) AS letter ({COLUMNS}) {condition}
         ) AS letter
         ORDER BY id, sequence {ON_CONFLICT}"
     );
-    database.query(&statement, &parameters).await.map(drop)
+    match lease {
+        Some(lease) => write_if_held(database, lease, &statement, &parameters).await.map(drop),
+        None => database.query(&statement, &parameters).await.map(drop),
+    }
 }
 
 /// The bytes that each share uses.

@@ -1,9 +1,11 @@
 //! The index of dead letters.
 //!
 //! `recorder.rs` writes this host's rejections in the background, from the queue in `queue.rs`.
-//! `insert.rs` adds entries, and `query.rs` reads them. Every statement locks entries in the order
-//! of their ids, so hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
+//! `insert.rs` adds entries, and `query.rs` reads them. `fence.rs` checks the lease of a job that
+//! writes. Every statement locks that lease first, and then entries in the order of their ids, so
+//! hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
 
+mod fence;
 mod insert;
 mod query;
 mod queue;
@@ -18,9 +20,11 @@ use pumphouse_contract::dead_letters::{
     Query, Stored, StoredLetter, stored_size,
 };
 use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::store::KeyLease;
 use tokio::time::{sleep, timeout};
 use tokio_postgres::types::Type;
 
+use self::fence::write_if_held;
 use self::insert::{JOBS_SHARE, insert, read_shares};
 use self::recorder::Recorder;
 use crate::connect::Connector;
@@ -36,25 +40,27 @@ const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
 const SET_STATE: &str = "
     UPDATE pumphouse.dead_letters SET state = $2 WHERE id = ANY (ARRAY(
-        SELECT id FROM pumphouse.dead_letters WHERE id = ANY ($1) ORDER BY id FOR UPDATE
+        SELECT id FROM pumphouse.dead_letters WHERE id = ANY ($1) AND EXISTS (TABLE held)
+        ORDER BY id FOR UPDATE
     ))";
 
 const FORGET: &str = "
     DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(
-        SELECT id FROM pumphouse.dead_letters WHERE id = ANY ($1) ORDER BY id FOR UPDATE
+        SELECT id FROM pumphouse.dead_letters WHERE id = ANY ($1) AND EXISTS (TABLE held)
+        ORDER BY id FOR UPDATE
     ))";
 
 const ADD_FAILURE: &str = "
     UPDATE pumphouse.dead_letters
-    SET redrives = least(redrives + 1, 4294967295), redrive_error = $2 WHERE id = $1";
+    SET redrives = least(redrives + 1, 4294967295), redrive_error = $2
+    WHERE id = $1 AND EXISTS (TABLE held)";
 
-const SET_LEASED: &str = "
-    WITH added AS (
-        INSERT INTO pumphouse.leased_destinations SELECT $1 WHERE $2 ON CONFLICT DO NOTHING
-    ), removed AS (
-        DELETE FROM pumphouse.leased_destinations WHERE destination = $1 AND NOT $2
-    )
-    SELECT FROM pumphouse.leased_destinations WHERE destination = $1";
+const ADD_LEASED: &str = "
+    INSERT INTO pumphouse.leased_destinations SELECT $1 WHERE EXISTS (TABLE held)
+    ON CONFLICT DO NOTHING";
+
+const REMOVE_LEASED: &str =
+    "DELETE FROM pumphouse.leased_destinations WHERE destination = $1 AND EXISTS (TABLE held)";
 
 /// No cloud broker keeps a message for more than 31 days. Resolved entries stay, so that they
 /// aren't redriven again. Returns a row if it has deleted any.
@@ -96,7 +102,11 @@ impl Index for PostgresIndex {
     }
 
     /// All messages that jobs add have one share, because their metadata doesn't prove a tenant.
-    fn add(&self, letters: Vec<DeadLetter>) -> IndexResult<'_, Vec<Entry>> {
+    fn add<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        letters: Vec<DeadLetter>,
+    ) -> IndexResult<'a, Vec<Entry>> {
         Box::pin(async move {
             let database = self.caught_up().await;
             let used = read_shares(database).await?.remove(JOBS_SHARE).unwrap_or(0);
@@ -108,7 +118,7 @@ impl Index for PostgresIndex {
                 room -= message.as_ref().map_or(0, stored_size);
                 added.push(StoredLetter { entry, message, is_own: false });
             }
-            insert(database, &added).await?;
+            insert(database, Some(lease), &added).await?;
 
             let ids: Vec<_> = added.iter().map(|letter| letter.entry.id.clone()).collect();
             let known = query::entries(database, &ids).await?;
@@ -119,7 +129,7 @@ impl Index for PostgresIndex {
     }
 
     fn import(&self, letters: Vec<StoredLetter>) -> IndexResult<'_, ()> {
-        Box::pin(async move { insert(self.caught_up().await, &letters).await })
+        Box::pin(async move { insert(self.caught_up().await, None, &letters).await })
     }
 
     fn stored(&self, ids: Vec<String>) -> IndexResult<'_, Vec<Stored>> {
@@ -151,18 +161,24 @@ impl Index for PostgresIndex {
         Box::pin(async move { query::letter(self.caught_up().await, &id).await })
     }
 
-    fn set_state(&self, ids: Vec<String>, state: EntryState) -> IndexResult<'_, ()> {
+    fn set_state<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        ids: Vec<String>,
+        state: EntryState,
+    ) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let (ids, state) = (all_as_bytes(&ids), state as i16);
             let parameters = [(&ids as _, Type::BYTEA_ARRAY), (&state as _, Type::INT2)];
-            self.caught_up().await.query(SET_STATE, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lease, SET_STATE, &parameters).await.map(drop)
         })
     }
 
-    fn forget(&self, ids: Vec<String>) -> IndexResult<'_, ()> {
+    fn forget<'a>(&'a self, lease: &'a KeyLease, ids: Vec<String>) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let ids = all_as_bytes(&ids);
-            self.caught_up().await.query(FORGET, &[(&ids, Type::BYTEA_ARRAY)]).await.map(drop)
+            let parameters = [(&ids as _, Type::BYTEA_ARRAY)];
+            write_if_held(self.caught_up().await, lease, FORGET, &parameters).await.map(drop)
         })
     }
 
@@ -172,18 +188,30 @@ impl Index for PostgresIndex {
         Box::pin(async { Ok(()) })
     }
 
-    fn add_failure(&self, id: String, error: String) -> IndexResult<'_, ()> {
+    fn add_failure<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        id: String,
+        error: String,
+    ) -> IndexResult<'a, ()> {
         Box::pin(async move {
             let (id, error) = (id.as_bytes(), error.as_bytes());
             let parameters = [(&id as _, Type::BYTEA), (&error as _, Type::BYTEA)];
-            self.caught_up().await.query(ADD_FAILURE, &parameters).await.map(drop)
+            write_if_held(self.caught_up().await, lease, ADD_FAILURE, &parameters).await.map(drop)
         })
     }
 
-    fn set_leased(&self, destination: String, is_leased: bool) -> IndexResult<'_, bool> {
+    fn set_leased<'a>(
+        &'a self,
+        lease: &'a KeyLease,
+        destination: String,
+        is_leased: bool,
+    ) -> IndexResult<'a, bool> {
         Box::pin(async move {
-            let parameters = [(&destination as _, Type::TEXT), (&is_leased as _, Type::BOOL)];
-            Ok(!self.database.query(SET_LEASED, &parameters).await?.is_empty())
+            let write = if is_leased { ADD_LEASED } else { REMOVE_LEASED };
+            let parameters = [(&destination as _, Type::TEXT)];
+            let has_changed = write_if_held(&self.database, lease, write, &parameters).await?;
+            Ok(if has_changed { !is_leased } else { is_leased })
         })
     }
 

@@ -1,4 +1,5 @@
 use std::any::Any;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -74,6 +75,13 @@ pub(crate) async fn wait_for(store: &Store, key: &Key) -> Option<KeyLease> {
 
 pub(crate) async fn lease(store: &Store, key: &Key) -> KeyLease {
     wait_for(store, key).await.unwrap_or_else(|| panic!("{key:?} is marked"))
+}
+
+/// A lease for writes to the index. No other job wants its destination.
+pub(crate) async fn job_lease(store: &Store) -> KeyLease {
+    static NEXT: AtomicUsize = AtomicUsize::new(0);
+    let name = NEXT.fetch_add(1, Ordering::Relaxed).to_string();
+    lease(store, &Key { kind: KeyKind::Destination, ..key(name) }).await
 }
 
 pub(crate) async fn commit(store: &Store, key: &Key, change: Change) {

@@ -3,14 +3,15 @@
 use futures_util::future::{join, join_all};
 use pumphouse_contract::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
 use pumphouse_contract::dead_letters::{
-    DeadLetter, Entry, EntryState, Filter, Index, MAX_RECORDED_BYTES, Query, Stored, StoredLetter,
+    DeadLetter, Entry, EntryState, Filter, Index, LEASE_LOST, MAX_RECORDED_BYTES, Query, Stored,
+    StoredLetter,
 };
-use pumphouse_contract::store::Store;
+use pumphouse_contract::store::{KeyLease, Store};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
 use pumphouse_state::SqliteIndex;
 use pumphouse_test_brokers::Postgres;
 
-use crate::common::{Hosts, eventually, open};
+use crate::common::{Hosts, eventually, job_lease, open};
 use crate::shared::{database, execute};
 
 on_every_store!(
@@ -57,8 +58,13 @@ fn names(entries: &[Entry]) -> String {
     entries.iter().map(|entry| entry.message_id.as_str()).collect()
 }
 
+async fn add(store: &Store, letters: Vec<DeadLetter>) -> Vec<Entry> {
+    store.dead_letters.add(&job_lease(store).await, letters).await.unwrap()
+}
+
 pub(crate) async fn set_state(store: &Store, letter: &DeadLetter, state: EntryState) {
-    store.dead_letters.set_state(vec![letter.entry.id.clone()], state).await.unwrap();
+    let lease = job_lease(store).await;
+    store.dead_letters.set_state(&lease, vec![letter.entry.id.clone()], state).await.unwrap();
 }
 
 async fn has(index: &dyn Index, name: &str) -> bool {
@@ -102,20 +108,20 @@ async fn a_missing_entry_keeps_its_message_and_returns_but_a_resolved_one_does_n
     let missing = index.get("a".into()).await.unwrap().unwrap();
     assert_eq!((missing.entry.state, &missing.message), (Missing, &lost.message));
 
-    let added = index.add(vec![lost.clone(), done.clone(), lost.clone()]).await.unwrap();
+    let added = add(&hosts.b, vec![lost.clone(), done.clone(), lost.clone()]).await;
     assert_eq!(Vec::from_iter(added.iter().map(|it| it.state)), [Waiting, Resolved, Waiting]);
     let own = DeadLetter { is_own: true, ..lost.clone() };
     assert_eq!(index.get("a".into()).await, Ok(Some(own)));
 
     let ids = vec![lost.entry.id, done.entry.id];
     assert_eq!(index.stored(ids.clone()).await.unwrap(), [Stored::Message, Stored::Entry]);
-    index.forget(ids.clone()).await.unwrap();
+    index.forget(&job_lease(&hosts.b).await, ids.clone()).await.unwrap();
     assert_eq!(index.stored(ids).await.unwrap(), [Stored::Nothing; 2]);
 }
 
 async fn pages_are_sorted_by_time_and_continue_after_a_removed_entry(hosts: Hosts) {
     let letters = [("b", 2), ("c", 2), ("d", 2), ("e", 2), ("a", 1)];
-    hosts.a.dead_letters.add(letters.map(|(name, at)| plain(name, at)).to_vec()).await.unwrap();
+    add(&hosts.a, letters.map(|(name, at)| plain(name, at)).to_vec()).await;
 
     let index = &hosts.b.dead_letters;
     let (mut after, mut order) = (None, String::new());
@@ -131,7 +137,7 @@ async fn pages_are_sorted_by_time_and_continue_after_a_removed_entry(hosts: Host
     }
     assert_eq!(order, "abcde");
 
-    let removed = index.add(vec![plain("b", 2)]).await.unwrap().pop().unwrap();
+    let removed = add(&hosts.b, vec![plain("b", 2)]).await.pop().unwrap();
     assert_eq!((removed.state, &*removed.error), (Removed, ""), "an error may quote the message");
 }
 
@@ -149,7 +155,7 @@ async fn add_examples(store: &Store) {
         plain("g", 7),
         plain("h", 8),
     ];
-    store.dead_letters.add(letters).await.unwrap();
+    add(store, letters).await;
     for (name, state) in [("e", Missing), ("g", Resolved), ("h", Removed)] {
         set_state(store, &plain(name, 0), state).await;
     }
@@ -211,6 +217,7 @@ async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {
 }
 
 async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
+    let lease = job_lease(&hosts.a).await;
     for (one, other, expected) in [
         (Missing, Missing, Missing),
         (Missing, Waiting, Waiting),
@@ -219,7 +226,7 @@ async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
     ] {
         for states in [[one, other], [other, one]] {
             let letter = plain(&format!("{states:?}"), 1);
-            hosts.a.dead_letters.forget(vec![letter.entry.id.clone()]).await.unwrap();
+            hosts.a.dead_letters.forget(&lease, vec![letter.entry.id.clone()]).await.unwrap();
             for (store, state) in [&hosts.a, &hosts.b].into_iter().zip(states) {
                 let mut stored = StoredLetter::from(letter.clone());
                 stored.entry.state = state;
@@ -229,7 +236,7 @@ async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
             let index = &hosts.a.dead_letters;
             let state = match index.get(letter.entry.id.clone()).await.unwrap() {
                 Some(found) => found.entry.state,
-                None => index.add(vec![letter]).await.unwrap().pop().unwrap().state,
+                None => add(&hosts.a, vec![letter]).await.pop().unwrap().state,
             };
             assert_eq!(state, expected, "{states:?}");
         }
@@ -239,12 +246,12 @@ async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {
 async fn hosts_change_the_same_entries_in_opposite_orders(hosts: Hosts) {
     let own = |n| DeadLetter { is_own: true, ..with_body(&format!("t{}", n % 7), n, 1) };
     let change = async |store: &Store, letters: Vec<DeadLetter>| {
-        let index = &store.dead_letters;
+        let (index, lease) = (&store.dead_letters, job_lease(store).await);
         for part in letters.chunks(100).cycle().take(10) {
             let ids: Vec<_> = part.iter().map(|letter| letter.entry.id.clone()).collect();
             index.import(part.iter().cloned().map(Into::into).collect()).await.unwrap();
-            index.set_state(ids.clone(), Resolved).await.unwrap();
-            index.forget(ids).await.unwrap();
+            index.set_state(&lease, ids.clone(), Resolved).await.unwrap();
+            index.forget(&lease, ids).await.unwrap();
         }
     };
 
@@ -256,13 +263,14 @@ async fn hosts_change_the_same_entries_in_opposite_orders(hosts: Hosts) {
 }
 
 async fn a_destination_is_leased_until_it_is_released(hosts: Hosts) {
+    let (index, lease) = (&hosts.a.dead_letters, job_lease(&hosts.a).await);
     for (is_leased, before) in [(true, false), (true, true), (false, true), (false, false)] {
-        assert_eq!(hosts.a.dead_letters.set_leased("d".into(), is_leased).await, Ok(before));
+        assert_eq!(index.set_leased(&lease, "d".into(), is_leased).await, Ok(before));
     }
 }
 
 /// `index` has room for 1,000,000 bytes.
-async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index) {
+async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lease: &KeyLease) {
     let large = |tenant, number| with_body(tenant, number, 90_000);
     let has_room = async |letter: DeadLetter| {
         index.record(letter.clone()).await;
@@ -273,35 +281,71 @@ async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index) {
     }
 
     // A job adds all that it reads, but not at the expense of others.
-    let entries = index.add((0..20).map(|number| large("greedy", number)).collect()).await.unwrap();
+    let letters = (0..20).map(|number| large("greedy", number)).collect();
+    let entries = index.add(lease, letters).await.unwrap();
     assert!(has(index, "greedy-19").await);
     assert!(has_room(large("modest", 0)).await);
     assert!(has_room(large("third", 0)).await);
 
     let ids = entries.into_iter().map(|entry| entry.id).collect();
-    index.set_state(ids, Removed).await.unwrap();
+    index.set_state(lease, ids, Removed).await.unwrap();
     assert!(has_room(large("greedy", 20)).await);
 }
 
 #[tokio::test]
 async fn a_tenant_can_fill_only_its_own_share_of_sqlite() {
+    let hosts = Hosts::on_sqlite();
     let index = SqliteIndex::with_limit(None, 1_000_000).unwrap();
-    assert_a_tenant_can_fill_only_its_own_share(&index).await;
+    assert_a_tenant_can_fill_only_its_own_share(&index, &job_lease(&hosts.a).await).await;
 }
 
 #[tokio::test]
 async fn a_tenant_can_fill_only_its_own_share_of_postgres() {
     let (url, _server) = database().await;
-    let index = open(&url).await.dead_letters;
+    let store = open(&url).await;
+    let index = &store.dead_letters;
     let used = MAX_RECORDED_BYTES - 1_000_000;
     execute(&url, &format!("INSERT INTO pumphouse.shares VALUES ('others', {used})")).await;
-    assert_a_tenant_can_fill_only_its_own_share(&*index).await;
+    assert_a_tenant_can_fill_only_its_own_share(&**index, &job_lease(&store).await).await;
 
     execute(&url, &format!("UPDATE pumphouse.shares SET size = {used} WHERE share = '/jobs'"))
         .await;
     let letters = (0..2).map(|number| with_body("scanned", number, 600_000)).collect();
-    let ids = index.add(letters).await.unwrap().into_iter().map(|entry| entry.id).collect();
+    let ids = add(&store, letters).await.into_iter().map(|entry| entry.id).collect();
     assert_eq!(index.stored(ids).await.unwrap(), [Stored::Message, Stored::Entry]);
+}
+
+#[tokio::test]
+async fn postgres_refuses_every_write_of_a_job_whose_lease_has_ended() {
+    for (end, sql) in [
+        ("expired", "UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'"),
+        ("taken over", "UPDATE pumphouse.keys SET token = ~token"),
+    ] {
+        let (url, _server) = database().await;
+        let store = open(&url).await;
+        let (index, lease) = (&store.dead_letters, job_lease(&store).await);
+        let before = index.add(&lease, vec![plain("a", 1)]).await.unwrap();
+        index.set_leased(&lease, "leased".into(), true).await.unwrap();
+        execute(&url, sql).await;
+
+        let id = || plain("a", 1).entry.id;
+        let errors = [
+            index.add(&lease, vec![plain("b", 1)]).await.err(),
+            index.add_failure(&lease, id(), "late".into()).await.err(),
+            index.set_state(&lease, vec![id()], Missing).await.err(),
+            index.forget(&lease, vec![id()]).await.err(),
+            index.set_leased(&lease, "leased".into(), false).await.err(),
+            index.set_leased(&lease, "free".into(), true).await.err(),
+        ];
+
+        assert_eq!(index.page(None, 10).await, Ok(before), "{end}");
+        let next = job_lease(&store).await;
+        assert_eq!(index.set_leased(&next, "leased".into(), true).await, Ok(true), "{end}");
+        assert_eq!(index.set_leased(&next, "free".into(), true).await, Ok(false), "{end}");
+        for error in errors {
+            assert_eq!(error.unwrap().text, LEASE_LOST, "{end}");
+        }
+    }
 }
 
 #[tokio::test]
@@ -310,7 +354,7 @@ async fn only_resolved_entries_stay_in_postgres_after_31_days() {
     let store = open(&url).await;
     add_examples(&store).await;
     execute(&url, "UPDATE pumphouse.dead_letters SET seen_at = now() - interval '32 days'").await;
-    store.dead_letters.add(vec![plain("a", 1)]).await.unwrap();
+    add(&store, vec![plain("a", 1)]).await;
 
     let index = open(&url).await.dead_letters;
     let is_purged = async || (names(&index.page(None, 10).await.unwrap()) == "ag").then_some(());

@@ -189,16 +189,32 @@ async fn a_job_whose_lease_has_expired_removes_nothing_and_can_be_repeated_on_an
 }
 
 #[tokio::test]
-async fn a_job_ends_with_its_host_and_stops_if_the_host_returns() {
+async fn a_job_ends_with_its_host_and_takes_no_results_if_the_host_returns() {
     let hosts = Fixture::start().await;
     hosts.jobs().save(&progress(0, 2)).await.unwrap();
     hosts.execute("UPDATE pumphouse.jobs SET saved_at = now() - interval '11 s'").await;
 
-    let status = finish(&hosts.b, "job").await;
+    assert!(hosts.jobs().save(&progress(2, 3)).await.unwrap().has_ended);
 
+    let status = finish(&hosts.b, "job").await;
     assert_eq!(status.results, progress(0, 2).results);
     assert!(status.errors.concat().contains("its host died"), "{status:?}");
-    assert!(hosts.jobs().save(&progress(2, 2)).await.unwrap().is_cancelled);
+}
+
+#[tokio::test]
+async fn a_host_stops_a_job_that_has_ended_for_the_others() {
+    let hosts = Fixture::start().await;
+    let _first = hosts.begin_discard().await;
+    // It waits for the first one, so it can't end by itself.
+    let job = start(&hosts.b, Operation::Discard).await;
+    let freeze =
+        format!("UPDATE pumphouse.jobs SET saved_at = now() - interval '11 s' WHERE id = '{job}'");
+    hosts.execute(&freeze).await;
+
+    let status = finish(&hosts.b, &job).await;
+
+    assert!(status.errors.concat().contains("its host was frozen"), "{status:?}");
+    assert_eq!(hosts.depth().await, 3);
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use pumphouse_contract::dead_letters::{EntryState, StoredLetter};
 use pumphouse_contract::store::{Change, Store};
 
-use crate::common::{HOUR, Hosts, commit, is_handled, key, suspect};
+use crate::common::{HOUR, Hosts, commit, is_handled, job_lease, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
 
@@ -40,12 +40,12 @@ async fn the_index_moves_with_states_errors_and_messages() {
     let directory = tempfile::tempdir().unwrap();
     let single = pumphouse_state::open(directory.path()).unwrap();
     let named = |name: &str| letter("acme", name, 1, "no order");
-    let index = &single.dead_letters;
+    let (index, lease) = (&single.dead_letters, job_lease(&single).await);
 
-    index.add((0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
+    index.add(&lease, (0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
     index.record(named("own")).await;
     index.import(vec![StoredLetter { message: None, ..named("bare").into() }]).await.unwrap();
-    index.add_failure(named("own").entry.id, "failed\0again".into()).await.unwrap();
+    index.add_failure(&lease, named("own").entry.id, "failed\0again".into()).await.unwrap();
     set_state(&single, &named("1"), EntryState::Resolved).await;
     set_state(&single, &named("2"), EntryState::Removed).await;
     set_state(&single, &named("3"), EntryState::Missing).await;
@@ -55,16 +55,16 @@ async fn the_index_moves_with_states_errors_and_messages() {
         (index.page(None, 1_000).await.unwrap(), join_all(letters).await)
     };
     let before = contents(&single).await;
-    drop(single);
+    drop((lease, single));
 
     let hosts = Hosts::on_postgres().await;
     pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
 
     assert_eq!(contents(&hosts.b).await, before);
-    let index = &hosts.b.dead_letters;
-    assert_eq!(index.add(vec![named("2")]).await.unwrap()[0].state, EntryState::Removed);
+    let (index, lease) = (&hosts.b.dead_letters, job_lease(&hosts.b).await);
+    assert_eq!(index.add(&lease, vec![named("2")]).await.unwrap()[0].state, EntryState::Removed);
 
-    index.add_failure(named("own").entry.id, "failed\0twice".into()).await.unwrap();
+    index.add_failure(&lease, named("own").entry.id, "failed\0twice".into()).await.unwrap();
     let entry = index.get("own".into()).await.unwrap().unwrap().entry;
     assert_eq!((entry.redrives, entry.redrive_error.as_deref()), (2, Some("failed\0twice")));
 }
