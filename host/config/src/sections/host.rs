@@ -23,6 +23,8 @@ pub struct Host {
     pub state: PathBuf,
     /// The URL of the PostgreSQL database that several hosts share.
     pub store: Option<Secret>,
+    /// The key that encrypts the secrets that tenants set.
+    pub secrets_key: Option<Secret>,
     /// `admin.listen`. `None` if it's `off`.
     pub admin_listen: Option<SocketAddr>,
     /// `admin.token`.
@@ -42,6 +44,7 @@ impl Host {
         Self {
             state: table.optional_path("state").unwrap_or_else(|| table.directory().join("state")),
             store: table.optional("store", Secret::parser(table.directory())),
+            secrets_key: table.optional("secrets_key", Secret::parser(table.directory())),
             admin_listen: table
                 .table("admin")
                 .optional("listen", listen_address())
@@ -67,6 +70,7 @@ impl Host {
         let Self {
             state,
             store,
+            secrets_key,
             admin_listen,
             admin_token,
             shutdown_timeout,
@@ -77,6 +81,7 @@ impl Host {
         vec![
             ("host.state", *state != new.state),
             ("host.store", *store != new.store),
+            ("host.secrets_key", *secrets_key != new.secrets_key),
             ("host.admin.listen", *admin_listen != new.admin_listen),
             ("host.admin.token", *admin_token != new.admin_token),
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),

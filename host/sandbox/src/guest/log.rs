@@ -1,24 +1,27 @@
 //! The log and output of a guest during one call.
 //!
 //! Logged and printed lines go to the operator's log, within the tenant's rate limit, unless
-//! `grants.logging` is off. The last lines also become part of a fault.
+//! `grants.logging` is off. They also go to the tenant's buffer, for `pumphouse logs`. The last
+//! lines become part of a fault.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::TraceContext;
-use pumphouse_contract::{Count, Message, ReceiptHandle};
+use pumphouse_contract::{Count, Fault, Message, ReceiptHandle};
 
 use super::bindings::wasi::logging::logging::Level;
 use super::services::Services;
-use crate::tenant::{Author, LogUsage};
+use crate::tenant::{Author, LogLine, LogUsage};
 use crate::util::escape;
 
 const TARGET: &str = "pumphouse::guest";
 const MAX_LINE_BYTES: usize = 4 * 1024;
+const MAX_ID_BYTES: usize = 256;
 
 // Limits for the last lines, which become part of a fault.
 const MAX_LAST_LINES: usize = 20;
@@ -94,6 +97,10 @@ impl GuestLog {
         state.remember_line(&format!("{}{separator}{context}: {text}", level_name(level)));
         if self.admit(&mut state.usage, level, context.len() + text.len()) {
             self.emit(&state.context, level, &context, &text);
+            // The operator's level can add debug lines, but can't hide the others from the tenant.
+            if !matches!(level, Level::Trace | Level::Debug) || is_enabled(level) {
+                self.keep(LogLine { context, ..self.to_line(&state.context, level, text) });
+            }
         }
     }
 
@@ -124,6 +131,14 @@ impl GuestLog {
         self.finish_line(&mut state, Stream::Out);
         self.finish_line(&mut state, Stream::Err);
         state.usage
+    }
+
+    /// Adds a redacted fault to the tenant's lines. The pump writes it to the operator's log.
+    pub(crate) fn keep_fault(&self, fault: &Fault) {
+        let text = escape(&fault.detail, MAX_LINE_BYTES);
+        let line = self.to_line(&self.state.lock().context, Level::Error, text);
+        let backtrace = fault.backtrace.clone();
+        self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
     }
 
     /// Takes the last lines of a finished call, without copying them. Returns none if logging is
@@ -182,6 +197,8 @@ impl GuestLog {
         if self.admit(&mut state.usage, Level::Info, text.len()) {
             let context = if stream == Stream::Out { "stdout" } else { "stderr" };
             self.emit(&state.context, Level::Info, context, &text);
+            let context = context.to_owned();
+            self.keep(LogLine { context, ..self.to_line(&state.context, Level::Info, text) });
         }
     }
 
@@ -193,6 +210,7 @@ impl GuestLog {
         }
 
         if is_enabled(level) && !self.services.owner.tenant.may_log(Author::Handler, bytes) {
+            self.services.owner.tenant.log_buffer.count_dropped(&self.services.spec.name);
             usage.dropped += 1;
             return false;
         }
@@ -200,6 +218,23 @@ impl GuestLog {
         usage.lines += 1;
         usage.bytes += bytes as u64;
         true
+    }
+
+    fn to_line(&self, call: &LogContext, level: Level, text: String) -> LogLine {
+        LogLine {
+            at: SystemTime::now(),
+            level: level_label(level),
+            version: self.services.digest.clone(),
+            message_id: escape(&call.message.id, MAX_ID_BYTES),
+            context: String::new(),
+            text,
+            fault: None,
+            backtrace: Vec::new(),
+        }
+    }
+
+    fn keep(&self, line: LogLine) {
+        self.services.owner.tenant.log_buffer.push(&self.services.spec.name, line);
     }
 
     fn emit(&self, call: &LogContext, level: Level, context: &str, text: &str) {
@@ -288,6 +323,17 @@ fn level_name(level: Level) -> &'static str {
         Level::Warn => "Warn",
         Level::Error => "Error",
         Level::Critical => "Critical",
+    }
+}
+
+fn level_label(level: Level) -> &'static str {
+    match level {
+        Level::Trace => "trace",
+        Level::Debug => "debug",
+        Level::Info => "info",
+        Level::Warn => "warn",
+        Level::Error => "error",
+        Level::Critical => "critical",
     }
 }
 

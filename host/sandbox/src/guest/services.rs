@@ -2,7 +2,7 @@
 //! answers.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -18,7 +18,10 @@ use crate::tenant::Owner;
 use crate::util::escape;
 
 /// Shorter secrets aren't redacted, because they would match unrelated text.
-const MIN_SECRET_BYTES: usize = 8;
+pub const MIN_SECRET_BYTES: usize = 8;
+/// The rest of a text is cut off. A tenant chooses both the text and the secrets, and no other call
+/// can run on this thread while it searches.
+const MAX_REDACTED_BYTES: usize = 32 * 1024;
 
 // Limits for the warnings about one version's missing grants. The guest chooses the names in them.
 const MAX_WARNINGS: usize = 16;
@@ -127,16 +130,40 @@ impl Redactor {
 
     /// Replaces all secrets in a text.
     pub(crate) fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let mut text = match &self.role {
+        let text = match &self.role {
             Some(role) => role.redactor().redact(text),
             None => Cow::Borrowed(text),
         };
+        self.replace_own(&text).map_or(text, Cow::Owned)
+    }
+
+    /// Returns `None` if nothing changes. Searches only the original text: secrets that match each
+    /// other's placeholders would make it grow exponentially.
+    fn replace_own(&self, text: &str) -> Option<String> {
+        let mut matches = BTreeMap::new();
         for (value, placeholder) in &self.replacements {
-            if text.contains(value.expose()) {
-                text = Cow::Owned(text.replace(value.expose(), placeholder));
+            let value = value.expose();
+            let searched = text.get(..text.ceil_char_boundary(MAX_REDACTED_BYTES + value.len()));
+            for (start, _) in searched.unwrap_or(text).match_indices(value) {
+                matches.entry(start).or_insert((start + value.len(), placeholder));
             }
         }
-        text
+
+        let kept = text.floor_char_boundary(MAX_REDACTED_BYTES);
+        if self.replacements.is_empty() || (matches.is_empty() && kept == text.len()) {
+            return None;
+        }
+
+        let (mut redacted, mut position) = (String::new(), 0);
+        for (&start, &(end, placeholder)) in matches.range(..kept) {
+            if end > position {
+                redacted.push_str(text.get(position..start).unwrap_or_default());
+                redacted.push_str(placeholder);
+                position = end;
+            }
+        }
+        redacted.push_str(text.get(position..kept).unwrap_or_default());
+        Some(redacted)
     }
 
     /// Replaces all secrets, and the receipt handle of the current message. Many functions print
@@ -212,6 +239,20 @@ mod tests {
         }
         assert_eq!(redactor.max_secret_len(), 13);
         assert!(!format!("{redactor:?}").contains("abcdefgh"));
+    }
+
+    #[test]
+    fn a_placeholder_is_not_redacted_again() {
+        let redactor = Redactor::new([("bbbbbbbb", "aaaaaaaaa"), ("other", "bbbbbbbb")]);
+        assert_eq!(redactor.redact("aaaaaaaaa"), "[secret bbbbbbbb]");
+    }
+
+    #[test]
+    fn a_long_text_is_cut_without_showing_a_part_of_a_secret() {
+        let redactor = Redactor::new([("key", "abcdefgh")]);
+        let start = "x".repeat(MAX_REDACTED_BYTES - 4);
+        let text = format!("{start}abcdefgh and abcdefgh");
+        assert_eq!(redactor.redact(&text), format!("{start}[secret key]"));
     }
 
     #[test]

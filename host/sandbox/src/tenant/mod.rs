@@ -1,5 +1,6 @@
 //! The tenants of a sandbox, with their limits and usage.
 
+mod log_buffer;
 mod log_limiter;
 mod usage;
 
@@ -12,9 +13,11 @@ use pumphouse_contract::{HandlerUsage, TenantStatus};
 
 use crate::schedule::{ConcurrencyLimiter, FairSemaphore};
 use crate::settings::TenantLimits;
+use log_buffer::LogBuffer;
 use log_limiter::LogLimiter;
 use usage::UsageRecorder;
 
+pub use log_buffer::{HandlerLog, LogLine};
 pub(crate) use log_limiter::Author;
 pub(crate) use usage::LogUsage;
 
@@ -25,6 +28,7 @@ pub(crate) struct Tenant {
     pub(crate) id: usize,
     pub(crate) name: Arc<str>,
     pub(crate) concurrency: ConcurrencyLimiter,
+    pub(crate) log_buffer: LogBuffer,
     limits: ArcSwap<TenantLimits>,
     usage: UsageRecorder,
     log_limiter: LogLimiter,
@@ -140,8 +144,11 @@ impl TenantRegistry {
 
     /// Logs how many log lines were dropped since the last report.
     pub(crate) fn report_dropped_logs(&self) {
-        let tenants: Vec<_> = self.state.lock().tenants.values().cloned().collect();
-        tenants.iter().for_each(|tenant| tenant.log_limiter.report(&tenant.name));
+        self.all().iter().for_each(|tenant| tenant.log_limiter.report(&tenant.name));
+    }
+
+    pub(crate) fn all(&self) -> Vec<Arc<Tenant>> {
+        self.state.lock().tenants.values().cloned().collect()
     }
 
     /// A new tenant gets the default limits.
@@ -156,6 +163,7 @@ impl TenantRegistry {
             id: state.tenants.len(),
             name: name.into(),
             concurrency: ConcurrencyLimiter::new(limits.max_running),
+            log_buffer: LogBuffer::default(),
             limits: ArcSwap::from_pointee(limits),
             usage: UsageRecorder::new(),
             log_limiter: LogLimiter::default(),

@@ -1,0 +1,85 @@
+//! The last log lines of each handler.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::logs::{Logs, MAX_LINES, StoredLine};
+use pumphouse_contract::store::StoreResult;
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::database::{Database, Result};
+
+/// A handler's row in `logs` stays locked until the commit, so its lines become visible in the
+/// order of their numbers. A sequence wouldn't guarantee that. All hosts lock the rows in the same
+/// order, which prevents deadlocks.
+const APPEND: &str = "
+    WITH lines AS (
+        SELECT handler, line,
+            row_number() OVER (PARTITION BY handler ORDER BY position DESC) - 1 AS later_lines
+        FROM unnest($1, $2) WITH ORDINALITY AS given (handler, line, position)
+    ), counters AS (
+        INSERT INTO pumphouse.logs
+        SELECT handler, count(*) FROM lines GROUP BY handler ORDER BY handler
+        ON CONFLICT (handler) DO UPDATE SET last_number = logs.last_number + excluded.last_number
+        RETURNING handler, last_number
+    )
+    INSERT INTO pumphouse.log_lines
+    SELECT handler, (last_number - later_lines) % $3, last_number - later_lines, line
+    FROM lines JOIN counters USING (handler) WHERE later_lines < $3
+    ON CONFLICT (handler, slot) DO UPDATE SET number = excluded.number, line = excluded.line";
+
+/// Reads no lines if there are no new ones, because a reader who follows asks again and again.
+const SELECT_LINES: &str = "
+    WITH counter AS (SELECT last_number FROM pumphouse.logs WHERE handler = $1)
+    SELECT number, line FROM pumphouse.log_lines
+    WHERE (SELECT last_number FROM counter) != $2
+        AND handler = $1 AND (number > $2 OR $2 > (SELECT last_number FROM counter))
+    ORDER BY number";
+
+/// Has two pools, so that readers can't make the host drop lines.
+pub(crate) struct PostgresLogs {
+    writer: Database,
+    reader: Database,
+}
+
+impl PostgresLogs {
+    pub(crate) fn new(writer: Database, reader: Database) -> Self {
+        Self { writer, reader }
+    }
+
+    fn read_line(&self, row: &Row) -> Result<StoredLine> {
+        Ok(StoredLine {
+            number: self.reader.get::<i64>(row, "number")?.unsigned_abs(),
+            text: self.reader.get(row, "line")?,
+        })
+    }
+}
+
+impl Logs for PostgresLogs {
+    fn append(&self, lines: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
+        Box::pin(async move {
+            let (mut handlers, mut texts) = (Vec::new(), Vec::new());
+            for (handler, lines) in &lines {
+                handlers.extend(std::iter::repeat_n(handler, lines.len()));
+                texts.extend(lines);
+            }
+
+            let ring_size = MAX_LINES as i64;
+            let parameters = [
+                (&handlers as _, Type::TEXT_ARRAY),
+                (&texts as _, Type::TEXT_ARRAY),
+                (&ring_size as _, Type::INT8),
+            ];
+            self.writer.query(APPEND, &parameters).await.map(drop)
+        })
+    }
+
+    fn read(&self, handler: String, after: u64) -> StoreResult<'_, Vec<StoredLine>> {
+        Box::pin(async move {
+            let after = i64::try_from(after).unwrap_or(i64::MAX);
+            let parameters = [(&handler as _, Type::TEXT), (&after as _, Type::INT8)];
+            let rows = self.reader.query(SELECT_LINES, &parameters).await?;
+            rows.iter().map(|row| self.read_line(row)).collect()
+        })
+    }
+}
