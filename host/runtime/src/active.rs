@@ -16,6 +16,7 @@ use pumphouse_telemetry::Metrics;
 use crate::cluster::Membership;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
+use crate::values::TenantValues;
 
 /// Changes a subscription before its pump starts.
 pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send + Sync>;
@@ -26,6 +27,7 @@ pub(crate) struct Services {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
     pub(crate) store: Store,
+    pub(crate) values: Arc<TenantValues>,
     pub(crate) membership: Arc<Membership>,
     /// The name under which the status lists this host.
     pub(crate) host_name: Arc<str>,

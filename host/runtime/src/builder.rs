@@ -24,6 +24,7 @@ use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
+use crate::values::TenantValues;
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
 #[must_use = "call `start` to run the host"]
@@ -117,6 +118,7 @@ impl Builder {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
         let store = open_store(&config, self.store).await?;
+        let values = Arc::new(TenantValues::load(&config, store.values.clone()).await?);
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
             None => create_sandbox(&config, self.compile_worker, self.sts)?,
@@ -124,7 +126,7 @@ impl Builder {
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
         let names: Vec<String> = config.handlers.keys().cloned().collect();
-        let loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
+        let loaded = handlers::load(&sandbox, &config, &values, &names, &BTreeMap::new()).await?;
 
         let subscriptions: Vec<String> =
             config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
@@ -143,6 +145,7 @@ impl Builder {
             clock,
             sandbox,
             store,
+            values,
             membership,
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),

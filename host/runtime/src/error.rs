@@ -36,6 +36,11 @@ pub enum Error {
         /// Why it can't be read.
         source: SecretError,
     },
+    /// A key in `host.secrets_key` is too short.
+    #[error(
+        "each key in host.secrets_key needs at least 32 characters; create one with `openssl rand -hex 32`"
+    )]
+    SecretsKey,
     /// Another host has locked this state directory.
     #[error(
         "another host is using host.state {}: stop it, or give this one another directory; on \

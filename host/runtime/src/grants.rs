@@ -1,4 +1,4 @@
-//! Resolves the secrets in a handler's grants.
+//! Resolves the secrets in a handler's grants, and adds the values that its tenant has set.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,6 +8,7 @@ use pumphouse_contract::with_causes;
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, SecretText};
 
 use crate::error::{Error, Result};
+use crate::values::HandlerValues;
 
 /// The grants of a handler, including the values of its secrets. Reads files, so don't call it in
 /// async code.
@@ -39,7 +40,30 @@ pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
         http: allow_http(&grants.http),
         aws_role: grants.aws_role.as_ref().map(|arn| AwsRole::new(arn, &handler.name)),
         wasi_async: grants.wasi_async,
+        blocked_by: None,
     }
+}
+
+/// Whether the operator's grants have a secret or a setting with this name.
+pub(crate) fn defines(handler: &HandlerConfig, name: &str) -> bool {
+    handler.grants.config.contains_key(name) || handler.grants.secrets.contains_key(name)
+}
+
+/// Leaves out the names that the operator has added to the grants since the tenant set them.
+pub(crate) fn add_tenant_values(
+    grants: &mut Grants,
+    handler: &HandlerConfig,
+    values: Option<&HandlerValues>,
+) {
+    let Some(values) = values else { return };
+
+    for (name, value) in values.settings.iter().filter(|(name, _)| !defines(handler, name)) {
+        grants.config.get_or_insert_default().insert(name.clone(), value.clone());
+    }
+    for (name, value) in values.secrets.iter().filter(|(name, _)| !defines(handler, name)) {
+        grants.secrets.insert(name.clone(), value.clone());
+    }
+    grants.blocked_by.clone_from(&values.problem);
 }
 
 /// Whether a secret or a setting of the handler comes from a file.

@@ -15,6 +15,7 @@ use pumphouse_sandbox::{
 
 use crate::error::{Error, Result, run_blocking};
 use crate::grants;
+use crate::values::TenantValues;
 
 /// Maximum number of handlers that are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 64;
@@ -63,6 +64,7 @@ pub(crate) fn set_tenants<'a>(
 pub(crate) async fn load(
     sandbox: &Sandbox,
     config: &Config,
+    values: &TenantValues,
     names: &[String],
     previous: &LoadedHandlers,
 ) -> Result<LoadedHandlers> {
@@ -80,7 +82,7 @@ pub(crate) async fn load(
             version: same_kind.and_then(|handler| handler.current()),
         };
         let is_working = previous.is_some_and(|old| old.is_callable());
-        (handler, load_one(sandbox, handler, fallback, is_working).await)
+        (handler, load_one(sandbox, handler, values, fallback, is_working).await)
     });
     // Collected first, because the closure would keep the future from being `Send`.
     let loads: Vec<_> = loads.collect();
@@ -103,13 +105,17 @@ pub(crate) async fn load(
 async fn load_one(
     sandbox: &Sandbox,
     handler: &HandlerConfig,
+    values: &TenantValues,
     fallback: Fallback,
     is_working: bool,
 ) -> Result<Arc<LoadedHandler>> {
     let config = handler.clone();
     // This may read secrets from files.
     let (grants, problem) = match run_blocking(move || grants::resolve(&config)).await? {
-        Ok(grants) => (grants, None),
+        Ok(mut grants) => {
+            grants::add_tenant_values(&mut grants, handler, values.of(&handler.name).as_deref());
+            (grants, None)
+        }
         Err(error) if is_working => return Err(error),
         Err(error) => (grants::without_values(handler), Some(with_causes(&error))),
     };

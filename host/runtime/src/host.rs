@@ -20,7 +20,7 @@ use crate::admin::AdminListener;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
-use crate::{cluster, reload, rotation, usage};
+use crate::{cluster, logs, reload, rotation, usage};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -61,7 +61,9 @@ impl Host {
             tasks.spawn(admin.serve(services, registry, dead_letters.clone(), stopped.clone()));
         }
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
-        tasks.spawn(rotation::poll_files(registry.clone()));
+        tasks.spawn(logs::run(services.clone(), stopped.clone()));
+        tasks.spawn(services.values.clone().poll(registry.closing.clone()));
+        tasks.spawn(rotation::run(registry.clone(), services.values.clone()));
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
         tasks.close();
 

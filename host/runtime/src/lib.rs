@@ -36,6 +36,7 @@ pub mod grants;
 mod handlers;
 mod host;
 mod lock;
+mod logs;
 mod open;
 mod pauses;
 mod private;
@@ -49,6 +50,7 @@ mod subscription;
 pub mod token;
 mod usage;
 mod validation;
+mod values;
 mod watch;
 
 pub use builder::Builder;

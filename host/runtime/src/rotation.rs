@@ -1,41 +1,54 @@
-//! Gives handlers the new values of secrets and settings whose files have changed.
+//! Gives handlers new secrets and settings: from files that have changed, and from their tenants.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::active::ActiveConfig;
 use crate::error::Error;
 use crate::grants;
 use crate::registry::Registry;
+use crate::values::TenantValues;
 
 /// How often the files are read.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// Limits the work for a tenant that changes its values all the time.
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until the host stops. Reads the content instead of watching the metadata, because
 /// Kubernetes rotates a secret by swapping a symlink.
-pub(crate) async fn poll_files(registry: Arc<Registry>) {
-    while registry.closing.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
-        let active = registry.active();
-        let _ = spawn_blocking(move || update_handlers(&active)).await;
-    }
+pub(crate) async fn run(registry: Arc<Registry>, values: Arc<TenantValues>) {
+    let updates = async {
+        loop {
+            sleep(MIN_INTERVAL).await;
+            let _ = timeout(INTERVAL, values.changed.notified()).await;
+
+            let (active, values) = (registry.active(), values.clone());
+            let _ = spawn_blocking(move || update_handlers(&active, &values)).await;
+        }
+    };
+    registry.closing.run_until_cancelled(updates).await;
 }
 
-fn update_handlers(active: &ActiveConfig) {
+/// Also repeats values that haven't changed, because a reload may have raced with their change.
+fn update_handlers(active: &ActiveConfig, values: &TenantValues) {
     for (name, handler) in &active.handlers {
         let Some(config) = active.config.handlers.get(name) else { continue };
-        if !grants::has_files(config) {
+        let tenant_values = values.of(name);
+        if !grants::has_files(config) && tenant_values.is_none() && !handler.is_blocked() {
             continue;
         }
 
         let mut problems = Vec::new();
-        let grants = grants::resolve_readable(config, &mut problems);
+        let mut grants = grants::resolve_readable(config, &mut problems);
+        grants::add_tenant_values(&mut grants, config, tenant_values.as_deref());
         if problems.is_empty() {
             handler.set_grants(grants);
         } else {
-            handler.set_readable_grants(grants, Error::Grants(problems).to_string());
+            let is_configured = |name: &str| grants::defines(config, name);
+            handler.set_readable_grants(grants, is_configured, Error::Grants(problems).to_string());
         }
     }
 }

@@ -59,8 +59,8 @@ impl Starter {
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
         log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
-        self.wait_for_handler().await?;
         self.wait_for_pauses().await?;
+        self.wait_for_handler().await?;
         self.warn_if_uncounted(&endpoints);
         let stopping = &self.state.stopping;
         depths::spawn(&self.subscription, &endpoints, &self.active, &self.services, stopping);

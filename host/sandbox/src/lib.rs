@@ -88,6 +88,7 @@ pub use compile::compile_worker;
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use file::{Fingerprint, RepeatCounter};
 pub use files::FILES_SECTION;
+pub use guest::MIN_SECRET_BYTES;
 pub use handler::{Fallback, LoadedHandler, LoadedVersion, PreparedVersion};
 pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
 pub use role::NO_STS;
@@ -97,4 +98,5 @@ pub use settings::{
     SecretText, TenantLimits,
 };
 pub use system::{check_system_limits, raise_open_files};
+pub use tenant::{HandlerLog, LogLine};
 pub use worlds::precheck::check_component;

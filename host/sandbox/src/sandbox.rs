@@ -11,6 +11,7 @@ use crate::file::Watcher;
 use crate::handler::{Fallback, LoadedHandler};
 use crate::resources::Resources;
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
+use crate::tenant::HandlerLog;
 
 /// Loads and runs handlers. Clones share everything.
 ///
@@ -106,6 +107,13 @@ impl Sandbox {
     #[must_use]
     pub fn tenants(&self) -> Vec<TenantStatus> {
         self.shared.resources.tenants.status()
+    }
+
+    /// Takes the new log lines of each handler, with its full name. A tenant's buffer is emptied
+    /// only when the iterator reaches it.
+    pub fn take_logs(&self) -> impl Iterator<Item = (String, HandlerLog)> + Send + use<> {
+        let tenants = self.shared.resources.tenants.all();
+        tenants.into_iter().flat_map(|tenant| tenant.log_buffer.take())
     }
 
     /// Returns the number of components in memory.

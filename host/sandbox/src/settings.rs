@@ -182,6 +182,9 @@ pub struct Grants {
     /// `grants.async`: async functions and WASI 0.3. Without it, components that use them are
     /// rejected.
     pub wasi_async: bool,
+    /// Why the handler must not be called with these grants, for example because one of its secrets
+    /// can't be decrypted.
+    pub blocked_by: Option<String>,
 }
 
 impl Default for Grants {
@@ -194,6 +197,7 @@ impl Default for Grants {
             http: None,
             aws_role: None,
             wasi_async: false,
+            blocked_by: None,
         }
     }
 }
@@ -210,6 +214,7 @@ impl fmt::Debug for Grants {
             .field("http", &self.http)
             .field("aws_role", &self.aws_role)
             .field("wasi_async", &self.wasi_async)
+            .field("blocked_by", &self.blocked_by)
             .finish()
     }
 }

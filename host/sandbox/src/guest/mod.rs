@@ -10,5 +10,6 @@ mod state;
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, Stream};
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};
+pub use services::MIN_SECRET_BYTES;
 pub(crate) use services::{Redactor, Services};
 pub(crate) use state::{DeadlinePassed, Guest, MAX_RESULT_BYTES};

@@ -49,9 +49,13 @@ impl Call {
     /// permit while their component loads, nor a slot of the pool while they wait for that permit.
     ///
     /// # Errors
-    /// The component can't be loaded.
+    /// The component can't be loaded, or the grants allow no call.
     pub(super) async fn reserve(self) -> Result<ReadyCall, Fault> {
-        let VersionContext { component, instances, .. } = &*self.version;
+        let VersionContext { component, instances, services } = &*self.version;
+        if let Some(problem) = &services.spec.grants.blocked_by {
+            return Err(Fault::new(FaultKind::Host, problem.as_str()));
+        }
+
         component.get().await?;
         let _handler_permit = component.handler.call_limit.clone().acquire_owned().await.ok();
         let slot = instances.acquire().await;
@@ -112,6 +116,9 @@ impl Call {
 
         let mut usage = guest.usage();
         let log_usage = guest.log.finish();
+        if let Err(fault) = &result {
+            guest.log.keep_fault(fault);
+        }
         let output =
             if log_usage.written_bytes == 0 { Vec::new() } else { guest.log.take_output() };
         let hold = guest.hold;

@@ -18,7 +18,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::errors::ComponentError;
 use crate::file::{Fingerprint, RepeatCounter};
@@ -31,6 +31,8 @@ use version::NoVersion;
 pub use version::{LoadedVersion, PreparedVersion};
 
 const NOT_DEPLOYED: &str = "nothing is deployed yet; upload a component with `pumphouse deploy`";
+/// How often a waiting pump checks whether its handler is still blocked.
+const BLOCKED_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A handler in the sandbox. [`Handler::version`] is cheap, and replacing a version never waits for
 /// calls.
@@ -280,16 +282,23 @@ impl LoadedHandler {
         state.problem = self.replace_grants(&mut state, grants).err();
     }
 
-    /// Updates the readable values, keeps the others, and records `problem`. A handler that has no
-    /// values yet waits until it gets all of them.
-    pub fn set_readable_grants(&self, readable: Grants, problem: String) {
+    /// Like [`Self::set_grants`], but records `problem`, and keeps the old values of the configured
+    /// names that `readable` lacks. A handler that has no values yet waits until it gets all of them.
+    pub fn set_readable_grants(
+        &self,
+        readable: Grants,
+        is_configured: impl Fn(&str) -> bool,
+        problem: String,
+    ) {
         let mut state = self.grants.lock();
-        let mut grants = state.spec.grants.clone();
-        if state.has_values() {
-            grants.secrets.extend(readable.secrets);
-            if let Some(settings) = &mut grants.config {
-                settings.extend(readable.config.unwrap_or_default());
-            }
+        let old = &state.spec.grants;
+        let mut grants = if state.has_values() { readable } else { old.clone() };
+        for (name, value) in old.secrets.iter().filter(|(name, _)| is_configured(name)) {
+            grants.secrets.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+        for (name, value) in old.config.iter().flatten().filter(|(name, _)| is_configured(name)) {
+            let settings = grants.config.get_or_insert_default();
+            settings.entry(name.clone()).or_insert_with(|| value.clone());
         }
 
         let failure = self.replace_grants(&mut state, grants).err();
@@ -330,14 +339,22 @@ impl LoadedHandler {
         self.current().is_some() && self.has_grants()
     }
 
+    /// Whether its grants allow no call. See [`Grants::blocked_by`].
+    #[must_use]
+    pub fn is_blocked(&self) -> bool {
+        self.grants.lock().spec.grants.blocked_by.is_some()
+    }
+
     fn has_grants(&self) -> bool {
         let state = self.grants.lock();
         let has_keys = self.context.role.as_ref().is_none_or(|role| role.is_usable());
-        has_keys && (state.has_values() || state.problem.is_none())
+        let is_blocked = state.spec.grants.blocked_by.is_some();
+        has_keys && !is_blocked && (state.has_values() || state.problem.is_none())
     }
 
     fn grants_problem(&self) -> Option<String> {
-        let problem = self.grants.lock().problem.clone();
+        let state = self.grants.lock();
+        let problem = state.spec.grants.blocked_by.clone().or_else(|| state.problem.clone());
         problem.or_else(|| self.context.role.as_ref()?.problem())
     }
 
@@ -496,7 +513,10 @@ impl Handler for LoadedHandler {
 
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(async {
-            // Without keys, every call would fail and cost its message a delivery.
+            // Without secrets or keys, every call would fail and cost its message a delivery.
+            while self.is_blocked() {
+                sleep(BLOCKED_INTERVAL).await;
+            }
             if let Some(role) = &self.context.role {
                 role.wait_until_usable().await;
             }

@@ -68,3 +68,25 @@ async fn the_index_moves_with_states_errors_and_messages() {
     let entry = index.get("own".into()).await.unwrap().unwrap().entry;
     assert_eq!((entry.redrives, entry.redrive_error.as_deref()), (2, Some("failed\0twice")));
 }
+
+#[tokio::test]
+async fn values_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
+    let directory = tempfile::tempdir().unwrap();
+    let single = pumphouse_state::open(directory.path()).unwrap();
+    for handler in ["acme/moved", "acme/newer"] {
+        values::write(&single, handler, None, "single").await;
+        logs::append(&single, &[handler], 7..=8).await;
+    }
+    drop(single);
+
+    let hosts = Hosts::on_postgres().await;
+    let Hosts { a, b, .. } = &hosts;
+    values::write(b, "acme/newer", None, "shared").await;
+    logs::append(b, &["acme/newer"], 9..=9).await;
+    pumphouse_state::move_to(directory.path(), a).await.unwrap();
+
+    assert_eq!(values::read(b, "acme/moved").await.document, "single");
+    assert_eq!(values::read(b, "acme/newer").await.document, "shared");
+    assert_eq!(logs::read(b, "acme/moved", 0).await, [(1, 7), (2, 8)]);
+    assert_eq!(logs::read(b, "acme/newer", 0).await, [(1, 9)]);
+}

@@ -1,0 +1,86 @@
+//! Encrypts the secrets that tenants set, with `host.secrets_key`.
+
+use pumphouse_config::Secret;
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
+use ring::hkdf::{HKDF_SHA256, Salt};
+use ring::rand::{SystemRandom, generate};
+
+use crate::error::{Error, Result};
+
+const MIN_KEY_BYTES: usize = 32;
+/// Makes the derived key useless for any other purpose. Changing it makes all secrets unreadable.
+const SALT: &[u8] = b"pumphouse secrets 1";
+
+/// The key that encrypts, and the earlier keys that still decrypt.
+pub(super) struct SecretsKey {
+    current: LessSafeKey,
+    earlier: Vec<LessSafeKey>,
+}
+
+/// Where a secret belongs. It can't be decrypted for any other handler or name.
+#[derive(Clone, Copy)]
+pub(super) struct SecretId<'a> {
+    pub(super) handler: &'a str,
+    pub(super) name: &'a str,
+}
+
+impl SecretId<'_> {
+    /// Neither part can contain a zero byte.
+    fn to_aad(self) -> Aad<String> {
+        Aad::from(format!("{}\0{}", self.handler, self.name))
+    }
+}
+
+impl SecretsKey {
+    /// Reads a list of keys with commas between them. The first one is the current one.
+    pub(super) fn read(secret: &Secret) -> Result<Self> {
+        let to_error = |source| Error::Secret { key: "host.secrets_key".to_owned(), source };
+        let text = secret.resolve().map_err(to_error)?;
+
+        let mut keys = text.split(',').map(|key| derive(key.trim()).ok_or(Error::SecretsKey));
+        let current = keys.next().ok_or(Error::SecretsKey)??;
+        Ok(Self { current, earlier: keys.collect::<Result<_>>()? })
+    }
+
+    pub(super) fn has_earlier_keys(&self) -> bool {
+        !self.earlier.is_empty()
+    }
+
+    /// Returns a random nonce, the encrypted value and its tag, in hexadecimal. Fails only if the
+    /// system has no random numbers.
+    pub(super) fn encrypt(&self, id: SecretId<'_>, value: &str) -> Option<String> {
+        let random: [u8; NONCE_LEN] = generate(&SystemRandom::new()).ok()?.expose();
+        let nonce = Nonce::assume_unique_for_key(random);
+
+        let mut bytes = value.as_bytes().to_vec();
+        self.current.seal_in_place_append_tag(nonce, id.to_aad(), &mut bytes).ok()?;
+        Some(hex::encode(random) + &hex::encode(bytes))
+    }
+
+    /// Returns `None` if no key fits, or if the secret was changed or moved.
+    pub(super) fn decrypt(&self, id: SecretId<'_>, encrypted: &str) -> Option<String> {
+        decrypt(&self.current, id, encrypted).or_else(|| self.decrypt_with_earlier(id, encrypted))
+    }
+
+    pub(super) fn decrypt_with_earlier(&self, id: SecretId<'_>, encrypted: &str) -> Option<String> {
+        self.earlier.iter().find_map(|key| decrypt(key, id, encrypted))
+    }
+}
+
+fn derive(text: &str) -> Option<LessSafeKey> {
+    if text.len() < MIN_KEY_BYTES {
+        return None;
+    }
+
+    let extracted = Salt::new(HKDF_SHA256, SALT).extract(text.as_bytes());
+    Some(LessSafeKey::new(extracted.expand(&[], &CHACHA20_POLY1305).ok()?.into()))
+}
+
+fn decrypt(key: &LessSafeKey, id: SecretId<'_>, encrypted: &str) -> Option<String> {
+    let mut bytes = hex::decode(encrypted).ok()?;
+    let (nonce, rest) = bytes.split_at_mut_checked(NONCE_LEN)?;
+    let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
+
+    let value = key.open_in_place(nonce, id.to_aad(), rest).ok()?;
+    String::from_utf8(value.to_vec()).ok()
+}

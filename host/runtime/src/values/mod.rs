@@ -1,0 +1,199 @@
+//! The settings and secrets that tenants set. A host keeps a decrypted copy of all of them, and
+//! `rotation.rs` passes it to the handlers. If the store fails, the copy stays. See ADR 49.
+
+mod api;
+mod document;
+mod edit;
+mod key;
+mod limits;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_config::Config;
+use pumphouse_contract::store::StateError;
+use pumphouse_contract::values::{StoredValues, Values};
+use tokio::sync::Notify;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::api::ValuesApi;
+use self::document::DAMAGED;
+pub(crate) use self::document::HandlerValues;
+use self::key::SecretsKey;
+use crate::error::Result;
+
+/// How often the host asks the store for changes. One request covers all handlers.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// Keeps each request short when a host starts.
+const MAX_DOCUMENTS_PER_READ: usize = 100;
+/// The names of the handlers that have values, one on each line. With it, the others can start
+/// while the store is away.
+const CACHE_FILE: &str = "last-known-values";
+
+/// The values of all handlers, as far as this host knows.
+pub(crate) struct TenantValues {
+    store: Arc<dyn Values>,
+    key: Option<SecretsKey>,
+    cache: PathBuf,
+    known: Mutex<Known>,
+    /// Locked while the store is read, so that an older answer can't replace a newer one.
+    refreshing: tokio::sync::Mutex<()>,
+    /// Notified when the values of a handler have changed.
+    pub(crate) changed: Notify,
+}
+
+#[derive(Default)]
+struct Known {
+    handlers: BTreeMap<String, KnownHandler>,
+    /// Stands in for the values of all other handlers, while it's unknown whether they have any.
+    others: Option<Arc<HandlerValues>>,
+    has_store_answered: bool,
+}
+
+struct KnownHandler {
+    /// `None` if the values don't come from a document in the store.
+    revision: Option<i64>,
+    values: Arc<HandlerValues>,
+}
+
+impl TenantValues {
+    /// Reads the key and all values. If the store fails, handlers that may have values wait.
+    pub(crate) async fn load(config: &Config, store: Arc<dyn Values>) -> Result<Self> {
+        let values = Self {
+            store,
+            key: config.host.secrets_key.as_ref().map(SecretsKey::read).transpose()?,
+            cache: config.host.state.join(CACHE_FILE),
+            known: Mutex::default(),
+            refreshing: tokio::sync::Mutex::default(),
+            changed: Notify::new(),
+        };
+
+        if let Err(error) = values.refresh().await {
+            tracing::warn!(%error, "tenants' settings and secrets not readable");
+            values.mark_as_unknown(&error);
+        }
+        Ok(values)
+    }
+
+    /// `None` if the handler has had no values since this host started.
+    pub(crate) fn of(&self, handler: &str) -> Option<Arc<HandlerValues>> {
+        let known = self.known.lock();
+        known.handlers.get(handler).map(|it| &it.values).or(known.others.as_ref()).cloned()
+    }
+
+    /// Follows the store until `stop` is cancelled.
+    pub(crate) async fn poll(self: Arc<Self>, stop: CancellationToken) {
+        let polling = async {
+            // Only once: hosts that list the keys in different orders would never stop.
+            let mut must_encrypt = self.key.as_ref().is_some_and(SecretsKey::has_earlier_keys);
+            let mut has_failed = false;
+            loop {
+                must_encrypt = must_encrypt && self.encrypt_with_current_key().await.is_err();
+                sleep(INTERVAL).await;
+
+                let result = self.refresh().await;
+                if let (Err(error), false) = (&result, has_failed) {
+                    tracing::warn!(%error, "tenants' settings and secrets not refreshed");
+                }
+                has_failed = result.is_err();
+            }
+        };
+        stop.run_until_cancelled(polling).await;
+    }
+
+    /// Reads the values that have changed.
+    pub(crate) async fn refresh(&self) -> std::result::Result<(), StateError> {
+        let _refreshing = self.refreshing.lock().await;
+        let revisions = self.store.revisions().await?;
+
+        let outdated = self.known.lock().outdated(&revisions);
+        let mut changes = Vec::new();
+        for handlers in outdated.chunks(MAX_DOCUMENTS_PER_READ) {
+            let documents = self.store.read(handlers.to_vec()).await?;
+            changes.extend(documents.into_iter().map(|stored| self.decrypt(stored)));
+        }
+
+        let mut known = self.known.lock();
+        changes.extend(known.removed(&revisions));
+        if known.has_store_answered && changes.is_empty() {
+            return Ok(());
+        }
+
+        known.handlers.extend(changes);
+        known.others = None;
+        known.has_store_answered = true;
+        let names = known.handlers.iter().filter(|(_, it)| !it.values.is_empty());
+        let names: String = names.flat_map(|(name, _)| [name.as_str(), "\n"]).collect();
+        drop(known);
+
+        self.write_cache(&names);
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    fn decrypt(&self, stored: StoredValues) -> (String, KnownHandler) {
+        let StoredValues { handler, revision, document } = stored;
+        let values = match serde_json::from_str(&document) {
+            Ok(document) => HandlerValues::decrypt(&handler, &document, self.key.as_ref()),
+            Err(_) => HandlerValues::missing(DAMAGED.to_owned()),
+        };
+
+        if let Some(problem) = &values.problem {
+            tracing::error!(handler, problem, "secret or setting not readable");
+        }
+        (handler, KnownHandler { revision: Some(revision), values: Arc::new(values) })
+    }
+
+    fn mark_as_unknown(&self, error: &StateError) {
+        let problem = format!("this host hasn't read the tenant's settings and secrets yet: {error}");
+        let values = Arc::new(HandlerValues::missing(problem));
+
+        let mut known = self.known.lock();
+        match fs::read_to_string(&self.cache) {
+            Ok(names) => known.handlers.extend(names.lines().map(|name| {
+                (name.to_owned(), KnownHandler { revision: None, values: values.clone() })
+            })),
+            Err(_) => known.others = Some(values),
+        }
+    }
+
+    fn write_cache(&self, names: &str) {
+        if fs::read_to_string(&self.cache).is_ok_and(|old| old == names) {
+            return;
+        }
+
+        let partial = self.cache.with_extension("partial");
+        let write = || {
+            fs::write(&partial, names)?;
+            fs::File::open(&partial)?.sync_all()?;
+            fs::rename(&partial, &self.cache)
+        };
+        if write().is_err() {
+            // Without the file, the next start waits for the store instead of missing a secret.
+            let _ = fs::remove_file(&self.cache);
+        }
+    }
+}
+
+impl Known {
+    /// The handlers whose documents must be read.
+    fn outdated(&self, revisions: &BTreeMap<String, i64>) -> Vec<String> {
+        let known_revision = |name: &str| self.handlers.get(name).and_then(|it| it.revision);
+        let outdated = revisions.iter().filter(|(name, new)| known_revision(name) != Some(**new));
+        outdated.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Empty values for the handlers whose documents are gone, for example after a backup was
+    /// restored.
+    fn removed(&self, revisions: &BTreeMap<String, i64>) -> Vec<(String, KnownHandler)> {
+        let with_values = self.handlers.iter().filter(|(_, it)| !it.values.is_empty());
+        let removed = with_values.filter(|(name, _)| !revisions.contains_key(*name));
+        let empty = || KnownHandler { revision: None, values: Arc::default() };
+        removed.map(|(name, _)| (name.clone(), empty())).collect()
+    }
+}

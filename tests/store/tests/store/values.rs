@@ -1,0 +1,56 @@
+//! The settings and secrets that tenants set.
+
+use futures_util::future::join_all;
+use pumphouse_contract::store::Store;
+use pumphouse_contract::values::StoredValues;
+
+use crate::common::Hosts;
+
+on_every_store![
+    every_write_gives_only_its_handler_a_new_revision,
+    only_one_of_several_concurrent_writes_succeeds,
+];
+
+pub(crate) async fn write(store: &Store, handler: &str, revision: Option<i64>, text: &str) -> bool {
+    store.values.write(handler.into(), revision, text.into()).await.unwrap()
+}
+
+pub(crate) async fn read(store: &Store, handler: &str) -> StoredValues {
+    let mut found = store.values.read(vec![handler.into(), "acme/none".into()]).await.unwrap();
+    assert_eq!(found.len(), 1, "{found:?}");
+    found.remove(0)
+}
+
+async fn every_write_gives_only_its_handler_a_new_revision(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    assert!(write(a, "acme/orders", None, "first").await);
+    assert!(write(a, "beta/orders", None, "other").await);
+    let before = b.values.revisions().await.unwrap();
+
+    assert!(write(a, "acme/orders", Some(before["acme/orders"]), "second").await);
+    let after = b.values.revisions().await.unwrap();
+    assert_ne!(after["acme/orders"], before["acme/orders"]);
+    assert_eq!(after["beta/orders"], before["beta/orders"]);
+
+    let stored = read(b, "acme/orders").await;
+    assert_eq!((stored.revision, &*stored.document), (after["acme/orders"], "second"));
+    assert_eq!(read(b, "beta/orders").await.document, "other");
+}
+
+async fn only_one_of_several_concurrent_writes_succeeds(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let writers = [(a, "one"), (b, "two"), (a, "three"), (b, "four")];
+
+    // The first round adds the document, and the second one replaces it.
+    let mut revision = None;
+    for _ in 0..2 {
+        let writes = writers.map(|(store, text)| write(store, "acme/orders", revision, text));
+        let results = join_all(writes).await;
+        let winners = writers.iter().zip(results).filter(|(_, is_written)| *is_written);
+        let winners: Vec<&str> = winners.map(|((_, text), _)| *text).collect();
+
+        let stored = read(a, "acme/orders").await;
+        assert_eq!(winners, [stored.document.as_str()]);
+        revision = Some(stored.revision);
+    }
+}
