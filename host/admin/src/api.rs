@@ -8,6 +8,7 @@ use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::dead_letters::DeadLetters;
+use pumphouse_contract::logs::Logs;
 use pumphouse_contract::ports::{
     Deliveries, EffectiveLimits, Handlers, Queues, StateError, Subscriptions, Tenants,
 };
@@ -20,6 +21,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::{self, Content, Ref, RefOr, ResponseBuilder};
 
 use crate::hosts::Hosts;
+use crate::values::ValuesPort;
 
 const PROBLEM_JSON: &str = "application/problem+json";
 const DEFAULT_PAGE_SIZE: usize = 100;
@@ -60,6 +62,10 @@ pub struct AdminPorts {
     pub tenants: Arc<dyn Tenants>,
     /// The current limits and grants of tenants and handlers.
     pub limits: Arc<dyn EffectiveLimits>,
+    /// The settings and secrets that tenants have set.
+    pub values: Arc<dyn ValuesPort>,
+    /// The last log lines of each handler.
+    pub logs: Arc<dyn Logs>,
     /// The hosts that share the store. `None` for a single host.
     pub hosts: Option<Arc<dyn Hosts>>,
     /// The metrics.

@@ -28,6 +28,7 @@ mod deliveries;
 mod hosts;
 mod jobs;
 mod last_error;
+mod logs;
 mod message;
 mod openapi;
 mod queues;
@@ -41,12 +42,17 @@ mod tenants;
 mod token_cache;
 mod tokens;
 mod totals;
+mod values;
 
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use hosts::Hosts;
+pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
 pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
+pub use values::{
+    ValueError, ValueInfo, ValueKey, ValueKind, ValueList, ValueRequest, ValueResult, ValuesPort,
+};

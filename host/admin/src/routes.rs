@@ -15,7 +15,9 @@ use utoipa_axum::routes;
 use crate::access::Access;
 use crate::api::{AdminPorts, ApiError};
 use crate::openapi::{self, Description};
-use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants, tokens};
+use crate::{
+    access, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, values,
+};
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
 
@@ -30,6 +32,11 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(tenants::get_tenant))
         .routes(routes!(tenants::list_handlers))
         .routes(routes!(tenants::get_handler))
+        .routes(routes!(values::list_settings))
+        .routes(routes!(values::set_setting, values::unset_setting))
+        .routes(routes!(values::list_secrets))
+        .routes(routes!(values::set_secret, values::unset_secret))
+        .routes(routes!(logs::read_logs))
         .routes(routes!(deliveries::read_deliveries))
         .routes(routes!(queues::publish, queues::peek))
         .routes(routes!(dead_letters::summarize_dead_letters))

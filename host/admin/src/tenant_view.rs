@@ -37,6 +37,8 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
 
         // These take a name, which endpoints get from the ports above or from `Caller::handler`.
         limits: all.limits.clone(),
+        values: all.values.clone(),
+        logs: all.logs.clone(),
 
         // Only for `Caller::operator_ports`.
         metrics: Arc::new(String::new),

@@ -47,6 +47,7 @@ pub mod hold;
 pub mod http_rule;
 pub mod lambda;
 pub mod lease;
+pub mod logs;
 pub mod message;
 pub mod observe;
 pub mod outcome;
@@ -58,6 +59,7 @@ pub mod time;
 pub mod tokens;
 pub mod trace;
 pub mod usage;
+pub mod values;
 
 pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
+use crate::logs::Logs;
 use crate::tokens::Tokens;
+use crate::values::Values;
 
 /// A host counts as dead if its last heartbeat is older than this.
 pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,6 +27,10 @@ pub struct Store {
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
+    /// The settings and secrets that tenants have set.
+    pub values: Arc<dyn Values>,
+    /// The last log lines of each handler.
+    pub logs: Arc<dyn Logs>,
     /// The other hosts. `None` if the store can't be shared.
     pub cluster: Option<Arc<dyn Cluster>>,
 }

@@ -22,12 +22,14 @@ mod connect;
 mod database;
 mod dead_letters;
 mod jobs;
+mod logs;
 mod prepared;
 mod purge;
 mod schema;
 mod state;
 mod tokens;
 mod url;
+mod values;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,9 +41,11 @@ use crate::connect::Connector;
 use crate::database::Database;
 use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
+use crate::logs::PostgresLogs;
 use crate::state::PostgresState;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
+use crate::values::PostgresValues;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
 /// For the purge. Leases and marks have two more, with prepared statements.
@@ -51,6 +55,9 @@ const SUSPECT_CONNECTIONS: usize = 1;
 const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
 const TOKEN_CONNECTIONS: usize = 1;
+const VALUE_CONNECTIONS: usize = 1;
+/// For writing log lines, and as many for reading them.
+const LOG_CONNECTIONS: usize = 1;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -98,6 +105,8 @@ pub async fn open(
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
+        values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),
+        logs: Arc::new(PostgresLogs::new(pool(LOG_CONNECTIONS), pool(LOG_CONNECTIONS))),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),

@@ -9,6 +9,8 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/2_dead_letters.sql"),
     include_str!("../migrations/3_jobs.sql"),
     include_str!("../migrations/4_tokens.sql"),
+    include_str!("../migrations/6_values.sql"),
+    include_str!("../migrations/7_logs.sql"),
 ];
 
 /// The schema version that this program writes, and the newest that it can read.

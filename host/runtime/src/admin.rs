@@ -17,6 +17,7 @@ use crate::readiness;
 use crate::registry::Registry;
 use crate::report;
 use crate::token::AdminToken;
+use crate::values::ValuesApi;
 
 /// The admin API's port and token, before it answers requests.
 pub(crate) struct AdminListener {
@@ -55,6 +56,12 @@ impl AdminListener {
             handlers: Arc::new(services.sandbox.clone()),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
+            values: Arc::new(ValuesApi {
+                values: services.values.clone(),
+                registry: registry.clone(),
+                clock: services.clock.clone(),
+            }),
+            logs: services.store.logs.clone(),
             hosts: report::hosts(&services, &registry),
             metrics: metrics_encoder(&services, &registry),
             queues: Some(registry),

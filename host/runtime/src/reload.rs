@@ -62,7 +62,8 @@ async fn prepare(
     // fails.
     handlers::set_tenants(&services.sandbox, &config, &changes.tenants);
     let names = to_start(&changes.handlers);
-    let loaded = handlers::load(&services.sandbox, &config, &services.values, &names, &old.handlers).await;
+    let loaded =
+        handlers::load(&services.sandbox, &config, &services.values, &names, &old.handlers).await;
     let loaded = loaded.inspect_err(|_| {
         handlers::set_tenants(&services.sandbox, &old.config, &changes.tenants);
     })?;

@@ -77,6 +77,8 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sta
         state: Arc::new(SqliteState::open(for_messages)?),
         dead_letters: Arc::new(SqliteIndex::open(for_messages)?),
         pauses: Arc::new(PauseFiles::new(directory)),
+        values: tenants.clone(),
+        logs: tenants.clone(),
         tokens: tenants,
         cluster: None,
     })

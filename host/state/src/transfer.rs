@@ -112,6 +112,8 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StateError
     for token in Tokens::list(&own).await? {
         shared.tokens.add(&token).await?;
     }
+    own.copy_values(&*shared.values).await?;
+    own.copy_logs(&*shared.logs).await?;
     Ok(())
 }
 

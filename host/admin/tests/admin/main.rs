@@ -12,11 +12,15 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_admin::{AdminPorts, Hosts, Metrics, Readiness, serve};
+use pumphouse_admin::{
+    AdminPorts, Hosts, Metrics, Readiness, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort,
+    serve,
+};
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
     DeadLetter, DeadLetters, Filter, IndexResult, JobRequest, JobStatus, Owner, Page, Summary,
 };
+use pumphouse_contract::logs::{Logs, StoredLine};
 use pumphouse_contract::ports::{
     BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
     EffectiveTenant, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
@@ -197,6 +201,32 @@ impl Tokens for FakeHost {
     }
 }
 
+/// The end-to-end tests use real values.
+impl ValuesPort for FakeHost {
+    fn list<'a>(&'a self, _: &'a str, _: ValueKind) -> ValueResult<'a, Vec<ValueInfo>> {
+        Box::pin(pending())
+    }
+
+    fn set<'a>(&'a self, _: ValueKey<'a>, _: String, _: String) -> ValueResult<'a, ()> {
+        Box::pin(pending())
+    }
+
+    fn unset<'a>(&'a self, _: ValueKey<'a>) -> ValueResult<'a, ()> {
+        Box::pin(pending())
+    }
+}
+
+/// The end-to-end tests use real log lines.
+impl Logs for FakeHost {
+    fn append(&self, _: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
+        Box::pin(pending())
+    }
+
+    fn read(&self, _: String, _: u64) -> StoreResult<'_, Vec<StoredLine>> {
+        Box::pin(pending())
+    }
+}
+
 struct Admin {
     host: Arc<FakeHost>,
     address: SocketAddr,
@@ -227,6 +257,8 @@ impl Admin {
             handlers: host.clone(),
             tenants: host.clone(),
             limits: host.clone(),
+            values: host.clone(),
+            logs: host.clone(),
             hosts,
             metrics,
             queues: None,

@@ -2,6 +2,7 @@
 
 pub(crate) mod dead_letters;
 pub(crate) mod tokens;
+pub(crate) mod values;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -44,6 +45,12 @@ pub(crate) enum Command {
     Tenants(Tenants),
     /// Create, list and revoke the tokens with which tenants use a host
     Tokens(tokens::Tokens),
+    /// Set, list and unset a handler's settings
+    Settings(values::Settings),
+    /// Set, list and unset a handler's secrets
+    Secrets(values::Secrets),
+    /// Show a handler's last 1,000 log lines and faults, from all hosts
+    Logs(Logs),
     /// Create a handler project
     New(New),
     /// Build a handler project, with its dependencies, into one .wasm file
@@ -66,6 +73,18 @@ pub(crate) struct Run {
     /// Start all subscriptions paused, for example to work only on dead letters
     #[arg(long)]
     pub(crate) paused: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Logs {
+    /// Keep showing new lines
+    #[arg(long, short)]
+    pub(crate) follow: bool,
+    /// Print one JSON object for each line
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) handler: HandlerOptions,
 }
 
 #[derive(Debug, Args)]

@@ -54,6 +54,11 @@ impl Client {
         parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
     }
 
+    /// Sends a request that gets no body.
+    pub(crate) fn put(&self, path: &str, body: &impl Serialize) -> Result<()> {
+        read(self.request(Method::PUT, path, serde_json::to_vec(body)?)?).map(drop)
+    }
+
     /// Sends a request that has no body and gets none.
     pub(crate) fn send(&self, method: Method, path: &str) -> Result<()> {
         read(self.request(method, path, "")?).map(drop)

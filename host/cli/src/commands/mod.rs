@@ -4,10 +4,10 @@ mod build;
 mod check;
 mod client;
 mod dead_letters;
-#[allow(dead_code, reason = "the commands that use it follow")]
 mod handler_name;
 mod hosts;
 mod invoke;
+mod logs;
 mod messages;
 mod new;
 mod pause;
@@ -21,12 +21,14 @@ mod tail;
 mod target;
 mod tenants;
 mod tokens;
+mod values;
 mod wrap;
 
 pub(crate) use build::build;
 pub(crate) use check::check;
 pub(crate) use dead_letters::dead_letters;
 pub(crate) use invoke::invoke;
+pub(crate) use logs::logs;
 pub(crate) use new::new;
 pub(crate) use pause::{pause, resume};
 pub(crate) use peek::peek;
@@ -36,6 +38,7 @@ pub(crate) use status::status;
 pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
 pub(crate) use tokens::tokens;
+pub(crate) use values::{secrets, settings};
 pub(crate) use wrap::wrap;
 
 use anyhow::{Context, Result};

@@ -150,7 +150,8 @@ impl TenantValues {
     }
 
     fn mark_as_unknown(&self, error: &StateError) {
-        let problem = format!("this host hasn't read the tenant's settings and secrets yet: {error}");
+        let problem =
+            format!("this host hasn't read the tenant's settings and secrets yet: {error}");
         let values = Arc::new(HandlerValues::missing(problem));
 
         let mut known = self.known.lock();

@@ -1,7 +1,9 @@
 //! What tenants store through the admin API. It has a separate file, so that a large upload never
 //! delays deduplication.
 
+mod logs;
 mod tokens;
+mod values;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,7 +28,8 @@ const SETTINGS: &str = "
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: &[&str] = &[include_str!("1_tokens.sql")];
+const MIGRATIONS: &[&str] =
+    &[include_str!("1_tokens.sql"), include_str!("3_values.sql"), include_str!("4_logs.sql")];
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

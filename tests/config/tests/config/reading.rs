@@ -32,12 +32,13 @@ fn an_empty_file_is_a_host_with_defaults_and_no_work() {
 fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"
-        host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", admin.listen = "off", shutdown_timeout = "1m30s", max_instances = 7, http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
+        host = { state = "/var/lib/pumphouse", store.env = "DATABASE_URL", secrets_key.env = "KEY", admin.listen = "off", shutdown_timeout = "1m30s", max_instances = 7, http.ca_file = "ca.pem", log = { format = "json", level = "debug" } }
         embedded.store = "memory"
         "#,
     );
     assert_eq!(config.host.state, PathBuf::from("/var/lib/pumphouse"));
     assert_eq!(config.host.store, Some(Secret::Env("DATABASE_URL".into())));
+    assert_eq!(config.host.secrets_key, Some(Secret::Env("KEY".into())));
     assert_eq!((config.host.admin_listen, config.host.shutdown_timeout), (None, SECONDS(90)));
     assert_eq!(config.host.max_instances, 7);
     assert_eq!(config.host.http_ca_file.as_deref(), Some(Path::new("conf/ca.pem")));

@@ -14,6 +14,7 @@ pumphouse_e2e::tests! {
     any_host_shows_the_status_of_all_hosts_on_postgres,
     pauses_and_holds_reach_all_hosts_on_postgres,
     only_work_that_needs_postgres_waits_for_it,
+    secrets_and_logs_are_shared_and_survive_an_outage_of_postgres,
     check_reports_an_unusable_url_of_postgres,
 }
 
@@ -171,6 +172,66 @@ fn only_work_that_needs_postgres_waits_for_it() {
     let restarted = a.spawn();
     wait_for_condition(&restarted, PLAIN, "paused");
     assert_eq!(restarted.readiness(), 200);
+}
+
+fn secrets_and_logs_are_shared_and_survive_an_outage_of_postgres() {
+    const CONFIG: &str = r#"
+        [tenants.acme.handlers.orders]
+        component = "{guests}/secrets.wasm"
+
+        [subscriptions.orders]
+        handler = "acme/orders"
+        source.embedded.queue = "orders"
+    "#;
+    let mut postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let [a, b, wrong] = ["1", "1", "2"].map(|key| {
+        let host = "store.env = 'DATABASE_URL'\nsecrets_key.env = 'KEY'";
+        let mut env = TestEnv::with_host(host, CONFIG);
+        env.set_var("DATABASE_URL", &url);
+        env.set_var("KEY", &key.repeat(32));
+        env
+    });
+    let [host_a, host_b, wrong_host] = [&a, &b, &wrong].map(TestEnv::start);
+    let command = |env: &TestEnv, arguments: &[&str]| {
+        pumphouse_e2e::run(env.pumphouse(arguments).args(["--handler", "orders"]), "a long secret")
+    };
+    let wait_for_call = |host: &Host, id: &String| {
+        host.wait_until(TIMEOUT, "a call with the secret", || {
+            host.log.ids_with_text("the token is [secret token]!").contains(id)
+        });
+    };
+
+    let _ = command(&a, &["secrets", "set", "token"]).ok();
+    host_b.wait_for_line("secrets and settings updated");
+    wait_for_call(&host_b, &b.publish("orders", &json!("log")));
+
+    // The host with the wrong key was already receiving.
+    host_a.wait_until(TIMEOUT, "the other host's problem", || {
+        run(&a, "status", &[]).contains("host.secrets_key is wrong")
+    });
+    assert!(command(&wrong, &["secrets", "set", "other"]).stderr.contains("key doesn't fit"));
+    wrong.publish("orders", &json!("log"));
+    assert_eq!(wrong_host.wait_for_line("handler failed").field("fault"), "host");
+
+    host_a.wait_until(TIMEOUT, "the other host's line", || {
+        command(&a, &["logs"]).ok().stdout.contains("the token is [secret token]!")
+    });
+    postgres.crash();
+    host_b.wait_for_line("tenants' settings and secrets not refreshed");
+    wait_for_call(&host_b, &b.publish("orders", &json!("log")));
+
+    host_a.kill();
+    let restarted = a.spawn();
+    restarted.wait_until(TIMEOUT, "the problem", || {
+        let problem = restarted.status_of("subscriptions", "orders")["problem"].to_string();
+        problem.contains("hasn't read the tenant's settings and secrets yet")
+    });
+    let waiting = a.publish("orders", &json!("log"));
+
+    block_on(postgres.restart()).unwrap();
+    wait_for_call(&restarted, &waiting);
+    assert!(restarted.log.with_message("handler failed").is_empty());
 }
 
 fn check_reports_an_unusable_url_of_postgres() {

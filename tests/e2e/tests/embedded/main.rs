@@ -27,7 +27,9 @@ mod session;
 mod shutdown;
 mod soak;
 mod status;
+mod stored_logs;
 mod tenants;
+mod values;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -52,7 +54,9 @@ fn main() -> std::process::ExitCode {
             session::TESTS,
             shutdown::TESTS,
             status::TESTS,
+            stored_logs::TESTS,
             tenants::TESTS,
+            values::TESTS,
         ],
     )
 }

@@ -26,6 +26,8 @@ mod common;
 mod dead_letters;
 mod jobs;
 mod leases;
+mod logs;
 mod pauses;
 mod shared;
 mod transfer;
+mod values;

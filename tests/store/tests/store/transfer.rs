@@ -7,6 +7,7 @@ use pumphouse_contract::store::{Change, Store};
 use crate::common::{HOUR, Hosts, commit, is_handled, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
+use crate::{logs, values};
 
 #[tokio::test]
 async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {

@@ -1,0 +1,62 @@
+//! The settings and secrets that the tenants of a single host have set.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::store::{StateError, StoreResult};
+use pumphouse_contract::values::{StoredValues, Values};
+use rusqlite::{OptionalExtension, Result, Row, params};
+
+use super::TenantDatabase;
+
+const SELECT_DOCUMENT: &str =
+    "SELECT handler, revision, document FROM handler_values WHERE handler = ?";
+
+/// Without an expected revision, the condition is null, and an existing row stays.
+const WRITE: &str = "
+    INSERT INTO handler_values VALUES (?1, random(), ?2)
+    ON CONFLICT (handler) DO UPDATE SET revision = random(), document = ?2 WHERE revision = ?3";
+
+impl Values for TenantDatabase {
+    fn revisions(&self) -> StoreResult<'_, BTreeMap<String, i64>> {
+        self.run(|sql| {
+            let mut select = sql.prepare_cached("SELECT handler, revision FROM handler_values")?;
+            select.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
+        })
+    }
+
+    fn read(&self, handlers: Vec<String>) -> StoreResult<'_, Vec<StoredValues>> {
+        self.run(move |sql| {
+            let mut select = sql.prepare_cached(SELECT_DOCUMENT)?;
+            let mut found = Vec::new();
+            for handler in handlers {
+                found.extend(select.query_row([handler], read).optional()?);
+            }
+            Ok(found)
+        })
+    }
+
+    fn write(
+        &self,
+        handler: String,
+        revision: Option<i64>,
+        document: String,
+    ) -> StoreResult<'_, bool> {
+        self.run(move |sql| Ok(sql.execute(WRITE, params![handler, document, revision])? > 0))
+    }
+}
+
+impl TenantDatabase {
+    /// Skips the handlers that already have values there.
+    pub(crate) async fn copy_values(&self, to: &dyn Values) -> Result<(), StateError> {
+        let handlers = self.revisions().await?.into_keys().collect();
+        for stored in Values::read(self, handlers).await? {
+            to.write(stored.handler, None, stored.document).await?;
+        }
+        Ok(())
+    }
+}
+
+fn read(row: &Row<'_>) -> Result<StoredValues> {
+    let (handler, revision, document) = row.try_into()?;
+    Ok(StoredValues { handler, revision, document })
+}
