@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use pumphouse_contract::{HandlerUsage, TenantStatus};
+use tokio::sync::Semaphore;
 
 use crate::schedule::{ConcurrencyLimiter, FairSemaphore};
 use crate::settings::TenantLimits;
@@ -21,6 +22,9 @@ pub use log_buffer::{HandlerLog, LogLine};
 pub(crate) use log_limiter::Author;
 pub(crate) use usage::LogUsage;
 
+/// Maximum number of deployments that read their files concurrently, for one tenant and for all.
+pub(crate) const MAX_CONCURRENT_DEPLOYS: usize = 2;
+
 /// One tenant, shared by its handlers.
 #[derive(Debug)]
 pub(crate) struct Tenant {
@@ -29,6 +33,8 @@ pub(crate) struct Tenant {
     pub(crate) name: Arc<str>,
     pub(crate) concurrency: ConcurrencyLimiter,
     pub(crate) log_buffer: LogBuffer,
+    /// Limits its deployments that read their files, or wait for the host's own limit.
+    pub(crate) deploy_limit: Arc<Semaphore>,
     limits: ArcSwap<TenantLimits>,
     usage: UsageRecorder,
     log_limiter: LogLimiter,
@@ -162,6 +168,7 @@ impl TenantRegistry {
         let tenant = Arc::new(Tenant {
             id: state.tenants.len(),
             name: name.into(),
+            deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
             concurrency: ConcurrencyLimiter::new(limits.max_running),
             log_buffer: LogBuffer::default(),
             limits: ArcSwap::from_pointee(limits),
