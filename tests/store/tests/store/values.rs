@@ -25,16 +25,15 @@ async fn every_write_gives_only_its_handler_a_new_revision(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
     assert!(write(a, "acme/orders", None, "first").await);
     assert!(write(a, "beta/orders", None, "other").await);
-    let before = b.values.revisions().await.unwrap();
+    let (first, other) = (read(b, "acme/orders").await, read(b, "beta/orders").await);
 
-    assert!(write(a, "acme/orders", Some(before["acme/orders"]), "second").await);
-    let after = b.values.revisions().await.unwrap();
-    assert_ne!(after["acme/orders"], before["acme/orders"]);
-    assert_eq!(after["beta/orders"], before["beta/orders"]);
+    assert!(write(a, "acme/orders", Some(first.revision), "second").await);
+    let second = read(b, "acme/orders").await;
+    assert_eq!([&first, &second, &other].map(|it| &*it.document), ["first", "second", "other"]);
+    assert_ne!(second.revision, first.revision);
 
-    let stored = read(b, "acme/orders").await;
-    assert_eq!((stored.revision, &*stored.document), (after["acme/orders"], "second"));
-    assert_eq!(read(b, "beta/orders").await.document, "other");
+    let expected = [second, other].map(|it| (it.handler, it.revision));
+    assert_eq!(b.values.revisions().await, Ok(expected.into()));
 }
 
 async fn only_one_of_several_concurrent_writes_succeeds(hosts: Hosts) {
