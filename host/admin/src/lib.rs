@@ -10,7 +10,7 @@
 //! let shutdown = async {
 //!     let _ = tokio::signal::ctrl_c().await;
 //! };
-//! pumphouse_admin::serve(listener, ports, shutdown).await
+//! pumphouse_admin::serve(listener, None, ports, shutdown).await
 //! # }
 //! ```
 //!
@@ -39,10 +39,12 @@ mod stages;
 mod status;
 mod tenant_view;
 mod tenants;
+mod tls;
 mod token_cache;
 mod tokens;
 mod totals;
 mod values;
+mod versions;
 
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
@@ -51,8 +53,15 @@ pub use hosts::Hosts;
 pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
-pub use server::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
+pub use server::{
+    CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve, serve_metrics,
+};
+pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use values::{
     ValueError, ValueInfo, ValueKey, ValueKind, ValueList, ValueRequest, ValueResult, ValuesPort,
+};
+pub use versions::{
+    Author, DeploymentError, DeploymentResult, Deployments, HostRollout, RollbackRequest, Rollout,
+    RolloutState, Upload, UploadError,
 };

@@ -13,10 +13,10 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::access::Access;
-use crate::api::{AdminPorts, ApiError};
+use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
 use crate::{
-    access, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, values,
+    access, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, values, versions,
 };
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
@@ -32,6 +32,9 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(tenants::get_tenant))
         .routes(routes!(tenants::list_handlers))
         .routes(routes!(tenants::get_handler))
+        .routes(routes!(versions::get_history, versions::deploy))
+        .routes(routes!(versions::roll_back))
+        .routes(routes!(versions::get_rollout))
         .routes(routes!(values::list_settings))
         .routes(routes!(values::set_setting, values::unset_setting))
         .routes(routes!(values::list_secrets))
@@ -58,6 +61,15 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .layer(DefaultBodyLimit::max(queues::MAX_REQUEST_BYTES))
         .layer(Extension(ports.readiness.clone()))
         .layer(middleware::from_fn_with_state(Arc::new(Access::new(ports)), access::check))
+}
+
+/// Only what monitoring needs, without a token.
+pub(crate) fn metrics_router(metrics: Metrics, readiness: ReadinessCheck) -> Router {
+    Router::new()
+        .route("/healthz", get(status::health))
+        .route("/readyz", get(status::readiness))
+        .route("/metrics", get(async move || status::metrics_response(&metrics)))
+        .layer(Extension(readiness))
 }
 
 /// Axum's extractors answer in plain text. This gives their errors the same format as ours.

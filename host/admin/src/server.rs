@@ -20,9 +20,10 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::api::AdminPorts;
+use crate::api::{AdminPorts, Metrics, ReadinessCheck};
 use crate::routes;
 use crate::stages::{Stage, StageTracker, Stages};
+use crate::tls::{self, Stream, Tls};
 
 /// Maximum number of open connections: the sum of all stages, and some that are closing.
 const MAX_CONNECTIONS: usize = 512;
@@ -32,6 +33,9 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum duration of a connection. Each carries one request.
 pub const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How much longer the connection of a deployment or a rollback may last.
+pub const DEPLOYMENT_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// How long open connections may last after the shutdown begins.
 pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -45,21 +49,42 @@ const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// Serves requests on `listener` until `shutdown` completes. Then finishes open requests, for at
 /// most [`SHUTDOWN_TIMEOUT`].
 ///
-/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`]. The client must send
-/// the request's headers within [`HEADER_TIMEOUT`]. The size of the body is limited. If too many
-/// connections are at the same stage of a request, the oldest of them is closed. Dropping the
-/// future closes all connections.
+/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`], unless it deploys.
+/// The client must send the request's headers within [`HEADER_TIMEOUT`]. The size of the body is
+/// limited. If too many connections are at the same stage of a request, the oldest of them is
+/// closed. Dropping the future closes all connections.
 ///
 /// # Errors
 /// Fails if the listener's address can't be read.
 pub async fn serve(
     listener: TcpListener,
+    tls: Option<Tls>,
     ports: AdminPorts,
     shutdown: impl Future<Output = ()> + Send,
 ) -> io::Result<()> {
     let address = listener.local_addr()?;
-    tracing::info!(%address, "admin listener started");
-    let router = routes::router(ports);
+    tracing::info!(%address, tls = tls.is_some(), "admin listener started");
+    serve_routes(listener, tls, routes::router(ports), shutdown).await;
+    tracing::info!(%address, "admin listener closed");
+    Ok(())
+}
+
+/// Like [`serve`], with only the metrics and the health checks. It asks for no token.
+pub async fn serve_metrics(
+    listener: TcpListener,
+    metrics: Metrics,
+    readiness: ReadinessCheck,
+    shutdown: impl Future<Output = ()> + Send,
+) {
+    serve_routes(listener, None, routes::metrics_router(metrics, readiness), shutdown).await;
+}
+
+async fn serve_routes(
+    listener: TcpListener,
+    tls: Option<Tls>,
+    router: Router,
+    shutdown: impl Future<Output = ()> + Send,
+) {
     let (stop, stopping) = watch::channel(());
     let stages = Arc::<Stages>::default();
     let mut connections = JoinSet::new();
@@ -73,7 +98,7 @@ pub async fn serve(
                 let tracker = Arc::new(StageTracker::new(stages.clone()));
                 let router = router.clone();
                 let stopping = stopping.clone();
-                connections.spawn(serve_connection(stream, router, tracker, stopping));
+                connections.spawn(serve_connection(stream, tls.clone(), router, tracker, stopping));
             }
             Some(result) = connections.join_next() => log_panic(result),
         }
@@ -82,8 +107,6 @@ pub async fn serve(
     drop(listener);
     drop(stop);
     drain(connections).await;
-    tracing::info!(%address, "admin listener closed");
-    Ok(())
 }
 
 /// Waits for the next connection. Ignores clients that have disconnected, and retries after other
@@ -113,12 +136,14 @@ fn is_client_error(error: &io::Error) -> bool {
 /// Serves one request.
 async fn serve_connection(
     stream: TcpStream,
+    tls: Option<Tls>,
     router: Router,
     tracker: Arc<StageTracker>,
     mut stopping: watch::Receiver<()>,
 ) {
     let service_tracker = tracker.clone();
     let Ok(peer) = stream.peer_addr() else { return };
+    let Some(stream) = handshake(stream, tls, &tracker).await else { return };
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer);
         handle(request, router.clone(), service_tracker.clone())
@@ -139,8 +164,8 @@ async fn serve_connection(
             std::pin::Pin::new(&mut connection).graceful_shutdown();
             connection.await
         }
-        () = tracker.evicted() => return abort(connection.into_parts().io.into_inner()),
-        () = sleep(CONNECTION_TIMEOUT) => return abort(connection.into_parts().io.into_inner()),
+        () = tracker.evicted() => return abort(&connection.into_parts().io.into_inner()),
+        () = time_out(&tracker) => return abort(&connection.into_parts().io.into_inner()),
     };
 
     if let Err(error) = result {
@@ -148,18 +173,36 @@ async fn serve_connection(
     }
 }
 
-/// Closes a slow client's connection, and discards the data that the system would still send.
-fn abort(stream: TcpStream) {
+async fn time_out(tracker: &StageTracker) {
+    sleep(CONNECTION_TIMEOUT).await;
+    if tracker.is_deployment() {
+        sleep(DEPLOYMENT_TIMEOUT).await;
+    }
+}
+
+async fn handshake(stream: TcpStream, tls: Option<Tls>, tracker: &StageTracker) -> Option<Stream> {
+    let Some(tls) = tls else { return Some(Stream::Left(stream)) };
+
+    let result = tokio::select! {
+        result = timeout(HEADER_TIMEOUT, tls.accept(stream)) => result.ok()?,
+        () = tracker.evicted() => return None,
+    };
+    result.inspect_err(|error| tracing::debug!(%error, "admin handshake failed")).ok()
+}
+
+/// Makes closing a slow client's connection discard the data that the system would still send.
+fn abort(stream: &Stream) {
     tracing::debug!("slow admin connection closed");
-    let _ = stream.set_zero_linger();
+    let _ = tls::socket(stream).set_zero_linger();
 }
 
 async fn handle(
-    request: Request<Incoming>,
+    mut request: Request<Incoming>,
     router: Router,
     tracker: Arc<StageTracker>,
 ) -> Result<Response, Infallible> {
     tracker.enter(Stage::Handling);
+    request.extensions_mut().insert(tracker.clone());
     let response = TowerToHyperService::new(router).call(request).await;
     tracker.enter(Stage::Response);
     response

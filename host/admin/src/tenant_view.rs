@@ -39,6 +39,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         limits: all.limits.clone(),
         values: all.values.clone(),
         logs: all.logs.clone(),
+        deployments: all.deployments.clone(),
 
         // Only for `Caller::operator_ports`.
         metrics: Arc::new(String::new),

@@ -60,6 +60,7 @@ pub mod tokens;
 pub mod trace;
 pub mod usage;
 pub mod values;
+pub mod versions;
 
 pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};

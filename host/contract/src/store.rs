@@ -12,6 +12,7 @@ use crate::future::BoxFuture;
 use crate::logs::Logs;
 use crate::tokens::Tokens;
 use crate::values::Values;
+use crate::versions::Versions;
 
 /// A host counts as dead if its last heartbeat is older than this.
 pub const HOST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -31,6 +32,8 @@ pub struct Store {
     pub values: Arc<dyn Values>,
     /// The last log lines of each handler.
     pub logs: Arc<dyn Logs>,
+    /// The versions of handlers that take uploads.
+    pub versions: Arc<dyn Versions>,
     /// The other hosts. `None` if the store can't be shared.
     pub cluster: Option<Arc<dyn Cluster>>,
 }

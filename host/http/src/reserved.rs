@@ -1,6 +1,6 @@
 //! The servers that no rule can allow, because they would give a handler the host's powers.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use crate::address;
 use crate::dns::Resolver;
@@ -16,15 +16,12 @@ const CREDENTIAL_VARIABLES: [&str; 3] = [
 
 #[derive(Debug)]
 pub(crate) struct ReservedServers {
-    admin: Option<SocketAddr>,
+    admin: Vec<SocketAddr>,
     credential_servers: Vec<Target>,
 }
 
 impl ReservedServers {
-    pub(crate) fn new(
-        admin: Option<SocketAddr>,
-        variable: impl Fn(&str) -> Option<String>,
-    ) -> Self {
+    pub(crate) fn new(admin: Vec<SocketAddr>, variable: impl Fn(&str) -> Option<String>) -> Self {
         let urls = CREDENTIAL_VARIABLES.into_iter().filter_map(variable);
         Self { admin, credential_servers: urls.filter_map(|url| parse_server(&url)).collect() }
     }
@@ -57,15 +54,11 @@ impl ReservedServers {
 
     /// Why a server is reserved, if its URL alone shows that.
     pub(crate) fn find_by_url(&self, target: &Target) -> Option<Refusal> {
-        let addresses = match target.host.as_str() {
-            "localhost" => vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
-            host => host.parse().into_iter().collect(),
-        };
-        self.check_without_lookup(target, &addresses).err()
+        self.check_without_lookup(target, &target.known_addresses()).err()
     }
 
     fn check_without_lookup(&self, target: &Target, addresses: &[IpAddr]) -> Result<(), Refusal> {
-        if self.admin.is_some_and(|admin| any_reaches(addresses, target.port, admin)) {
+        if self.admin.iter().any(|admin| any_reaches(addresses, target.port, *admin)) {
             return Err(Refusal::Admin);
         }
 

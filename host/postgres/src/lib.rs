@@ -30,6 +30,7 @@ mod state;
 mod tokens;
 mod url;
 mod values;
+mod versions;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,6 +47,7 @@ use crate::state::PostgresState;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
 use crate::values::PostgresValues;
+use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
 /// For the purge. Leases and marks have two more, with prepared statements.
@@ -107,6 +109,7 @@ pub async fn open(
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         values: Arc::new(PostgresValues::new(pool(VALUE_CONNECTIONS))),
         logs: Arc::new(PostgresLogs::new(pool(LOG_CONNECTIONS), pool(LOG_CONNECTIONS))),
+        versions: Arc::new(PostgresVersions::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),

@@ -9,6 +9,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/2_dead_letters.sql"),
     include_str!("../migrations/3_jobs.sql"),
     include_str!("../migrations/4_tokens.sql"),
+    include_str!("../migrations/5_versions.sql"),
     include_str!("../migrations/6_values.sql"),
     include_str!("../migrations/7_logs.sql"),
 ];

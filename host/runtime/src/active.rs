@@ -18,6 +18,7 @@ use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
 use crate::values::TenantValues;
+use crate::versions::Followers;
 
 /// Changes a subscription before its pump starts.
 pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send + Sync>;
@@ -31,6 +32,7 @@ pub(crate) struct Services {
     pub(crate) store: Store,
     pub(crate) values: Arc<TenantValues>,
     pub(crate) membership: Arc<Membership>,
+    pub(crate) followers: Arc<Followers>,
     /// The name under which the status lists this host.
     pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,

@@ -13,7 +13,7 @@ use pumphouse_sandbox::{CompileMode, CompileWorker, Sandbox, SandboxSettings};
 use pumphouse_telemetry::Metrics;
 
 use crate::active::{ActiveConfig, Customize, Services};
-use crate::admin::AdminListener;
+use crate::admin::Listeners;
 use crate::cluster::{self, Membership};
 use crate::components::ComponentWatcher;
 use crate::connections::Connections;
@@ -26,6 +26,7 @@ use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
 use crate::values::TenantValues;
+use crate::versions::Followers;
 use crate::watch::SCAN_INTERVAL;
 
 /// The options of a host that the configuration file doesn't have. See [`Host::builder`].
@@ -115,7 +116,7 @@ impl Builder {
 
         let lock = StateLock::acquire(&config.host.state).await?;
         // Bind before any message is received, so that a port in use costs no deliveries.
-        let admin = AdminListener::bind(&config).await?;
+        let listeners = Listeners::bind(&config.host).await?;
 
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
@@ -140,6 +141,7 @@ impl Builder {
             Some(_) => Membership::load(&config.host.state),
             None => Membership::default(),
         });
+        let followers = Arc::new(Followers::new(store.versions.clone(), &config.host.state));
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
@@ -152,6 +154,7 @@ impl Builder {
             store,
             values,
             membership,
+            followers,
             host_name: report::host_name(registry.active().config.host.admin_listen),
             metrics: Metrics::new(),
             indexed_depths: Arc::new(indexed_depths),
@@ -165,7 +168,7 @@ impl Builder {
         registry.start(attempts, &services);
         registry.warn_about_unread_queues();
 
-        Ok(Host::new(services, registry, lock, admin))
+        Ok(Host::new(services, registry, lock, listeners))
     }
 }
 

@@ -16,11 +16,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::active::Services;
-use crate::admin::AdminListener;
+use crate::admin::Listeners;
 use crate::error::{Error, Result};
 use crate::lock::StateLock;
 use crate::registry::Registry;
-use crate::{cluster, logs, reload, rotation, usage};
+use crate::{cluster, logs, reload, rotation, usage, versions};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -50,21 +50,25 @@ impl Host {
         services: Services,
         registry: Arc<Registry>,
         lock: StateLock,
-        admin: Option<AdminListener>,
+        listeners: Listeners,
     ) -> Self {
         let (store, clock) = (&services.store, services.clock.clone());
         let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock));
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
-        if let Some(admin) = admin {
-            let (services, registry) = (services.clone(), registry.clone());
-            tasks.spawn(admin.serve(services, registry, dead_letters.clone(), stopped.clone()));
-        }
+        tasks.spawn(listeners.serve(
+            services.clone(),
+            registry.clone(),
+            dead_letters.clone(),
+            stopped.clone(),
+        ));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
         tasks.spawn(services.values.clone().poll(registry.closing.clone()));
         tasks.spawn(rotation::run(registry.clone(), services.values.clone()));
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
+        let followers = services.followers.clone();
+        tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
         tasks.close();
 
         tracing::info!(

@@ -23,7 +23,7 @@
 //!
 //! To read the code, start with `builder.rs` and `host.rs`. `starter.rs` gives each subscription
 //! its pump, and `reload.rs` replaces them. `cluster.rs` keeps several hosts in step.
-//! `components/` deploys the files of handlers when they change.
+//! `components/` deploys the files of handlers when they change, and `versions/` their uploads.
 
 mod active;
 mod admin;
@@ -53,6 +53,7 @@ pub mod token;
 mod usage;
 mod validation;
 mod values;
+mod versions;
 mod watch;
 
 pub use builder::Builder;

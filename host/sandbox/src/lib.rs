@@ -90,7 +90,7 @@ pub use file::Fingerprint;
 pub use files::FILES_SECTION;
 pub use guest::MIN_SECRET_BYTES;
 pub use handler::{LoadedHandler, LoadedVersion, PreparedVersion};
-pub use pumphouse_http::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use pumphouse_http::{HttpGrant, HttpHost, HttpMock, HttpRule, HttpScheme};
 pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{

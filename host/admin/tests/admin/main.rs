@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    AdminPorts, Hosts, Metrics, Readiness, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort,
-    serve,
+    AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Readiness,
+    Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::dead_letters::{
@@ -28,6 +28,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::tokens::{Token, Tokens};
+use pumphouse_contract::versions::{History, HistoryEntry};
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -227,6 +228,35 @@ impl Logs for FakeHost {
     }
 }
 
+/// The end-to-end tests deploy real components.
+impl Deployments for FakeHost {
+    fn history<'a>(&'a self, _: &'a str) -> DeploymentResult<'a, History> {
+        Box::pin(pending())
+    }
+
+    fn deploy<'a>(
+        &'a self,
+        _: &'a str,
+        _: Upload,
+        _: Author,
+    ) -> DeploymentResult<'a, HistoryEntry> {
+        Box::pin(pending())
+    }
+
+    fn roll_back<'a>(
+        &'a self,
+        _: &'a str,
+        _: Option<&'a str>,
+        _: Author,
+    ) -> DeploymentResult<'a, HistoryEntry> {
+        Box::pin(pending())
+    }
+
+    fn own_report(&self) -> HostReport {
+        HostReport::default()
+    }
+}
+
 struct Admin {
     host: Arc<FakeHost>,
     address: SocketAddr,
@@ -268,11 +298,12 @@ impl Admin {
             }),
             token: watch::channel(TOKEN.to_owned()).1,
             tokens: host.clone(),
+            deployments: host.clone(),
             dead_letters: host.clone(),
             version: "1.2.3",
         };
         let (stop, stopped) = oneshot::channel();
-        let server = tokio::spawn(serve(listener, ports, async {
+        let server = tokio::spawn(serve(listener, None, ports, async {
             let _ = stopped.await;
         }));
         Self { host, address, stop, server }

@@ -20,8 +20,10 @@ mod table;
 mod tail;
 mod target;
 mod tenants;
+mod test;
 mod tokens;
 mod values;
+mod versions;
 mod wrap;
 
 pub(crate) use build::build;
@@ -37,8 +39,10 @@ pub(crate) use run::run;
 pub(crate) use status::status;
 pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
+pub(crate) use test::test;
 pub(crate) use tokens::tokens;
 pub(crate) use values::{secrets, settings};
+pub(crate) use versions::{deploy, history, rollback};
 pub(crate) use wrap::wrap;
 
 use anyhow::{Context, Result};

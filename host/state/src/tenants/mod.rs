@@ -4,6 +4,7 @@
 mod logs;
 mod tokens;
 mod values;
+mod versions;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,8 +29,12 @@ const SETTINGS: &str = "
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: &[&str] =
-    &[include_str!("1_tokens.sql"), include_str!("3_values.sql"), include_str!("4_logs.sql")];
+const MIGRATIONS: &[&str] = &[
+    include_str!("1_tokens.sql"),
+    include_str!("2_versions.sql"),
+    include_str!("3_values.sql"),
+    include_str!("4_logs.sql"),
+];
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

@@ -20,6 +20,9 @@ mod kill;
 mod logs;
 mod new_project;
 mod openapi;
+// These need a program with SQS and PostgreSQL.
+#[cfg(feature = "cloud")]
+mod packages;
 mod reload;
 mod sandbox;
 mod secrets;
@@ -29,7 +32,11 @@ mod soak;
 mod status;
 mod stored_logs;
 mod tenants;
+mod test_cases;
+mod tls;
+mod tokens;
 mod values;
+mod versions;
 
 fn main() -> std::process::ExitCode {
     // The slowest tests start first.
@@ -38,6 +45,7 @@ fn main() -> std::process::ExitCode {
         &[
             new_project::TESTS,
             soak::TESTS,
+            versions::TESTS,
             access::TESTS,
             commands::TESTS,
             components::TESTS,
@@ -48,6 +56,8 @@ fn main() -> std::process::ExitCode {
             kill::TESTS,
             logs::TESTS,
             openapi::TESTS,
+            #[cfg(feature = "cloud")]
+            packages::TESTS,
             reload::TESTS,
             sandbox::TESTS,
             secrets::TESTS,
@@ -56,6 +66,9 @@ fn main() -> std::process::ExitCode {
             status::TESTS,
             stored_logs::TESTS,
             tenants::TESTS,
+            tls::TESTS,
+            tokens::TESTS,
+            test_cases::TESTS,
             values::TESTS,
         ],
     )

@@ -29,5 +29,7 @@ mod leases;
 mod logs;
 mod pauses;
 mod shared;
+mod tokens;
 mod transfer;
 mod values;
+mod versions;

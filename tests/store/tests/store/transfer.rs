@@ -3,10 +3,13 @@
 use futures_util::future::join_all;
 use pumphouse_contract::dead_letters::{EntryState, StoredLetter};
 use pumphouse_contract::store::{Change, Store};
+use pumphouse_contract::tokens::Role;
 
 use crate::common::{HOUR, Hosts, commit, is_handled, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
+use crate::tokens::token;
+use crate::versions::{ORDERS, deploy, get, history};
 use crate::{logs, values};
 
 #[tokio::test]
@@ -18,6 +21,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     commit(&single, &suspect("m"), Change::UnfinishedCalls(2)).await;
     single.pauses.set("orders", true).await.unwrap();
     single.pauses.set("resumed-since", true).await.unwrap();
+    single.tokens.add(&token("acme/ci", Role::Deploy)).await.unwrap();
     drop(single);
 
     let hosts = Hosts::on_postgres().await;
@@ -30,10 +34,34 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     assert!(!handled.contains(&false));
     assert_eq!(b.state.unfinished_calls(&suspect("m")).await, Ok(2));
     assert_eq!(paused(b).await, ["orders"]);
+    assert_eq!(b.tokens.list().await.unwrap(), [token("acme/ci", Role::Deploy)]);
 
     b.pauses.set("orders", false).await.unwrap();
     pumphouse_state::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
+}
+
+#[tokio::test]
+async fn versions_move_unless_the_shared_store_has_some() {
+    let hosts = Hosts::on_postgres().await;
+    let move_host = async |components: [&[u8]; 2]| {
+        let directory = tempfile::tempdir().unwrap();
+        let single = pumphouse_state::open(directory.path()).unwrap();
+        for component in components {
+            deploy(&single, component).await;
+        }
+
+        let before = history(&single).await;
+        drop(single);
+        pumphouse_state::move_to(directory.path(), &hosts.a).await.unwrap();
+        before
+    };
+
+    let first = move_host([b"one", b"two"]).await;
+    move_host([b"three", b"four"]).await;
+
+    assert_eq!(history(&hosts.b).await, first);
+    assert_eq!(get(&hosts.b, ORDERS, &first.previous().unwrap()).await, b"one");
 }
 
 #[tokio::test]
