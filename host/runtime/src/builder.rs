@@ -141,7 +141,8 @@ impl Builder {
             Some(_) => Membership::load(&config.host.state),
             None => Membership::default(),
         });
-        let followers = Arc::new(Followers::new(store.versions.clone(), &config.host.state));
+        let followers =
+            Arc::new(Followers::new(store.versions.clone(), values.clone(), &config.host.state));
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));

@@ -26,24 +26,45 @@ pub(crate) async fn run(registry: Arc<Registry>, values: Arc<TenantValues>) {
             let _ = timeout(INTERVAL, values.changed.notified()).await;
 
             let (active, values) = (registry.active(), values.clone());
-            let _ = spawn_blocking(move || update_handlers(&active, &values)).await;
+            let _ = spawn_blocking(move || update(active.handlers.keys(), &active, &values)).await;
         }
     };
     registry.closing.run_until_cancelled(updates).await;
 }
 
+/// Gives these handlers their tenants' latest values, so that a new version has the secrets that
+/// were set just before its deployment. If the store fails, they keep what they have.
+pub(crate) async fn update_now(
+    registry: &Registry,
+    values: &Arc<TenantValues>,
+    handlers: Vec<String>,
+) {
+    if handlers.is_empty() || values.refresh().await.is_err() {
+        return;
+    }
+
+    let (active, values) = (registry.active(), values.clone());
+    let _ = spawn_blocking(move || update(&handlers, &active, &values)).await;
+}
+
 /// Also repeats values that haven't changed, because a reload may have raced with their change.
-fn update_handlers(active: &ActiveConfig, values: &TenantValues) {
-    for (name, handler) in &active.handlers {
+fn update<'a>(
+    handlers: impl IntoIterator<Item = &'a String>,
+    active: &ActiveConfig,
+    values: &TenantValues,
+) {
+    for name in handlers {
+        let Some(handler) = active.handlers.get(name) else { continue };
         let Some(config) = active.config.handlers.get(name) else { continue };
-        let tenant_values = values.of(name);
-        if !grants::has_files(config) && tenant_values.is_none() && !handler.is_blocked() {
+        if !grants::has_files(config) && values.of(name).is_none() && !handler.is_blocked() {
             continue;
         }
 
         let mut problems = Vec::new();
         let mut grants = grants::resolve_readable(config, &mut problems);
-        grants::add_tenant_values(&mut grants, config, tenant_values.as_deref());
+
+        let _applying = values.applying.lock();
+        grants::add_tenant_values(&mut grants, config, values.of(name).as_deref());
         if problems.is_empty() {
             handler.set_grants(grants);
         } else {

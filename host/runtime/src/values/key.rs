@@ -84,3 +84,20 @@ fn decrypt(key: &LessSafeKey, id: SecretId<'_>, encrypted: &str) -> Option<Strin
     let value = key.open_in_place(nonce, id.to_aad(), rest).ok()?;
     String::from_utf8(value.to_vec()).ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_can_be_decrypted_only_for_its_handler_and_name() {
+        let key = SecretsKey { current: derive(&"k".repeat(32)).unwrap(), earlier: Vec::new() };
+        let id = SecretId { handler: "acme/orders", name: "TOKEN" };
+        let encrypted = key.encrypt(id, "the value").unwrap();
+
+        assert_eq!(key.decrypt(id, &encrypted).as_deref(), Some("the value"));
+        assert_eq!(key.decrypt(SecretId { handler: "beta/orders", ..id }, &encrypted), None);
+        assert_eq!(key.decrypt(SecretId { name: "OTHER", ..id }, &encrypted), None);
+        assert_ne!(key.encrypt(id, "the value").unwrap(), encrypted, "a nonce was used twice");
+    }
+}

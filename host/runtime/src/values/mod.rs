@@ -43,6 +43,8 @@ pub(crate) struct TenantValues {
     known: Mutex<Known>,
     /// Locked while the store is read, so that an older answer can't replace a newer one.
     refreshing: tokio::sync::Mutex<()>,
+    /// Locked while a handler gets its values, so that older ones can't replace newer ones.
+    pub(crate) applying: Mutex<()>,
     /// Notified when the values of a handler have changed.
     pub(crate) changed: Notify,
 }
@@ -70,6 +72,7 @@ impl TenantValues {
             cache: config.host.state.join(CACHE_FILE),
             known: Mutex::default(),
             refreshing: tokio::sync::Mutex::default(),
+            applying: Mutex::default(),
             changed: Notify::new(),
         };
 

@@ -14,6 +14,7 @@ use super::limiter::DeploymentLimiter;
 use crate::active::Services;
 use crate::registry::Registry;
 use crate::report::own_report;
+use crate::rotation;
 
 type Result<T> = std::result::Result<T, DeploymentError>;
 
@@ -46,6 +47,11 @@ impl Deployer {
             Some(_) => Err(DeploymentError::HasFile),
             None => Err(host_error("the host is reloading its configuration")),
         }
+    }
+
+    /// A version may need a secret to start.
+    async fn update_values(&self, handler: &str) {
+        rotation::update_now(&self.registry, &self.services.values, vec![handler.to_owned()]).await;
     }
 
     async fn read_history(&self, handler: &str) -> Result<History> {
@@ -118,6 +124,7 @@ impl Deployments for Deployer {
             let digest = upload.digest().clone();
             let component = self.services.followers.folder(name).component(&digest);
             component.receive(&mut upload).await?;
+            self.update_values(name).await;
 
             let candidate = Candidate { handler, component, expected, _permit: permit };
             let candidate = candidate.check().await?;
@@ -140,6 +147,7 @@ impl Deployments for Deployer {
             let digest = version.map_or_else(|| history.previous(), |it| history.find(it))?;
             let component = self.services.followers.folder(name).component(&digest);
             component.fetch().await.map_err(|error| describe(&error))?;
+            self.update_values(name).await;
 
             let expected = history.desired.number;
             let candidate = Candidate { handler, component, expected, _permit: permit };

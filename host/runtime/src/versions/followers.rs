@@ -20,11 +20,14 @@ use super::folder::Folder;
 use super::follower::{Follower, Wanted};
 use crate::handlers::LoadedHandlers;
 use crate::registry::Registry;
+use crate::rotation;
+use crate::values::TenantValues;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Followers {
     store: Arc<dyn Versions>,
+    values: Arc<TenantValues>,
     state: PathBuf,
     /// By handler. They outlast reloads, because an upload may be using one.
     folders: Mutex<BTreeMap<String, Arc<Folder>>>,
@@ -62,9 +65,10 @@ pub(crate) async fn follow_store(
 }
 
 impl Followers {
-    pub(crate) fn new(store: Arc<dyn Versions>, state: &Path) -> Self {
+    pub(crate) fn new(store: Arc<dyn Versions>, values: Arc<TenantValues>, state: &Path) -> Self {
         Self {
             store,
+            values,
             state: state.to_owned(),
             folders: Mutex::default(),
             tasks: Mutex::default(),
@@ -84,7 +88,7 @@ impl Followers {
         self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
     }
 
-    /// Sends one request to the store, or none if no handler takes uploads.
+    /// If nothing has changed, sends one request to the store, or none if no handler takes uploads.
     pub(super) async fn refresh(&self, registry: &Registry) {
         let _refreshing = self.refreshing.lock().await;
         self.update_tasks(&registry.active().handlers);
@@ -93,12 +97,23 @@ impl Followers {
         }
 
         let mut answer = self.store.list().await;
+        if let Ok(all) = &answer {
+            rotation::update_now(registry, &self.values, self.changed_handlers(&all.value)).await;
+        }
+
         for (name, task) in &*self.tasks.lock() {
             match &mut answer {
                 Ok(all) => task.set_desired(all.value.remove(name).unwrap_or_default()),
                 Err(error) => task.start_without_store(error),
             }
         }
+    }
+
+    fn changed_handlers(&self, all: &BTreeMap<String, DesiredState>) -> Vec<String> {
+        let tasks = self.tasks.lock();
+        let is_changed = |name: &str, task: &Task| all.get(name).is_some_and(|it| !task.wants(it));
+        let changed = tasks.iter().filter(|(name, task)| is_changed(name, task));
+        changed.map(|(name, _)| name.clone()).collect()
     }
 
     /// A reload adds, removes and replaces handlers.
@@ -137,9 +152,12 @@ impl Task {
         Self { handler, folder, wanted, failed_change, _task: task }
     }
 
+    fn wants(&self, desired: &DesiredState) -> bool {
+        self.wanted.borrow().as_ref().is_some_and(|it| it.desired == *desired)
+    }
+
     fn set_desired(&self, desired: DesiredState) {
-        let is_known = self.wanted.borrow().as_ref().is_some_and(|it| it.desired == desired);
-        if !is_known {
+        if !self.wants(&desired) {
             self.wanted.send_replace(Some(Wanted::new(desired, &self.folder)));
         }
     }

@@ -1,5 +1,8 @@
 //! `pumphouse logs`.
 
+use std::fs::{self, File};
+use std::process::Stdio;
+
 use pumphouse_e2e::{TIMEOUT, TestEnv, run};
 use serde_json::{Value, json};
 
@@ -32,10 +35,11 @@ fn a_reader_follows_lines_and_faults_until_its_token_is_revoked() {
 
     let output = env.path("followed");
     let mut follow = as_reader(&["logs", "--follow"]);
-    let mut follower = follow.stdout(std::fs::File::create(&output).unwrap()).spawn().unwrap();
+    follow.stderr(Stdio::null());
+    let mut follower = follow.stdout(File::create(&output).unwrap()).spawn().unwrap();
     let wait_for = |line: &str| {
         host.wait_for(TIMEOUT, line, || {
-            Some(std::fs::read_to_string(&output).unwrap()).filter(|text| text.contains(line))
+            Some(fs::read_to_string(&output).unwrap()).filter(|text| text.contains(line))
         })
     };
 
@@ -60,7 +64,7 @@ fn dropped_lines_are_counted_and_a_stopping_host_writes_its_last_ones() {
     assert_eq!(host.stop(), 0);
 
     let _host = env.start();
-    let output = run(&mut env.pumphouse(&["logs", "--json", "--handler", "work"]), "").ok();
+    let output = env.for_handler("work", &["logs", "--json"]).ok();
     let lines = output.stdout.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let dropped: Vec<Option<u64>> = lines.map(|line| line["dropped"].as_u64()).collect();
     assert!(dropped.iter().any(Option::is_some), "{output:#?}");
