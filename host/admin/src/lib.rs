@@ -28,6 +28,7 @@ mod deliveries;
 mod hosts;
 mod jobs;
 mod last_error;
+mod logs;
 mod message;
 mod openapi;
 mod queues;
@@ -42,12 +43,14 @@ mod tls;
 mod token_cache;
 mod tokens;
 mod totals;
+mod values;
 mod versions;
 
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
 pub use hosts::Hosts;
+pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
 pub use server::{
@@ -55,6 +58,9 @@ pub use server::{
 };
 pub use tls::{Tls, TlsError};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
+pub use values::{
+    ValueError, ValueInfo, ValueKey, ValueKind, ValueList, ValueRequest, ValueResult, ValuesPort,
+};
 pub use versions::{
     Author, DeploymentError, DeploymentResult, Deployments, HostRollout, RollbackRequest, Rollout,
     RolloutState, Upload, UploadError,

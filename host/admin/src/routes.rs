@@ -15,7 +15,9 @@ use utoipa_axum::routes;
 use crate::access::Access;
 use crate::api::{AdminPorts, ApiError, Metrics, ReadinessCheck};
 use crate::openapi::{self, Description};
-use crate::{access, dead_letters, deliveries, jobs, queues, status, tenants, tokens, versions};
+use crate::{
+    access, dead_letters, deliveries, jobs, logs, queues, status, tenants, tokens, values, versions,
+};
 
 const MAX_ERROR_BYTES: usize = 64 * 1024;
 
@@ -33,6 +35,11 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(versions::get_history, versions::deploy))
         .routes(routes!(versions::roll_back))
         .routes(routes!(versions::get_rollout))
+        .routes(routes!(values::list_settings))
+        .routes(routes!(values::set_setting, values::unset_setting))
+        .routes(routes!(values::list_secrets))
+        .routes(routes!(values::set_secret, values::unset_secret))
+        .routes(routes!(logs::read_logs))
         .routes(routes!(deliveries::read_deliveries))
         .routes(routes!(queues::publish, queues::peek))
         .routes(routes!(dead_letters::summarize_dead_letters))

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use crate::dead_letters::{Index, Jobs};
 use crate::future::BoxFuture;
+use crate::logs::Logs;
 use crate::tokens::Tokens;
+use crate::values::Values;
 use crate::versions::Versions;
 
 /// A host counts as dead if its last heartbeat is older than this.
@@ -26,6 +28,10 @@ pub struct Store {
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
+    /// The settings and secrets that tenants have set.
+    pub values: Arc<dyn Values>,
+    /// The last log lines of each handler.
+    pub logs: Arc<dyn Logs>,
     /// The versions of handlers that take uploads.
     pub versions: Arc<dyn Versions>,
     /// The other hosts. `None` if the store can't be shared.

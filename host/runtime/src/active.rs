@@ -17,6 +17,7 @@ use crate::cluster::Membership;
 use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
+use crate::values::TenantValues;
 use crate::versions::Followers;
 
 /// Changes a subscription before its pump starts.
@@ -29,6 +30,7 @@ pub(crate) struct Services {
     pub(crate) sandbox: Sandbox,
     pub(crate) watcher: ComponentWatcher,
     pub(crate) store: Store,
+    pub(crate) values: Arc<TenantValues>,
     pub(crate) membership: Arc<Membership>,
     pub(crate) followers: Arc<Followers>,
     /// The name under which the status lists this host.

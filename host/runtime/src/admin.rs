@@ -19,6 +19,7 @@ use crate::readiness;
 use crate::registry::Registry;
 use crate::report;
 use crate::token::AdminToken;
+use crate::values::ValuesApi;
 use crate::versions::Deployer;
 
 /// The host's ports, before they answer requests. Each may be switched off.
@@ -100,6 +101,12 @@ impl AdminListener {
             deployments: Arc::new(Deployer::new(services.clone(), registry.clone())),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
+            values: Arc::new(ValuesApi {
+                values: services.values.clone(),
+                registry: registry.clone(),
+                clock: services.clock.clone(),
+            }),
+            logs: services.store.logs.clone(),
             hosts: report::hosts(services, &registry),
             metrics,
             queues: Some(registry),

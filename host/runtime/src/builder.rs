@@ -25,6 +25,7 @@ use crate::open::open_all;
 use crate::pauses::KnownPauses;
 use crate::registry::Registry;
 use crate::report;
+use crate::values::TenantValues;
 use crate::versions::Followers;
 use crate::watch::SCAN_INTERVAL;
 
@@ -120,6 +121,7 @@ impl Builder {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
         let store = open_store(&config, self.store).await?;
+        let values = Arc::new(TenantValues::load(&config, store.values.clone()).await?);
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
             None => create_sandbox(&config, self.compile_worker, self.sts)?,
@@ -128,7 +130,8 @@ impl Builder {
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
         let names: Vec<String> = config.handlers.keys().cloned().collect();
         let watcher = ComponentWatcher::start(SCAN_INTERVAL);
-        let loaded = handlers::load(&sandbox, &watcher, &config, &names, &BTreeMap::new()).await?;
+        let loaded =
+            handlers::load(&sandbox, &watcher, &config, &values, &names, &BTreeMap::new()).await?;
 
         let subscriptions: Vec<String> =
             config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
@@ -138,7 +141,8 @@ impl Builder {
             Some(_) => Membership::load(&config.host.state),
             None => Membership::default(),
         });
-        let followers = Arc::new(Followers::new(store.versions.clone(), &config.host.state));
+        let followers =
+            Arc::new(Followers::new(store.versions.clone(), values.clone(), &config.host.state));
         let pauses = KnownPauses::load(&store, &config.host.state, self.is_paused).await?;
         let active = ActiveConfig::new(config, connections, loaded, &membership, None);
         let registry = Arc::new(Registry::new(active, store.pauses.clone(), pauses));
@@ -149,6 +153,7 @@ impl Builder {
             sandbox,
             watcher,
             store,
+            values,
             membership,
             followers,
             host_name: report::host_name(registry.active().config.host.admin_listen),

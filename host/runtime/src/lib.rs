@@ -38,6 +38,7 @@ pub mod grants;
 mod handlers;
 mod host;
 mod lock;
+mod logs;
 mod open;
 mod pauses;
 mod private;
@@ -51,6 +52,7 @@ mod subscription;
 pub mod token;
 mod usage;
 mod validation;
+mod values;
 mod versions;
 mod watch;
 

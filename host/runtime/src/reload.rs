@@ -62,8 +62,8 @@ async fn prepare(
     // fails.
     handlers::set_tenants(&services.sandbox, &config, &changes.tenants);
     let names = to_start(&changes.handlers);
-    let loaded =
-        handlers::load(&services.sandbox, &services.watcher, &config, &names, &old.handlers).await;
+    let Services { sandbox, watcher, values, .. } = services;
+    let loaded = handlers::load(sandbox, watcher, &config, values, &names, &old.handlers).await;
     let loaded = loaded.inspect_err(|_| {
         handlers::set_tenants(&services.sandbox, &old.config, &changes.tenants);
     })?;

@@ -11,6 +11,7 @@ use crate::errors::{DeployError, SandboxError};
 use crate::handler::LoadedHandler;
 use crate::resources::Resources;
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
+use crate::tenant::HandlerLog;
 use crate::util::spawn_thread;
 
 /// Loads and runs handlers. Clones share everything.
@@ -103,6 +104,13 @@ impl Sandbox {
     #[must_use]
     pub fn tenants(&self) -> Vec<TenantStatus> {
         self.shared.resources.tenants.status()
+    }
+
+    /// Takes the new log lines of each handler, with its full name. A tenant's buffer is emptied
+    /// only when the iterator reaches it.
+    pub fn take_logs(&self) -> impl Iterator<Item = (String, HandlerLog)> + Send + use<> {
+        let tenants = self.shared.resources.tenants.all();
+        tenants.into_iter().flat_map(|tenant| tenant.log_buffer.take())
     }
 
     /// Returns the number of components in memory.

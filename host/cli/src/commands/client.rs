@@ -63,6 +63,11 @@ impl Client {
         parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
     }
 
+    /// Sends a request that gets no body.
+    pub(crate) fn put(&self, path: &str, body: &impl Serialize) -> Result<()> {
+        read(self.request(Method::PUT, path, serde_json::to_vec(body)?)?).map(drop)
+    }
+
     /// Sends a deployment or a rollback, which can take minutes.
     pub(crate) fn post_slowly<T: DeserializeOwned>(
         &self,

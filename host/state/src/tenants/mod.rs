@@ -1,7 +1,9 @@
 //! What tenants store through the admin API. It has a separate file, so that a large upload never
 //! delays deduplication.
 
+mod logs;
 mod tokens;
+mod values;
 mod versions;
 
 use std::path::{Path, PathBuf};
@@ -27,7 +29,12 @@ const SETTINGS: &str = "
 
 /// The n-th migration leads to schema version n. Add new ones at the end, and never change old
 /// ones.
-const MIGRATIONS: &[&str] = &[include_str!("1_tokens.sql"), include_str!("2_versions.sql")];
+const MIGRATIONS: &[&str] = &[
+    include_str!("1_tokens.sql"),
+    include_str!("2_versions.sql"),
+    include_str!("3_values.sql"),
+    include_str!("4_logs.sql"),
+];
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

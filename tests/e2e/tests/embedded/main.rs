@@ -30,10 +30,12 @@ mod session;
 mod shutdown;
 mod soak;
 mod status;
+mod stored_logs;
 mod tenants;
 mod test_cases;
 mod tls;
 mod tokens;
+mod values;
 mod versions;
 
 fn main() -> std::process::ExitCode {
@@ -62,10 +64,12 @@ fn main() -> std::process::ExitCode {
             session::TESTS,
             shutdown::TESTS,
             status::TESTS,
+            stored_logs::TESTS,
             tenants::TESTS,
             tls::TESTS,
             tokens::TESTS,
             test_cases::TESTS,
+            values::TESTS,
         ],
     )
 }

@@ -115,6 +115,7 @@ impl Names {
             "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
             "status" => queries(&["", "waiting=true"]),
             "publish" => bodies(&[json!({ "body": "" })]),
+            "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),
             name if operation.get("requestBody").is_some() => panic!("no body for {name}"),
             _ => queries(&[""]),
