@@ -45,6 +45,7 @@ fn main() -> ExitCode {
         Command::Resume(resume) => commands::resume(&resume),
         Command::Tenants(tenants) => commands::tenants(&tenants),
         Command::New(new) => commands::new(&new),
+        Command::Dev(dev) => commands::dev(&dev),
         Command::Build(build) => commands::build(&build),
         Command::Wrap(wrap) => commands::wrap(&wrap),
         Command::Version(version) => commands::version(&version),

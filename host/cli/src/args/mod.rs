@@ -42,6 +42,8 @@ pub(crate) enum Command {
     Tenants(Tenants),
     /// Create a handler project
     New(New),
+    /// Try a project with messages that you type, and build it again when you save
+    Dev(Dev),
     /// Build a handler project, with its dependencies, into one .wasm file
     Build(Build),
     /// Turn a WebAssembly module from another toolchain into a handler component
@@ -292,6 +294,23 @@ pub(crate) enum Language {
     Python,
     C,
     Go,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Dev {
+    /// The project's folder
+    #[arg(default_value = ".")]
+    pub(crate) folder: PathBuf,
+    /// The function to call in Python or JavaScript, as for `build`
+    #[arg(long, value_name = "MODULE.FUNCTION")]
+    pub(crate) entry: Option<String>,
+    /// The handler in the project's pumphouse.toml whose grants and limits apply [default: the only
+    /// one, or the one with the folder's name]
+    #[arg(long, value_name = "TENANT/NAME")]
+    pub(crate) handler: Option<String>,
+    /// The port on 127.0.0.1 that takes messages over HTTP [default: 9190, or any free one]
+    #[arg(long)]
+    pub(crate) port: Option<u16>,
 }
 
 #[derive(Debug, Args)]

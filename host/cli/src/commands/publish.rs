@@ -111,7 +111,7 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
 }
 
 /// The lines that aren't blank, without `\n` or `\r\n`. They needn't be UTF-8.
-fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+pub(super) fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
     input.split(b'\n').filter_map(|line| match line {
         Ok(line) if line.trim_ascii().is_empty() => None,
         Ok(mut line) => {

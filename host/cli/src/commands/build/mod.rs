@@ -12,6 +12,7 @@ mod project;
 mod python;
 mod rust;
 mod script;
+mod sources;
 mod tool;
 
 use std::io::Write as _;
@@ -24,6 +25,7 @@ use crate::args::Build;
 use crate::exit::{Exit, print};
 use bundle::Bundle;
 use project::{Language, Project};
+pub(super) use sources::{Snapshot, Sources};
 
 /// What a language's tools have made of a project.
 struct Built {

@@ -102,11 +102,7 @@ impl Project {
     /// Leaves out what often holds secrets: hidden files, those that Git ignores, and those that a
     /// host's configuration names. Doesn't follow links, which could lead to such files.
     pub(super) fn own_files(&self) -> Result<Vec<PathBuf>> {
-        // Only committed rules count, so that every machine builds the same component.
-        let is_in_repository = self.folder.ancestors().any(|folder| folder.join(".git").exists());
-        let mut walk = WalkBuilder::new(&self.folder);
-        walk.standard_filters(false).git_ignore(true);
-        walk.parents(is_in_repository).require_git(is_in_repository);
+        let mut walk = self.walk();
 
         // A configuration that Git ignores may name a secret file that Git tracks.
         let mut all_files = WalkBuilder::new(&self.folder);
@@ -123,6 +119,16 @@ impl Project {
         }
         Ok(files)
     }
+
+    /// Visits everything in the project that Git doesn't ignore.
+    pub(super) fn walk(&self) -> WalkBuilder {
+        // Only committed rules count, so that every machine builds the same component.
+        let is_in_repository = self.folder.ancestors().any(|folder| folder.join(".git").exists());
+        let mut walk = WalkBuilder::new(&self.folder);
+        walk.standard_filters(false).git_ignore(true);
+        walk.parents(is_in_repository).require_git(is_in_repository);
+        walk
+    }
 }
 
 fn detect_language(names: &[String]) -> Option<Language> {
@@ -138,7 +144,7 @@ fn detect_language(names: &[String]) -> Option<Language> {
 }
 
 /// Whether something in a project isn't hidden, installed, built or in a reserved folder.
-fn should_bundle(entry: &DirEntry) -> bool {
+pub(super) fn should_bundle(entry: &DirEntry) -> bool {
     let name = entry.file_name().to_string_lossy();
     let path = entry.path();
     if name.starts_with('.') {

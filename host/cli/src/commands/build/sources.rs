@@ -1,0 +1,67 @@
+//! The files whose changes need a new build.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use anyhow::Result;
+use ignore::DirEntry;
+
+use super::project::{Project, should_bundle};
+
+/// Endings of editors' temporary files, and of logs. Most temporary files are hidden anyway.
+const TEMPORARY_ENDINGS: [&str; 9] =
+    ["~", "#", ".swp", ".crswap", ".tmp", ".bak", "___jb_tmp___", "___jb_old___", ".log"];
+
+/// Vim creates this file to test whether it can write to a folder.
+const VIM_PROBE: &str = "4913";
+
+/// Endings of what package managers write during a build.
+const BUILD_ENDINGS: [&str; 3] = ["Cargo.lock", "package-lock.json", ".egg-info"];
+
+/// The source files of a project, and its `pumphouse.toml`.
+pub(crate) struct Sources(Project);
+
+/// All sources at one time.
+pub(crate) type Snapshot = BTreeSet<SourceFile>;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SourceFile {
+    /// Relative to the project's folder.
+    pub(crate) path: PathBuf,
+    modified: SystemTime,
+    size: u64,
+}
+
+impl Sources {
+    /// Fails if the folder has no project.
+    pub(crate) fn open(folder: &Path) -> Result<Self> {
+        Project::open(folder, None).map(Self)
+    }
+
+    /// Skips what can't be read, because files come and go while an editor saves.
+    pub(crate) fn scan(&self) -> Snapshot {
+        let entries = self.0.walk().filter_entry(is_source).build().flatten();
+        // Git may ignore the configuration.
+        let paths = entries.map(DirEntry::into_path).chain([self.0.folder.join("pumphouse.toml")]);
+        paths.filter_map(|path| self.describe(&path)).collect()
+    }
+
+    fn describe(&self, path: &Path) -> Option<SourceFile> {
+        let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
+        Some(SourceFile {
+            path: path.strip_prefix(&self.0.folder).ok()?.to_owned(),
+            modified: metadata.modified().ok()?,
+            size: metadata.len(),
+        })
+    }
+}
+
+fn is_source(entry: &DirEntry) -> bool {
+    let name = entry.file_name().to_string_lossy();
+    let has_ending = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
+
+    let is_temporary = has_ending(&TEMPORARY_ENDINGS) || name == VIM_PROBE;
+    let is_cargo_output = name == "target" && entry.path().with_file_name("Cargo.toml").exists();
+    should_bundle(entry) && !is_temporary && !is_cargo_output && !has_ending(&BUILD_ENDINGS)
+}

@@ -1,0 +1,160 @@
+//! Follows each message from its publication to its outcome.
+//!
+//! The host handles one message at a time. So the log lines between the start of a call and the
+//! host's decision belong to that message.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use parking_lot::Mutex;
+use pumphouse_admin::outcome_json;
+use pumphouse_contract::ports::{
+    BoxFuture, Call, Event, Handler, Invocation, Observer, Queues, Version,
+};
+use pumphouse_contract::{CallReport, Decision, Fault, Outcome, Outgoing, Rejection};
+use serde_json::Value;
+
+use super::local_host::QUEUE;
+use super::{Reply, screen};
+use crate::commands::render;
+
+/// Shows the deliveries of one version. It's the handler and the observer of the subscription.
+#[derive(Clone)]
+pub(super) struct Deliveries {
+    version: Arc<dyn Version>,
+    state: Arc<Mutex<State>>,
+    /// Makes a call wait until its message is in `State::open`. It can start before the
+    /// publication returns the id.
+    publishing: Arc<tokio::sync::Mutex<()>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The messages that are still in the queue, by id.
+    open: HashMap<String, OpenMessage>,
+    /// The call that waits for the host's decision, with its message's id.
+    finished: Option<(String, CallReport)>,
+}
+
+struct OpenMessage {
+    number: u64,
+    reply: Option<Reply>,
+    /// The stack trace of the previous attempt, which needn't be shown again.
+    backtrace: Vec<String>,
+}
+
+impl Deliveries {
+    pub(super) fn new(version: Arc<dyn Version>) -> Self {
+        Self { version, state: Arc::default(), publishing: Arc::default() }
+    }
+
+    pub(super) async fn publish(
+        &self,
+        queues: &dyn Queues,
+        number: u64,
+        message: Outgoing,
+        reply: Option<Reply>,
+    ) -> Result<()> {
+        let _publishing = self.publishing.lock().await;
+        let id = queues.publish(QUEUE, message).await?;
+        self.state.lock().open.insert(id, OpenMessage { number, reply, backtrace: Vec::new() });
+        Ok(())
+    }
+
+    async fn show_call(self, invocation: Invocation) -> CallReport {
+        drop(self.publishing.lock().await);
+        let id = invocation.message.id.clone();
+        let number = self.state.lock().open.get(&id).map_or(0, |message| message.number);
+        screen::message(number, invocation.count, &invocation.message.body);
+
+        let report = self.version.call(invocation).await;
+        self.state.lock().finished = Some((id, report.clone()));
+        report
+    }
+
+    fn show_decision(&self, decision: &Decision, took: Duration) {
+        let mut state = self.state.lock();
+        let Some((id, report)) = state.finished.take() else { return };
+        let Some(mut message) = state.open.remove(&id) else { return };
+
+        let text = describe(decision, &report);
+        screen::outcome(decision, report.result.is_err(), &text, took);
+        if let Err(fault) = report.result
+            && fault.backtrace != message.backtrace
+        {
+            screen::backtrace(&fault.backtrace);
+            message.backtrace = fault.backtrace;
+        }
+
+        if let Some(reply) = message.reply.take() {
+            // The sender may have stopped waiting.
+            let _ = reply.try_send(Ok(format!("#{} {text}", message.number)));
+        }
+        if matches!(decision, Decision::Release { .. }) {
+            state.open.insert(id, message);
+        }
+    }
+}
+
+/// What the host does with the message, in the words of `pumphouse tail`.
+fn describe(decision: &Decision, report: &CallReport) -> String {
+    let outcome = match decision {
+        Decision::Ack => Outcome::Ack,
+        Decision::Release { delay, .. } => Outcome::Defer(Some(round(*delay))),
+        Decision::Reject(reason, cause) => {
+            Outcome::Reject(Rejection { reason: *reason, description: cause.to_string() })
+        }
+    };
+
+    let mut json = outcome_json(&outcome);
+    let mut set = |name: &str, value: Value| json.as_object_mut()?.insert(name.to_owned(), value);
+    if let Some(hold) = report.hold {
+        set("hold_ms", (hold.as_millis() as u64).into());
+    }
+    if let Err(fault) = &report.result {
+        set("fault", fault.kind.label().into());
+        set("detail", fault.detail.as_str().into());
+    }
+    render::result(&json)
+}
+
+/// Jitter makes delays such as 13s482ms.
+fn round(delay: Duration) -> Duration {
+    if delay.as_secs() == 0 { delay } else { Duration::from_secs_f64(delay.as_secs_f64().round()) }
+}
+
+impl Handler for Deliveries {
+    fn version(&self) -> Arc<dyn Version> {
+        Arc::new(self.clone())
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        Some(1)
+    }
+}
+
+impl Version for Deliveries {
+    fn name(&self) -> &str {
+        self.version.name()
+    }
+
+    fn digest(&self) -> &str {
+        self.version.digest()
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        let this = self.clone();
+        let call: Box<dyn Call> = Box::new(move |invocation| this.show_call(invocation));
+        Box::pin(std::future::ready(Ok(call)))
+    }
+}
+
+impl Observer for Deliveries {
+    fn record(&self, event: Event<'_>) {
+        if let Event::CallEnded { decision, took, .. } = event {
+            self.show_decision(decision, took);
+        }
+    }
+}

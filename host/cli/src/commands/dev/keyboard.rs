@@ -1,0 +1,63 @@
+//! Reads messages and commands from standard input.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, anyhow};
+use pumphouse_contract::Outgoing;
+use tokio::sync::mpsc;
+
+use super::{Input, Reply, screen};
+use crate::commands::{messages, publish};
+
+/// Uses a thread, because a read from a terminal can't be cancelled.
+pub(super) fn start(inputs: mpsc::Sender<Input>) -> Result<()> {
+    let thread = std::thread::Builder::new().name("pumphouse-keyboard".to_owned());
+    thread.spawn(move || read(&inputs)).context("can't start a thread")?;
+    Ok(())
+}
+
+/// Returns `None` if the session ends first.
+fn read(inputs: &mpsc::Sender<Input>) -> Option<()> {
+    let (reply, mut replies) = mpsc::channel(1);
+    for line in publish::lines(std::io::stdin().lock()).map_while(Result::ok) {
+        match parse(&line, &reply) {
+            Ok(parsed) => parsed.into_iter().try_for_each(|it| inputs.blocking_send(it).ok())?,
+            Err(error) => screen::error(&error.to_string()),
+        }
+    }
+
+    // Each message keeps the channel open until it has an outcome.
+    drop(reply);
+    while replies.blocking_recv().is_some() {}
+    inputs.blocking_send(Input::End).ok()
+}
+
+fn parse(line: &[u8], reply: &Reply) -> Result<Vec<Input>> {
+    let send = |message: Outgoing| Input::Message(Box::new(message), reply.clone());
+    let text = |bytes| String::from_utf8_lossy(bytes).trim().to_owned();
+
+    match line {
+        [b'@', path @ ..] => Ok(read_file(&text(path))?.into_iter().map(send).collect()),
+        [b'!', number @ ..] => Ok(vec![Input::Again(parse_number(&text(number))?, reply.clone())]),
+        [b'\\', body @ ..] | body => {
+            Ok(vec![send(Outgoing { body: body.to_vec().into(), ..Outgoing::default() })])
+        }
+    }
+}
+
+fn parse_number(text: &str) -> Result<Option<u64>> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let number = text.parse().context(r"expected `!` or `!NUMBER`; start a body with `\!`")?;
+    Ok(Some(number))
+}
+
+fn read_file(path: &str) -> Result<Vec<Outgoing>> {
+    // With the folder, `-` doesn't mean standard input.
+    let saved = messages::read(&Path::new(".").join(path)).map_err(|error| {
+        let cause = error.root_cause();
+        anyhow!(r#"can't read messages such as {{"body": "text"}} from {path}: {cause}"#)
+    })?;
+    Ok(saved.into_iter().map(|saved| saved.into_original().message.into()).collect())
+}

@@ -1,0 +1,145 @@
+//! `pumphouse dev`: runs a project on a host in memory, and builds it again when a file changes.
+//!
+//! `keyboard` and `http` turn what the user sends into [`Input`]s. This file publishes them to a
+//! `local_host`, which it replaces after each build. `deliveries` follows each message through that
+//! host, and `screen` has all output.
+
+mod deliveries;
+mod http;
+mod keyboard;
+mod local_host;
+mod logs;
+mod screen;
+mod watch;
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use pumphouse_contract::Outgoing;
+use tokio::sync::mpsc;
+
+use self::local_host::LocalHost;
+use self::watch::Watcher;
+use crate::args::Dev;
+use crate::commands::build::Sources;
+use crate::commands::run::StopSignals;
+use crate::exit::Exit;
+
+/// How many messages can be sent again.
+const MAX_HISTORY: usize = 100;
+
+/// Gets the outcome of a message's first delivery, or why it wasn't sent.
+type Reply = mpsc::Sender<Result<String, String>>;
+
+enum Input {
+    Message(Box<Outgoing>, Reply),
+    /// The message with this number, or the last one.
+    Again(Option<u64>, Reply),
+    End,
+}
+
+pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
+    let sources = Sources::open(&arguments.folder)?;
+    logs::init()?;
+    pumphouse_sandbox::raise_open_files();
+
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let exit = runtime.block_on(async {
+        let mut stop = StopSignals::new()?;
+        tokio::select! {
+            // Ctrl-C also ends a running build, which must not be shown as an error.
+            biased;
+            () = stop.recv() => Ok(Exit::Done),
+            exit = run(arguments, sources) => exit,
+        }
+    });
+    runtime.shutdown_timeout(Duration::from_secs(1));
+    exit
+}
+
+/// Inputs wait during a build, so a message that is sent after saving gets the new version.
+async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
+    let (sender, mut inputs) = mpsc::channel(1);
+    let address = http::listen(arguments.port, sender.clone()).await?;
+    let mut watcher = Watcher::new(sources);
+    let mut session = Session { arguments, host: None, history: VecDeque::new() };
+
+    screen::status("building");
+    let mut is_current = session.rebuild().await;
+    screen::help(address);
+    keyboard::start(sender)?;
+
+    loop {
+        tokio::select! {
+            files = watcher.changed() => {
+                screen::changed(&files);
+                is_current = session.rebuild().await;
+            }
+            input = inputs.recv() => match input {
+                Some(Input::Message(message, reply)) => session.send(*message, Some(reply)).await,
+                Some(Input::Again(number, reply)) => session.send_again(number, reply).await,
+                Some(Input::End) | None => {
+                    return Ok(if is_current { Exit::Done } else { Exit::Failed });
+                }
+            },
+        }
+    }
+}
+
+struct Session<'a> {
+    arguments: &'a Dev,
+    /// `None` until a build has succeeded.
+    host: Option<LocalHost>,
+    /// The last messages with their numbers, oldest first.
+    history: VecDeque<(u64, Outgoing)>,
+}
+
+impl Session<'_> {
+    /// Replaces the handler, and sends the last message again. Returns whether that succeeded.
+    async fn rebuild(&mut self) -> bool {
+        let started = Instant::now();
+        match LocalHost::build(self.arguments).await {
+            Ok(host) => self.host = Some(host),
+            Err(error) => {
+                screen::not_replaced(&error, self.host.is_some());
+                return false;
+            }
+        }
+        screen::status(&format!("ready in {:.1}s", started.elapsed().as_secs_f64()));
+
+        if let Some((_, message)) = self.history.back() {
+            self.send(message.clone(), None).await;
+        }
+        true
+    }
+
+    async fn send_again(&mut self, wanted: Option<u64>, reply: Reply) {
+        let is_wanted = |number: u64| wanted.is_none_or(|wanted| wanted == number);
+        match self.history.iter().rfind(|(number, _)| is_wanted(*number)) {
+            Some((_, message)) => self.send(message.clone(), Some(reply)).await,
+            None => screen::error(&format!("no such message among the last {MAX_HISTORY}")),
+        }
+    }
+
+    async fn send(&mut self, message: Outgoing, reply: Option<Reply>) {
+        let number = self.history.back().map_or(1, |(last, _)| last + 1);
+        if self.history.len() == MAX_HISTORY {
+            self.history.pop_front();
+        }
+        self.history.push_back((number, message.clone()));
+
+        if let Err(error) = self.publish(number, message, reply.clone()).await {
+            let problem = format!("#{number} not sent: {error:#}");
+            screen::error(&problem);
+            if let Some(reply) = reply {
+                let _ = reply.try_send(Err(problem));
+            }
+        }
+    }
+
+    async fn publish(&self, number: u64, message: Outgoing, reply: Option<Reply>) -> Result<()> {
+        let host = self.host.as_ref().context("no build has succeeded yet")?;
+        host.publish(number, message, reply).await
+    }
+}

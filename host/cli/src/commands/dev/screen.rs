@@ -1,0 +1,105 @@
+//! What the user sees. Escapes the text of handlers and senders.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use pumphouse_contract::copy::shorten;
+use pumphouse_contract::{Count, Decision};
+use pumphouse_telemetry::Escaped;
+use tracing::Level;
+
+use crate::commands::render::count;
+use crate::exit::print;
+use crate::host::is_terminal;
+
+const MAX_BODY_BYTES: usize = 100;
+
+/// The values are ANSI codes.
+#[derive(Clone, Copy)]
+enum Style {
+    Bold = 1,
+    Dim = 2,
+    Red = 31,
+    Green = 32,
+    Yellow = 33,
+    Cyan = 36,
+}
+
+fn paint(style: Style, text: &str) -> String {
+    let has_colors = is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|it| it.is_empty());
+    if has_colors { format!("\x1b[{}m{text}\x1b[0m", style as u8) } else { text.to_owned() }
+}
+
+pub(super) fn help(address: SocketAddr) {
+    print(format!(
+        "
+Type a line to send it as a message. Save a file to rebuild. Ctrl-C stops.
+  @FILE   sends the messages in a file, such as message.json
+  !       sends the last message again, and !3 sends #3
+  From another terminal: curl -d 'BODY' http://{address}"
+    ));
+}
+
+pub(super) fn status(text: &str) {
+    print(paint(Style::Cyan, text));
+}
+
+pub(super) fn error(text: &str) {
+    print(paint(Style::Red, &Escaped(text).to_string()));
+}
+
+pub(super) fn changed(files: &BTreeSet<PathBuf>) {
+    let what = match files.first() {
+        Some(file) if files.len() == 1 => Escaped(&file.to_string_lossy()).to_string(),
+        _ => count(files.len() as u64, "file"),
+    };
+    status(&format!("\n{what} changed, building"));
+}
+
+pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
+    let next = if has_old_version { "the old version keeps running" } else { "save to try again" };
+    print(format!("{error:#}"));
+    print(paint(Style::Red, &format!("✗ not loaded; {next}")));
+}
+
+/// The first line of a delivery.
+pub(super) fn message(number: u64, count: Count, body: &[u8]) {
+    let about = match (count.deliveries(), str::from_utf8(body)) {
+        (1, Ok(text)) => {
+            let words: Vec<_> = text.split_whitespace().take(MAX_BODY_BYTES).collect();
+            Escaped(&shorten(&words.join(" "), MAX_BODY_BYTES)).to_string()
+        }
+        (1, Err(_)) => paint(Style::Dim, &format!("{} bytes", body.len())),
+        (attempt, _) => paint(Style::Dim, &format!("attempt {attempt}")),
+    };
+    print(format!("\n{} {about}", paint(Style::Bold, &format!("#{number}"))));
+}
+
+pub(super) fn log(level: Level, text: &str) {
+    let label = match level {
+        Level::INFO => String::new(),
+        Level::ERROR => paint(Style::Red, "ERROR "),
+        Level::WARN => paint(Style::Yellow, "WARN "),
+        _ => paint(Style::Dim, &format!("{level} ")),
+    };
+    print(format!("  {} {label}{}", paint(Style::Dim, "│"), Escaped(text)));
+}
+
+/// The last line of a delivery. `text` is already escaped.
+pub(super) fn outcome(decision: &Decision, is_fault: bool, text: &str, took: Duration) {
+    let (style, mark) = match decision {
+        Decision::Ack => (Style::Green, '✓'),
+        Decision::Release { .. } if !is_fault => (Style::Yellow, '↻'),
+        Decision::Release { .. } | Decision::Reject(..) => (Style::Red, '✗'),
+    };
+    let took = paint(Style::Dim, &format!("{:.1}ms", took.as_secs_f64() * 1000.0));
+    print(format!("  {}  {took}", paint(style, &format!("{mark} {text}"))));
+}
+
+pub(super) fn backtrace(frames: &[String]) {
+    for frame in frames {
+        print(format!("      {}", paint(Style::Dim, &Escaped(frame).to_string())));
+    }
+}
