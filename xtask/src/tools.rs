@@ -167,6 +167,7 @@ pub(crate) const C: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::in_c" },
         Tests { program: LANGUAGES, filter: "::c::" },
         Tests { program: EMBEDDED, filter: "a_new_c_project" },
+        Tests { program: EMBEDDED, filter: "dev::" },
     ],
 };
 

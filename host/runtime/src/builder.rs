@@ -9,7 +9,7 @@ use pumphouse_contract::ports::Sts;
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
-use pumphouse_sandbox::{CompileMode, CompileWorker, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{CompileMode, CompileWorker, LoadedHandler, Sandbox, SandboxSettings};
 use pumphouse_telemetry::Metrics;
 
 use crate::active::{ActiveConfig, Customize, Services};
@@ -17,7 +17,7 @@ use crate::admin::AdminListener;
 use crate::cluster::{self, Membership};
 use crate::connections::Connections;
 use crate::error::{Error, Result};
-use crate::handlers;
+use crate::handlers::{self, LoadedHandlers};
 use crate::host::Host;
 use crate::lock::StateLock;
 use crate::open::open_all;
@@ -31,6 +31,7 @@ pub struct Builder {
     config: Config,
     store: Option<Store>,
     sandbox: Option<Sandbox>,
+    handlers: LoadedHandlers,
     compile_worker: Option<CompileWorker>,
     sts: Option<Arc<dyn Sts>>,
     customize: Option<Customize>,
@@ -44,6 +45,7 @@ impl Host {
             config,
             store: None,
             sandbox: None,
+            handlers: LoadedHandlers::new(),
             compile_worker: None,
             sts: None,
             customize: None,
@@ -64,6 +66,13 @@ impl Builder {
     /// share its cache and its tenants' limits.
     pub fn sandbox(mut self, sandbox: Sandbox) -> Self {
         self.sandbox = Some(sandbox);
+        self
+    }
+
+    /// Uses this handler instead of loading the configured one with the same name. It must come
+    /// from the sandbox that you pass to [`sandbox`](Self::sandbox).
+    pub fn handler(mut self, handler: Arc<LoadedHandler>) -> Self {
+        self.handlers.insert(handler.name().to_owned(), handler);
         self
     }
 
@@ -123,8 +132,10 @@ impl Builder {
         };
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
-        let names: Vec<String> = config.handlers.keys().cloned().collect();
-        let loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
+        let mut names: Vec<String> = config.handlers.keys().cloned().collect();
+        names.retain(|name| !self.handlers.contains_key(name));
+        let mut loaded = handlers::load(&sandbox, &config, &names, &BTreeMap::new()).await?;
+        loaded.extend(self.handlers);
 
         let subscriptions: Vec<String> =
             config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();

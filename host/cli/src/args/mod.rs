@@ -304,8 +304,7 @@ pub(crate) struct Dev {
     /// The function to call in Python or JavaScript, as for `build`
     #[arg(long, value_name = "MODULE.FUNCTION")]
     pub(crate) entry: Option<String>,
-    /// The handler in the project's pumphouse.toml whose grants and limits apply [default: the only
-    /// one, or the one with the folder's name]
+    /// The handler in the project's pumphouse.toml whose grants and limits apply, if it has several
     #[arg(long, value_name = "TENANT/NAME")]
     pub(crate) handler: Option<String>,
     /// The port on 127.0.0.1 that takes messages over HTTP [default: 9190, or any free one]

@@ -1,6 +1,7 @@
 //! `pumphouse invoke`: calls a handler without a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +12,8 @@ use pumphouse_contract::CallReport;
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
 use pumphouse_contract::ports::{Handler, Invocation, Version};
 use pumphouse_sandbox::{
-    CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, Sandbox,
-    SandboxError, SandboxSettings, SecretText,
+    CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler,
+    Sandbox, SandboxError, SandboxSettings, SecretText,
 };
 use pumphouse_telemetry::Escaped;
 use serde_json::{Value, json};
@@ -24,7 +25,8 @@ use crate::commands::split_pair;
 use crate::exit::{Exit, note, print};
 use crate::{host, transports};
 
-const HANDLER: &str = "invoke/handler";
+/// The cache keeps tenants apart, so all local commands use this name.
+pub(super) const HANDLER: &str = "invoke/handler";
 const GRANTS_HINT: &str =
     "invoke uses the grants of a configuration only with `--grants pumphouse.toml`";
 
@@ -101,10 +103,21 @@ async fn load(
         None => spec_from_options(arguments)?,
     };
 
-    let sandbox = create_sandbox(spec.limits.memory, config.as_ref().map(|config| &config.host))?;
+    let host = config.as_ref().map(|config| &config.host);
+    let (sandbox, handler) = load_component(&arguments.component, spec, host).await?;
+    Ok((sandbox, handler.version()))
+}
+
+/// Loads a component into a new sandbox, with the user's cache of compiled components.
+pub(super) async fn load_component(
+    component: &Path,
+    spec: HandlerSpec,
+    host: Option<&Host>,
+) -> Result<(Sandbox, Arc<LoadedHandler>)> {
+    let sandbox = create_sandbox(spec.limits.memory, host)?;
     let spec = HandlerSpec {
         name: HANDLER.to_owned(),
-        component: Some(arguments.component.clone()),
+        component: Some(component.to_owned()),
         watch: false,
         ..spec
     };
@@ -112,7 +125,7 @@ async fn load(
     if let Some(problem) = handler.status().problem {
         bail!("{problem}");
     }
-    Ok((sandbox, handler.version()))
+    Ok((sandbox, handler))
 }
 
 /// The handler that `--handler` names. Without it: the only one in the file, the only one with this
@@ -148,7 +161,7 @@ fn find_handler<'a>(
     Ok(handler)
 }
 
-fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
+pub(super) fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
     let first = items.next()?;
     items.next().is_none().then_some(first)
 }

@@ -31,6 +31,13 @@ const RESERVED: [&str; 16] = [
     "use",
 ];
 
+const NEXT_STEPS: &str =
+    "  pumphouse dev      # handles the messages that you type, and rebuilds when you save
+  pumphouse test     # runs the test cases
+  pumphouse deploy   # uploads it to the host in PUMPHOUSE_URL
+
+README.md has the other commands.";
+
 pub(crate) fn new(arguments: &New) -> Result<Exit> {
     let name = check_name(&arguments.name)?;
     let folder = arguments.directory.join(name);
@@ -38,12 +45,12 @@ pub(crate) fn new(arguments: &New) -> Result<Exit> {
         bail!("{} already exists: choose another name, or another --directory", folder.display());
     }
 
-    let project = Project::of(arguments.lang);
-    for (path, text) in project.files(name) {
+    for (path, text) in Project::of(arguments.lang).files(name) {
         write(&folder.join(path), &text)?;
     }
 
-    print(instructions(&folder, &project.steps(name)));
+    let folder = folder.display();
+    print(format!("created {folder}\n\n  cd {folder}\n{NEXT_STEPS}"));
     Ok(Exit::Done)
 }
 
@@ -68,20 +75,6 @@ fn write(path: &Path, text: &str) -> Result<()> {
     std::fs::create_dir_all(folder)
         .with_context(|| format!("can't create {}", folder.display()))?;
     std::fs::write(path, text).with_context(|| format!("can't write {}", path.display()))
-}
-
-/// The next commands, each with an explanation.
-fn instructions(folder: &Path, steps: &[(String, &str)]) -> String {
-    let folder = folder.display();
-    let width = steps.iter().map(|(command, _)| command.len()).max().unwrap_or(0).min(56);
-    let lines: String = steps
-        .iter()
-        .map(|(command, about)| match *about {
-            "" => format!("  {command}\n"),
-            about => format!("  {command:width$}   # {about}\n"),
-        })
-        .collect();
-    format!("created {folder}\n\n  cd {folder}\n{lines}\nREADME.md says how to deploy it.")
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ mod components;
 mod configuration;
 mod dead_letters;
 mod deploy;
+mod dev;
 mod disk;
 mod kill;
 mod logs;
@@ -36,6 +37,7 @@ fn main() -> std::process::ExitCode {
         &[
             new_project::TESTS,
             soak::TESTS,
+            dev::TESTS,
             access::TESTS,
             commands::TESTS,
             components::TESTS,

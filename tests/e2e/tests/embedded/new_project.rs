@@ -1,4 +1,4 @@
-//! Follows `docs/handlers.md` and the commands that `pumphouse new` prints, in every language.
+//! Follows `docs/handlers.md` and the README that `pumphouse new` writes, in every language.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -160,17 +160,18 @@ fn build_with(language: &str, tool: &str, test_summary: &str) {
     build(&TestEnv::new(""), language, test_summary);
 }
 
-/// Creates a project in the folder `orders` and runs every command that `new` prints.
+/// Creates a project in the folder `orders`, and runs the first commands of its README.
 fn build(env: &TestEnv, language: &str, test_summary: &str) {
     let new = ["new", "orders", "--lang", language];
-    let created = run_within(TIMEOUT, &mut env.pumphouse(&new), "").ok();
-    let steps = steps(&created.stdout);
+    let _ = run_within(TIMEOUT, &mut env.pumphouse(&new), "").ok();
+    let steps = steps(&fs::read_to_string(env.path("orders/README.md")).unwrap());
     let output: Vec<Output> =
         steps.iter().map(|step| shell(env, env.path("orders"), step)).collect();
     let printed = |text: &str| {
         output.iter().any(|output| output.stdout.contains(text) || output.stderr.contains(text))
     };
     assert!(printed(test_summary), "{output:#?}");
+    assert!(printed("#1 {\"quantity\": 2}\n  ✓ ack"), "{output:#?}");
     assert_eq!(output.last().unwrap().stdout, "ack\n", "{output:#?}");
 }
 
@@ -181,13 +182,12 @@ fn is_installed(tool: &str) -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-/// The printed commands without their comments. The first changes the folder.
-fn steps(printed: &str) -> Vec<String> {
-    let indented = printed.lines().filter_map(|line| line.strip_prefix("  "));
-    let commands = indented.map(|line| line.split("   #").next().unwrap().trim().to_owned());
-    let steps: Vec<String> = commands.filter(|step| !step.starts_with("cd ")).collect();
-    assert!(steps.len() > 2 && steps.last().unwrap().starts_with("pumphouse invoke"), "{steps:?}");
-    steps
+/// The README's commands up to `pumphouse invoke`. `pumphouse dev` gets a message.
+fn steps(readme: &str) -> Vec<String> {
+    let commands: Vec<_> = readme.lines().filter_map(|line| line.strip_prefix("    ")).collect();
+    let last = commands.iter().position(|line| line.starts_with("pumphouse invoke")).unwrap();
+    let steps = commands[..=last].iter().filter(|line| !line.starts_with("rustup"));
+    steps.map(|line| line.replace("pumphouse dev", "echo @message.json | pumphouse dev")).collect()
 }
 
 /// Runs a command in a shell without Cargo's variables.

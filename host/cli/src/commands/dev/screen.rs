@@ -60,8 +60,8 @@ pub(super) fn changed(files: &BTreeSet<PathBuf>) {
 
 pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
     let next = if has_old_version { "the old version keeps running" } else { "save to try again" };
-    print(format!("{error:#}"));
-    print(paint(Style::Red, &format!("✗ not loaded; {next}")));
+    print(paint(Style::Red, format!("✗ {error:#}").trim_end()));
+    print(format!("  {next}"));
 }
 
 /// The first line of a delivery.

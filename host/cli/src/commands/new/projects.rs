@@ -3,7 +3,7 @@
 
 use crate::args::Language;
 
-/// Files or commands with their texts, which may contain placeholders such as `{name}`.
+/// Files with their texts, which may contain placeholders such as `{name}`.
 type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! template {
@@ -102,35 +102,19 @@ const PYTHON: Files = &[
     ("pumphouse.py", guests!("python/pumphouse.py")),
 ];
 
-const RUST_STEPS: Files =
-    &[("cargo test", "runs the tests"), ("pumphouse build", "builds the component")];
-
-const C_STEPS: Files =
-    &[("make test", "runs the tests"), ("pumphouse build", "builds the component")];
-
-const GO_STEPS: Files =
-    &[("go test ./...", "runs the tests"), ("pumphouse build", "builds the component")];
-
-const NPM_STEPS: Files =
-    &[("pumphouse build", "builds the component"), ("npm test", "builds it again and tests it")];
-
-const PYTHON_STEPS: Files =
-    &[("python3 -m unittest", "runs the tests"), ("pumphouse build", "builds the component")];
-
 pub(super) struct Project {
     files: &'static [Files],
-    steps: Files,
 }
 
 impl Project {
     pub(super) fn of(language: Language) -> Self {
         match language {
-            Language::Rust => Self { files: &[RUST, RUST_SDK], steps: RUST_STEPS },
-            Language::C => Self { files: &[C], steps: C_STEPS },
-            Language::Go => Self { files: &[GO], steps: GO_STEPS },
-            Language::Js => Self { files: &[JS, NPM], steps: NPM_STEPS },
-            Language::Ts => Self { files: &[TS, NPM], steps: NPM_STEPS },
-            Language::Python => Self { files: &[PYTHON], steps: PYTHON_STEPS },
+            Language::Rust => Self { files: &[RUST, RUST_SDK] },
+            Language::C => Self { files: &[C] },
+            Language::Go => Self { files: &[GO] },
+            Language::Js => Self { files: &[JS, NPM] },
+            Language::Ts => Self { files: &[TS, NPM] },
+            Language::Python => Self { files: &[PYTHON] },
         }
     }
 
@@ -140,13 +124,6 @@ impl Project {
         let config = ("pumphouse.toml", template!("pumphouse.toml.in"));
         let files = self.files.iter().copied().flatten().chain([&message, &config]);
         files.map(|(path, text)| (*path, fill(text, name))).collect()
-    }
-
-    /// The commands to build and call the component, each with an explanation.
-    pub(super) fn steps(&self, name: &str) -> Vec<(String, &'static str)> {
-        let invoke = ("pumphouse invoke {name}.wasm message.json", "handles a test message");
-        let steps = self.steps.iter().chain([&invoke]);
-        steps.map(|(command, about)| (fill(command, name), *about)).collect()
     }
 }
 
@@ -167,9 +144,7 @@ mod tests {
     #[test]
     fn every_placeholder_is_replaced() {
         for language in ALL {
-            let project = Project::of(language);
-            let texts = project.files("my-orders").into_iter().map(|(_, text)| text);
-            for text in texts.chain(project.steps("my-orders").into_iter().map(|(step, _)| step)) {
+            for (_, text) in Project::of(language).files("my-orders") {
                 for placeholder in ["{name}", "{deploy}"] {
                     assert!(!text.contains(placeholder), "{language:?}: {text}");
                 }
@@ -223,14 +198,5 @@ mod tests {
         let shortest =
             (0..max - 1).map(|count| policy.backoff.after(Count(count), JitterSample::new(0.0)));
         assert!(shortest.sum::<std::time::Duration>().as_secs() >= 300);
-    }
-
-    #[test]
-    fn the_last_step_calls_the_component_that_the_others_make() {
-        for language in ALL {
-            let steps = Project::of(language).steps("my-orders");
-            let (last, _) = steps.last().unwrap();
-            assert_eq!(last, "pumphouse invoke my-orders.wasm message.json");
-        }
     }
 }

@@ -1,0 +1,160 @@
+//! Builds the project, and runs that version on a host in memory.
+//!
+//! The host has a configuration of its own, which knows no broker but the embedded one. So nothing
+//! in the project's `pumphouse.toml` can make it use a real queue, a store or a port (ADR 50).
+
+use std::path::Path;
+use std::pin::pin;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use pumphouse_config::{Config, HandlerConfig, Subscription};
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::Handler;
+use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
+use pumphouse_sandbox::HandlerSpec;
+use tempfile::TempDir;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use super::deliveries::Deliveries;
+use super::{Reply, screen};
+use crate::args::Dev;
+use crate::commands::invoke::{self, HANDLER};
+use crate::host;
+
+pub(super) const QUEUE: &str = "dev";
+
+/// If loading takes longer, the user learns why.
+const SLOW_LOAD: Duration = Duration::from_secs(3);
+
+/// One version of the handler, with its queue. Dropping it discards the messages.
+pub(super) struct LocalHost {
+    host: Host,
+    deliveries: Deliveries,
+    /// Has the component and the state. A `pumphouse run` may use those in the project's folder.
+    _folder: TempDir,
+}
+
+impl LocalHost {
+    pub(super) async fn build(arguments: &Dev) -> Result<Self> {
+        let folder = tempfile::tempdir().context("can't create a temporary folder")?;
+        let component = folder.path().join("handler.wasm");
+
+        let project = read_project_config(&arguments.folder)?;
+        let handler = project.as_ref().map(|config| find_handler(config, arguments)).transpose()?;
+        let spec = match handler {
+            Some(handler) => host::to_spec(handler)?,
+            None => HandlerSpec::new(HANDLER, &component),
+        };
+        let subscription = project.as_ref().and_then(|config| {
+            config.subscriptions.iter().find(|subscription| subscription.handler == spec.name)
+        });
+        let config = local_config(folder.path(), &spec, subscription)?;
+
+        build_component(arguments, &component).await?;
+        let settings = project.as_ref().map(|config| &config.host);
+        let loading = invoke::load_component(&component, spec, settings);
+        let (sandbox, loaded) = explain_if_slow(loading).await?;
+
+        let deliveries = Deliveries::new(loaded.version());
+        let shown = Arc::new(deliveries.clone());
+        let source: Arc<str> = subscription.map_or(QUEUE, |it| &it.source.endpoint.name).into();
+        let builder = Host::builder(config).sandbox(sandbox).handler(loaded);
+        let builder = builder.customize(move |subscription| {
+            subscription.source_name = source.clone();
+            subscription.handler = shown.clone();
+            subscription.observer = shown.clone();
+        });
+        Ok(Self { host: builder.start().await?, deliveries, _folder: folder })
+    }
+
+    pub(super) async fn publish(
+        &self,
+        number: u64,
+        message: Outgoing,
+        reply: Option<Reply>,
+    ) -> Result<()> {
+        self.deliveries.publish(self.host.queues(), number, message, reply).await
+    }
+}
+
+impl Drop for LocalHost {
+    /// A call that hangs must not go on next to the new version.
+    fn drop(&mut self) {
+        self.host.abort();
+    }
+}
+
+/// A project for Lambda has no configuration. Its handler gets no grants.
+fn read_project_config(folder: &Path) -> Result<Option<Config>> {
+    let path = folder.join("pumphouse.toml");
+    if !path.exists() {
+        return Ok(None);
+    }
+    Ok(Some(host::load(&path)?.config))
+}
+
+fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerConfig> {
+    let found = match &arguments.handler {
+        Some(name) => config.handlers.get(name),
+        None => invoke::only(config.handlers.values()),
+    };
+    found.with_context(|| {
+        let names: Vec<_> = config.handlers.keys().map(String::as_str).collect();
+        format!("choose a handler of pumphouse.toml with --handler; it has: {}", names.join(", "))
+    })
+}
+
+/// Takes only the limits and the retry policy from the project.
+fn local_config(
+    folder: &Path,
+    spec: &HandlerSpec,
+    subscription: Option<&Subscription>,
+) -> Result<Config> {
+    let text = format!(
+        r#"
+        host.admin.listen = "off"
+        embedded.store = "memory"
+        tenants.{tables} = {{}}
+
+        [subscriptions.{QUEUE}]
+        source.embedded.queue = "{QUEUE}"
+        handler = "{HANDLER}"
+        concurrency = 1
+        "#,
+        tables = HANDLER.replace('/', ".handlers."),
+    );
+    let transports = Transports::new().with(EmbeddedTransport::default());
+    let path = folder.join("pumphouse.toml");
+    let mut config = pumphouse_config::parse(&text, &path, &transports)?.config;
+
+    config.handlers.values_mut().for_each(|handler| handler.limits = spec.limits);
+    for (local, configured) in config.subscriptions.iter_mut().zip(subscription) {
+        local.policy = configured.policy.clone();
+    }
+    Ok(config)
+}
+
+/// Runs `pumphouse build`, which prints its own errors. Unlike a thread, a process can be stopped.
+async fn build_component(arguments: &Dev, output: &Path) -> Result<()> {
+    let mut build = Command::new(host::compile_worker().program);
+    build.arg("build").arg("--output").arg(output);
+    build.args(arguments.entry.iter().flat_map(|entry| ["--entry", entry]));
+    build.arg("--").arg(&arguments.folder);
+
+    let status = build.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).status();
+    ensure!(status.await.context("can't start the build")?.success(), "the build failed");
+    Ok(())
+}
+
+async fn explain_if_slow<T>(loading: impl Future<Output = T>) -> T {
+    let mut loading = pin!(loading);
+    if let Ok(result) = timeout(SLOW_LOAD, &mut loading).await {
+        return result;
+    }
+    screen::status("still loading; new runtimes and libraries are compiled once");
+    loading.await
+}
