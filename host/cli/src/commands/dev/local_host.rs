@@ -108,7 +108,7 @@ fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerCo
     })
 }
 
-/// Takes only the limits and the retry policy from the project.
+/// The grants are in the loaded handler. This takes only the limits and the retry policy from the project.
 fn local_config(
     folder: &Path,
     spec: &HandlerSpec,
@@ -146,7 +146,7 @@ async fn build_component(arguments: &Dev, output: &Path) -> Result<()> {
     build.arg("--").arg(&arguments.folder);
 
     let status = build.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).status();
-    ensure!(status.await.context("can't start the build")?.success(), "the build failed");
+    ensure!(status.await.context("can't start the build")?.success(), "not built");
     Ok(())
 }
 
@@ -155,6 +155,6 @@ async fn explain_if_slow<T>(loading: impl Future<Output = T>) -> T {
     if let Ok(result) = timeout(SLOW_LOAD, &mut loading).await {
         return result;
     }
-    screen::status("still loading; new runtimes and libraries are compiled once");
+    screen::status("still loading; new code is compiled to machine code, which may take a minute");
     loading.await
 }
