@@ -49,6 +49,7 @@ fn main() -> ExitCode {
         Command::Secrets(secrets) => commands::secrets(&secrets),
         Command::Logs(logs) => commands::logs(&logs),
         Command::New(new) => commands::new(&new),
+        Command::Dev(dev) => commands::dev(&dev),
         Command::Build(build) => commands::build(&build),
         Command::Deploy(deploy) => commands::deploy(&deploy),
         Command::History(history) => commands::history(&history),

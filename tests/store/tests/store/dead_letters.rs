@@ -3,8 +3,8 @@
 use futures_util::future::{join, join_all};
 use pumphouse_contract::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
 use pumphouse_contract::dead_letters::{
-    DeadLetter, Entry, EntryState, Filter, Index, LEASE_LOST, MAX_RECORDED_BYTES, Owner, Query, Stored,
-    StoredLetter,
+    DeadLetter, Entry, EntryState, Filter, Index, LEASE_LOST, MAX_RECORDED_BYTES, Owner, Query,
+    Stored, StoredLetter,
 };
 use pumphouse_contract::store::{KeyLease, Store};
 use pumphouse_contract::{HeaderValue, Message, Timestamp};
