@@ -35,6 +35,7 @@
 //! ```
 
 pub mod activity;
+pub mod canary;
 pub mod causes;
 pub mod copy;
 pub mod count;

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Action, SettleFailure, Version};
 use pumphouse_contract::trace::TraceContext;
-use pumphouse_contract::{Count, Fault, Message};
+use pumphouse_contract::{Count, Fault, FaultKind, Message};
 use tracing::Span;
 
 // Container runtimes split lines at 16 KB. These limits keep a line shorter, even if escaping
@@ -71,6 +72,29 @@ pub(crate) fn fault(fault: &Fault, times: u64, version: &dyn Version, span: impl
             handler,
             version = digest,
             "handler keeps failing with the same error; fix the cause, or reject such messages"
+        );
+    }
+}
+
+/// Logs why a canary's answer doesn't count, if the tenant's log rate allows it.
+pub(crate) fn canary_failed(
+    failure: &CanaryFailure,
+    fault: Option<FaultKind>,
+    version: &dyn Version,
+    span: impl Fn() -> Span,
+) {
+    let backtrace = failure.backtrace.join(" < ");
+    let text_bytes = failure.error.len() + backtrace.len();
+
+    if version.may_log_fault(fault.unwrap_or(FaultKind::Error), text_bytes) {
+        let _span = span().entered();
+        tracing::warn!(
+            error = failure.error,
+            fault = fault.map(FaultKind::label),
+            handler = version.name(),
+            version = version.digest().get(..12).unwrap_or_default(),
+            backtrace = (!backtrace.is_empty()).then_some(backtrace),
+            "canary failed; calling the current version"
         );
     }
 }

@@ -51,6 +51,10 @@ impl Input for Received<'_> {
         self.count
     }
 
+    fn is_first_delivery(&self) -> bool {
+        self.delivery.broker_count.count().0 == 0
+    }
+
     fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>> {
         self.receipt_handle.clone()
     }

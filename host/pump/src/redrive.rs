@@ -149,6 +149,10 @@ impl Input for Redriven<'_> {
         Count(0)
     }
 
+    fn is_first_delivery(&self) -> bool {
+        false
+    }
+
     fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>> {
         self.context.subscription.source.receipt_handle(None).map(Arc::new)
     }

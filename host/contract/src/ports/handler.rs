@@ -3,6 +3,7 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use crate::canary::Canary;
 use crate::future::BoxFuture;
 use crate::{CallReport, Count, Fault, FaultKind, Message, ReceiptHandle};
 
@@ -27,6 +28,12 @@ pub trait Handler: Send + Sync {
     /// that a message that has waited gets neither an old handler nor an old secret. Keep it until
     /// the message is settled, so that logs and dead letters name the version that ran.
     fn version(&self) -> Arc<dyn Version>;
+
+    /// The new version that gets a share of the messages, if there is one. Ask for it at the same
+    /// time as for the [current version](Self::version).
+    fn canary(&self) -> Option<Arc<Canary>> {
+        None
+    }
 
     /// The handler's own limit on concurrent calls, if it has one.
     fn max_calls(&self) -> Option<usize>;

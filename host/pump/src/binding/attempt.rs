@@ -6,6 +6,7 @@ use pumphouse_contract::activity::CallRecord;
 use pumphouse_contract::ports::Version;
 use pumphouse_contract::store::KeyLease;
 
+use super::canary::Trial;
 use super::limits::Slot;
 
 /// A binding's attempt to handle one message.
@@ -13,15 +14,24 @@ pub(crate) struct Attempt {
     /// Makes duplicates wait.
     pub(super) key_lease: Option<KeyLease>,
     pub(crate) slot: Slot,
-    /// The handler's version, from when the limits allow a call.
+    /// The version whose answer counts, from when the limits allow a call.
     pub(super) version: Option<Arc<dyn Version>>,
+    /// Set until the call starts, if the handler has a canary.
+    pub(super) trial: Option<Trial>,
     pub(super) call: Option<CallRecord>,
     pub(super) retries_after_hold: bool,
 }
 
 impl Attempt {
     pub(crate) fn new(slot: Slot) -> Self {
-        Self { key_lease: None, slot, version: None, call: None, retries_after_hold: false }
+        Self {
+            key_lease: None,
+            slot,
+            version: None,
+            trial: None,
+            call: None,
+            retries_after_hold: false,
+        }
     }
 
     /// The handler's call, if it has ended.

@@ -23,6 +23,9 @@ pub(crate) trait Input {
     /// The delivery count that the handler sees.
     fn count(&self) -> Count;
 
+    /// Whether the source delivers the message for the first time, as far as it counts.
+    fn is_first_delivery(&self) -> bool;
+
     /// The receipt handle and queue ARN, on SQS.
     fn receipt_handle(&self) -> Option<Arc<ReceiptHandle>>;
 

@@ -6,6 +6,7 @@
 
 mod attempt;
 mod breaker;
+mod canary;
 mod deduplicate;
 mod hold;
 mod input;
@@ -43,6 +44,9 @@ use crate::shared_limit::SharedLimit;
 
 /// A call that can start, or why the handler can't be called.
 type Instance = Result<Box<dyn Call>, Fault>;
+
+/// The report of a call, and its duration.
+type TimedReport = (CallReport, Duration);
 
 /// `None` if the handler wasn't called, because the store failed or a key's lease was lost. The
 /// message then starts again.
@@ -219,12 +223,15 @@ impl Binding {
         input: &mut I,
         attempt: &mut Attempt,
     ) -> Result<Instance, MustRelease> {
+        // A canary gets one try. Later ones would only repeat its failure and its effects.
+        let is_first_try = attempt.version.is_none() && input.is_first_delivery();
+        let candidate = is_first_try.then(|| input.message().clone());
+
         let ready = pin!(async {
             let permits = self.wait_for_limits::<I>(&mut attempt.slot).await;
 
             // Not earlier: the handler or its secrets may be replaced during the wait.
-            let version = attempt.version.insert(self.subscription.handler.version());
-            let instance = version.ready().await;
+            let instance = self.choose_version(candidate.as_deref(), attempt).ready().await;
             permits.into_iter().for_each(CallPermit::start_call);
             instance
         });
@@ -257,23 +264,33 @@ impl Binding {
         input: &mut impl Input,
         attempt: &mut Attempt,
     ) -> Decision {
-        let Subscription { observer, clock, .. } = &*self.subscription;
-        let invocation = self.invocation(input);
-
-        observer.record(Event::CallStarted);
-        let started = clock.mono();
-        let report = match instance {
-            Ok(call) => match input.wait_during_call(call.run(invocation)).await {
-                Ok(report) => report,
-                Err(MustRelease) => return input.call_aborted(),
-            },
-            Err(fault) => CallReport::fault(fault),
+        self.subscription.observer.record(Event::CallStarted);
+        let ended = match attempt.trial.take() {
+            None => self.run(instance, input).await,
+            Some(trial) => Box::pin(self.run_in_trial(trial, instance, input, attempt)).await,
         };
-        let took = clock.mono().since(started);
+        let Ok((report, took)) = ended else { return input.call_aborted() };
 
         let decision = self.decide(&report, input, attempt);
         self.record_call(report, took, &decision, input, attempt);
         decision
+    }
+
+    /// Runs one call.
+    async fn run(
+        &self,
+        instance: Instance,
+        input: &mut impl Input,
+    ) -> Result<TimedReport, MustRelease> {
+        let clock = &self.subscription.clock;
+        let invocation = self.invocation(input);
+
+        let started = clock.mono();
+        let report = match instance {
+            Ok(call) => input.wait_during_call(call.run(invocation)).await?,
+            Err(fault) => CallReport::fault(fault),
+        };
+        Ok((report, clock.mono().since(started)))
     }
 
     fn invocation(&self, input: &impl Input) -> Invocation {

@@ -1,0 +1,170 @@
+//! A canary: a new version that gets a share of a handler's messages before it replaces the current
+//! one.
+//!
+//! Only its acknowledgements count. After any other result, the current version gets the message in
+//! the same delivery. [`is_chosen`] selects the messages, and [`verdict`] ends the trial.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use utoipa::ToSchema;
+
+use crate::Message;
+use crate::ports::Version;
+
+/// A canary is rolled back when it has failed this many messages that the current version handled.
+pub const MAX_FAILURES: u64 = 3;
+
+/// Whether a canary with this share gets a message. The answer is the same on all hosts and in all
+/// releases, and for all messages with the same ordering key.
+#[must_use]
+pub fn is_chosen(message: &Message, percent: u8) -> bool {
+    let key = message.ordering_key.as_ref().unwrap_or(&message.id);
+    let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(key.as_bytes()).into();
+
+    u32::from_be_bytes([a, b, c, d]) % 100 < u32::from(percent)
+}
+
+/// What a canary must reach to be promoted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Criteria {
+    /// The time since its start.
+    pub min_time: Duration,
+    /// The number of messages that it has acknowledged, on all hosts together.
+    pub min_messages: u64,
+}
+
+/// What happens to a canary.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// It's too early to say.
+    Continue,
+    /// It replaces the current version.
+    Promote,
+    /// It is removed.
+    RollBack,
+}
+
+/// Judges a canary of this age.
+#[must_use]
+pub fn verdict(counts: &CanaryCounts, age: Duration, criteria: Criteria) -> Verdict {
+    if counts.failed >= MAX_FAILURES {
+        Verdict::RollBack
+    } else if age >= criteria.min_time && counts.succeeded >= criteria.min_messages {
+        Verdict::Promote
+    } else {
+        Verdict::Continue
+    }
+}
+
+/// What happened to the messages that a canary got.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct CanaryCounts {
+    /// The canary acknowledged them.
+    pub succeeded: u64,
+    /// The canary didn't acknowledge them, and the current version did.
+    pub failed: u64,
+    /// The canary didn't acknowledge them, but may not be the cause, as in an outage.
+    pub inconclusive: u64,
+    /// The first of the failed messages on one of the hosts.
+    pub first_failure: Option<CanaryFailure>,
+}
+
+impl CanaryCounts {
+    /// Adds the counts of another host.
+    pub fn add(&mut self, other: &Self) {
+        self.succeeded = self.succeeded.saturating_add(other.succeeded);
+        self.failed = self.failed.saturating_add(other.failed);
+        self.inconclusive = self.inconclusive.saturating_add(other.inconclusive);
+
+        if self.first_failure.is_none() {
+            self.first_failure.clone_from(&other.first_failure);
+        }
+    }
+}
+
+/// How a canary failed a message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct CanaryFailure {
+    /// The message's id.
+    pub message_id: String,
+    /// The fault, rejection or deferral.
+    pub error: String,
+    /// The first lines of the fault's backtrace.
+    pub backtrace: Vec<String>,
+}
+
+/// A canary on one host.
+pub struct Canary {
+    /// The new version, with the current secrets.
+    pub version: Arc<dyn Version>,
+    /// Its share of the messages.
+    pub percent: u8,
+    /// Its results. They outlast new secrets and reloads.
+    pub recorder: Arc<CanaryRecorder>,
+}
+
+impl Canary {
+    /// Whether the canary gets this message. One that has failed too often gets no more, even if
+    /// the store is away and its rollback has to wait.
+    #[must_use]
+    pub fn accepts(&self, message: &Message) -> bool {
+        self.recorder.failed.load(Ordering::Relaxed) < MAX_FAILURES
+            && is_chosen(message, self.percent)
+    }
+}
+
+/// Counts the results of a canary on one host.
+#[derive(Debug, Default)]
+pub struct CanaryRecorder {
+    succeeded: AtomicU64,
+    failed: AtomicU64,
+    inconclusive: AtomicU64,
+    first_failure: OnceLock<CanaryFailure>,
+    is_current_failing: AtomicBool,
+}
+
+impl CanaryRecorder {
+    /// Counts a message that the canary acknowledged.
+    pub fn record_success(&self) {
+        self.succeeded.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a message that only the current version acknowledged.
+    pub fn record_failure(&self, failure: CanaryFailure) {
+        self.first_failure.get_or_init(|| failure);
+        self.failed.fetch_add(1, Ordering::Release);
+    }
+
+    /// Counts a message that says nothing about the canary.
+    pub fn record_inconclusive(&self) {
+        self.inconclusive.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Records whether the current version has acknowledged its latest message.
+    pub fn record_current(&self, is_ack: bool) {
+        self.is_current_failing.store(!is_ack, Ordering::Relaxed);
+    }
+
+    /// Whether the current version didn't acknowledge its latest message.
+    #[must_use]
+    pub fn is_current_failing(&self) -> bool {
+        self.is_current_failing.load(Ordering::Relaxed)
+    }
+
+    /// The counts so far.
+    #[must_use]
+    pub fn counts(&self) -> CanaryCounts {
+        CanaryCounts {
+            succeeded: self.succeeded.load(Ordering::Relaxed),
+            failed: self.failed.load(Ordering::Acquire),
+            inconclusive: self.inconclusive.load(Ordering::Relaxed),
+            first_failure: self.first_failure.get().cloned(),
+        }
+    }
+}
