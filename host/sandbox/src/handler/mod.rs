@@ -2,6 +2,7 @@
 
 mod advice;
 mod call;
+mod canary;
 mod component;
 mod deploy;
 mod faults;
@@ -16,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
+use pumphouse_contract::canary::Canary;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -25,7 +27,8 @@ use crate::file::{Fingerprint, RepeatCounter};
 use crate::resources::Resources;
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
-use component::HandlerContext;
+use canary::CanarySlot;
+use component::{HandlerContext, LazyComponent};
 use version::NoVersion;
 
 pub use version::{LoadedVersion, PreparedVersion};
@@ -39,6 +42,7 @@ pub struct LoadedHandler {
     context: Arc<HandlerContext>,
     /// `None` until there is a usable component.
     current: ArcSwapOption<LoadedVersion>,
+    canary: CanarySlot,
     /// Whether the file is being loaded.
     is_loading: AtomicBool,
     is_unloaded: AtomicBool,
@@ -116,6 +120,7 @@ impl LoadedHandler {
                 compiling: Mutex::default(),
             }),
             current: ArcSwapOption::empty(),
+            canary: CanarySlot::default(),
             is_loading: AtomicBool::new(true),
             is_unloaded: AtomicBool::new(false),
             file: Mutex::new(FileState { last_seen: fingerprint, ..FileState::default() }),
@@ -213,12 +218,7 @@ impl LoadedHandler {
     /// # Errors
     /// Another handler prepared the version, or the host can't provide the grants.
     pub fn activate(&self, version: PreparedVersion) -> Result<(), ComponentError> {
-        let PreparedVersion(component) = version;
-        if !Arc::ptr_eq(&component.handler, &self.context) {
-            let reason = "the handler's settings changed while the version was prepared";
-            return Err(ComponentError::Host(reason.to_owned()));
-        }
-
+        let component = self.own_component(version)?;
         let grants = self.grants.lock();
         let new = LoadedVersion::new(component, &grants.spec)?;
         let old = self.current.swap(Some(new.clone()));
@@ -232,6 +232,19 @@ impl LoadedHandler {
             None => tracing::info!(handler, version = to, "handler loaded"),
         }
         Ok(())
+    }
+
+    /// The component of a version, if this handler has prepared it.
+    fn own_component(
+        &self,
+        version: PreparedVersion,
+    ) -> Result<Arc<LazyComponent>, ComponentError> {
+        let PreparedVersion(component) = version;
+        if !Arc::ptr_eq(&component.handler, &self.context) {
+            let reason = "the handler's settings changed while the version was prepared";
+            return Err(ComponentError::Host(reason.to_owned()));
+        }
+        Ok(component)
     }
 
     /// Records why the wanted version isn't in use, for the status. Logs each new problem once.
@@ -309,6 +322,9 @@ impl LoadedHandler {
                 .map_err(|error| format!("with its new secrets, the component {error}"))?;
             self.current.store(Some(version));
         }
+        self.canary
+            .set_spec(&spec)
+            .map_err(|error| format!("with its new secrets, the canary {error}"))?;
 
         state.spec = spec;
         tracing::info!(handler = self.name(), "secrets and settings updated");
@@ -487,6 +503,10 @@ impl Handler for LoadedHandler {
             Some(version) => version,
             None => Arc::new(NoVersion(self.context.spec.name.clone())),
         }
+    }
+
+    fn canary(&self) -> Option<Arc<Canary>> {
+        self.canary.get()
     }
 
     fn max_calls(&self) -> Option<usize> {

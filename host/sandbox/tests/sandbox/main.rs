@@ -9,6 +9,7 @@
 )]
 
 mod calls;
+mod canary;
 mod common;
 mod compile;
 mod deploy;

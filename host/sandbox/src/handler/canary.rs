@@ -1,0 +1,82 @@
+//! A handler's second version, which gets a share of the messages.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
+use pumphouse_contract::canary::{Canary, CanaryRecorder};
+
+use super::LoadedHandler;
+use super::component::LazyComponent;
+use super::version::{LoadedVersion, PreparedVersion};
+use crate::errors::ComponentError;
+use crate::settings::HandlerSpec;
+
+/// A handler's canary, if it has one. Change it only with the handler's grants locked, so that it
+/// misses no new ones.
+#[derive(Default)]
+pub(super) struct CanarySlot {
+    active: ArcSwapOption<Canary>,
+    component: Mutex<Option<Arc<LazyComponent>>>,
+}
+
+impl CanarySlot {
+    pub(super) fn get(&self) -> Option<Arc<Canary>> {
+        self.active.load_full()
+    }
+
+    /// Gives the canary new secrets and settings.
+    pub(super) fn set_spec(&self, spec: &Arc<HandlerSpec>) -> Result<(), ComponentError> {
+        let component = self.component.lock().clone();
+        match component.zip(self.get()) {
+            Some((component, old)) => self.set(component, spec, old.percent, old.recorder.clone()),
+            None => Ok(()),
+        }
+    }
+
+    fn set(
+        &self,
+        component: Arc<LazyComponent>,
+        spec: &Arc<HandlerSpec>,
+        percent: u8,
+        recorder: Arc<CanaryRecorder>,
+    ) -> Result<(), ComponentError> {
+        let version = LoadedVersion::new(component.clone(), spec)?;
+        self.active.store(Some(Arc::new(Canary { version, percent, recorder })));
+        *self.component.lock() = Some(component);
+        Ok(())
+    }
+}
+
+impl fmt::Debug for CanarySlot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let canary = self.get();
+        f.debug_tuple("CanarySlot").field(&canary.as_ref().map(|it| it.version.digest())).finish()
+    }
+}
+
+impl LoadedHandler {
+    /// Gives a share of the later messages to this version, instead of any earlier canary. It has
+    /// the limits and grants of the current version.
+    ///
+    /// # Errors
+    /// Another handler prepared the version, or the host can't provide the grants.
+    pub fn start_canary(
+        &self,
+        version: PreparedVersion,
+        percent: u8,
+        recorder: Arc<CanaryRecorder>,
+    ) -> Result<(), ComponentError> {
+        let component = self.own_component(version)?;
+        let grants = self.grants.lock();
+        self.canary.set(component, &grants.spec, percent, recorder)
+    }
+
+    /// Gives all later messages to the current version. Running calls finish.
+    pub fn stop_canary(&self) {
+        let _grants = self.grants.lock();
+        self.canary.active.store(None);
+        *self.canary.component.lock() = None;
+    }
+}
