@@ -56,8 +56,10 @@ pub mod ports;
 pub mod settings;
 pub mod store;
 pub mod time;
+pub mod tokens;
 pub mod trace;
 pub mod usage;
+pub mod versions;
 
 pub use causes::with_causes;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};

@@ -26,7 +26,9 @@ mod prepared;
 mod purge;
 mod schema;
 mod state;
+mod tokens;
 mod url;
+mod versions;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +41,9 @@ use crate::database::Database;
 use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
 use crate::state::PostgresState;
+use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
+use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
 /// For the purge. Leases and marks have two more, with prepared statements.
@@ -48,6 +52,7 @@ const SUSPECT_CONNECTIONS: usize = 1;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
+const TOKEN_CONNECTIONS: usize = 1;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a store can't be opened. Waiting doesn't help.
@@ -94,6 +99,8 @@ pub async fn open(
     let cluster = Arc::new(PostgresCluster::new(Arc::new(for_cluster), jobs));
     Ok(Store {
         state: Arc::new(PostgresState::new(database, pool(SUSPECT_CONNECTIONS))),
+        tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
+        versions: Arc::new(PostgresVersions::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),

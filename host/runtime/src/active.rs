@@ -14,8 +14,10 @@ use pumphouse_sandbox::Sandbox;
 use pumphouse_telemetry::Metrics;
 
 use crate::cluster::Membership;
+use crate::components::ComponentWatcher;
 use crate::connections::Connections;
 use crate::handlers::LoadedHandlers;
+use crate::versions::Followers;
 
 /// Changes a subscription before its pump starts.
 pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send + Sync>;
@@ -25,8 +27,10 @@ pub(crate) type Customize = Arc<dyn Fn(&mut pumphouse_pump::Subscription) + Send
 pub(crate) struct Services {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) sandbox: Sandbox,
+    pub(crate) watcher: ComponentWatcher,
     pub(crate) store: Store,
     pub(crate) membership: Arc<Membership>,
+    pub(crate) followers: Arc<Followers>,
     /// The name under which the status lists this host.
     pub(crate) host_name: Arc<str>,
     pub(crate) metrics: Metrics,

@@ -133,7 +133,7 @@ impl TestEnv {
     fn set_environment(&self, command: &mut Command) {
         command.env("XDG_CACHE_HOME", self.path("user-cache"));
         command.env("XDG_STATE_HOME", self.path("user-state"));
-        command.env_remove("PUMPHOUSE_ADMIN_TOKEN");
+        command.env_remove("PUMPHOUSE_TOKEN");
         let prefixes = ["AWS_", "PUBSUB_", "GOOGLE_", "CLOUDSDK_", "ROCKETMQ_"];
         let is_hidden = |name: &str| {
             name == "RUST_LOG" || prefixes.iter().any(|prefix| name.starts_with(prefix))
@@ -153,6 +153,13 @@ impl TestEnv {
         let config = config.to_str().expect("a UTF-8 path");
         let mut command = self.pumphouse(&[&[name, config], extra].concat());
         run(&mut command, "")
+    }
+
+    /// Runs a command about one handler, such as `deploy`, to its end.
+    #[must_use]
+    pub fn for_handler(&self, handler: &str, arguments: &[&str]) -> Output {
+        // A host compiles at low priority, which is slow on a busy machine.
+        run_within(3 * TIMEOUT, self.pumphouse(arguments).args(["--handler", handler]), "")
     }
 
     /// Runs `pumphouse dead-letters …` to its end.

@@ -1,13 +1,16 @@
 //! Calls the admin interface of a running host.
 
+use std::io::Read;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use pumphouse_admin::DEPLOYMENT_TIMEOUT;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use ureq::http::request::Builder;
 use ureq::http::{Method, Request, Response, StatusCode};
-use ureq::{Agent, AsSendBody, Body};
+use ureq::{Agent, AsSendBody, Body, SendBody};
 
 use crate::args::HostOptions;
 use crate::commands::target::{TOKEN_VARIABLE, Target};
@@ -17,17 +20,20 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
 const UNREADABLE: &str = "can't read the host's response";
+const NO_RESULT: &str =
+    "the host didn't answer; `pumphouse history` shows whether the version became active";
 
 pub(crate) struct Client {
     agent: Agent,
     base: String,
     token: Option<String>,
+    is_configured: bool,
 }
 
 impl Client {
     /// A client for the host that the command line names.
     pub(crate) fn find(options: &HostOptions) -> Result<Self> {
-        let Target { address, token } = Target::find(options)?;
+        let Target { url, token, is_configured } = Target::find(options)?;
         let agent = Agent::config_builder()
             .timeout_global(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
@@ -37,7 +43,7 @@ impl Client {
             .max_redirects(0)
             .build()
             .into();
-        Ok(Self { agent, base: format!("http://{address}"), token })
+        Ok(Self { agent, base: url, token, is_configured })
     }
 
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -53,16 +59,43 @@ impl Client {
         parse(&read(self.request(Method::POST, path, serde_json::to_vec(body)?)?)?)
     }
 
+    /// Sends a deployment or a rollback, which can take minutes.
+    pub(crate) fn post_slowly<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        content_type: &str,
+        size: usize,
+        body: &mut dyn Read,
+    ) -> Result<T> {
+        let request = self
+            .begin(Method::POST, path, content_type)
+            .header("content-length", size)
+            // If the host refuses the request, its answer arrives before the body is sent.
+            .header("expect", "100-continue")
+            .body(SendBody::from_reader(body))?;
+        let request = self.agent.configure_request(request);
+        let request =
+            request.timeout_global(Some(DEPLOYMENT_TIMEOUT)).timeout_await_100(Some(TIMEOUT));
+
+        let response = self.agent.run(request.build());
+        parse(&read(response.context(NO_RESULT)?)?)
+    }
+
     /// Sends a request that has no body and gets none.
     pub(crate) fn send(&self, method: Method, path: &str) -> Result<()> {
         read(self.request(method, path, "")?).map(drop)
     }
 
     fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {
+        let request = self.begin(method, path, "application/json").body(body)?;
+        self.agent.run(request).with_context(|| self.unreachable())
+    }
+
+    fn begin(&self, method: Method, path: &str, content_type: &str) -> Builder {
         let mut request = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.base))
-            .header("content-type", "application/json");
+            .header("content-type", content_type);
         if let Some(token) = &self.token {
             request = request.header("authorization", format!("Bearer {token}"));
         }
@@ -71,14 +104,12 @@ impl Client {
         if let Ok(user) = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")) {
             request = request.header("from", encode(&user));
         }
-        self.agent.run(request.body(body)?).with_context(|| self.unreachable())
+        request
     }
 
     fn unreachable(&self) -> String {
-        format!(
-            "no host answers at {} (is `pumphouse run` running with this configuration?)",
-            self.base
-        )
+        let hint = " (is `pumphouse run` running with this configuration?)";
+        format!("no host answers at {}{}", self.base, if self.is_configured { hint } else { "" })
     }
 }
 
@@ -89,8 +120,8 @@ fn read(mut response: Response<Body>) -> Result<String> {
     let text = body.read_to_string().context(UNREADABLE)?;
     if status == StatusCode::UNAUTHORIZED {
         bail!(
-            "the host answers {status}: the token is missing or wrong; run the command as the \
-             host's user and with its configuration, or put its token in {TOKEN_VARIABLE}"
+            "the host answers {status}: the token is missing, wrong or revoked; put a valid one in \
+             {TOKEN_VARIABLE}, or run the command as the host's user and with its configuration"
         );
     }
 

@@ -4,6 +4,7 @@ mod build;
 mod check;
 mod client;
 mod dead_letters;
+mod handler_name;
 mod hosts;
 mod invoke;
 mod messages;
@@ -18,6 +19,8 @@ mod table;
 mod tail;
 mod target;
 mod tenants;
+mod tokens;
+mod versions;
 mod wrap;
 
 pub(crate) use build::build;
@@ -32,6 +35,8 @@ pub(crate) use run::run;
 pub(crate) use status::status;
 pub(crate) use tail::tail;
 pub(crate) use tenants::tenants;
+pub(crate) use tokens::tokens;
+pub(crate) use versions::{deploy, history, rollback};
 pub(crate) use wrap::wrap;
 
 use anyhow::{Context, Result};

@@ -19,4 +19,4 @@ mod faults;
 mod logs;
 mod tenancy;
 mod tenants;
-mod watch;
+mod versions;
