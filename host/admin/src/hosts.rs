@@ -52,17 +52,23 @@ struct HostProblem {
 }
 
 /// The reports of this host and the others.
-pub(crate) struct Reports {
+pub struct Reports {
     own: HostReport,
     /// With the age of each. `None` if it can't be read.
     others: Vec<(Option<HostReport>, Duration)>,
     /// Why the store can't be used. There are no other reports then.
-    pub(crate) store_problem: Option<String>,
+    pub store_problem: Option<String>,
 }
 
 impl Reports {
+    /// For a host that shares no store.
+    #[must_use]
+    pub fn of_single_host(own: HostReport) -> Self {
+        Self { own, others: Vec::new(), store_problem: None }
+    }
+
     /// With `is_local`, doesn't ask the store.
-    pub(crate) async fn collect(hosts: &dyn Hosts, is_local: bool) -> Self {
+    pub async fn collect(hosts: &dyn Hosts, is_local: bool) -> Self {
         let heartbeats = match hosts.store_error() {
             Some(error) => Err(error.to_string()),
             None if is_local => Ok(Vec::new()),
@@ -77,7 +83,8 @@ impl Reports {
     }
 
     /// The readable reports of the living hosts. This host's comes first.
-    pub(crate) fn living(&self) -> Vec<&HostReport> {
+    #[must_use]
+    pub fn living(&self) -> Vec<&HostReport> {
         let others = self.others.iter().filter(|(_, age)| *age <= HOST_TIMEOUT);
         [&self.own].into_iter().chain(others.flat_map(|(report, _)| report)).collect()
     }

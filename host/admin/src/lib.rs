@@ -46,12 +46,12 @@ mod versions;
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
-pub use hosts::Hosts;
+pub use hosts::{Hosts, Reports};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
 pub use server::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT, serve};
 pub use tokens::{JsonToken, TokenList, TokenRequest};
 pub use versions::{
-    Author, DeploymentError, DeploymentResult, Deployments, HostRollout, RollbackRequest, Rollout,
-    RolloutState, Upload, UploadError,
+    Author, CanaryStatus, DeploymentError, DeploymentResult, Deployments, HostRollout,
+    RollbackRequest, Rollout, RolloutState, Upload, UploadError,
 };

@@ -56,11 +56,13 @@ fn add_path_parameters(path: &str, operation: &mut Value) {
     }
 }
 
-/// All integers in queries are unsigned and have 64 bits.
+/// Integers in queries are unsigned and have 64 bits, unless they name a maximum.
 fn add_integer_limits(operation: &mut Value) {
     let parameters = operation.get_mut("parameters").and_then(Value::as_array_mut);
     for parameter in parameters.into_iter().flatten() {
-        if parameter.pointer("/schema/type").is_some_and(|name| name == "integer") {
+        if parameter.pointer("/schema/type").is_some_and(|name| name == "integer")
+            && parameter.pointer("/schema/maximum").is_none()
+        {
             merge(parameter, json!({ "schema": { "format": "uint64", "maximum": u64::MAX } }));
         }
     }

@@ -11,6 +11,7 @@ use pumphouse_contract::tokens::tenant_of;
 use serde::{Deserialize, Serialize};
 
 use crate::last_error::{self, LastError};
+use crate::versions::CanaryStatus;
 
 /// A handler chooses the text of its errors, so it could make the report very large.
 const MAX_TEXT_BYTES: usize = 500;
@@ -65,6 +66,11 @@ pub(crate) struct HandlerReport {
     /// The number of the last change in the handler's history that the host couldn't follow.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) failed_change: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) canary: Option<CanaryStatus>,
+    /// Why the latest change has rolled a canary back. Every host reads that from the store.
+    #[serde(skip)]
+    pub(crate) canary_error: Option<String>,
 }
 
 impl HostReport {
@@ -84,7 +90,7 @@ impl HostReport {
         let handlers = handlers.list().into_iter().map(|status| {
             let (digest, last_error) = (short(&status.digest), last_errors.remove(&status.name));
             let problem = status.problem;
-            (status.name, HandlerReport { digest, problem, last_error, failed_change: None })
+            (status.name, HandlerReport { digest, problem, last_error, ..HandlerReport::default() })
         });
         let reports = statuses.into_iter().map(|status| {
             let embedded_depth = embedded_depths.get(&status.name).copied();
@@ -106,6 +112,21 @@ impl HostReport {
     pub fn with_failed_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
         for (name, report) in &mut self.handlers {
             report.failed_change = numbers.get(name).copied();
+        }
+        self
+    }
+
+    /// Adds the canaries that this host runs, and the errors of those that were rolled back, by
+    /// handler.
+    #[must_use]
+    pub fn with_canaries(
+        mut self,
+        mut running: BTreeMap<String, CanaryStatus>,
+        mut errors: BTreeMap<String, String>,
+    ) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.canary = running.remove(name);
+            report.canary_error = errors.remove(name);
         }
         self
     }

@@ -16,7 +16,9 @@ use crate::api::{ApiError, ApiResult, Metrics, Problem, Readiness, ReadinessChec
 use crate::caller::Caller;
 use crate::hosts::{Host, Reports};
 use crate::last_error::{self, LastError};
+use crate::report::HostReport;
 use crate::totals;
+use crate::versions::CanaryStatus;
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -127,12 +129,34 @@ pub(crate) struct Handler {
     compiling: Option<String>,
     component: String,
     pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    canary: Option<CanaryStatus>,
+    /// Why the last canary was rolled back, until the next deployment or rollback.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    canary_error: Option<String>,
+}
+
+impl Handler {
+    fn add_canary(&mut self, hosts: &[&HostReport]) {
+        self.canary = CanaryStatus::total(&self.name, hosts);
+        self.canary_error =
+            hosts.iter().find_map(|host| host.handlers.get(&self.name)?.canary_error.clone());
+    }
 }
 
 impl From<HandlerStatus> for Handler {
     fn from(status: HandlerStatus) -> Self {
         let HandlerStatus { name, digest, compiling, component, problem } = status;
-        Self { name, last_error: None, digest, compiling, component, problem }
+        Self {
+            name,
+            last_error: None,
+            digest,
+            compiling,
+            component,
+            problem,
+            canary: None,
+            canary_error: None,
+        }
     }
 }
 
@@ -189,8 +213,12 @@ pub(crate) async fn status(
 
         status.subscriptions = totals::subscriptions(&living, &depths, &concurrency);
         status.handlers.iter_mut().for_each(|handler| totals::complete_handler(handler, &living));
+        status.handlers.iter_mut().for_each(|handler| handler.add_canary(&living));
         status.hosts = Some(reports.hosts());
         status.store_problem = reports.store_problem;
+    } else {
+        let own = ports.deployments.own_report();
+        status.handlers.iter_mut().for_each(|handler| handler.add_canary(&[&own]));
     }
     Ok(json_response(StatusCode::OK, status))
 }

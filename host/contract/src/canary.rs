@@ -14,6 +14,7 @@ use utoipa::ToSchema;
 
 use crate::Message;
 use crate::ports::Version;
+use crate::versions::CanaryPlan;
 
 /// A canary is rolled back when it has failed this many messages that the current version handled.
 pub const MAX_FAILURES: u64 = 3;
@@ -26,15 +27,6 @@ pub fn is_chosen(message: &Message, percent: u8) -> bool {
     let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(key.as_bytes()).into();
 
     u32::from_be_bytes([a, b, c, d]) % 100 < u32::from(percent)
-}
-
-/// What a canary must reach to be promoted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Criteria {
-    /// The time since its start.
-    pub min_time: Duration,
-    /// The number of messages that it has acknowledged, on all hosts together.
-    pub min_messages: u64,
 }
 
 /// What happens to a canary.
@@ -50,10 +42,10 @@ pub enum Verdict {
 
 /// Judges a canary of this age.
 #[must_use]
-pub fn verdict(counts: &CanaryCounts, age: Duration, criteria: Criteria) -> Verdict {
+pub fn verdict(counts: &CanaryCounts, age: Duration, plan: CanaryPlan) -> Verdict {
     if counts.failed >= MAX_FAILURES {
         Verdict::RollBack
-    } else if age >= criteria.min_time && counts.succeeded >= criteria.min_messages {
+    } else if age.as_secs() >= plan.min_seconds && counts.succeeded >= plan.min_messages {
         Verdict::Promote
     } else {
         Verdict::Continue
@@ -100,7 +92,7 @@ pub struct CanaryFailure {
 }
 
 /// A canary on one host.
-pub struct Canary {
+pub struct RunningCanary {
     /// The new version, with the current secrets.
     pub version: Arc<dyn Version>,
     /// Its share of the messages.
@@ -109,7 +101,7 @@ pub struct Canary {
     pub recorder: Arc<CanaryRecorder>,
 }
 
-impl Canary {
+impl RunningCanary {
     /// Whether the canary gets this message. One that has failed too often gets no more, even if
     /// the store is away and its rollback has to wait.
     #[must_use]

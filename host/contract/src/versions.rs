@@ -103,6 +103,9 @@ pub struct DesiredState {
     pub active: Option<Digest>,
     /// A new version that gets a share of the messages.
     pub canary: Option<Canary>,
+    /// The first line of the error, if the latest change has rolled a canary back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary_error: Option<String>,
 }
 
 /// A new version that is on trial.
@@ -267,7 +270,8 @@ impl History {
         let number = self.desired.number + 1;
         let active =
             if kind.activates() { Some(digest.clone()) } else { self.desired.active.take() };
-        self.desired = DesiredState { number, active, canary };
+        let canary_error = error.as_deref().and_then(|it| it.lines().next()).map(str::to_owned);
+        self.desired = DesiredState { number, active, canary, canary_error };
 
         let author = author.to_owned();
         self.entries.push(HistoryEntry { number, kind, digest, at: now, author, error });
@@ -328,7 +332,11 @@ impl History {
         Ok(canary.digest.clone())
     }
 
-    fn check_new_canary(&self, digest: &Digest) -> Result<(), ChangeError> {
+    /// Checks that a version may become the canary.
+    ///
+    /// # Errors
+    /// There is no other version to compare it with, or there already is a canary.
+    pub fn check_new_canary(&self, digest: &Digest) -> Result<(), ChangeError> {
         match &self.desired.active {
             None => Err(ChangeError::NoActiveVersion),
             Some(active) if active == digest => Err(ChangeError::AlreadyActive),

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use pumphouse_contract::Message;
-use pumphouse_contract::canary::{
-    CanaryCounts, CanaryFailure, Criteria, Verdict, is_chosen, verdict,
-};
+use pumphouse_contract::canary::{CanaryCounts, CanaryFailure, Verdict, is_chosen, verdict};
+use pumphouse_contract::versions::CanaryPlan;
 
 fn message(id: &str, key: Option<&str>) -> Message {
     Message { id: id.to_owned(), ordering_key: key.map(str::to_owned), ..Message::default() }
@@ -39,7 +38,7 @@ fn a_canary_gets_about_its_share() {
 
 #[test]
 fn three_failures_roll_back_and_promotion_needs_time_and_successes() {
-    let criteria = Criteria { min_time: Duration::from_mins(1), min_messages: 100 };
+    let plan = CanaryPlan { percent: 10, min_seconds: 60, min_messages: 100 };
 
     for (succeeded, failed, inconclusive, seconds, expected) in [
         (0, 0, 0, 0, Verdict::Continue),
@@ -53,7 +52,7 @@ fn three_failures_roll_back_and_promotion_needs_time_and_successes() {
     ] {
         let counts = CanaryCounts { succeeded, failed, inconclusive, first_failure: None };
         let age = Duration::from_secs(seconds);
-        assert_eq!(verdict(&counts, age, criteria), expected, "{counts:?} after {age:?}");
+        assert_eq!(verdict(&counts, age, plan), expected, "{counts:?} after {age:?}");
     }
 }
 

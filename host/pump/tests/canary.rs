@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use common::{CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop};
 use pumphouse_contract::activity::Deliveries;
-use pumphouse_contract::canary::{Canary, CanaryFailure, is_chosen};
+use pumphouse_contract::canary::{CanaryFailure, RunningCanary, is_chosen};
 use pumphouse_contract::ports::{BoxFuture, Call, Capabilities, Handler, Version};
 use pumphouse_contract::settings::{CircuitBreaker, Rate};
 use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
@@ -37,14 +37,14 @@ impl Version for NewVersion {
     }
 }
 
-struct TwoVersions(FakeHandler, Arc<Canary>);
+struct TwoVersions(FakeHandler, Arc<RunningCanary>);
 
 impl Handler for TwoVersions {
     fn version(&self) -> Arc<dyn Version> {
         self.0.version()
     }
 
-    fn canary(&self) -> Option<Arc<Canary>> {
+    fn canary(&self) -> Option<Arc<RunningCanary>> {
         Some(self.1.clone())
     }
 
@@ -54,15 +54,15 @@ impl Handler for TwoVersions {
 }
 
 /// Adds a canary to the handler of a subscription.
-fn add_canary(setup: &mut Setup, handler: &FakeHandler, percent: u8) -> Arc<Canary> {
+fn add_canary(setup: &mut Setup, handler: &FakeHandler, percent: u8) -> Arc<RunningCanary> {
     let version = Arc::new(NewVersion(handler.clone()));
-    let canary = Arc::new(Canary { version, percent, recorder: Arc::default() });
+    let canary = Arc::new(RunningCanary { version, percent, recorder: Arc::default() });
     setup.subscription.handler = Arc::new(TwoVersions(setup.handler.clone(), canary.clone()));
     canary
 }
 
 /// The succeeded, failed and inconclusive messages.
-fn counts(canary: &Canary) -> (u64, u64, u64) {
+fn counts(canary: &RunningCanary) -> (u64, u64, u64) {
     let counts = canary.recorder.counts();
     (counts.succeeded, counts.failed, counts.inconclusive)
 }

@@ -96,10 +96,14 @@ impl Membership {
         })
     }
 
+    /// Whether the store has failed a moment ago. The other hosts then look dead until their next
+    /// heartbeat.
+    pub(crate) fn had_outage(&self) -> bool {
+        self.contact.lock().last_failure.is_some_and(|failure| failure.elapsed() < HOST_TIMEOUT)
+    }
+
     fn set_living_hosts(&self, hosts: u32) {
-        // After an outage, the other hosts look dead until their next heartbeat.
-        let last_failure = self.contact.lock().last_failure;
-        if last_failure.is_some_and(|failure| failure.elapsed() < HOST_TIMEOUT) {
+        if self.had_outage() {
             self.living_hosts.fetch_max(hosts, Ordering::Relaxed);
         } else if self.living_hosts.swap(hosts, Ordering::Relaxed) != hosts {
             tracing::info!(hosts, "number of hosts changed");

@@ -65,6 +65,7 @@ impl Host {
         tasks.spawn(cluster::run(services.clone(), registry.clone(), stopped.clone()));
         let followers = services.followers.clone();
         tasks.spawn(versions::follow_store(followers, registry.clone(), stopped.clone()));
+        tasks.spawn(versions::judge_canaries(services.clone(), registry.clone(), stopped.clone()));
         tasks.close();
 
         tracing::info!(

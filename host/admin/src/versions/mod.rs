@@ -1,5 +1,6 @@
 //! The endpoints that deploy a handler, roll it back, and show its history.
 
+mod canary;
 mod port;
 mod rollout;
 mod upload;
@@ -12,10 +13,11 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use pumphouse_contract::tokens::Role;
-use pumphouse_contract::versions::{Digest, History, HistoryEntry};
+use pumphouse_contract::versions::{CanaryPlan, Digest, History, HistoryEntry};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+pub use self::canary::CanaryStatus;
 pub use self::port::{Author, DeploymentError, DeploymentResult, Deployments};
 pub use self::rollout::{HostRollout, Rollout, RolloutState};
 pub use self::upload::{Upload, UploadError};
@@ -24,6 +26,9 @@ use crate::caller::Caller;
 use crate::hosts::Reports;
 use crate::stages::StageTracker;
 
+const DEFAULT_MIN_SECONDS: u64 = 300;
+const DEFAULT_MIN_MESSAGES: u64 = 100;
+
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
@@ -31,6 +36,32 @@ pub(crate) struct DeployQuery {
     /// The SHA-256 of the body, in hexadecimal digits.
     #[param(value_type = String, pattern = "^[0-9a-f]{64}$")]
     digest: Digest,
+    /// Makes the version a canary that gets this percentage of the messages.
+    #[param(minimum = 1, maximum = 100)]
+    canary: Option<u8>,
+    /// How long the canary must run to be promoted. The default is 300.
+    min_seconds: Option<u64>,
+    /// How many messages the canary must handle to be promoted. The default is 100.
+    min_messages: Option<u64>,
+}
+
+impl DeployQuery {
+    fn canary_plan(&self) -> ApiResult<Option<CanaryPlan>> {
+        let refuse = |text: &str| Err(ApiError(StatusCode::BAD_REQUEST, text.to_owned()));
+
+        match self.canary {
+            Some(percent @ 1..=100) => Ok(Some(CanaryPlan {
+                percent,
+                min_seconds: self.min_seconds.unwrap_or(DEFAULT_MIN_SECONDS),
+                min_messages: self.min_messages.unwrap_or(DEFAULT_MIN_MESSAGES),
+            })),
+            Some(_) => refuse("`canary` must be a percentage from 1 to 100"),
+            None if self.min_seconds.or(self.min_messages).is_some() => {
+                refuse("`min_seconds` and `min_messages` need `canary`")
+            }
+            None => Ok(None),
+        }
+    }
 }
 
 /// Which version a rollback returns to.
@@ -56,7 +87,7 @@ pub(crate) async fn get_history(caller: Caller, Path(path): Path<(String, String
 /// client disconnects, nothing changes. The rollout shows when all hosts run it.
 #[utoipa::path(post, path = "/v1/handlers/{tenant}/{handler}/versions", params(DeployQuery),
     request_body(description = "The component", content(("application/octet-stream"))),
-    responses((status = OK, description = "The version is active", body = HistoryEntry), Problem))]
+    responses((status = OK, description = "The version is active, or the canary", body = HistoryEntry), Problem))]
 pub(crate) async fn deploy(
     caller: Caller,
     Path(path): Path<(String, String)>,
@@ -65,10 +96,12 @@ pub(crate) async fn deploy(
     body: Body,
 ) -> ApiResult {
     let (ports, handler) = caller.handler(Role::Deploy, &path)?;
-    let upload = Upload::new(query?.0.digest, body);
+    let Query(query) = query?;
+    let canary = query.canary_plan()?;
+    let upload = Upload::new(query.digest, body);
 
     connection.begin_deployment();
-    let entry = ports.deployments.deploy(&handler, upload, Author::of(&caller)).await?;
+    let entry = ports.deployments.deploy(&handler, upload, canary, Author::of(&caller)).await?;
     Ok(json_response(StatusCode::OK, entry))
 }
 

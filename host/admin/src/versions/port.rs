@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use pumphouse_contract::ports::{BoxFuture, StateError};
-use pumphouse_contract::versions::{ChangeError, History, HistoryEntry};
+use pumphouse_contract::versions::{CanaryPlan, ChangeError, History, HistoryEntry};
 
 use super::upload::{Upload, UploadError};
 use crate::api::ApiError;
@@ -19,11 +19,13 @@ pub trait Deployments: Send + Sync {
     /// A handler's recent changes.
     fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History>;
 
-    /// Receives a component and checks it. Then makes it the active version for all hosts.
+    /// Receives a component and checks it. Then makes it the active version for all hosts, or their
+    /// canary.
     fn deploy<'a>(
         &'a self,
         handler: &'a str,
         upload: Upload,
+        canary: Option<CanaryPlan>,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
 

@@ -1,9 +1,11 @@
 //! How far each host is with a handler's latest change.
 
+use pumphouse_contract::canary::CanaryCounts;
 use pumphouse_contract::versions::DesiredState;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::canary::total_counts;
 use crate::report::HostReport;
 
 /// What the hosts must run for a handler, and what they do run.
@@ -11,6 +13,8 @@ use crate::report::HostReport;
 pub struct Rollout {
     /// What they must run.
     pub desired: DesiredState,
+    /// The results of the canary on all these hosts, if there is one.
+    pub canary: Option<CanaryCounts>,
     /// The living hosts that have the handler, sorted by name.
     pub hosts: Vec<HostRollout>,
 }
@@ -28,7 +32,7 @@ pub struct HostRollout {
     pub problem: Option<String>,
 }
 
-/// Whether a host runs the active version.
+/// Whether a host runs the active version, and the canary if there is one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RolloutState {
@@ -41,18 +45,26 @@ pub enum RolloutState {
 }
 
 impl Rollout {
-    pub(super) fn new(handler: &str, desired: DesiredState, living: &[&HostReport]) -> Self {
+    /// Compares the reports of the living hosts with what they must run.
+    #[must_use]
+    pub fn new(handler: &str, desired: DesiredState, living: &[&HostReport]) -> Self {
         let hosts = living.iter().filter_map(|host| HostRollout::new(handler, &desired, host));
         let mut hosts: Vec<_> = hosts.collect();
         hosts.sort_by(|a, b| a.name.cmp(&b.name));
-        Self { desired, hosts }
+
+        let canary = desired.canary.as_ref().map(|_| total_counts(handler, desired.number, living));
+        Self { desired, canary, hosts }
     }
 }
 
 impl HostRollout {
     fn new(handler: &str, desired: &DesiredState, host: &HostReport) -> Option<Self> {
         let report = host.handlers.get(handler)?;
-        let state = if desired.active.as_ref().is_some_and(|it| it.short() == report.digest) {
+        let has_version = desired.active.as_ref().is_some_and(|it| it.short() == report.digest);
+        let wanted_canary = desired.canary.as_ref().map(|_| desired.number);
+        let has_right_canary = report.canary.as_ref().map(|canary| canary.number) == wanted_canary;
+
+        let state = if has_version && has_right_canary {
             RolloutState::Running
         } else if report.failed_change == Some(desired.number) {
             RolloutState::Failed

@@ -27,7 +27,7 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::tokens::{Token, Tokens};
-use pumphouse_contract::versions::{History, HistoryEntry};
+use pumphouse_contract::versions::{CanaryPlan, History, HistoryEntry};
 use pumphouse_contract::{CallReport, Fault, FaultKind, HandlerUsage, Usage};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -211,6 +211,7 @@ impl Deployments for FakeHost {
         &'a self,
         _: &'a str,
         _: Upload,
+        _: Option<CanaryPlan>,
         _: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(pending())

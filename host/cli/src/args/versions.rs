@@ -15,9 +15,25 @@ pub(crate) struct Deploy {
     #[arg(long, value_name = "MODULE.FUNCTION", conflicts_with = "file")]
     pub(crate) entry: Option<String>,
     #[command(flatten)]
+    pub(crate) canary: CanaryOptions,
+    #[command(flatten)]
     pub(crate) handler: HandlerOptions,
     #[command(flatten)]
     pub(crate) wait: WaitOptions,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CanaryOptions {
+    /// Try the version on this share of the messages first, such as 10%, and roll it back if it
+    /// fails
+    #[arg(long = "canary", value_name = "PERCENT", value_parser = percent)]
+    pub(crate) percent: Option<u8>,
+    /// How long the canary must run to be promoted [default: 5m]
+    #[arg(long, value_name = "DURATION", requires = "percent", value_parser = duration)]
+    pub(crate) min_time: Option<Duration>,
+    /// How many messages the canary must handle to be promoted [default: 100]
+    #[arg(long, value_name = "NUMBER", requires = "percent")]
+    pub(crate) min_messages: Option<u64>,
 }
 
 #[derive(Debug, Args)]
@@ -46,4 +62,9 @@ pub(crate) struct WaitOptions {
     /// How long to wait until every host runs the version
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub(crate) timeout: Duration,
+}
+
+fn percent(text: &str) -> Result<u8, &'static str> {
+    let number = text.strip_suffix('%').unwrap_or(text).parse().ok();
+    number.filter(|it| (1..=100).contains(it)).ok_or("expected a share from 1% to 100%")
 }

@@ -33,6 +33,17 @@ const HANDLERS: &[(Column, &str)] = &[
     (Left("COMPILING"), "compiling"),
     (Left("PROBLEM"), "problem"),
 ];
+const CANARIES: &[(Column, &str)] = &[
+    (Left("HANDLER"), "name"),
+    (Left("CANARY"), "canary/digest"),
+    (Right("SHARE"), "canary/percent"),
+    (Right("HANDLED"), "canary/counts/succeeded"),
+    (Right("FAILED"), "canary/counts/failed"),
+    (Right("INCONCLUSIVE"), "canary/counts/inconclusive"),
+    (Left("FIRST ERROR"), "canary/counts/first_failure/error"),
+];
+const ROLLED_BACK: &[(Column, &str)] =
+    &[(Left("HANDLER"), "name"), (Left("WHY ITS CANARY WAS ROLLED BACK"), "canary_error")];
 const ERRORS: &[(Column, &str)] = &[
     (Left("HANDLER"), "name"),
     (Left("FAILED AT"), "last_error/at"),
@@ -93,10 +104,17 @@ fn show(status: &Value) {
 
     print(subscriptions(list(status, "subscriptions"), with_problems));
     let handlers = list(status, "handlers");
-    let mut failed = handlers.to_vec();
-    failed.retain(|handler| handler.get("last_error").is_some_and(Value::is_object));
-    let queues = list(status, "unread_queues");
-    for (columns, entries) in [(HANDLERS, handlers), (ERRORS, &failed), (QUEUES, queues)] {
+    let handlers_with = |field: &str| -> Vec<Value> {
+        let has_field = |handler: &&Value| handler.get(field).is_some_and(|it| !it.is_null());
+        handlers.iter().filter(has_field).cloned().collect()
+    };
+    for (columns, entries) in [
+        (HANDLERS, handlers),
+        (CANARIES, &handlers_with("canary")),
+        (ROLLED_BACK, &handlers_with("canary_error")),
+        (ERRORS, &handlers_with("last_error")),
+        (QUEUES, list(status, "unread_queues")),
+    ] {
         if !entries.is_empty() {
             print(format!("\n{}", section(columns, entries, with_problems)));
         }
@@ -217,7 +235,8 @@ fn section(columns: &[(Column, &str)], entries: &[Value], with_problems: bool) -
 
 fn cell(entry: &Value, path: &str) -> String {
     match (path, &*text(entry, path)) {
-        ("digest" | "compiling", digest) => short_digest(digest),
+        ("digest" | "compiling" | "canary/digest", digest) => short_digest(digest),
+        ("canary/percent", percent) => format!("{percent}%"),
         ("waiting", "") => "-".to_owned(),
         ("is_destination", "true") => "rejected messages".to_owned(),
         ("is_destination", _) => "not in the configuration".to_owned(),

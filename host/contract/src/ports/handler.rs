@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use crate::canary::Canary;
+use crate::canary::RunningCanary;
 use crate::future::BoxFuture;
 use crate::{CallReport, Count, Fault, FaultKind, Message, ReceiptHandle};
 
@@ -31,7 +31,7 @@ pub trait Handler: Send + Sync {
 
     /// The new version that gets a share of the messages, if there is one. Ask for it at the same
     /// time as for the [current version](Self::version).
-    fn canary(&self) -> Option<Arc<Canary>> {
+    fn canary(&self) -> Option<Arc<RunningCanary>> {
         None
     }
 

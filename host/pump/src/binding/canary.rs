@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use pumphouse_contract::canary::{Canary, CanaryFailure};
+use pumphouse_contract::canary::{CanaryFailure, RunningCanary};
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::Version;
 use pumphouse_contract::{CallReport, Fault, Message, Outcome};
@@ -18,7 +18,7 @@ const MAX_BACKTRACE_LINES: usize = 6;
 
 /// The part that a message plays in the trial of a canary.
 pub(super) struct Trial {
-    canary: Arc<Canary>,
+    canary: Arc<RunningCanary>,
     /// If false, the message only shows whether the current version works.
     is_chosen: bool,
 }

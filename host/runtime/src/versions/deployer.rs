@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, HostReport, Upload};
 use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::{History, HistoryEntry, VersionChange};
+use pumphouse_contract::versions::{CanaryPlan, History, HistoryEntry, VersionChange};
 use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -64,15 +64,7 @@ impl Deployer {
         run_to_end(async move {
             let (handler, versions) = (candidate.handler.name(), &services.store.versions);
             let entry = versions.change(handler, candidate.expected, change, &author.token).await?;
-            tracing::info!(
-                target: "pumphouse::audit",
-                handler,
-                change = entry.kind.label(),
-                number = entry.number,
-                version = entry.digest.as_str(),
-                operator = author.description,
-                "handler version changed"
-            );
+            log_change(handler, &entry, &author);
 
             // While the candidate still keeps the file.
             services.followers.refresh(&registry).await;
@@ -107,22 +99,33 @@ impl Deployments for Deployer {
         &'a self,
         name: &'a str,
         mut upload: Upload,
+        canary: Option<CanaryPlan>,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
         Box::pin(async move {
             let handler = self.find(name)?;
             upload.check_size(SandboxSettings::default().max_component_bytes)?;
             let permit = self.uploads.acquire(tenant_of(name))?;
-            let expected = self.read_history(name).await?.desired.number;
+            let history = self.read_history(name).await?;
+            let expected = history.desired.number;
 
             let digest = upload.digest().clone();
+            let change = match canary {
+                Some(plan) => {
+                    // Before the upload, so that the store gets no component that nothing names.
+                    history.check_new_canary(&digest)?;
+                    VersionChange::StartCanary(digest.clone(), plan)
+                }
+                None => VersionChange::Deploy(digest.clone()),
+            };
+
             let component = self.services.followers.folder(name).component(&digest);
             component.receive(&mut upload).await?;
 
             let candidate = Candidate { handler, component, expected, _permit: permit };
             let candidate = candidate.check().await?;
             candidate.component.publish().await?;
-            self.commit(candidate, VersionChange::Deploy(digest), author).await
+            self.commit(candidate, change, author).await
         })
     }
 
@@ -150,6 +153,19 @@ impl Deployments for Deployer {
     fn own_report(&self) -> HostReport {
         own_report(&self.services, &self.registry)
     }
+}
+
+pub(super) fn log_change(handler: &str, entry: &HistoryEntry, author: &Author) {
+    tracing::info!(
+        target: "pumphouse::audit",
+        handler,
+        change = entry.kind.label(),
+        number = entry.number,
+        version = entry.digest.as_str(),
+        error = entry.error.as_deref().and_then(|error| error.lines().next()),
+        operator = author.description,
+        "handler version changed"
+    );
 }
 
 /// Dropping the result doesn't cancel the work.

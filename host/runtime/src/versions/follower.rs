@@ -1,10 +1,12 @@
-//! Makes one handler run the version that the store names.
+//! Makes one handler run the version and the canary that the store names.
 
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use pumphouse_contract::ports::Version;
+use pumphouse_admin::CanaryStatus;
+use pumphouse_contract::canary::CanaryRecorder;
+use pumphouse_contract::ports::{Handler, Version};
 use pumphouse_contract::versions::{DesiredState, Digest};
 use pumphouse_sandbox::{ComponentError, LoadedHandler};
 use tokio::sync::watch;
@@ -15,17 +17,34 @@ use super::folder::{Component, Folder};
 /// After this many, the rollout counts as failed on this host. The attempts go on.
 const MAX_QUIET_ATTEMPTS: u32 = 3;
 
-/// A handler's desired state.
+/// A handler's desired state. It outlasts a reload.
 pub(super) struct Wanted {
     pub(super) desired: DesiredState,
     /// Keeps the file of an upload until it is loaded.
     active: Option<Component>,
+    /// Keeps the canary's file.
+    canary: Option<Component>,
+    /// The results of the canary. Every change ends a canary, so they belong to this state.
+    recorder: Arc<CanaryRecorder>,
 }
 
 impl Wanted {
     pub(super) fn new(desired: DesiredState, folder: &Arc<Folder>) -> Arc<Self> {
         let active = desired.active.as_ref().map(|digest| folder.component(digest));
-        Arc::new(Self { desired, active })
+        let canary = desired.canary.as_ref().map(|canary| folder.component(&canary.digest));
+        Arc::new(Self { desired, active, canary, recorder: Arc::default() })
+    }
+
+    /// `None` unless the handler runs the canary of this state.
+    pub(super) fn canary_status(&self, handler: &LoadedHandler) -> Option<CanaryStatus> {
+        let canary = handler.canary().filter(|it| Arc::ptr_eq(&it.recorder, &self.recorder))?;
+
+        Some(CanaryStatus {
+            number: self.desired.number,
+            digest: canary.version.digest().to_owned(),
+            percent: canary.percent,
+            counts: canary.recorder.counts(),
+        })
     }
 }
 
@@ -57,18 +76,23 @@ impl Follower {
         }
     }
 
-    /// Returns when the version runs, or if it never will.
+    /// Returns when the version and the canary run, or if they never will.
     async fn follow(&mut self, wanted: &Wanted) {
+        self.handler.stop_canary();
         let Some(component) = &wanted.active else { return self.handler.set_problem(None) };
         let digest = &component.digest;
 
         for attempt in 1..u32::MAX {
-            let Err(error) = self.load(digest).await else {
+            let (subject, error) = if let Err(error) = self.load(digest).await {
+                self.fall_back_from(digest).await;
+                (format!("version {}", digest.short()), error)
+            } else if let Err(error) = self.start_canary(wanted).await {
+                ("the canary".to_owned(), error)
+            } else {
                 return self.handler.set_problem(None);
             };
 
-            self.fall_back_from(digest).await;
-            self.handler.set_problem(Some(format!("version {} {error}", digest.short())));
+            self.handler.set_problem(Some(format!("{subject} {error}")));
             if error.is_permanent() || attempt >= MAX_QUIET_ATTEMPTS {
                 self.failed_change.store(wanted.desired.number, Ordering::Relaxed);
             }
@@ -76,6 +100,17 @@ impl Follower {
             let Some(delay) = error.retry_after() else { return };
             sleep(delay).await;
         }
+    }
+
+    async fn start_canary(&self, wanted: &Wanted) -> Result<(), ComponentError> {
+        let Some((component, canary)) = wanted.canary.as_ref().zip(wanted.desired.canary.as_ref())
+        else {
+            return Ok(());
+        };
+
+        component.fetch().await?;
+        let version = self.handler.prepare_without_start(component.path()).await?;
+        self.handler.start_canary(version, canary.plan.percent, wanted.recorder.clone())
     }
 
     /// After a restart, runs the version that this host would have kept without the restart.

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_admin::CanaryStatus;
 use pumphouse_contract::store::StateError;
 use pumphouse_contract::versions::{DesiredState, Versions};
 use pumphouse_sandbox::LoadedHandler;
@@ -77,6 +78,28 @@ impl Followers {
         let tasks = self.tasks.lock();
         let all = tasks.iter().map(|(name, it)| (name, it.failed_change.load(Ordering::Relaxed)));
         all.filter(|(_, number)| *number > 0).map(|(name, number)| (name.clone(), number)).collect()
+    }
+
+    /// The canaries that this host runs, by handler.
+    pub(crate) fn canaries(&self) -> BTreeMap<String, CanaryStatus> {
+        self.collect(|wanted, handler| wanted.canary_status(handler))
+    }
+
+    /// Why the latest change has rolled a canary back, by handler.
+    pub(crate) fn canary_errors(&self) -> BTreeMap<String, String> {
+        self.collect(|wanted, _| wanted.desired.canary_error.clone())
+    }
+
+    fn collect<T>(
+        &self,
+        read: impl Fn(&Wanted, &LoadedHandler) -> Option<T>,
+    ) -> BTreeMap<String, T> {
+        let tasks = self.tasks.lock();
+        let values = tasks.iter().filter_map(|(name, task)| {
+            let wanted = task.wanted.borrow().clone()?;
+            read(&wanted, &task.handler).map(|value| (name.clone(), value))
+        });
+        values.collect()
     }
 
     pub(super) fn folder(&self, handler: &str) -> Arc<Folder> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use pumphouse_contract::canary::{Canary, CanaryRecorder};
+use pumphouse_contract::canary::{CanaryRecorder, RunningCanary};
 
 use super::LoadedHandler;
 use super::component::LazyComponent;
@@ -17,12 +17,12 @@ use crate::settings::HandlerSpec;
 /// misses no new ones.
 #[derive(Default)]
 pub(super) struct CanarySlot {
-    active: ArcSwapOption<Canary>,
+    active: ArcSwapOption<RunningCanary>,
     component: Mutex<Option<Arc<LazyComponent>>>,
 }
 
 impl CanarySlot {
-    pub(super) fn get(&self) -> Option<Arc<Canary>> {
+    pub(super) fn get(&self) -> Option<Arc<RunningCanary>> {
         self.active.load_full()
     }
 
@@ -43,7 +43,7 @@ impl CanarySlot {
         recorder: Arc<CanaryRecorder>,
     ) -> Result<(), ComponentError> {
         let version = LoadedVersion::new(component.clone(), spec)?;
-        self.active.store(Some(Arc::new(Canary { version, percent, recorder })));
+        self.active.store(Some(Arc::new(RunningCanary { version, percent, recorder })));
         *self.component.lock() = Some(component);
         Ok(())
     }

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use pumphouse_contract::canary::Canary;
+use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
 
@@ -362,7 +362,7 @@ impl Handler for LoadedHandler {
         }
     }
 
-    fn canary(&self) -> Option<Arc<Canary>> {
+    fn canary(&self) -> Option<Arc<RunningCanary>> {
         self.canary.get()
     }
 

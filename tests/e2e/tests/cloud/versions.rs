@@ -4,12 +4,14 @@ use std::fs;
 
 use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, digest, guest};
 use pumphouse_test_brokers::Postgres;
+use serde_json::json;
 
 use crate::common::block_on;
 
 pumphouse_e2e::tests! {
     every_host_gets_the_active_version_from_postgres,
     deploy_fails_unless_every_host_on_postgres_runs_the_version,
+    hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
 }
 
 const ORDERS: &str = "acme/orders";
@@ -102,4 +104,41 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
         let output = waiting.join().unwrap();
         assert!(output.code == 1 && output.stderr.contains("has replaced"), "{output:#?}");
     });
+}
+
+/// Neither host sees enough messages for a verdict alone.
+fn hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let (a, b) = (machine(&url, ""), machine(&url, ""));
+    let hosts = [start(&a), start(&b)];
+    let _ = deploy(&a, ONE, &[]).ok();
+
+    let wait_for_all = |what: &str, condition: &dyn Fn(&Host) -> bool| {
+        hosts.iter().for_each(|host| host.wait_until(TIMEOUT, what, || condition(host)));
+    };
+    let try_canary = |name: &str| {
+        let options = "--canary 100% --min-time 1s --min-messages 4 --timeout 1ms";
+        let output = deploy(&a, name, &options.split(' ').collect::<Vec<_>>());
+        assert!(output.code == 1 && output.stderr.contains("canary continues"), "{output:#?}");
+
+        wait_for_all("the canary", &|host| {
+            host.status_of("handlers", ORDERS)["canary"].is_object()
+        });
+        for env in [&a, &b] {
+            env.publish_all("orders", &[], &[json!("one"), json!("two")]);
+        }
+    };
+
+    // It fails every message, because it has no secret.
+    try_canary("secrets");
+    wait_for_all("the rollback", &|host| {
+        host.status_of("handlers", ORDERS)["canary_error"].is_string() && runs(host, ONE)
+    });
+
+    try_canary(TWO);
+    wait_for_all("the promotion", &|host| runs(host, TWO));
+
+    let history = a.for_handler(ORDERS, &["history"]).ok().stdout;
+    assert_eq!(history.matches("automatic").count(), 2, "{history}");
 }

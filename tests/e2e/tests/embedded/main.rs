@@ -9,6 +9,7 @@
 )]
 
 mod access;
+mod canary;
 mod commands;
 mod common;
 mod components;
@@ -38,6 +39,7 @@ fn main() -> std::process::ExitCode {
             new_project::TESTS,
             soak::TESTS,
             versions::TESTS,
+            canary::TESTS,
             access::TESTS,
             commands::TESTS,
             components::TESTS,

@@ -7,10 +7,11 @@ use indicatif::{HumanBytes, ProgressBar};
 use pumphouse_admin::RollbackRequest;
 use pumphouse_contract::versions::{Digest, History, HistoryEntry};
 
+use super::canary::wait_for_verdict;
 use super::rollout::wait_for_hosts;
 use super::spinner;
 use crate::args::Build;
-use crate::args::versions::{Deploy, Rollback};
+use crate::args::versions::{CanaryOptions, Deploy, Rollback};
 use crate::commands::build::build_component;
 use crate::commands::handler_name::connect;
 use crate::commands::read;
@@ -28,19 +29,31 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let file = arguments.file.clone().map_or_else(|| build_component(&project), Ok)?;
     let component = read(&file)?;
 
-    let path = format!("{path}?digest={}", Digest::of(&component));
+    let path = format!("{path}?{}", query(&Digest::of(&component), &arguments.canary));
     let size = component.len();
     let mut body = Progress { rest: &component, size, spinner: spinner("uploading") };
     let entry: HistoryEntry =
         client.post_slowly(&path, "application/octet-stream", size, &mut body)?;
     drop(body);
 
-    print(format!(
-        "deployed version {} of {handler} as number {}",
-        entry.digest.short(),
-        entry.number
-    ));
-    wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
+    let (version, number) = (entry.digest.short(), entry.number);
+    if arguments.canary.percent.is_some() {
+        print(format!("deployed version {version} of {handler} as a canary, number {number}"));
+        wait_for_verdict(&client, &handler, &entry, arguments.wait.timeout)
+    } else {
+        print(format!("deployed version {version} of {handler} as number {number}"));
+        wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
+    }
+}
+
+fn query(digest: &Digest, canary: &CanaryOptions) -> String {
+    let parameters = [
+        Some(format!("digest={digest}")),
+        canary.percent.map(|percent| format!("canary={percent}")),
+        canary.min_time.map(|time| format!("min_seconds={}", time.as_secs())),
+        canary.min_messages.map(|messages| format!("min_messages={messages}")),
+    ];
+    parameters.into_iter().flatten().collect::<Vec<_>>().join("&")
 }
 
 pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {

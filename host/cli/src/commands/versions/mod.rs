@@ -1,5 +1,6 @@
 //! `pumphouse deploy`, `history` and `rollback`.
 
+mod canary;
 mod deploy;
 mod history;
 mod rollout;

@@ -3,17 +3,18 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use pumphouse_admin::{HostRollout, Rollout, RolloutState};
 use pumphouse_contract::versions::Digest;
 use pumphouse_telemetry::Escaped;
+use serde::de::DeserializeOwned;
 
 use super::spinner;
 use crate::commands::client::Client;
 use crate::commands::render::count;
 use crate::exit::{Exit, print};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Long enough for a load balancer to drop a dead host.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 
@@ -30,7 +31,9 @@ pub(super) fn wait_for_hosts(
     let (started, spinner) = (Instant::now(), spinner("waiting for the hosts"));
 
     loop {
-        let Rollout { desired, hosts } = read_rollout(client, handler)?;
+        let Rollout { desired, hosts, .. } =
+            get_patiently(client, &format!("/v1/handlers/{handler}/rollout"))
+                .context("the version is active, but its rollout is unknown")?;
         if desired.active.as_ref() != Some(version) {
             bail!(
                 "another deployment or rollback has replaced this version; see `pumphouse history`"
@@ -61,20 +64,18 @@ pub(super) fn wait_for_hosts(
     }
 }
 
-fn read_rollout(client: &Client, handler: &str) -> Result<Rollout> {
+/// Repeats a request that fails.
+pub(super) fn get_patiently<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T> {
     let started = Instant::now();
     loop {
-        match client.get(&format!("/v1/handlers/{handler}/rollout")) {
-            Ok(rollout) => return Ok(rollout),
+        match client.get(path) {
             Err(_) if started.elapsed() < MAX_SILENCE => sleep(POLL_INTERVAL),
-            Err(error) => {
-                return Err(error.context("the version is active, but its rollout is unknown"));
-            }
+            result => return result,
         }
     }
 }
 
-fn describe(hosts: &[&HostRollout]) -> String {
+pub(super) fn describe(hosts: &[&HostRollout]) -> String {
     let line = |host: &&HostRollout| {
         let problem = host.problem.as_deref().unwrap_or("hasn't loaded it yet");
         format!("  {}: {}", Escaped(&host.name), Escaped(problem))

@@ -1,0 +1,97 @@
+//! Waits for the verdict on a canary. The hosts reach it without this command.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use pumphouse_admin::{Rollout, RolloutState};
+use pumphouse_contract::canary::CanaryCounts;
+use pumphouse_contract::versions::{CanaryPlan, ChangeKind, History, HistoryEntry};
+use pumphouse_telemetry::Escaped;
+
+use super::rollout::{POLL_INTERVAL, describe, get_patiently, wait_for_hosts};
+use super::spinner;
+use crate::commands::client::Client;
+use crate::commands::render::count;
+use crate::exit::{Exit, print};
+
+const CONTINUES: &str =
+    "The canary continues; `pumphouse status` shows it, and `pumphouse rollback` ends it.";
+const UNKNOWN: &str = "the canary has started, but its result is unknown; see `pumphouse history`";
+
+/// Succeeds if the canary is promoted, and every host then runs it.
+pub(super) fn wait_for_verdict(
+    client: &Client,
+    handler: &str,
+    start: &HistoryEntry,
+    timeout: Duration,
+) -> Result<Exit> {
+    wait_for_end(client, handler, start.number, timeout)?;
+
+    let history: History =
+        get_patiently(client, &format!("/v1/handlers/{handler}/versions")).context(UNKNOWN)?;
+    match history.entries.iter().find(|entry| entry.number == start.number + 1) {
+        Some(HistoryEntry { kind: ChangeKind::CanaryPromoted, .. }) => {
+            print("the canary was promoted");
+            wait_for_hosts(client, handler, &start.digest, timeout)
+        }
+        Some(HistoryEntry { kind: ChangeKind::CanaryRolledBack, error: Some(error), .. }) => {
+            let lines: Vec<_> = error.lines().map(|line| Escaped(line).to_string()).collect();
+            bail!("the canary was rolled back: {}", lines.join("\n"))
+        }
+        _ => bail!("another deployment or rollback has ended the canary; see `pumphouse history`"),
+    }
+}
+
+/// Shows the canary's progress. The timeout begins after its minimum time.
+fn wait_for_end(client: &Client, handler: &str, number: u64, timeout: Duration) -> Result<()> {
+    let path = format!("/v1/handlers/{handler}/rollout");
+    let read_rollout = || get_patiently::<Rollout>(client, &path).context(UNKNOWN);
+
+    let started = Instant::now();
+    let Some(plan) = read_rollout()?.desired.canary.map(|canary| canary.plan) else {
+        return Ok(());
+    };
+    let limit = Duration::from_secs(plan.min_seconds).saturating_add(timeout);
+    print(format!(
+        "it gets {}% of the messages, and needs {} s and {} to be promoted",
+        plan.percent,
+        plan.min_seconds,
+        count(plan.min_messages, "message")
+    ));
+
+    let spinner = spinner("waiting for the hosts");
+    loop {
+        let Rollout { desired, canary, hosts } = read_rollout()?;
+        if desired.number != number {
+            return Ok(());
+        }
+
+        let behind: Vec<_> = hosts.iter().filter(|it| it.state != RolloutState::Running).collect();
+        if behind.iter().any(|host| host.state == RolloutState::Failed) {
+            bail!("a host can't load the canary\n{}\n{CONTINUES}", describe(&behind));
+        }
+
+        let progress = progress(&canary.unwrap_or_default(), started.elapsed(), plan, behind.len());
+        if started.elapsed() > limit {
+            bail!("timed out; {progress}\n{CONTINUES}");
+        }
+
+        spinner.set_message(progress);
+        sleep(POLL_INTERVAL);
+    }
+}
+
+fn progress(counts: &CanaryCounts, age: Duration, plan: CanaryPlan, hosts_behind: usize) -> String {
+    let CanaryCounts { succeeded, failed, inconclusive, .. } = counts;
+    let CanaryPlan { min_seconds, min_messages, .. } = plan;
+    let text = format!(
+        "{} of {min_seconds} s, {succeeded} of {min_messages} messages handled, {failed} failed, {inconclusive} inconclusive",
+        age.as_secs()
+    );
+
+    match hosts_behind {
+        0 => text,
+        hosts => format!("{text}; not loaded on {}", count(hosts as u64, "host")),
+    }
+}

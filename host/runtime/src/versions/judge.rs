@@ -1,0 +1,95 @@
+//! Promotes canaries and rolls them back. Every host does that with the counts of all hosts, and
+//! the store accepts the first verdict.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_admin::{Author, Reports, Rollout, RolloutState};
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::canary::{CanaryCounts, Verdict, verdict};
+use pumphouse_contract::versions::{ChangeError, Snapshot, VersionChange};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::deployer::log_change;
+use crate::active::Services;
+use crate::registry::Registry;
+use crate::report;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Stands for the hosts in the history. No token can have this name.
+const AUTHOR: &str = "automatic";
+
+/// Runs until `stop` is cancelled. Sends no request to the store while this host runs no canary.
+pub(crate) async fn judge_canaries(
+    services: Services,
+    registry: Arc<Registry>,
+    stop: CancellationToken,
+) {
+    let rounds = async {
+        loop {
+            sleep(INTERVAL).await;
+            if !services.followers.canaries().is_empty() {
+                judge_all(&services, &registry).await;
+            }
+        }
+    };
+
+    stop.run_until_cancelled(rounds).await;
+}
+
+/// If the store fails, the next round tries again.
+async fn judge_all(services: &Services, registry: &Arc<Registry>) {
+    let Ok(Snapshot { value: states, now }) = services.store.versions.list().await else { return };
+    let reports = match report::hosts(services, registry) {
+        Some(hosts) => Reports::collect(&*hosts, false).await,
+        None => Reports::of_single_host(report::own_report(services, registry)),
+    };
+    let sees_all_hosts = reports.store_problem.is_none() && !services.membership.had_outage();
+
+    for (handler, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
+        let rollout = Rollout::new(&handler, desired, &reports.living());
+        if let Some(change) = judge(&rollout, now, sees_all_hosts) {
+            end_canary(services, &handler, rollout.desired.number, change).await;
+        }
+    }
+}
+
+fn judge(rollout: &Rollout, now: Timestamp, sees_all_hosts: bool) -> Option<VersionChange> {
+    let (canary, counts) = rollout.desired.canary.as_ref().zip(rollout.canary.as_ref())?;
+
+    match verdict(counts, now.since(canary.started_at), canary.plan) {
+        Verdict::Continue => None,
+        Verdict::RollBack => Some(VersionChange::RollBackCanary(explain(counts))),
+        // A missing host may have seen failures, or be unable to run the version.
+        Verdict::Promote => {
+            let runs_everywhere = rollout.hosts.iter().all(|it| it.state == RolloutState::Running);
+            (sees_all_hosts && runs_everywhere).then_some(VersionChange::PromoteCanary)
+        }
+    }
+}
+
+/// The error comes first, because tables show only one line.
+fn explain(counts: &CanaryCounts) -> String {
+    let CanaryCounts { succeeded, failed, first_failure, .. } = counts;
+    let failure = first_failure.clone().unwrap_or_default();
+
+    let mut lines = vec![failure.error];
+    lines.extend(failure.backtrace.iter().map(|line| format!("    {line}")));
+    lines.push(format!(
+        "The canary handled {succeeded} of its messages. It failed {failed} that the current version then handled, such as {}.",
+        failure.message_id
+    ));
+    lines.join("\n")
+}
+
+async fn end_canary(services: &Services, handler: &str, number: u64, change: VersionChange) {
+    let author = Author { token: AUTHOR.to_owned(), description: AUTHOR.to_owned() };
+
+    match services.store.versions.change(handler, number, change, &author.token).await {
+        Ok(entry) => log_change(handler, &entry, &author),
+        Err(ChangeError::Conflict) => {} // another host or a user came first
+        Err(error) => tracing::warn!(handler, %error, "canary not ended; trying again"),
+    }
+}
