@@ -49,7 +49,7 @@ mod versions;
 pub use api::{AdminPorts, Metrics, Readiness, ReadinessCheck};
 pub use dead_letters::JsonDeadLetter;
 pub use deliveries::outcome_json;
-pub use hosts::Hosts;
+pub use hosts::{Hosts, Reports};
 pub use logs::{LogEntry, LogPage};
 pub use message::{JsonMessage, MessageList};
 pub use report::HostReport;
@@ -62,6 +62,6 @@ pub use values::{
     ValueError, ValueInfo, ValueKey, ValueKind, ValueList, ValueRequest, ValueResult, ValuesPort,
 };
 pub use versions::{
-    Author, DeploymentError, DeploymentResult, Deployments, HostRollout, RollbackRequest, Rollout,
-    RolloutState, Upload, UploadError,
+    Author, CanaryStatus, DeploymentError, DeploymentResult, Deployments, HostRollout,
+    RollbackRequest, Rollout, RolloutState, Upload, UploadError,
 };

@@ -2,6 +2,7 @@
 
 mod advice;
 mod call;
+mod canary;
 mod component;
 mod deploy;
 mod faults;
@@ -16,6 +17,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
+use pumphouse_contract::canary::RunningCanary;
 use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, Version};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
@@ -24,7 +26,8 @@ use crate::errors::ComponentError;
 use crate::resources::Resources;
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
-use component::HandlerContext;
+use canary::CanarySlot;
+use component::{HandlerContext, LazyComponent};
 use version::NoVersion;
 
 pub use version::{LoadedVersion, PreparedVersion};
@@ -40,6 +43,7 @@ pub struct LoadedHandler {
     context: Arc<HandlerContext>,
     /// `None` until there is a usable component.
     current: ArcSwapOption<LoadedVersion>,
+    canary: CanarySlot,
     is_unloaded: AtomicBool,
     /// Why the wanted version isn't in use.
     problem: Mutex<Option<String>>,
@@ -89,6 +93,7 @@ impl LoadedHandler {
                 compiling: Mutex::default(),
             }),
             current: ArcSwapOption::empty(),
+            canary: CanarySlot::default(),
             is_unloaded: AtomicBool::new(false),
             problem: Mutex::default(),
         }))
@@ -160,12 +165,7 @@ impl LoadedHandler {
     /// # Errors
     /// Another handler prepared the version, or the host can't provide the grants.
     pub fn activate(&self, version: PreparedVersion) -> Result<(), ComponentError> {
-        let PreparedVersion(component) = version;
-        if !Arc::ptr_eq(&component.handler, &self.context) {
-            let reason = "the handler's settings changed while the version was prepared";
-            return Err(ComponentError::Host(reason.to_owned()));
-        }
-
+        let component = self.own_component(version)?;
         let grants = self.grants.lock();
         let new = LoadedVersion::new(component, &grants.spec)?;
         let old = self.current.swap(Some(new.clone()));
@@ -179,6 +179,19 @@ impl LoadedHandler {
             None => tracing::info!(handler, version = to, "handler loaded"),
         }
         Ok(())
+    }
+
+    /// The component of a version, if this handler has prepared it.
+    fn own_component(
+        &self,
+        version: PreparedVersion,
+    ) -> Result<Arc<LazyComponent>, ComponentError> {
+        let PreparedVersion(component) = version;
+        if !Arc::ptr_eq(&component.handler, &self.context) {
+            let reason = "the handler's settings changed while the version was prepared";
+            return Err(ComponentError::Host(reason.to_owned()));
+        }
+        Ok(component)
     }
 
     /// Records why the wanted version isn't in use, for the status. Logs each new problem once.
@@ -263,6 +276,9 @@ impl LoadedHandler {
                 .map_err(|error| format!("with its new secrets, the component {error}"))?;
             self.current.store(Some(version));
         }
+        self.canary
+            .set_spec(&spec)
+            .map_err(|error| format!("with its new secrets, the canary {error}"))?;
 
         state.spec = spec;
         tracing::info!(handler = self.name(), "secrets and settings updated");
@@ -363,6 +379,10 @@ impl Handler for LoadedHandler {
             Some(version) => version,
             None => Arc::new(NoVersion(self.context.spec.name.clone())),
         }
+    }
+
+    fn canary(&self) -> Option<Arc<RunningCanary>> {
+        self.canary.get()
     }
 
     fn max_calls(&self) -> Option<usize> {

@@ -9,6 +9,7 @@
 )]
 
 mod access;
+mod canary;
 mod commands;
 mod common;
 mod components;
@@ -48,6 +49,7 @@ fn main() -> std::process::ExitCode {
             soak::TESTS,
             versions::TESTS,
             dev::TESTS,
+            canary::TESTS,
             access::TESTS,
             commands::TESTS,
             components::TESTS,
