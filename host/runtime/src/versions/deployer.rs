@@ -84,8 +84,8 @@ impl Deployer {
 }
 
 impl Candidate {
-    /// Goes on if the client disconnects. If a proxy gives up on a long compilation, the next attempt
-    /// then finds the result in the cache.
+    /// Goes on if the client disconnects. If a proxy gives up on a long compilation, the next
+    /// attempt then finds the result in the cache.
     async fn check(self) -> Result<Self> {
         run_to_end(async move {
             self.handler.prepare(self.component.path()).await.map_err(|error| describe(&error))?;

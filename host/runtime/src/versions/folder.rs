@@ -1,7 +1,7 @@
 //! The components of one handler on this host's disk.
 //!
-//! A file stays while somebody holds a [`Component`] for it. The one that ran last also stays, for a
-//! start while the store is away. The store has the others.
+//! A file stays while somebody holds a [`Component`] for it. The one that ran last also stays, for
+//! a start while the store is away. The store has the others.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -13,6 +13,13 @@ CREATE TABLE component_chunks (
     digest TEXT,
     -- Starts at 0.
     position INTEGER,
-    bytes BLOB NOT NULL,
+    -- The row in `chunk_bytes`.
+    id INTEGER NOT NULL,
     PRIMARY KEY (handler, digest, position)
+) STRICT;
+
+-- Separate, so that a large component can be removed at once, and its space freed in short steps.
+CREATE TABLE chunk_bytes (
+    id INTEGER PRIMARY KEY,
+    bytes BLOB NOT NULL
 ) STRICT;

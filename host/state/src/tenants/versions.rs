@@ -18,8 +18,25 @@ const REMOVE_COMPONENTS: &str = "
     DELETE FROM component_chunks
     WHERE handler = ? AND digest NOT IN (SELECT value FROM json_each(?))";
 
-const SELECT_CHUNK: &str =
-    "SELECT bytes FROM component_chunks WHERE handler = ? AND digest = ? AND position = ?";
+const FREE_ONE_CHUNK: &str = "
+    DELETE FROM chunk_bytes WHERE id = (
+        SELECT id FROM chunk_bytes WHERE id NOT IN (SELECT id FROM component_chunks) LIMIT 1
+    )";
+
+const INSERT_CHUNK: &str =
+    "INSERT OR REPLACE INTO component_chunks VALUES (?, ?, ?, last_insert_rowid())";
+
+const SELECT_CHUNK: &str = "
+    SELECT bytes FROM component_chunks JOIN chunk_bytes USING (id)
+    WHERE handler = ? AND digest = ? AND position = ?";
+
+impl TenantDatabase {
+    /// Other tenants' requests get their turn between the chunks. After an error, the next change
+    /// frees the rest.
+    async fn free_removed_chunks(&self) {
+        while self.run(|sql| sql.execute(FREE_ONE_CHUNK, [])).await == Ok(1) {}
+    }
+}
 
 impl Versions for TenantDatabase {
     fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>> {
@@ -52,7 +69,7 @@ impl Versions for TenantDatabase {
             [json!(history.desired), json!(history.entries), json!(history.digests())]
                 .map(|value| value.to_string());
 
-        self.run(move |sql| {
+        let replaced = self.run(move |sql| {
             let transaction = sql.transaction()?;
             let found: i64 = transaction.query_row(SELECT_NUMBER, [&handler], |row| row.get(0))?;
             if found != expected.cast_signed() {
@@ -64,6 +81,12 @@ impl Versions for TenantDatabase {
             transaction.execute(REMOVE_COMPONENTS, [&handler, &digests])?;
             transaction.commit()?;
             Ok(true)
+        });
+
+        Box::pin(async move {
+            let is_replaced = replaced.await?;
+            self.free_removed_chunks().await;
+            Ok(is_replaced)
         })
     }
 
@@ -76,8 +99,10 @@ impl Versions for TenantDatabase {
     ) -> StoreResult<'a, ()> {
         let (handler, digest) = (handler.to_owned(), digest.to_string());
         self.run(move |sql| {
-            let insert = "INSERT OR REPLACE INTO component_chunks VALUES (?, ?, ?, ?)";
-            sql.execute(insert, params![handler, digest, index, bytes]).map(drop)
+            let transaction = sql.transaction()?;
+            transaction.execute("INSERT INTO chunk_bytes (bytes) VALUES (?)", [bytes])?;
+            transaction.execute(INSERT_CHUNK, params![handler, digest, index])?;
+            transaction.commit()
         })
     }
 

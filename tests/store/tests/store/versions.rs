@@ -135,6 +135,20 @@ async fn old_components_are_removed(hosts: Hosts) {
     assert_eq!(get(b, "other/orders", &of_other_handler).await, b"0");
 }
 
+#[tokio::test]
+async fn sqlite_frees_the_space_of_removed_components() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = pumphouse_state::open(directory.path()).unwrap();
+    deploy(&store, &vec![7; 3 * CHUNK_BYTES]).await;
+    for number in 0..MAX_COMPONENTS {
+        deploy(&store, number.to_string().as_bytes()).await;
+    }
+
+    drop(store);
+    let size = directory.path().join("tenants.db").metadata().unwrap().len();
+    assert!((8192..CHUNK_BYTES as u64).contains(&size), "{size}");
+}
+
 async fn a_canary_is_promoted_rolled_back_or_replaced(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
     let start = async |name: &[u8]| change(a, StartCanary(put(a, ORDERS, name).await, PLAN)).await;
