@@ -12,6 +12,8 @@ use crate::run::{cargo, join, remove_package_variables, root, run};
 const MINUTES: &str = "10";
 /// Each round has 10,000 messages, ten kills and a crash of the database.
 const ROUNDS: &str = "10";
+/// Deployments and rollbacks.
+const CHANGES: &str = "500";
 const SECONDS: &str = "60";
 
 /// Measures the hostile guests, or only those whose name contains `named`, and writes their table.
@@ -35,7 +37,7 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
 }
 
-/// `[--minutes N] [--seed N] [--only embedded|hosts]`
+/// `[--minutes N] [--seed N] [--only embedded|hosts|deployments]`
 pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
     let mut variables = vec![("PUMPHOUSE_SOAK_MINUTES", MINUTES)];
     let mut test = vec!["test", "-p", "pumphouse-e2e"];
@@ -54,7 +56,14 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
                 suites = &["cloud"];
                 filter = &["postgres_soak::"];
             }
-            _ => bail!("usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded|hosts]"),
+            ["--only", "deployments"] => {
+                variables.push(("PUMPHOUSE_SOAK_CHANGES", CHANGES));
+                suites = &["cloud"];
+                filter = &["postgres_deploy_soak::"];
+            }
+            _ => bail!(
+                "usage: cargo xtask soak [--minutes N] [--seed N] [--only embedded|hosts|deployments]"
+            ),
         }
     }
     guests::build()?;

@@ -28,14 +28,16 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   conformance              run the conformance suite and write docs/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/libraries.md
   bench [NAME]             run the benchmarks and print their ratios
-  bench store [--write]    measure the shared store; `--write` updates docs/benchmarks.md
+  bench store|deploy [--write]
+                           measure the shared store, or messages during deployments; `--write` updates docs/benchmarks.md
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/benchmarks.md
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/hostile.md
-  soak [--minutes N] [--seed N] [--only embedded|hosts]
+  soak [--minutes N] [--seed N] [--only embedded|hosts|deployments]
                            check that no message is lost, with random settings, restarts and an operator;
-                           `--only hosts` instead kills and freezes three hosts that share PostgreSQL
+                           `--only hosts` instead kills and freezes three hosts that share PostgreSQL,
+                           and `--only deployments` kills them during 500 deployments and rollbacks
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";

@@ -85,6 +85,7 @@ pub(crate) const SQS: Tool = Tool {
         Tests { program: CLOUD, filter: "sqs::" },
         Tests { program: CLOUD, filter: "soak::" },
         Tests { program: CLOUD, filter: "hosts::" },
+        Tests { program: "pumphouse-bench/quick", filter: "deployments" },
     ],
 };
 

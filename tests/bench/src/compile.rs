@@ -81,7 +81,7 @@ fn start_deploys(
     for n in 0..COMPONENTS {
         let number = round * COMPONENTS + n;
         let path = folder.join(format!("{number}.wasm"));
-        fs::write(&path, guests::with_serial_number(Guest::Wasip2, number)?)?;
+        fs::write(&path, guests::with_serial_number(&Guest::Wasip2.component()?, number)?)?;
         let (sandbox, spec) = (sandbox.clone(), HandlerSpec::new(format!("busy/{number}"), path));
         deploys.spawn(async move { sandbox.load(spec).await });
     }

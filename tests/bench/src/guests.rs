@@ -33,9 +33,8 @@ impl Guest {
 
 /// Returns the component with a number in a custom section. The code stays the same, but the digest
 /// changes.
-pub(crate) fn with_serial_number(guest: Guest, number: usize) -> Result<Vec<u8>> {
-    let path = guest.component()?;
-    let mut bytes = std::fs::read(&path).with_context(|| path.display().to_string())?;
+pub(crate) fn with_serial_number(path: &Path, number: usize) -> Result<Vec<u8>> {
+    let mut bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
     let number = format!("{number:08}");
     // A custom section: its id, its length, the length of its name, its name, and its content.
     bytes.extend([0, 15, 6]);

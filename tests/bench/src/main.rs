@@ -8,6 +8,7 @@
 mod compile;
 mod cores;
 mod counting_source;
+mod deploy;
 mod fairness;
 mod guests;
 mod machine;
@@ -87,8 +88,10 @@ fn run(options: &Options) -> Result<Report> {
             }
             report.add(line.clone());
         }
-        if options.write {
-            page::write_table(store::HEADING, &lines)?;
+        if options.write
+            && let Some(heading) = group.heading()
+        {
+            page::write_table(heading, &lines)?;
         }
     }
     report.end();
@@ -112,5 +115,6 @@ fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
         Group::Pubsub => pubsub::run(options),
         Group::Rocketmq => rocketmq::run(options),
         Group::Store => store::run(options),
+        Group::Deploy => deploy::run(options),
     }
 }

@@ -1,12 +1,12 @@
 pub(crate) const USAGE: &str =
-    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|store] [OPTION...]
+    "usage: pumphouse-bench [sandbox|fairness|compile|summary|many|pump|sqs|pubsub|rocketmq|store|deploy] [OPTION...]
 
   Without a name, it runs all groups except `many`, which takes minutes and gigabytes.
 
   --quick    do a tenth of the work: shows that it runs, not how fast
   --json     print JSON instead of a table
   --strict   exit with 1 if a target is missed
-  --write    only for `store`: replace its table in docs/benchmarks.md
+  --write    only for `store` and `deploy`: replace the table in docs/benchmarks.md
 ";
 
 /// A group of benchmarks that run together.
@@ -22,10 +22,11 @@ pub(crate) enum Group {
     Pubsub,
     Rocketmq,
     Store,
+    Deploy,
 }
 
 impl Group {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Sandbox,
         Self::Fairness,
         Self::Compile,
@@ -36,6 +37,7 @@ impl Group {
         Self::Pubsub,
         Self::Rocketmq,
         Self::Store,
+        Self::Deploy,
     ];
 
     fn name(self) -> &'static str {
@@ -50,6 +52,16 @@ impl Group {
             Self::Pubsub => "pubsub",
             Self::Rocketmq => "rocketmq",
             Self::Store => "store",
+            Self::Deploy => "deploy",
+        }
+    }
+
+    /// The heading of the table that `--write` replaces, if the group has one.
+    pub(crate) fn heading(self) -> Option<&'static str> {
+        match self {
+            Self::Store => Some(crate::store::HEADING),
+            Self::Deploy => Some(crate::deploy::HEADING),
+            _ => None,
         }
     }
 }
@@ -79,7 +91,7 @@ impl Options {
                 _ => return None,
             }
         }
-        (!options.write || options.only == Some(Group::Store)).then_some(options)
+        (!options.write || options.only.and_then(Group::heading).is_some()).then_some(options)
     }
 
     pub(crate) fn groups(&self) -> Vec<Group> {
@@ -104,7 +116,7 @@ mod tests {
     #[test]
     fn a_name_selects_one_group() {
         assert_eq!(parse(&["pump"]).map(|o| o.groups()), Some(vec![Group::Pump]));
-        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(9));
+        assert_eq!(parse(&["--json"]).map(|o| o.groups().len()), Some(10));
         assert_eq!(parse(&["many"]).map(|o| o.groups()), Some(vec![Group::Many]));
     }
 

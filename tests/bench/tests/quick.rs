@@ -1,16 +1,28 @@
-//! The short form of the group `store`. It checks what doesn't depend on the machine's speed.
+//! The short forms of two groups. They check what doesn't depend on the machine's speed.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::process::Command;
 
 use serde_json::Value;
 
+fn run(group: &str) -> Value {
+    let mut bench = Command::new(env!("CARGO_BIN_EXE_pumphouse-bench"));
+    let output = bench.args([group, "--quick", "--json"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[test]
+fn messages_are_timed_with_and_without_deployments() {
+    let report = run("deploy");
+    let mut lines = report["lines"].as_array().unwrap().iter();
+    let line = lines.find(|line| line["target"].is_string()).unwrap();
+    assert!(line["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0), "{report:#}");
+}
+
 #[test]
 fn messages_and_idle_hosts_need_few_statements() {
-    let mut bench = Command::new(env!("CARGO_BIN_EXE_pumphouse-bench"));
-    let output = bench.args(["store", "--quick", "--json"]).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report = run("store");
     let statements = |name: &str| {
         let mut lines = report["lines"].as_array().unwrap().iter();
         let line = lines.find(|line| line["name"] == format!("{name}: statements"));

@@ -107,7 +107,10 @@ impl Fleet {
     fn prepare(&self) -> Result<()> {
         fs::create_dir_all(self.components())?;
         for number in 0..self.count {
-            fs::write(self.component(number), guests::with_serial_number(self.guest, number)?)?;
+            fs::write(
+                self.component(number),
+                guests::with_serial_number(&self.guest.component()?, number)?,
+            )?;
         }
         let sandbox = self.sandbox()?;
         runtime::build()?.block_on(self.register(&sandbox, 0..self.count))?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::Result;
 use pumphouse_sqs::{Provision, SourceSpec, Sqs};
 
-use self::server::Server;
+pub(crate) use self::server::Server;
 use crate::cores::Cores;
 use crate::counting_source::CountingSource;
 use crate::measure::{CPU, RATE, Sample, Series};

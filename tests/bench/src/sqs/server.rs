@@ -16,20 +16,20 @@ const REGION: &str = "us-east-1";
 const KEY: &str = "test";
 const SENDERS: usize = 8;
 
-pub(super) struct Server {
+pub(crate) struct Server {
     fauxqs: Fauxqs,
     client: Client,
 }
 
 impl Server {
-    pub(super) async fn start() -> Result<Self> {
+    pub(crate) async fn start() -> Result<Self> {
         let fauxqs = Fauxqs::start().await?;
         let client = client(&fauxqs.endpoint());
         Ok(Self { fauxqs, client })
     }
 
     /// The settings for the product's client.
-    pub(super) fn settings(&self) -> SqsSettings {
+    pub(crate) fn settings(&self) -> SqsSettings {
         SqsSettings {
             region: Some(REGION.to_owned()),
             endpoint: Some(self.fauxqs.endpoint()),
@@ -43,12 +43,12 @@ impl Server {
     }
 
     /// A separate client for the plain consumer.
-    pub(super) fn client(&self) -> Client {
+    pub(crate) fn client(&self) -> Client {
         client(&self.fauxqs.endpoint())
     }
 
     /// Creates a queue with this number of messages, and returns its URL.
-    pub(super) async fn create_filled(&self, name: &str, messages: usize) -> Result<String> {
+    pub(crate) async fn create_filled(&self, name: &str, messages: usize) -> Result<String> {
         let created = self.client.create_queue().queue_name(name).send().await?;
         let url = created.queue_url.context("the server gave no URL")?;
         let batches = (0..messages).step_by(BATCH).map(|from| BATCH.min(messages - from));

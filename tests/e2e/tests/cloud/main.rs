@@ -14,6 +14,7 @@
 mod common;
 mod hosts;
 mod lifecycle;
+mod postgres_deploy_soak;
 mod postgres_soak;
 mod pubsub;
 mod rocketmq;
@@ -30,6 +31,7 @@ fn main() -> std::process::ExitCode {
         6,
         &[
             postgres_soak::TESTS,
+            postgres_deploy_soak::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),

@@ -90,7 +90,7 @@ pub(crate) fn call(queue: &str, operation: &str, mut input: Value) -> Value {
     response.body
 }
 
-fn send(queue: &str, key: &str, body: &Value) -> String {
+pub(crate) fn send(queue: &str, key: &str, body: &Value) -> String {
     let mut input = json!({ "MessageBody": body.to_string() });
     if queue.ends_with(".fifo") {
         input["MessageGroupId"] = key.into();

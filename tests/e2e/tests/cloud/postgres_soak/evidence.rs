@@ -143,7 +143,7 @@ impl fmt::Display for Figures {
 }
 
 /// The ids of the messages whose calls began in this log, but didn't finish.
-pub(super) fn running_calls(lines: &[Line]) -> BTreeSet<&str> {
+pub(crate) fn running_calls(lines: &[Line]) -> BTreeSet<&str> {
     let mut running = BTreeSet::new();
     for line in lines.iter().filter(|line| line.is_from_guest()) {
         if is_end_of_call(line) {

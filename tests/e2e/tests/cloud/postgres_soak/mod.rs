@@ -25,6 +25,7 @@ use rand::seq::{IteratorRandom, SliceRandom};
 use crate::common::{RECOVERY_TIMEOUT, block_on};
 use crate::sqs::depth;
 use evidence::Evidence;
+pub(crate) use evidence::running_calls;
 use hosts::{HOSTS, Hosts};
 use sender::Sender;
 
@@ -198,7 +199,7 @@ impl Soak {
             let host = self.hosts.get(host);
             host.signal(Signal::STOP);
 
-            let has_calls = !evidence::running_calls(&host.log.lines()).is_empty();
+            let has_calls = !running_calls(&host.log.lines()).is_empty();
             if !has_calls {
                 host.signal(Signal::CONT);
             }
@@ -216,7 +217,7 @@ impl Soak {
         }
 
         let host = self.hosts.get(host);
-        for id in evidence::running_calls(&host.log.lines()).iter().step_by(2) {
+        for id in running_calls(&host.log.lines()).iter().step_by(2) {
             self.sender.send_with_duplicate(self.sender.key_of(id));
         }
         self.sender.wait_until_received();

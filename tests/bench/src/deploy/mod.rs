@@ -1,0 +1,119 @@
+//! Measures how much deployments delay messages, on three hosts with SQS and PostgreSQL.
+
+mod hosts;
+mod stream;
+mod tenant;
+mod timed_source;
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, anyhow};
+
+use self::hosts::Hosts;
+use self::stream::Stream;
+use self::tenant::Tenant;
+use crate::guests::{self, Guest};
+use crate::measure::percentile;
+use crate::options::Options;
+use crate::report::{Line, Target};
+use crate::runtime;
+use crate::sqs::Server;
+
+/// The heading above this group's table in `docs/benchmarks.md`.
+pub(crate) const HEADING: &str = "## Deployments";
+
+const QUEUE: &str = "deploy";
+const HANDLER: &str = "bench/deploy";
+const MESSAGES_PER_SECOND: usize = 200;
+/// No round begins after this time.
+const DURATION: Duration = Duration::from_secs(60);
+const MAX_P99_RATIO: f64 = 2.0;
+
+/// The times from publishing to acknowledgement.
+#[derive(Default)]
+struct Measurements {
+    busy: Vec<Duration>,
+    quiet: Vec<Duration>,
+    changes: usize,
+    changing: Duration,
+}
+
+pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+    let runtime = runtime::build()?;
+    let server = runtime.block_on(Server::start())?;
+    let queue_url = runtime.block_on(server.create_filled(QUEUE, 0))?;
+    let rate = options.scaled(MESSAGES_PER_SECOND);
+    let stream = Stream::new(runtime.handle().clone(), server.client(), queue_url, rate);
+
+    let hosts = runtime.block_on(Hosts::start(&server, stream.timer()))?;
+    let measured = measure(&stream, Tenant::new(hosts.apis()), options);
+
+    runtime.block_on(hosts.stop());
+    runtime.shutdown_background();
+    Ok(measured?.lines())
+}
+
+fn measure(stream: &Stream, mut tenant: Tenant, options: &Options) -> Result<Measurements> {
+    tenant.deploy(&Guest::Wasip2.component()?)?;
+    let mut measured = Measurements::default();
+    if options.quick {
+        measured.add_round(stream, &mut tenant)?;
+        return Ok(measured);
+    }
+
+    // The first round only warms up the servers.
+    Measurements::default().add_round(stream, &mut tenant)?;
+    let start = Instant::now();
+    while start.elapsed() < DURATION {
+        measured.add_round(stream, &mut tenant)?;
+    }
+    Ok(measured)
+}
+
+/// Returns the number of changes. Two different guests take turns, because a host would reuse the
+/// functions of the same one.
+fn deploy_and_roll_back(tenant: &mut Tenant) -> Result<usize> {
+    tenant.deploy(&guests::component("conformance.wasm")?)?;
+    tenant.deploy(&Guest::Wasip2.component()?)?;
+    tenant.roll_back()?;
+    Ok(3)
+}
+
+impl Measurements {
+    /// Measures with deployments, and then equally long without, so that other load affects both
+    /// alike.
+    fn add_round(&mut self, stream: &Stream, tenant: &mut Tenant) -> Result<()> {
+        let start = Instant::now();
+        self.changes += thread::scope(|scope| {
+            let changes = scope.spawn(|| deploy_and_roll_back(tenant));
+            self.busy.extend(stream.publish_until(|| changes.is_finished())?);
+            changes.join().map_err(|_| anyhow!("the deployments panicked"))?
+        })?;
+        let took = start.elapsed();
+        self.changing += took;
+
+        let start = Instant::now();
+        self.quiet.extend(stream.publish_until(|| start.elapsed() >= took)?);
+        Ok(())
+    }
+
+    fn lines(mut self) -> Vec<Line> {
+        let mut compare = |name: &str, rank| {
+            let (busy, quiet) =
+                (percentile(&mut self.busy, rank), percentile(&mut self.quiet, rank));
+            Line::single(format!("publish to acknowledgement: {name}"), "ms", busy / 1e3)
+                .with_baseline(quiet / 1e3)
+        };
+        let millis_each = self.changing.as_secs_f64() * 1e3 / self.changes as f64;
+
+        vec![
+            compare("median", 0.5),
+            compare("99th percentile", 0.99).target(Target::RatioAtMost(MAX_P99_RATIO)),
+            compare("maximum", 1.0),
+            Line::single("messages during deployments", "", self.busy.len() as f64),
+            Line::single("deployments and rollbacks", "", self.changes as f64),
+            Line::single("time until all hosts run a version, mean", "ms", millis_each),
+        ]
+    }
+}
