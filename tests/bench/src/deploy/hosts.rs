@@ -6,7 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Result;
-use futures_util::future::join_all;
 use pumphouse_runtime::{EmbeddedTransport, Host, Transports};
 use pumphouse_sandbox::CompileWorker;
 use pumphouse_sqs::SqsTransport;
@@ -42,10 +41,6 @@ impl Hosts {
 
     pub(super) fn apis(&self) -> Vec<Api> {
         self.running.iter().map(|(_, api)| api.clone()).collect()
-    }
-
-    pub(super) async fn stop(self) {
-        join_all(self.running.iter().map(|(host, _)| host.stop())).await;
     }
 }
 

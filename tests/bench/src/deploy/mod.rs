@@ -13,7 +13,6 @@ use anyhow::{Result, anyhow};
 use self::hosts::Hosts;
 use self::stream::Stream;
 use self::tenant::Tenant;
-use crate::guests::{self, Guest};
 use crate::measure::percentile;
 use crate::options::Options;
 use crate::report::{Line, Target};
@@ -29,6 +28,7 @@ const MESSAGES_PER_SECOND: usize = 200;
 /// No round begins after this time.
 const DURATION: Duration = Duration::from_secs(60);
 const MAX_P99_RATIO: f64 = 2.0;
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The times from publishing to acknowledgement.
 #[derive(Default)]
@@ -49,13 +49,13 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let hosts = runtime.block_on(Hosts::start(&server, stream.timer()))?;
     let measured = measure(&stream, Tenant::new(hosts.apis()), options);
 
-    runtime.block_on(hosts.stop());
-    runtime.shutdown_background();
+    // A graceful stop would wait for the hosts' long polls.
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     Ok(measured?.lines())
 }
 
 fn measure(stream: &Stream, mut tenant: Tenant, options: &Options) -> Result<Measurements> {
-    tenant.deploy(&Guest::Wasip2.component()?)?;
+    tenant.deploy()?;
     let mut measured = Measurements::default();
     if options.quick {
         measured.add_round(stream, &mut tenant)?;
@@ -71,11 +71,10 @@ fn measure(stream: &Stream, mut tenant: Tenant, options: &Options) -> Result<Mea
     Ok(measured)
 }
 
-/// Returns the number of changes. Two different guests take turns, because a host would reuse the
-/// functions of the same one.
+/// Returns the number of changes.
 fn deploy_and_roll_back(tenant: &mut Tenant) -> Result<usize> {
-    tenant.deploy(&guests::component("conformance.wasm")?)?;
-    tenant.deploy(&Guest::Wasip2.component()?)?;
+    tenant.deploy()?;
+    tenant.deploy()?;
     tenant.roll_back()?;
     Ok(3)
 }

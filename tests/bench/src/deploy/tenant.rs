@@ -1,6 +1,5 @@
 //! Deploys and rolls back through the admin API, with each host in turn.
 
-use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -10,9 +9,11 @@ use serde_json::Value;
 use ureq::Agent;
 
 use super::HANDLER;
-use crate::guests::with_serial_number;
+use crate::guests::{component, with_serial_number};
 use crate::measure::ROUND_TIMEOUT;
 
+/// It acknowledges every message, and has as much code as a typical handler in Rust.
+const GUEST: &str = "conformance.wasm";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The admin API of one host.
@@ -35,8 +36,8 @@ impl Tenant {
     }
 
     /// Gives the component a new digest, so that every host must compile it.
-    pub(super) fn deploy(&mut self, component: &Path) -> Result<()> {
-        let bytes = with_serial_number(component, self.changes)?;
+    pub(super) fn deploy(&mut self) -> Result<()> {
+        let bytes = with_serial_number(&component(GUEST)?, self.changes)?;
         let path = format!("versions?digest={}", Digest::of(&bytes));
         self.change(&path, "application/octet-stream", &bytes).context("deploying")
     }

@@ -8,7 +8,7 @@ use pumphouse_test_brokers::Postgres;
 use serde_json::Value;
 
 use super::Cluster;
-use super::component::called_version;
+use super::component::called_code;
 use super::kill::{Kill, Moment};
 use crate::common::{RECOVERY_TIMEOUT, block_on};
 use crate::postgres_soak::running_calls;
@@ -35,7 +35,8 @@ pub(super) struct Evidence {
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) is_rollback: bool,
-    pub(super) version: usize,
+    /// The number of the version's code.
+    pub(super) code: usize,
     pub(super) digest: String,
     pub(super) began_at: Timestamp,
     /// When it exited with 0. `None` if it failed.
@@ -75,13 +76,13 @@ impl Evidence {
         assert!(lost.is_empty(), "{} has lost {} messages: {lost:?}", self.handler, lost.len());
     }
 
-    /// A message that is sent after an exit code 0 never gets an earlier version. Unlike a host's
+    /// A message that is sent after an exit code 0 never gets earlier code. Unlike a host's
     /// status, this is what the handler itself says.
     fn check_versions_of_calls(&self, lines: &[Line]) {
         let mut checked = 0;
         for line in lines {
             let sent_at = self.messages.get(line.field("message_id"));
-            let (Some(&sent_at), Some(version)) = (sent_at, called_version(line)) else { continue };
+            let (Some(&sent_at), Some(code)) = (sent_at, called_code(line)) else { continue };
 
             let is_confirmed = |change: &Change| change.confirmed_at.is_some_and(|at| at < sent_at);
             let oldest = self.changes.iter().rposition(is_confirmed).unwrap_or(0);
@@ -89,7 +90,7 @@ impl Evidence {
             let possible = self.changes[oldest..].iter().take_while(|it| it.began_at < called_at);
             let possible: Vec<_> = possible.collect();
 
-            let is_possible = possible.iter().any(|change| change.version == version);
+            let is_possible = possible.iter().any(|change| change.code == code);
             assert!(is_possible, "wrong version: {}\nexpected one of {possible:#?}", line.text);
             checked += 1;
         }

@@ -8,16 +8,16 @@ use pumphouse_test_brokers::Postgres;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use super::component::PADDING_BYTES;
+use super::component::LARGE_BYTES;
 use super::machine::Machine;
 use super::{Cluster, HOSTS};
 use crate::common::block_on;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Most commands take longer.
 const MAX_DELAY_MS: u64 = 1_000;
-/// Larger than a whole version without padding, and smaller than one with it.
-const PARTIAL_SIZES: Range<u64> = 512 << 10..PADDING_BYTES as u64;
+/// More than a whole small version, and less than a large one.
+const PARTIAL_SIZES: Range<u64> = 512 << 10..LARGE_BYTES as u64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Moment {

@@ -56,7 +56,7 @@ struct Plan {
 
 /// The kills come early, because the messages of a killed host come back after 13 seconds.
 const SHORT: Plan =
-    Plan { tenants: 3, changes: 6, kills: 1, last_kill: 1, deletes_heartbeats: true };
+    Plan { tenants: 3, changes: 5, kills: 1, last_kill: 1, deletes_heartbeats: true };
 
 impl Plan {
     fn full(total_changes: usize) -> Self {

@@ -19,6 +19,8 @@ use super::{Cluster, HANDLER, component};
 use crate::common::RECOVERY_TIMEOUT;
 
 const ROLLBACK_PROBABILITY: f64 = 0.4;
+/// New code must be compiled, which takes most of the test's processor time.
+const NEW_CODE_PROBABILITY: f64 = 0.25;
 /// Ends a run in which commands keep failing, or kills keep missing their moment.
 const MAX_EXTRA_COMMANDS: usize = 100;
 
@@ -28,8 +30,8 @@ pub(super) struct Tenant<'a> {
     random: StdRng,
     /// The kills that are still to come, the next one last.
     kills: Vec<Kill>,
-    /// The number of each version, by digest.
-    versions: HashMap<String, usize>,
+    /// The number of each version's code, by digest.
+    codes: HashMap<String, usize>,
     evidence: Evidence,
 }
 
@@ -53,7 +55,7 @@ impl<'a> Tenant<'a> {
             token: output.stdout.trim().to_owned(),
             random,
             kills,
-            versions: HashMap::new(),
+            codes: HashMap::new(),
             evidence: Evidence { handler: format!("{name}/{HANDLER}"), ..Evidence::default() },
         }
     }
@@ -84,8 +86,7 @@ impl<'a> Tenant<'a> {
 
         let is_rollback = moment == Moment::Random && self.random.random_bool(ROLLBACK_PROBABILITY);
         let rollback = if is_rollback { self.choose_rollback(machine) } else { None };
-        let (arguments, digest) =
-            rollback.unwrap_or_else(|| self.build_version(machine, moment == Moment::Upload));
+        let (arguments, digest) = rollback.unwrap_or_else(|| self.build_version(machine, moment));
 
         wait_until(RECOVERY_TIMEOUT, "a host", || machine.is_ready_since(Instant::now()));
         let began_at = Timestamp::now();
@@ -101,20 +102,23 @@ impl<'a> Tenant<'a> {
         self.evidence.kills.extend(killed);
         self.evidence.changes.push(Change {
             is_rollback: arguments[0] == "rollback",
-            version: self.versions[&digest],
+            code: self.codes[&digest],
             digest,
             began_at,
             confirmed_at,
         });
     }
 
-    fn build_version(&mut self, machine: &Machine, is_large: bool) -> Request {
-        let number = self.versions.len();
+    fn build_version(&mut self, machine: &Machine, moment: Moment) -> Request {
+        let is_new = moment == Moment::Compilation || self.random.random_bool(NEW_CODE_PROBABILITY);
+        let code = self.codes.values().max().map_or(0, |latest| latest + usize::from(is_new));
+        let bytes = component::build(code, self.codes.len(), moment == Moment::Upload);
+
         let file = machine.env.path(&format!("{}.wasm", self.evidence.handler.replace('/', "-")));
-        fs::write(&file, component::build(number, is_large)).unwrap();
+        fs::write(&file, bytes).unwrap();
 
         let digest = digest(&file);
-        self.versions.insert(digest.clone(), number);
+        self.codes.insert(digest.clone(), code);
         (vec!["deploy".to_owned(), file.display().to_string()], digest)
     }
 
