@@ -13,6 +13,7 @@ use anyhow::{Result, anyhow};
 use self::hosts::Hosts;
 use self::stream::Stream;
 use self::tenant::Tenant;
+use crate::guests::{self, Guest};
 use crate::measure::percentile;
 use crate::options::Options;
 use crate::report::{Line, Target};
@@ -40,6 +41,13 @@ struct Measurements {
 }
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+    // Both acknowledge every message. The larger one has the size of a typical handler in Rust.
+    let component = if options.quick {
+        Guest::WithoutWasi.component()?
+    } else {
+        guests::component("conformance.wasm")?
+    };
+
     let runtime = runtime::build()?;
     let server = runtime.block_on(Server::start())?;
     let queue_url = runtime.block_on(server.create_filled(QUEUE, 0))?;
@@ -47,7 +55,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
     let stream = Stream::new(runtime.handle().clone(), server.client(), queue_url, rate);
 
     let hosts = runtime.block_on(Hosts::start(&server, stream.timer()))?;
-    let measured = measure(&stream, Tenant::new(hosts.apis()), options);
+    let measured = measure(&stream, Tenant::new(hosts.apis(), component), options);
 
     // A graceful stop would wait for the hosts' long polls.
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);

@@ -1,5 +1,6 @@
 //! Deploys and rolls back through the admin API, with each host in turn.
 
+use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -9,11 +10,9 @@ use serde_json::Value;
 use ureq::Agent;
 
 use super::HANDLER;
-use crate::guests::{component, with_serial_number};
+use crate::guests::with_serial_number;
 use crate::measure::ROUND_TIMEOUT;
 
-/// It acknowledges every message, and has as much code as a typical handler in Rust.
-const GUEST: &str = "conformance.wasm";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The admin API of one host.
@@ -26,18 +25,19 @@ pub(super) struct Api {
 pub(super) struct Tenant {
     agent: Agent,
     hosts: Vec<Api>,
+    component: PathBuf,
     changes: usize,
 }
 
 impl Tenant {
-    pub(super) fn new(hosts: Vec<Api>) -> Self {
+    pub(super) fn new(hosts: Vec<Api>, component: PathBuf) -> Self {
         let config = Agent::config_builder().timeout_global(Some(ROUND_TIMEOUT)).proxy(None);
-        Self { agent: config.build().into(), hosts, changes: 0 }
+        Self { agent: config.build().into(), hosts, component, changes: 0 }
     }
 
     /// Gives the component a new digest, so that every host must compile it.
     pub(super) fn deploy(&mut self) -> Result<()> {
-        let bytes = with_serial_number(&component(GUEST)?, self.changes)?;
+        let bytes = with_serial_number(&self.component, self.changes)?;
         let path = format!("versions?digest={}", Digest::of(&bytes));
         self.change(&path, "application/octet-stream", &bytes).context("deploying")
     }
