@@ -65,6 +65,9 @@ pub(crate) struct HandlerReport {
     /// The number of the last change in the handler's history that the host couldn't follow.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) failed_change: Option<u64>,
+    /// The number of the latest change that the host has read from the store.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) known_change: u64,
 }
 
 impl HostReport {
@@ -84,7 +87,7 @@ impl HostReport {
         let handlers = handlers.list().into_iter().map(|status| {
             let (digest, last_error) = (short(&status.digest), last_errors.remove(&status.name));
             let problem = status.problem;
-            (status.name, HandlerReport { digest, problem, last_error, failed_change: None })
+            (status.name, HandlerReport { digest, problem, last_error, ..HandlerReport::default() })
         });
         let reports = statuses.into_iter().map(|status| {
             let embedded_depth = embedded_depths.get(&status.name).copied();
@@ -106,6 +109,15 @@ impl HostReport {
     pub fn with_failed_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
         for (name, report) in &mut self.handlers {
             report.failed_change = numbers.get(name).copied();
+        }
+        self
+    }
+
+    /// Adds the number of the latest change that this host has read, by handler.
+    #[must_use]
+    pub fn with_known_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.known_change = numbers.get(name).copied().unwrap_or_default();
         }
         self
     }

@@ -21,6 +21,7 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
         &depths::of_embedded_sources(&registry.active()),
     )
     .with_failed_changes(&services.followers.failed_changes())
+    .with_known_changes(&services.followers.known_changes())
 }
 
 /// The machine's name. The admin port distinguishes hosts on one machine.

@@ -52,7 +52,11 @@ impl Rollout {
 impl HostRollout {
     fn new(handler: &str, desired: &DesiredState, host: &HostReport) -> Option<Self> {
         let report = host.handlers.get(handler)?;
-        let state = if desired.active.as_ref().is_some_and(|it| it.short() == report.digest) {
+        let has_version = desired.active.as_ref().is_some_and(|it| it.short() == report.digest);
+        // After a quick rollback, a host may report the right version while it loads the wrong one.
+        let knows_change = report.known_change >= desired.number;
+
+        let state = if has_version && knows_change {
             RolloutState::Running
         } else if report.failed_change == Some(desired.number) {
             RolloutState::Failed

@@ -79,6 +79,12 @@ impl Followers {
         all.filter(|(_, number)| *number > 0).map(|(name, number)| (name.clone(), number)).collect()
     }
 
+    /// The number of the latest change that this host has read, by handler.
+    pub(crate) fn known_changes(&self) -> BTreeMap<String, u64> {
+        let number = |task: &Task| task.wanted.borrow().as_ref().map_or(0, |it| it.desired.number);
+        self.tasks.lock().iter().map(|(name, task)| (name.clone(), number(task))).collect()
+    }
+
     pub(super) fn folder(&self, handler: &str) -> Arc<Folder> {
         let new = || Folder::new(&self.state, handler, self.store.clone());
         self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()

@@ -97,7 +97,10 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
         let waiting = scope.spawn(|| deploy(&a, ONE, &[]));
         let changes = || host_a.log.with_message("handler version changed").len();
         host_a.wait_until(TIMEOUT, "the deployment", || changes() == 4);
-        let _ = a.for_handler(ORDERS, &["rollback"]).ok();
+
+        // The frozen host's heartbeat has this version, but it may have loaded the other since.
+        let output = a.for_handler(ORDERS, &["rollback", "--timeout", "1s"]);
+        assert!(output.code == 1 && output.stderr.contains("timed out"), "{output:#?}");
 
         let output = waiting.join().unwrap();
         assert!(output.code == 1 && output.stderr.contains("has replaced"), "{output:#?}");
