@@ -66,6 +66,9 @@ pub(crate) struct HandlerReport {
     /// The number of the last change in the handler's history that the host couldn't follow.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) failed_change: Option<u64>,
+    /// The number of the latest change that the host has read from the store.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) known_change: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) canary: Option<CanaryStatus>,
     /// Why the latest change has rolled a canary back. Every host reads that from the store.
@@ -112,6 +115,15 @@ impl HostReport {
     pub fn with_failed_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
         for (name, report) in &mut self.handlers {
             report.failed_change = numbers.get(name).copied();
+        }
+        self
+    }
+
+    /// Adds the number of the latest change that this host has read, by handler.
+    #[must_use]
+    pub fn with_known_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
+        for (name, report) in &mut self.handlers {
+            report.known_change = numbers.get(name).copied().unwrap_or_default();
         }
         self
     }

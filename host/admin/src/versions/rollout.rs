@@ -63,8 +63,10 @@ impl HostRollout {
         let has_version = desired.active.as_ref().is_some_and(|it| it.short() == report.digest);
         let wanted_canary = desired.canary.as_ref().map(|_| desired.number);
         let has_right_canary = report.canary.as_ref().map(|canary| canary.number) == wanted_canary;
+        // After a quick rollback, a host may report the right version while it loads the wrong one.
+        let knows_change = report.known_change >= desired.number;
 
-        let state = if has_version && has_right_canary {
+        let state = if has_version && has_right_canary && knows_change {
             RolloutState::Running
         } else if report.failed_change == Some(desired.number) {
             RolloutState::Failed

@@ -84,6 +84,11 @@ impl Followers {
         all.filter(|(_, number)| *number > 0).map(|(name, number)| (name.clone(), number)).collect()
     }
 
+    /// The number of the latest change that this host has read, by handler.
+    pub(crate) fn known_changes(&self) -> BTreeMap<String, u64> {
+        self.collect(|wanted, _| Some(wanted.desired.number))
+    }
+
     /// The canaries that this host runs, by handler.
     pub(crate) fn canaries(&self) -> BTreeMap<String, CanaryStatus> {
         self.collect(|wanted, handler| wanted.canary_status(handler))
