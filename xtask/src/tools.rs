@@ -204,6 +204,7 @@ pub(crate) const PYTHON: Tool = Tool {
         Tests { program: LANGUAGES, filter: "::in_python" },
         Tests { program: LANGUAGES, filter: "::python::" },
         Tests { program: EMBEDDED, filter: "a_new_python_project" },
+        Tests { program: EMBEDDED, filter: "story::" },
         Tests { program: LIBRARIES, filter: "python::" },
     ],
 };

@@ -33,6 +33,7 @@ mod shutdown;
 mod soak;
 mod status;
 mod stored_logs;
+mod story;
 mod tenants;
 mod test_cases;
 mod tls;
@@ -46,6 +47,7 @@ fn main() -> std::process::ExitCode {
         5,
         &[
             new_project::TESTS,
+            story::TESTS,
             soak::TESTS,
             versions::TESTS,
             dev::TESTS,

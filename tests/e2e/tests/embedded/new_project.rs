@@ -196,7 +196,7 @@ fn steps(readme: &str) -> Vec<String> {
 }
 
 /// Runs a command in a shell without Cargo's variables.
-fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
+pub(crate) fn shell(env: &TestEnv, folder: PathBuf, command: &str) -> Output {
     let programs = env.path("bin");
     fs::create_dir_all(&programs).unwrap();
     let _ = symlink(binary(), programs.join("pumphouse"));

@@ -69,10 +69,10 @@ fn the_session_about_dead_letters_works() {
 }
 
 /// The real ids and times, by those in the documentation.
-type Ids = HashMap<String, String>;
+pub(crate) type Ids = HashMap<String, String>;
 
 /// Compares lines. `…` stands for any lines.
-fn matches(expected: &[&str], actual: &[&str], ids: &mut Ids) -> bool {
+pub(crate) fn matches(expected: &[&str], actual: &[&str], ids: &mut Ids) -> bool {
     match (expected, actual) {
         ([], []) => true,
         (["…", rest @ ..], _) => {
@@ -89,9 +89,10 @@ fn line_matches(expected: &str, actual: &str, ids: &mut Ids) -> bool {
     let varies = |word: &str| {
         word.len() >= 12 && word.chars().all(|c| c.is_ascii_hexdigit() || "-:.TZ".contains(c))
     };
+    let is_duration = |word: &str| word.ends_with('s') && word.starts_with(char::is_numeric);
     expected.split(' ').count() == actual.split(' ').count()
         && expected.split(' ').zip(actual.split(' ')).all(|(word, other)| match varies(word) {
             true => varies(other) && ids.entry(word.into()).or_insert(other.into()) == other,
-            false => word == other,
+            false => word == other || (is_duration(word) && is_duration(other)),
         })
 }

@@ -4,7 +4,9 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use pumphouse_e2e::script::{done, reject, reject_until_redriven};
-use pumphouse_e2e::{Output, Response, TIMEOUT, TestEnv, get, get_with_token, post, request, run};
+use pumphouse_e2e::{
+    Host, Output, Response, TIMEOUT, TestEnv, get, get_with_token, guest, post, request, run,
+};
 use serde_json::{Value, json};
 
 pumphouse_e2e::tests! {
@@ -35,6 +37,8 @@ handler = "other/work"
 dead_letter.embedded.queue = "dead"
 invalid_message.embedded.queue = "shared"
 "#;
+
+const VICTIM_HANDLER: &str = "/v1/handlers/victim/victim-handler";
 
 pub(crate) fn create_token(env: &TestEnv, name: &str, role: &str) -> String {
     let created = run(&mut env.pumphouse(&["tokens", "create", name, "--role", role]), "").ok();
@@ -72,6 +76,7 @@ impl Names {
         let name = match template.split('/').nth(2) {
             Some("tenants") => (*tenant).to_owned(),
             Some("subscriptions") => format!("{tenant}-subscription"),
+            _ if template.contains("settings") => format!("{tenant}_setting"),
             _ => format!("{tenant}_name"),
         };
 
@@ -114,6 +119,8 @@ impl Names {
             "list_handlers" => queries(&["", &format!("tenant={tenant}")]),
             "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
             "status" => queries(&["", "waiting=true"]),
+            "deploy" => vec![(format!("?digest={}", "0".repeat(64)), json!("no component"))],
+            "roll_back" => bodies(&[json!({}), json!({ "version": "1" })]),
             "publish" => bodies(&[json!({ "body": "" })]),
             "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),
@@ -146,15 +153,36 @@ fn call(env: &TestEnv, token: &str, method: &str, path: &str, body: &Value) -> R
 /// Everything that the operator sees of the tenant `victim`.
 fn state_of_victim(env: &TestEnv) -> Vec<Value> {
     let paths = ["/status", "/v1/tokens", "/v1/dead-letters"];
-    let mut state = Vec::from(paths.map(|path| get(&(env.admin() + path)).unwrap().json()));
+    let of_handler = ["versions", "settings", "secrets"].map(|it| format!("{VICTIM_HANDLER}/{it}"));
+    let paths = paths.map(str::to_owned).into_iter().chain(of_handler);
+
+    let mut state = Vec::from_iter(paths.map(|path| get(&(env.admin() + &path)).unwrap().json()));
     state.extend(["victim-source", "victim-dead", "shared"].map(|it| env.peek(it).len().into()));
     state
 }
 
+/// The victim has uploaded two versions, a setting and a secret.
+fn start_with_uploads() -> (TestEnv, Host) {
+    let config = TENANTS.replacen("component = ", "# component = ", 1);
+    let mut env = TestEnv::with_host(r#"secrets_key.env = "KEY""#, &config);
+    env.set_var("KEY", &"k".repeat(64));
+    let host = env.spawn();
+    host.wait_for_line("admin listener started");
+
+    for (kind, name) in [("settings", "victim_setting"), ("secrets", "victim_name")] {
+        let (path, value) =
+            (format!("{VICTIM_HANDLER}/{kind}/{name}"), json!({ "value": "of the victim" }));
+        assert_eq!(call(&env, &env.token(), "PUT", &path, &value).status, 204);
+    }
+    for name in ["version_one", "conformance"] {
+        let _ = env.for_handler("victim-handler", &["deploy", guest(name).to_str().unwrap()]).ok();
+    }
+    (env, host)
+}
+
 /// Each answer about the victim's names must be the same as that about names that nobody has.
 fn another_tenant_learns_and_changes_nothing_with_any_operation() {
-    let env = TestEnv::new(TENANTS);
-    let host = env.start();
+    let (env, host) = start_with_uploads();
     let own_token = create_token(&env, "victim/victim_name", "operate");
     let token = create_token(&env, "other/attacker", "operate");
     env.publish_all("victim-subscription", &[], &[reject(), unacceptable()]);
@@ -170,34 +198,45 @@ fn another_tenant_learns_and_changes_nothing_with_any_operation() {
         Names { tenant: "nobody", dead_letter: "f".repeat(16), job: "nobody.ffff".to_owned() };
     let before = state_of_victim(&env);
 
-    let api = get(&(env.admin() + "/openapi.json")).unwrap().json();
-    for (template, operations) in api["paths"].as_object().unwrap() {
-        for (method, operation) in operations.as_object().unwrap() {
-            let method = method.to_uppercase();
-            let answers = |names: &Names, token: &str| -> Vec<Response> {
-                let send = |(query, body): (String, Value)| {
-                    call(&env, token, &method, &(names.path(template) + &query), &body)
-                };
-                names.inputs(operation).into_iter().map(send).collect()
-            };
-
-            for (real, made_up) in answers(&victim, &token).iter().zip(answers(&nobody, &token)) {
-                assert!(!made_up.text.contains("victim"), "{method} {template}: {made_up:?}");
-                assert!(!made_up.text.contains("shared"), "{method} {template}: {made_up:?}");
-                assert_eq!(victim.anonymize(real), nobody.anonymize(&made_up), "{template}");
-            }
-
-            // Shows that the names are right, and that a tenant can read what it owns.
-            if method == "GET" {
-                let statuses =
-                    Vec::from_iter(answers(&victim, &own_token).iter().map(|it| it.status));
-                let expected = if is_for_operator(template) { 403 } else { 200 };
-                assert!(statuses.iter().all(|it| *it == expected), "{template}: {statuses:?}");
-            }
+    let answers = |names: &Names, token: &str, (method, template, operation): &Operation| {
+        let send = |(query, body): (String, Value)| {
+            call(&env, token, method, &(names.path(template) + &query), &body)
+        };
+        Vec::from_iter(names.inputs(operation).into_iter().map(send))
+    };
+    let mut operations = list_operations(&env);
+    for operation in &operations {
+        let real = answers(&victim, &token, operation);
+        for (real, made_up) in real.iter().zip(answers(&nobody, &token, operation)) {
+            let is_leak = ["victim", "shared"].iter().any(|name| made_up.text.contains(name));
+            assert!(!is_leak, "{operation:?}: {made_up:?}");
+            assert_eq!(victim.anonymize(real), nobody.anonymize(&made_up), "{operation:?}");
         }
     }
-
     assert_eq!(state_of_victim(&env), before);
+
+    // The same requests reach something with the victim's own token. Reads come first, and jobs last.
+    operations.sort_by_key(|(method, ..)| ["GET", "DELETE"].map(|first| method != first));
+    for operation in &operations {
+        for answer in answers(&victim, &own_token, operation) {
+            let is_refused = matches!(answer.status, 401 | 403 | 404);
+            assert_eq!(is_refused, is_for_operator(&operation.1), "{operation:?}: {answer:?}");
+        }
+    }
+}
+
+/// The method, the path with its placeholders, and the description.
+type Operation = (String, String, Value);
+
+fn list_operations(env: &TestEnv) -> Vec<Operation> {
+    let api = get(&(env.admin() + "/openapi.json")).unwrap().json();
+    let mut all = Vec::new();
+    for (template, operations) in api["paths"].as_object().unwrap() {
+        for (method, operation) in operations.as_object().unwrap() {
+            all.push((method.to_uppercase(), template.clone(), operation.clone()));
+        }
+    }
+    all
 }
 
 fn is_for_operator(path: &str) -> bool {
