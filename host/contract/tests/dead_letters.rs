@@ -53,6 +53,7 @@ fn each_field_of_a_filter_can_exclude_an_entry() {
         since: Some(Timestamp(5)),
         until: Some(Timestamp(5)),
         missing: false,
+        owner: None,
     };
     assert!(all().matches(&entry));
     let other = || Some("other".to_owned());

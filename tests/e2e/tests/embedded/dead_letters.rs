@@ -140,7 +140,7 @@ fn a_body_can_be_corrected_and_a_discard_needs_confirmation() {
     let repeated = env.dead_letters(&["redrive", &ids[0]]);
     assert!(repeated.stdout.contains("already have been redriven or discarded"), "{repeated:#?}");
     let audit = host.wait_for_line("dead-letter job started");
-    assert_eq!(audit.field("operator"), "alice from 127.0.0.1");
+    assert_eq!(audit.field("operator"), "alice from 127.0.0.1 with token operator");
     assert!(audit.text.contains(r#""replaces_body":true"#), "{audit:?}");
 
     assert_eq!(env.dead_letters(&["discard", "--yes"]).code, 64);
