@@ -25,6 +25,17 @@ const SCHEMATHESIS_TOML: &str = r#"
 "path.tenant" = "acme"
 "path.handler" = "work"
 "query.wait_ms" = 20
+
+# A schema can't limit the bytes of a line, or know the names that the operator uses.
+[[operations]]
+include-operation-id = ["set_setting", "set_secret"]
+parameters = { "path.name" = "NAME" }
+checks.positive_data_acceptance.expected-statuses = ["2xx", 404, 409, 422, 429]
+
+# OpenAPI can't say that one parameter needs another.
+[[operations]]
+include-operation-id = "deploy"
+checks.positive_data_acceptance.expected-statuses = ["2xx", 400, 404, 409, 429]
 "#;
 
 fn tool(name: &str) -> Command {
