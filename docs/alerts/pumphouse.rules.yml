@@ -189,7 +189,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The new component file of {{ $labels.handler }} can't be used"
+          summary: "The new version of {{ $labels.handler }} can't be used"
           description: "`pumphouse status` says why. The earlier version goes on. If there is none, the handler's messages wait."
 
       - alert: PumphouseConfigurationRejected

@@ -22,6 +22,10 @@ pub trait Hosts: Send + Sync {
     /// Why this host's last heartbeat failed, if it did.
     fn store_error(&self) -> Option<StateError>;
 
+    /// Whether the store has failed a moment ago. Other hosts then look dead until their next
+    /// heartbeat.
+    fn had_outage(&self) -> bool;
+
     /// Asks the store for the last heartbeats of the other hosts.
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
 }
@@ -57,14 +61,15 @@ pub struct Reports {
     /// With the age of each. `None` if it can't be read.
     others: Vec<(Option<HostReport>, Duration)>,
     /// Why the store can't be used. There are no other reports then.
-    pub store_problem: Option<String>,
+    pub(crate) store_problem: Option<String>,
+    had_outage: bool,
 }
 
 impl Reports {
     /// For a host that shares no store.
     #[must_use]
     pub fn of_single_host(own: HostReport) -> Self {
-        Self { own, others: Vec::new(), store_problem: None }
+        Self { own, others: Vec::new(), store_problem: None, had_outage: false }
     }
 
     /// With `is_local`, doesn't ask the store.
@@ -79,14 +84,31 @@ impl Reports {
         };
 
         let others = heartbeats.iter().flatten().map(|it| (HostReport::decode(&it.report), it.age));
-        Self { own: hosts.own_report(), others: others.collect(), store_problem: heartbeats.err() }
+        Self {
+            own: hosts.own_report(),
+            others: others.collect(),
+            store_problem: heartbeats.err(),
+            had_outage: hosts.had_outage(),
+        }
     }
 
     /// The readable reports of the living hosts. This host's comes first.
-    #[must_use]
-    pub fn living(&self) -> Vec<&HostReport> {
+    pub(crate) fn living(&self) -> Vec<&HostReport> {
         let others = self.others.iter().filter(|(_, age)| *age <= HOST_TIMEOUT);
         [&self.own].into_iter().chain(others.flat_map(|(report, _)| report)).collect()
+    }
+
+    /// Whether [`Self::living`] has every host that can reach the store.
+    pub(crate) fn is_complete(&self) -> bool {
+        let is_readable = self.others.iter().all(|(it, age)| it.is_some() || *age > HOST_TIMEOUT);
+        is_readable && self.store_problem.is_none() && !self.had_outage
+    }
+
+    /// The last reports of the hosts that have become silent, unless they have started again.
+    pub(crate) fn silent(&self) -> Vec<&HostReport> {
+        let living = self.living();
+        let others = self.others.iter().flat_map(|(report, _)| report);
+        others.filter(|host| living.iter().all(|it| it.name != host.name)).collect()
     }
 
     /// All hosts, sorted by name.

@@ -66,9 +66,12 @@ pub(crate) struct HandlerReport {
     /// The number of the last change in the handler's history that the host couldn't follow.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) failed_change: Option<u64>,
-    /// The number of the latest change that the host has read from the store.
+    /// The number of the latest change that the host has finished.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) known_change: u64,
+    pub(crate) finished_change: u64,
+    /// Whether the host runs a file from its configuration, and so ignores the history.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) has_file: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) canary: Option<CanaryStatus>,
     /// Why the latest change has rolled a canary back. Every host reads that from the store.
@@ -92,8 +95,10 @@ impl HostReport {
 
         let handlers = handlers.list().into_iter().map(|status| {
             let (digest, last_error) = (short(&status.digest), last_errors.remove(&status.name));
-            let problem = status.problem;
-            (status.name, HandlerReport { digest, problem, last_error, ..HandlerReport::default() })
+            let (problem, has_file) = (status.problem, !status.component.is_empty());
+            let report =
+                HandlerReport { digest, problem, last_error, has_file, ..HandlerReport::default() };
+            (status.name, report)
         });
         let reports = statuses.into_iter().map(|status| {
             let embedded_depth = embedded_depths.get(&status.name).copied();
@@ -119,11 +124,11 @@ impl HostReport {
         self
     }
 
-    /// Adds the number of the latest change that this host has read, by handler.
+    /// Adds the number of the latest change that this host has finished, by handler.
     #[must_use]
-    pub fn with_known_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
+    pub fn with_finished_changes(mut self, numbers: &BTreeMap<String, u64>) -> Self {
         for (name, report) in &mut self.handlers {
-            report.known_change = numbers.get(name).copied().unwrap_or_default();
+            report.finished_change = numbers.get(name).copied().unwrap_or_default();
         }
         self
     }

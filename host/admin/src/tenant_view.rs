@@ -186,6 +186,10 @@ impl Hosts for TenantHosts {
         self.all.store_error()
     }
 
+    fn had_outage(&self) -> bool {
+        self.all.had_outage()
+    }
+
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
         Box::pin(async {
             let mut heartbeats = self.all.other_hosts().await?;

@@ -21,7 +21,7 @@ pub(crate) fn own_report(services: &Services, registry: &Registry) -> HostReport
         &depths::of_embedded_sources(&registry.active()),
     )
     .with_failed_changes(&services.followers.failed_changes())
-    .with_known_changes(&services.followers.known_changes())
+    .with_finished_changes(&services.followers.finished_changes())
     .with_canaries(services.followers.canaries(), services.followers.canary_errors())
 }
 
@@ -56,6 +56,10 @@ impl Hosts for ClusterHosts {
 
     fn store_error(&self) -> Option<StateError> {
         self.services.membership.store_error()
+    }
+
+    fn had_outage(&self) -> bool {
+        self.services.membership.had_outage()
     }
 
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {

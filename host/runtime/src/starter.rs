@@ -101,8 +101,12 @@ impl Starter {
         let handler = self.active.handlers.get(name)?;
         while !handler.is_callable() {
             let problem = handler.status().problem;
-            let problem = problem.as_deref().unwrap_or("its component is still being loaded");
-            self.state.set_problem(format!("handler {name} can't be called: {problem}"));
+            if problem.is_none() && self.services.followers.is_undeployed(name) {
+                self.state.set_undeployed();
+            } else {
+                let problem = problem.as_deref().unwrap_or("its component is still being loaded");
+                self.state.set_problem(format!("handler {name} can't be called: {problem}"));
+            }
             self.sleep(POLL_INTERVAL).await?;
         }
         Some(())

@@ -12,6 +12,8 @@ use tokio_util::sync::CancellationToken;
 enum Phase {
     /// Not started yet. Contains the problem, if there is one.
     Waiting(Option<String>),
+    /// Not started yet, because the handler has had no deployment. That is no problem.
+    Undeployed,
     Running(Arc<Pump>, Arc<dyn Source>),
     Stopped,
 }
@@ -57,9 +59,21 @@ impl SubscriptionState {
 
     /// Records why the subscription can't start. Returns whether the problem is new.
     pub(crate) fn set_problem(&self, problem: String) -> bool {
-        match &mut *self.phase() {
-            Phase::Waiting(before) => before.replace(problem.clone()).as_ref() != Some(&problem),
-            Phase::Running(..) | Phase::Stopped => false,
+        let mut phase = self.phase();
+        let is_new = match &*phase {
+            Phase::Waiting(before) => before.as_ref() != Some(&problem),
+            Phase::Undeployed => true,
+            Phase::Running(..) | Phase::Stopped => return false,
+        };
+        *phase = Phase::Waiting(Some(problem));
+        is_new
+    }
+
+    /// Records that the subscription waits only for its handler's first deployment.
+    pub(crate) fn set_undeployed(&self) {
+        let mut phase = self.phase();
+        if matches!(*phase, Phase::Waiting(_)) {
+            *phase = Phase::Undeployed;
         }
     }
 
@@ -76,7 +90,8 @@ impl SubscriptionState {
     /// Starts the pump, unless the subscription was stopped in the meantime.
     pub(crate) fn start_pump(&self, subscription: Subscription) {
         let mut phase = self.phase();
-        if matches!(*phase, Phase::Waiting(_)) && !self.stopping.is_cancelled() {
+        if matches!(*phase, Phase::Waiting(_) | Phase::Undeployed) && !self.stopping.is_cancelled()
+        {
             let source = subscription.source.clone();
             let is_paused = self.is_paused.load(Ordering::Relaxed);
             let pump = match self.take_predecessor() {
@@ -95,7 +110,7 @@ impl SubscriptionState {
         match &*phase {
             Phase::Running(pump, _) if is_paused => pump.pause(),
             Phase::Running(pump, _) => pump.resume(),
-            Phase::Waiting(_) | Phase::Stopped => {}
+            Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => {}
         }
     }
 
@@ -117,7 +132,7 @@ impl SubscriptionState {
     pub(crate) fn pump(&self) -> Option<Arc<Pump>> {
         match &*self.phase() {
             Phase::Running(pump, _) => Some(pump.clone()),
-            Phase::Waiting(_) | Phase::Stopped => None,
+            Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
         }
     }
 
@@ -171,7 +186,7 @@ impl SubscriptionState {
     pub(crate) fn source(&self) -> Option<Arc<dyn Source>> {
         match &*self.phase() {
             Phase::Running(_, source) => Some(source.clone()),
-            Phase::Waiting(_) | Phase::Stopped => None,
+            Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
         }
     }
 
@@ -188,6 +203,10 @@ impl SubscriptionState {
             }
             Phase::Waiting(None) => (Condition::Starting, None),
             Phase::Waiting(problem) => (Condition::Waiting, problem.clone()),
+            Phase::Undeployed if self.is_paused.load(Ordering::Relaxed) => {
+                (Condition::Paused, None)
+            }
+            Phase::Undeployed => (Condition::Held, None),
             Phase::Stopped => (Condition::Stopped, None),
         };
         SubscriptionStatus {

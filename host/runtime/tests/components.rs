@@ -291,7 +291,7 @@ async fn a_reload_never_keeps_a_file_for_a_handler_that_takes_uploads() {
     configure("");
     host.reload(&path).await.unwrap();
     assert_eq!(sandbox.list()[0].digest, "");
-    let problem = || host.subscriptions().list()[0].problem.clone().unwrap_or_default();
-    eventually("the messages wait", || problem().contains("`pumphouse deploy`")).await;
+    let condition = || host.subscriptions().list()[0].condition.label();
+    eventually("the messages wait", || condition() == "held").await;
     host.stop().await;
 }

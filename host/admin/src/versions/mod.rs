@@ -133,14 +133,12 @@ pub(crate) async fn get_rollout(caller: Caller, Path(path): Path<(String, String
     let (ports, handler) = caller.handler(Role::Read, &path)?;
     let desired = ports.deployments.history(&handler).await?.desired;
 
-    let rollout = if let Some(hosts) = &ports.hosts {
-        let reports = Reports::collect(&**hosts, false).await;
-        if let Some(problem) = reports.store_problem {
-            return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, problem));
-        }
-        Rollout::new(&handler, desired, &reports.living())
-    } else {
-        Rollout::new(&handler, desired, &[&ports.deployments.own_report()])
+    let reports = match &ports.hosts {
+        Some(hosts) => Reports::collect(&**hosts, false).await,
+        None => Reports::of_single_host(ports.deployments.own_report()),
     };
-    Ok(json_response(StatusCode::OK, rollout))
+    if let Some(problem) = reports.store_problem {
+        return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, problem));
+    }
+    Ok(json_response(StatusCode::OK, Rollout::new(&handler, desired, &reports)))
 }

@@ -79,6 +79,11 @@ pub enum DeploymentError {
     /// The host is to blame. The text continues "the component".
     #[error("nothing has changed; try again later: the component {0}")]
     Unavailable(String),
+    /// The store failed in the last step, perhaps after it made the change.
+    #[error(
+        "the change may or may not have been made; see `pumphouse history` when the store works: {0}"
+    )]
+    Unconfirmed(StateError),
     /// The history doesn't allow the change, or the store failed.
     #[error(transparent)]
     Change(#[from] ChangeError),
@@ -101,7 +106,7 @@ impl From<DeploymentError> for ApiError {
             Error::TooManyInProgress(_) | Error::TooFrequent(_) => StatusCode::TOO_MANY_REQUESTS,
             Error::Upload(error) => error.status(),
             Error::Refused(_) => StatusCode::UNPROCESSABLE_ENTITY,
-            Error::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Error::Unavailable(_) | Error::Unconfirmed(_) => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self(status, error.to_string())
     }

@@ -1,12 +1,18 @@
 //! How far each host is with a handler's latest change.
 
+use std::collections::BTreeSet;
+
 use pumphouse_contract::canary::CanaryCounts;
 use pumphouse_contract::versions::DesiredState;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::canary::total_counts;
+use crate::hosts::Reports;
 use crate::report::HostReport;
+
+const HAS_FILE: &str =
+    "it runs a file instead; the operator must remove `component` from its configuration";
 
 /// What the hosts must run for a handler, and what they do run.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -17,6 +23,11 @@ pub struct Rollout {
     pub canary: Option<CanaryCounts>,
     /// The living hosts that have the handler, sorted by name.
     pub hosts: Vec<HostRollout>,
+    /// False if living hosts may be missing, for example just after an outage of the store.
+    pub has_all_hosts: bool,
+    /// The names of the hosts with the handler that have recently stopped sending heartbeats. They
+    /// may be dead, or run an earlier version.
+    pub silent_hosts: BTreeSet<String>,
 }
 
 /// A handler on one host.
@@ -47,13 +58,24 @@ pub enum RolloutState {
 impl Rollout {
     /// Compares the reports of the living hosts with what they must run.
     #[must_use]
-    pub fn new(handler: &str, desired: DesiredState, living: &[&HostReport]) -> Self {
+    pub fn new(handler: &str, desired: DesiredState, reports: &Reports) -> Self {
+        let living = reports.living();
         let hosts = living.iter().filter_map(|host| HostRollout::new(handler, &desired, host));
         let mut hosts: Vec<_> = hosts.collect();
         hosts.sort_by(|a, b| a.name.cmp(&b.name));
 
-        let canary = desired.canary.as_ref().map(|_| total_counts(handler, desired.number, living));
-        Self { desired, canary, hosts }
+        let canary =
+            desired.canary.as_ref().map(|_| total_counts(handler, desired.number, &living));
+        let silent = reports.silent().into_iter().filter(|it| it.handlers.contains_key(handler));
+        let silent_hosts = silent.map(|host| host.name.clone()).collect();
+        Self { desired, canary, hosts, has_all_hosts: reports.is_complete(), silent_hosts }
+    }
+
+    /// Whether every living host is known to run what it must.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        let is_running = self.hosts.iter().all(|host| host.state == RolloutState::Running);
+        is_running && self.has_all_hosts && !self.hosts.is_empty()
     }
 }
 
@@ -64,17 +86,18 @@ impl HostRollout {
         let wanted_canary = desired.canary.as_ref().map(|_| desired.number);
         let has_right_canary = report.canary.as_ref().map(|canary| canary.number) == wanted_canary;
         // After a quick rollback, a host may report the right version while it loads the wrong one.
-        let knows_change = report.known_change >= desired.number;
+        let has_finished = report.finished_change == desired.number;
 
-        let state = if has_version && has_right_canary && knows_change {
+        let state = if has_version && has_right_canary && has_finished {
             RolloutState::Running
-        } else if report.failed_change == Some(desired.number) {
+        } else if report.has_file || report.failed_change == Some(desired.number) {
             RolloutState::Failed
         } else {
             RolloutState::Waiting
         };
 
-        let (digest, problem) = (report.digest.clone(), report.problem.clone());
-        Some(Self { name: host.name.clone(), state, digest, problem })
+        let problem =
+            if report.has_file { Some(HAS_FILE.to_owned()) } else { report.problem.clone() };
+        Some(Self { name: host.name.clone(), state, digest: report.digest.clone(), problem })
     }
 }

@@ -31,6 +31,10 @@ impl Hosts for FakeHosts {
         self.error.clone()
     }
 
+    fn had_outage(&self) -> bool {
+        false
+    }
+
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>> {
         match self.others.clone() {
             Some(others) => Box::pin(async { Ok(others) }),

@@ -120,9 +120,17 @@ fn show(status: &Value) {
         }
     }
 
+    for name in handlers.iter().filter(|it| is_undeployed(it)).map(|it| text(it, "name")) {
+        print(format!("\n{name} has no version yet; its messages wait for `pumphouse deploy`"));
+    }
+
     if !hosts.is_empty() {
         print(format!("\n{}\n\n{LIMITS_NOTE}", hosts::describe(hosts)));
     }
+}
+
+fn is_undeployed(handler: &Value) -> bool {
+    ["digest", "component", "compiling", "problem"].iter().all(|key| text(handler, key).is_empty())
 }
 
 fn find<'a>(status: &'a Value, key: &str, name: &str) -> Option<&'a Value> {

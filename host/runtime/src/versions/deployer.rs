@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_admin::{Author, DeploymentError, DeploymentResult, Deployments, HostReport, Upload};
 use pumphouse_contract::tokens::tenant_of;
-use pumphouse_contract::versions::{CanaryPlan, History, HistoryEntry, VersionChange};
+use pumphouse_contract::versions::{CanaryPlan, ChangeError, History, HistoryEntry, VersionChange};
 use pumphouse_sandbox::{ComponentError, LoadedHandler, SandboxSettings};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -69,7 +69,13 @@ impl Deployer {
 
         run_to_end(async move {
             let (handler, versions) = (candidate.handler.name(), &services.store.versions);
-            let entry = versions.change(handler, candidate.expected, change, &author.token).await?;
+            let entry = match versions
+                .change(handler, candidate.expected, change, &author.token)
+                .await
+            {
+                Err(ChangeError::Store(error)) => return Err(DeploymentError::Unconfirmed(error)),
+                result => result?,
+            };
             log_change(handler, &entry, &author);
 
             // While the candidate still keeps the file.

@@ -10,12 +10,16 @@ use pumphouse_contract::ports::{Handler, Version};
 use pumphouse_contract::versions::{DesiredState, Digest};
 use pumphouse_sandbox::{ComponentError, LoadedHandler};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::folder::{Component, Folder};
 
 /// After this many, the rollout counts as failed on this host. The attempts go on.
 const MAX_QUIET_ATTEMPTS: u32 = 3;
+
+/// For example, after a backup was restored.
+const LOST_HISTORY: &str =
+    "the store has lost the version that runs, so new hosts can't get it; deploy it again";
 
 /// A handler's desired state. It outlasts a reload.
 pub(super) struct Wanted {
@@ -26,13 +30,15 @@ pub(super) struct Wanted {
     canary: Option<Component>,
     /// The results of the canary. Every change ends a canary, so they belong to this state.
     recorder: Arc<CanaryRecorder>,
+    /// When this host read the state, and so began to count.
+    pub(super) since: Instant,
 }
 
 impl Wanted {
     pub(super) fn new(desired: DesiredState, folder: &Arc<Folder>) -> Arc<Self> {
         let active = desired.active.as_ref().map(|digest| folder.component(digest));
         let canary = desired.canary.as_ref().map(|canary| folder.component(&canary.digest));
-        Arc::new(Self { desired, active, canary, recorder: Arc::default() })
+        Arc::new(Self { desired, active, canary, recorder: Arc::default(), since: Instant::now() })
     }
 
     /// `None` unless the handler runs the canary of this state.
@@ -48,11 +54,19 @@ impl Wanted {
     }
 }
 
+/// How far a follower is, as numbers of changes. 0 stands for none.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The last change that this host has finished.
+    pub(super) finished: AtomicU64,
+    /// The last change that this host couldn't follow.
+    pub(super) failed: AtomicU64,
+}
+
 pub(super) struct Follower {
     pub(super) handler: Arc<LoadedHandler>,
     pub(super) folder: Arc<Folder>,
-    /// The number of the last change that this host couldn't follow. 0 if there is none.
-    pub(super) failed_change: Arc<AtomicU64>,
+    pub(super) progress: Arc<Progress>,
     /// Keeps the file of the version in use, which the sandbox may have to compile again.
     pub(super) running: Option<Component>,
 }
@@ -79,7 +93,10 @@ impl Follower {
     /// Returns when the version and the canary run, or if they never will.
     async fn follow(&mut self, wanted: &Wanted) {
         self.handler.stop_canary();
-        let Some(component) = &wanted.active else { return self.handler.set_problem(None) };
+        let Some(component) = &wanted.active else {
+            let is_lost = self.handler.current().is_some();
+            return self.handler.set_problem(is_lost.then(|| LOST_HISTORY.to_owned()));
+        };
         let digest = &component.digest;
 
         for attempt in 1..u32::MAX {
@@ -89,12 +106,13 @@ impl Follower {
             } else if let Err(error) = self.start_canary(wanted).await {
                 ("the canary".to_owned(), error)
             } else {
+                self.progress.finished.store(wanted.desired.number, Ordering::Relaxed);
                 return self.handler.set_problem(None);
             };
 
             self.handler.set_problem(Some(format!("{subject} {error}")));
             if error.is_permanent() || attempt >= MAX_QUIET_ATTEMPTS {
-                self.failed_change.store(wanted.desired.number, Ordering::Relaxed);
+                self.progress.failed.store(wanted.desired.number, Ordering::Relaxed);
             }
 
             let Some(delay) = error.retry_after() else { return };

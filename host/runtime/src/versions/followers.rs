@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::folder::Folder;
-use super::follower::{Follower, Wanted};
+use super::follower::{Follower, Progress, Wanted};
 use crate::handlers::LoadedHandlers;
 use crate::registry::Registry;
 use crate::rotation;
@@ -44,7 +44,7 @@ struct Task {
     folder: Arc<Folder>,
     /// `None` until the store has answered or failed.
     wanted: watch::Sender<Option<Arc<Wanted>>>,
-    failed_change: Arc<AtomicU64>,
+    progress: Arc<Progress>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -79,14 +79,34 @@ impl Followers {
 
     /// The number of the last change that this host couldn't follow, by handler.
     pub(crate) fn failed_changes(&self) -> BTreeMap<String, u64> {
+        self.changes(|progress| &progress.failed)
+    }
+
+    /// The number of the latest change that this host has finished, by handler.
+    pub(crate) fn finished_changes(&self) -> BTreeMap<String, u64> {
+        self.changes(|progress| &progress.finished)
+    }
+
+    fn changes(&self, field: fn(&Progress) -> &AtomicU64) -> BTreeMap<String, u64> {
         let tasks = self.tasks.lock();
-        let all = tasks.iter().map(|(name, it)| (name, it.failed_change.load(Ordering::Relaxed)));
+        let all =
+            tasks.iter().map(|(name, it)| (name, field(&it.progress).load(Ordering::Relaxed)));
         all.filter(|(_, number)| *number > 0).map(|(name, number)| (name.clone(), number)).collect()
     }
 
-    /// The number of the latest change that this host has read, by handler.
-    pub(crate) fn known_changes(&self) -> BTreeMap<String, u64> {
-        self.collect(|wanted, _| Some(wanted.desired.number))
+    /// Whether the store has answered that this handler has no version.
+    pub(crate) fn is_undeployed(&self, handler: &str) -> bool {
+        self.wanted(handler).is_some_and(|wanted| wanted.desired.active.is_none())
+    }
+
+    /// How long this host has known a change. Zero unless it is the latest one that it knows.
+    pub(super) fn known_for(&self, handler: &str, number: u64) -> Duration {
+        let wanted = self.wanted(handler).filter(|wanted| wanted.desired.number == number);
+        wanted.map(|wanted| wanted.since.elapsed()).unwrap_or_default()
+    }
+
+    fn wanted(&self, handler: &str) -> Option<Arc<Wanted>> {
+        self.tasks.lock().get(handler).and_then(|task| task.wanted.borrow().clone())
     }
 
     /// The canaries that this host runs, by handler.
@@ -168,16 +188,16 @@ impl Task {
         folder: Arc<Folder>,
         wanted: watch::Sender<Option<Arc<Wanted>>>,
     ) -> Self {
-        let failed_change = Arc::<AtomicU64>::default();
+        let progress = Arc::<Progress>::default();
         let follower = Follower {
             handler: handler.clone(),
             folder: folder.clone(),
-            failed_change: failed_change.clone(),
+            progress: progress.clone(),
             running: None,
         };
 
         let task = AbortOnDropHandle::new(tokio::spawn(follower.run(wanted.subscribe())));
-        Self { handler, folder, wanted, failed_change, _task: task }
+        Self { handler, folder, wanted, progress, _task: task }
     }
 
     fn wants(&self, desired: &DesiredState) -> bool {

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_admin::{Author, Reports, Rollout, RolloutState};
-use pumphouse_contract::Timestamp;
+use pumphouse_admin::{Author, Reports, Rollout};
 use pumphouse_contract::canary::{CanaryCounts, Verdict, verdict};
 use pumphouse_contract::versions::{ChangeError, Snapshot, VersionChange};
 use tokio::time::sleep;
@@ -41,32 +40,30 @@ pub(crate) async fn judge_canaries(
 
 /// If the store fails, the next round tries again.
 async fn judge_all(services: &Services, registry: &Arc<Registry>) {
-    let Ok(Snapshot { value: states, now }) = services.store.versions.list().await else { return };
+    let Ok(Snapshot { value: states, .. }) = services.store.versions.list().await else { return };
     let reports = match report::hosts(services, registry) {
         Some(hosts) => Reports::collect(&*hosts, false).await,
         None => Reports::of_single_host(report::own_report(services, registry)),
     };
-    let sees_all_hosts = reports.store_problem.is_none() && !services.membership.had_outage();
 
     for (handler, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
-        let rollout = Rollout::new(&handler, desired, &reports.living());
-        if let Some(change) = judge(&rollout, now, sees_all_hosts) {
+        // Not the age in the store: a restart loses the counts, and the canary may have caused it.
+        let age = services.followers.known_for(&handler, desired.number);
+        let rollout = Rollout::new(&handler, desired, &reports);
+        if let Some(change) = judge(&rollout, age) {
             end_canary(services, &handler, rollout.desired.number, change).await;
         }
     }
 }
 
-fn judge(rollout: &Rollout, now: Timestamp, sees_all_hosts: bool) -> Option<VersionChange> {
+fn judge(rollout: &Rollout, age: Duration) -> Option<VersionChange> {
     let (canary, counts) = rollout.desired.canary.as_ref().zip(rollout.canary.as_ref())?;
 
-    match verdict(counts, now.since(canary.started_at), canary.plan) {
+    match verdict(counts, age, canary.plan) {
         Verdict::Continue => None,
         Verdict::RollBack => Some(VersionChange::RollBackCanary(explain(counts))),
         // A missing host may have seen failures, or be unable to run the version.
-        Verdict::Promote => {
-            let runs_everywhere = rollout.hosts.iter().all(|it| it.state == RolloutState::Running);
-            (sees_all_hosts && runs_everywhere).then_some(VersionChange::PromoteCanary)
-        }
+        Verdict::Promote => rollout.is_finished().then_some(VersionChange::PromoteCanary),
     }
 }
 

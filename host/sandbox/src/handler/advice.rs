@@ -5,7 +5,7 @@
 
 use pumphouse_contract::{Fault, FaultKind};
 
-use crate::settings::Grants;
+use crate::settings::{Grants, HandlerSpec};
 use crate::util::escape;
 
 const MAX_NAMES_BYTES: usize = 200;
@@ -15,6 +15,8 @@ const MISSING_FILE: &str = "a handler has only /tmp and its bundled files, which
 const READ_ONLY: &str = "a handler can write only to /tmp";
 const MISSING_VARIABLE: &str =
     "add `grants.config.NAME` or `grants.secrets.NAME` to the handler's configuration";
+const MISSING_VARIABLE_OF_UPLOAD: &str =
+    "run `pumphouse settings set NAME VALUE` or `pumphouse secrets set NAME`";
 const NO_SOCKETS_IN_GO: &str =
     "handlers have no sockets, but net/http works if you build with `pumphouse build`";
 
@@ -41,15 +43,38 @@ const KNOWN_ERRORS: [(&str, &str); 12] = [
 /// WASI has another number for a missing file, so this error was quoted from a server.
 const MISSING_FILE_ELSEWHERE: &str = "(os error 2)";
 
-pub(super) fn add_advice(mut fault: Fault, grants: &Grants) -> Fault {
+pub(super) fn add_advice(mut fault: Fault, spec: &HandlerSpec) -> Fault {
     let text = match fault.last_logs.last() {
         Some(line) if fault.kind == FaultKind::Exit => line,
         _ => &fault.detail,
     };
-    if let Some(advice) = find_advice(text, grants) {
+    if let Some(advice) = find_advice(text, &spec.grants) {
         fault.detail = format!("{}; {advice}", fault.detail);
     }
+    if spec.component.is_none() {
+        fault.detail = advise_commands(&fault.detail);
+    }
     fault
+}
+
+/// The handlers' libraries advise a line for the configuration. A tenant that uploads can't edit
+/// that, and needs a command instead.
+fn advise_commands(text: &str) -> String {
+    let text = text.replace(MISSING_VARIABLE, MISSING_VARIABLE_OF_UPLOAD);
+    replace_grant(&text).unwrap_or(text)
+}
+
+fn replace_grant(text: &str) -> Option<String> {
+    let (before, rest) = text.split_once("add `grants.")?;
+    let (line, after) = rest.split_once('`')?;
+    let command = match line.split_once(" = ")?.0.split_once('.')? {
+        ("config", name) => format!("settings set {name} VALUE"),
+        ("secrets", name) => format!("secrets set {name}"),
+        _ => return None,
+    };
+
+    let after = after.strip_prefix(" to the handler's configuration").unwrap_or(after);
+    Some(format!("{before}run `pumphouse {command}`{after}"))
 }
 
 /// Adds why the host refused a request, unless the fault says so. With `wasi:http`, the guest gets
@@ -107,6 +132,22 @@ mod tests {
     fn the_last_line_before_an_exit_gets_advice() {
         let last_logs = vec!["open a.json: No such file or directory".to_owned()];
         let fault = Fault { last_logs, ..Fault::new(FaultKind::Exit, "ended") };
-        assert!(add_advice(fault, &Grants::default()).detail.contains(MISSING_FILE));
+        let spec = HandlerSpec::new("acme/orders", "orders.wasm");
+        assert!(add_advice(fault, &spec).detail.contains(MISSING_FILE));
+    }
+
+    #[test]
+    fn only_grants_that_a_tenant_can_set_become_commands() {
+        let http = "add `grants.http = [{ host = \"example.com\" }]`";
+        for (text, expected) in [
+            (MISSING_VARIABLE, MISSING_VARIABLE_OF_UPLOAD),
+            (
+                "add `grants.config.a.b = \"VALUE\"` to the handler's configuration (at a.py:3)",
+                "run `pumphouse settings set a.b VALUE` (at a.py:3)",
+            ),
+            (http, http),
+        ] {
+            assert_eq!(advise_commands(text), expected);
+        }
     }
 }

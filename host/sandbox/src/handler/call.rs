@@ -106,7 +106,7 @@ impl Call {
 
         let mut result = match result {
             Ok(Ok(answer)) => answer.map_err(|error| {
-                let fault = add_advice(context().guest_fault(&error), &spec.grants);
+                let fault = add_advice(context().guest_fault(&error), spec);
                 add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
             }),
             Ok(Err(CpuLimitExceeded)) => Err(context().cpu_fault()),

@@ -32,7 +32,6 @@ use version::NoVersion;
 
 pub use version::{LoadedVersion, PreparedVersion};
 
-const NOT_DEPLOYED: &str = "nothing is deployed yet; upload a component with `pumphouse deploy`";
 /// How often a waiting pump checks whether its handler is still blocked.
 const BLOCKED_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -216,10 +215,7 @@ impl LoadedHandler {
     pub fn status(&self) -> HandlerStatus {
         let current = self.current();
         let compiling = self.context.compiling.lock().clone();
-        let mut problem = self.problem.lock().clone().or_else(|| self.grants_problem());
-        if current.is_none() && compiling.is_none() && self.component_file().is_none() {
-            problem.get_or_insert_with(|| NOT_DEPLOYED.to_owned());
-        }
+        let problem = self.problem.lock().clone().or_else(|| self.grants_problem());
 
         HandlerStatus {
             name: self.context.spec.name.clone(),

@@ -69,7 +69,7 @@ async fn start(version: &VersionContext) -> Result<(), Fault> {
     let mut fault = match result {
         Ok(Ok(Ok(()))) => return Ok(()),
         Ok(Ok(Err(error))) => {
-            let fault = add_advice(context.guest_fault(&error), &spec.grants);
+            let fault = add_advice(context.guest_fault(&error), spec);
             add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
         }
         Ok(Err(CpuLimitExceeded)) => context.cpu_fault(),

@@ -18,7 +18,6 @@ async fn a_prepared_version_is_used_only_after_it_is_activated() {
     let prepared = handler.prepare(&upload).await.unwrap();
     assert_eq!(prepared.digest(), sha256(&version(1)));
     assert!(!handler.is_callable());
-    assert!(handler.status().problem.unwrap().contains("`pumphouse deploy`"));
 
     let reloaded = common::shared().create(uploads("uploaded")).unwrap();
     assert!(!reloaded.activate(prepared.clone()).unwrap_err().is_permanent());

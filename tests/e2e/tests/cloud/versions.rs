@@ -1,6 +1,7 @@
 //! Deploys versions to hosts that share PostgreSQL.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, digest, guest};
 use pumphouse_test_brokers::Postgres;
@@ -11,8 +12,12 @@ use crate::common::block_on;
 pumphouse_e2e::tests! {
     every_host_gets_the_active_version_from_postgres,
     deploy_fails_unless_every_host_on_postgres_runs_the_version,
+    deploy_names_the_hosts_on_postgres_that_do_not_follow_it,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
 }
+
+/// After this long without a heartbeat, a host counts as dead.
+const HOST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const ORDERS: &str = "acme/orders";
 const ONE: &str = "version_one";
@@ -70,6 +75,18 @@ fn every_host_gets_the_active_version_from_postgres() {
     block_on(postgres.restart()).unwrap();
     host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &[]).code == 0);
     host_b.wait_until(TIMEOUT, "the new version", || runs(&host_b, TWO));
+
+    // As after restoring a backup from before the first deployment.
+    let database = block_on(Postgres::connect(&url)).unwrap();
+    block_on(database.batch_execute("DELETE FROM pumphouse.histories")).unwrap();
+    host_a.wait_until(TIMEOUT, "the problem", || {
+        host_a.status_of("handlers", ORDERS)["problem"].to_string().contains("deploy it again")
+    });
+
+    // The store fails in the last step.
+    block_on(database.batch_execute("ALTER TABLE pumphouse.histories ADD CHECK (false)")).unwrap();
+    let output = deploy(&a, ONE, &[]);
+    assert!(output.code == 1 && output.stderr.contains("may or may not"), "{output:#?}");
 }
 
 fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
@@ -107,6 +124,31 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
         let output = waiting.join().unwrap();
         assert!(output.code == 1 && output.stderr.contains("has replaced"), "{output:#?}");
     });
+}
+
+fn deploy_names_the_hosts_on_postgres_that_do_not_follow_it() {
+    let mut postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let (a, b) = (machine(&url, ""), machine(&url, "component = \"{guests}/version_one.wasm\""));
+    let (host_a, host_b) = (start(&a), start(&b));
+
+    let output = deploy(&a, ONE, &[]);
+    assert!(output.code == 1 && output.stderr.contains("remove `component`"), "{output:#?}");
+
+    // After a long outage, the store has no recent heartbeat of the other host.
+    host_b.signal(Signal::STOP);
+    let crashed = Instant::now();
+    postgres.crash();
+    host_a.wait_for_line("shared store unavailable");
+    block_on(postgres.restart()).unwrap();
+    let database = block_on(Postgres::connect(&url)).unwrap();
+    let make_silent = "UPDATE pumphouse.hosts SET seen_at = now() - interval '11 seconds'";
+    block_on(database.batch_execute(make_silent)).unwrap();
+    host_a.wait_for_line("shared store available again");
+
+    let output = deploy(&a, TWO, &[]).ok();
+    assert!(crashed.elapsed() >= HOST_TIMEOUT, "it didn't wait for the other host: {output:#?}");
+    assert!(output.stderr.contains(&format!(":{} is silent", b.port())), "{output:#?}");
 }
 
 /// Neither host sees enough messages for a verdict alone.

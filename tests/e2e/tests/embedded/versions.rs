@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, digest, guest, publish_to};
 use serde_json::{Value, json};
@@ -11,6 +12,9 @@ use serde_json::{Value, json};
 pumphouse_e2e::tests! {
     a_tenant_that_uploads_slowly_or_all_day_is_stopped_alone,
     a_tenant_deploys_and_rolls_back,
+    a_restart_begins_the_time_of_a_canary_again,
+    a_handler_without_a_version_is_no_problem,
+    the_error_for_a_missing_secret_names_the_command_that_sets_it,
     a_bad_upload_is_refused_and_the_old_version_continues,
     of_two_deployments_at_once_the_second_gets_an_error,
 }
@@ -180,6 +184,45 @@ fn a_tenant_deploys_and_rolls_back() {
     fs::copy(one(), setup.env.path(&file)).unwrap();
     setup.host = start(&setup.env);
     setup.wait_until_handled(&setup.publish(), 2);
+}
+
+/// The host has lost the canary's failures, if there were any.
+fn a_restart_begins_the_time_of_a_canary_again() {
+    let mut setup = Setup::new();
+    let _ = setup.deploy(&one()).ok();
+    let file = two();
+    let mut arguments = vec!["deploy", file.to_str().unwrap()];
+    arguments.extend("--canary 100% --min-time 4s --min-messages 1 --timeout 1ms".split(' '));
+    assert_fails(&setup.run(&arguments), "canary continues");
+
+    assert_eq!(setup.host.stop(), 0);
+    let stopped = Instant::now();
+    setup.host = start(&setup.env);
+    setup.host.wait_until(TIMEOUT, "the promotion", || {
+        setup.publish();
+        setup.history().len() == 3
+    });
+    assert!(stopped.elapsed() >= Duration::from_secs(4));
+}
+
+fn a_handler_without_a_version_is_no_problem() {
+    let Setup { env, host, .. } = Setup::new();
+    let status = |arguments: &[&str]| pumphouse_e2e::run(&mut env.pumphouse(arguments), "");
+
+    host.wait_until(TIMEOUT, "readiness", || status(&["status", "--ready"]).code == 0);
+    assert!(status(&["status"]).ok().stdout.contains("acme/orders has no version yet"));
+    host.wait_for_metric("pumphouse_subscription_healthy", &[], 1);
+    host.wait_for_metric("pumphouse_handler_update_rejected", &[], 0);
+}
+
+fn the_error_for_a_missing_secret_names_the_command_that_sets_it() {
+    let setup = Setup::new();
+    let _ = setup.deploy(&guest("secrets")).ok();
+    setup.publish();
+
+    setup.host.wait_until(TIMEOUT, "the advice", || {
+        setup.run(&["logs"]).ok().stdout.contains("run `pumphouse secrets set token`")
+    });
 }
 
 fn a_bad_upload_is_refused_and_the_old_version_continues() {

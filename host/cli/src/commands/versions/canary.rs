@@ -62,7 +62,7 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, timeout: Duration) 
 
     let spinner = spinner("waiting for the hosts");
     loop {
-        let Rollout { desired, canary, hosts } = read_rollout()?;
+        let Rollout { desired, canary, hosts, .. } = read_rollout()?;
         if desired.number != number {
             return Ok(());
         }

@@ -12,12 +12,13 @@ use serde::de::DeserializeOwned;
 use super::spinner;
 use crate::commands::client::Client;
 use crate::commands::render::count;
-use crate::exit::{Exit, print};
+use crate::exit::{Exit, note, print};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Long enough for a load balancer to drop a dead host.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 
+const IF_IT_LIVES: &str = "if it still works, it keeps its version until it reaches the store";
 const STAYS_ACTIVE: &str =
     "The version stays active; `pumphouse rollback` returns to the previous one.";
 
@@ -31,9 +32,9 @@ pub(super) fn wait_for_hosts(
     let (started, spinner) = (Instant::now(), spinner("waiting for the hosts"));
 
     loop {
-        let Rollout { desired, hosts, .. } =
-            get_patiently(client, &format!("/v1/handlers/{handler}/rollout"))
-                .context("the version is active, but its rollout is unknown")?;
+        let rollout: Rollout = get_patiently(client, &format!("/v1/handlers/{handler}/rollout"))
+            .context("the version is active, but its rollout is unknown")?;
+        let Rollout { desired, hosts, silent_hosts, .. } = &rollout;
         if desired.active.as_ref() != Some(version) {
             bail!(
                 "another deployment or rollback has replaced this version; see `pumphouse history`"
@@ -42,13 +43,18 @@ pub(super) fn wait_for_hosts(
 
         let behind: Vec<_> = hosts.iter().filter(|it| it.state != RolloutState::Running).collect();
         let all = count(hosts.len() as u64, "host");
-        if behind.is_empty() && !hosts.is_empty() {
+        if rollout.is_finished() {
             drop(spinner);
             print(format!("it runs on {all}"));
+            for name in silent_hosts {
+                note(format!("warning: {} is silent; {IF_IT_LIVES}", Escaped(name)));
+            }
             return Ok(Exit::Done);
         }
 
-        let progress = format!("it runs on {} of {all}", hosts.len() - behind.len());
+        let others =
+            if rollout.has_all_hosts { "" } else { ", but others may not have reported yet" };
+        let progress = format!("it runs on {} of {all}{others}", hosts.len() - behind.len());
         if behind.iter().any(|host| host.state == RolloutState::Failed) {
             bail!(
                 "a host can't load the version; {progress}\n{}\n{STAYS_ACTIVE}",
