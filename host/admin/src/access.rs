@@ -18,12 +18,13 @@ use tokio::time::sleep;
 
 use crate::api::{AdminPorts, ApiError, ApiResult};
 use crate::caller::Caller;
+use crate::stages::{Client, StageTracker};
 use crate::token_cache::{self, StoreUnavailable, TokenCache};
 use crate::tokens;
 
 const PUBLIC_PATHS: [&str; 2] = ["/healthz", "/readyz"];
 const MAX_NAME_BYTES: usize = 128;
-/// The listener closes its oldest connection if it has too many, and that may be another tenant's.
+/// Limits the work that one tenant can queue in the store.
 const MAX_REQUESTS_PER_TENANT: usize = 16;
 /// Minimum time between two log lines about refused requests.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -87,6 +88,7 @@ impl Access {
 pub(crate) async fn check(
     State(access): State<Arc<Access>>,
     Extension(peer): Extension<SocketAddr>,
+    Extension(connection): Extension<Arc<StageTracker>>,
     mut request: Request,
     next: Next,
 ) -> ApiResult {
@@ -95,10 +97,10 @@ pub(crate) async fn check(
     }
 
     let address = peer.ip().to_canonical();
-    let name = shorten(text(request.headers(), header::FROM).unwrap_or("unknown"), MAX_NAME_BYTES);
-    let sender = format!("{name} from {address}");
+    let sender = format!("{} from {address}", claimed_name(request.headers()));
     let secret = bearer_token(request.headers()).unwrap_or_default().to_owned();
     if access.is_operator(&secret) {
+        connection.set_client(Client::Operator);
         request.extensions_mut().insert(Caller::operator(&sender, access.ports.clone()));
         return Ok(next.run(request).await);
     }
@@ -107,13 +109,25 @@ pub(crate) async fn check(
         access.refusals.record(address);
         return Err(ApiError::unauthorized());
     };
-    let _permit = access.acquire_request(tenant_of(&token.name))?;
+    let tenant = tenant_of(&token.name);
+    connection.set_client(Client::Tenant(tenant.to_owned()));
+    let _permit = access.acquire_request(tenant)?;
     request.extensions_mut().insert(Caller::with_token(&sender, &token, &access.ports));
 
     tokio::select! {
         response = next.run(request) => Ok(response),
         () = access.wait_until_revoked(&secret) => Err(ApiError::unauthorized()),
     }
+}
+
+/// The `From` header as one word, so that it can't imitate the address and the token that follow it
+/// in the audit log.
+fn claimed_name(headers: &HeaderMap) -> String {
+    let name = text(headers, header::FROM).unwrap_or("unknown");
+    shorten(
+        &name.replace(|c: char| !c.is_alphanumeric() && !c.is_ascii_graphic(), "_"),
+        MAX_NAME_BYTES,
+    )
 }
 
 fn bearer_token(headers: &HeaderMap) -> Option<&str> {

@@ -51,8 +51,8 @@ const MAX_HEADER_BYTES: usize = 16 * 1024;
 ///
 /// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`], unless it deploys.
 /// The client must send the request's headers within [`HEADER_TIMEOUT`]. The size of the body is
-/// limited. If too many connections are at the same stage of a request, the oldest of them is
-/// closed. Dropping the future closes all connections.
+/// limited. If too many connections are at the same stage of a request, the client with the most
+/// of them loses its oldest. Dropping the future closes all connections.
 ///
 /// # Errors
 /// Fails if the listener's address can't be read.

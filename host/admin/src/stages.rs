@@ -1,7 +1,9 @@
-//! Limits the connections at each stage of a request by closing the oldest one.
+//! Limits the connections at each stage of a request. If a stage is full, the client with the most
+//! connections there loses its oldest one.
 //!
-//! Slow clients therefore only evict each other, and fast ones are served.
+//! So a slow or greedy client evicts only itself, and fast requests are served.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -36,9 +38,38 @@ impl Stage {
     }
 }
 
+/// Who has opened a connection.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Client {
+    /// Everybody whose token hasn't been accepted yet.
+    Unknown,
+    Operator,
+    Tenant(String),
+}
+
+#[derive(Debug)]
+struct Connection {
+    stage: Stage,
+    client: Client,
+    evicted: Arc<Notify>,
+}
+
 /// The connections of one listener, in the order in which they reached their stages.
 #[derive(Debug, Default)]
-pub(crate) struct Stages(Mutex<Vec<(Stage, Arc<Notify>)>>);
+pub(crate) struct Stages(Mutex<Vec<Connection>>);
+
+/// Returns the position of the connection that must close, if the stage has too many.
+fn find_excess(all: &[Connection], stage: Stage) -> Option<usize> {
+    let at_stage = || all.iter().filter(|it| it.stage == stage);
+    if at_stage().count() <= stage.max_connections() {
+        return None;
+    }
+
+    let mut counts = HashMap::<_, usize>::new();
+    at_stage().for_each(|it| *counts.entry(&it.client).or_default() += 1);
+    let most = counts.values().max();
+    all.iter().position(|it| it.stage == stage && counts.get(&it.client) == most)
+}
 
 /// Tracks the stage of one connection until it is dropped.
 #[derive(Debug)]
@@ -55,18 +86,27 @@ impl StageTracker {
         tracker
     }
 
-    /// Moves to another stage. If that is full, closes its oldest connection.
+    /// Moves to another stage. If that is full, closes another connection.
     pub(crate) fn enter(&self, stage: Stage) {
         let mut all = self.stages.0.lock();
-        all.retain(|(_, other)| !Arc::ptr_eq(other, &self.evicted));
-        all.push((stage, self.evicted.clone()));
+        let earlier = all.iter().position(|it| self.tracks(it)).map(|index| all.remove(index));
+        let client = earlier.map_or(Client::Unknown, |it| it.client);
+        all.push(Connection { stage, client, evicted: self.evicted.clone() });
 
-        let at_stage = all.iter().filter(|(at, _)| *at == stage).count();
-        if at_stage > stage.max_connections()
-            && let Some(oldest) = all.iter().position(|(at, _)| *at == stage)
-        {
-            all.remove(oldest).1.notify_one();
+        if let Some(excess) = find_excess(&all, stage) {
+            all.remove(excess).evicted.notify_one();
         }
+    }
+
+    /// Protects the connection from other clients. Call this when its token has been accepted.
+    pub(crate) fn set_client(&self, client: Client) {
+        if let Some(own) = self.stages.0.lock().iter_mut().find(|it| self.tracks(it)) {
+            own.client = client;
+        }
+    }
+
+    fn tracks(&self, connection: &Connection) -> bool {
+        Arc::ptr_eq(&connection.evicted, &self.evicted)
     }
 
     /// Gives the connection time for an upload and a compilation. Check the caller's role first.
@@ -87,6 +127,6 @@ impl StageTracker {
 
 impl Drop for StageTracker {
     fn drop(&mut self) {
-        self.stages.0.lock().retain(|(_, other)| !Arc::ptr_eq(other, &self.evicted));
+        self.stages.0.lock().retain(|it| !self.tracks(it));
     }
 }

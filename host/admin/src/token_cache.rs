@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use pumphouse_contract::tokens::{self, Token, Tokens};
-use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 /// A revoked token works for at most this long.
@@ -20,9 +20,14 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The tokens can't be read, so a revoked one can't be told from a valid one.
 pub(crate) struct StoreUnavailable;
 
+type Answer = Result<Option<Token>, StoreUnavailable>;
+
 pub(crate) struct TokenCache {
     store: Arc<dyn Tokens>,
     snapshot: Mutex<Option<Snapshot>>,
+    /// Locked while the store is read. Requests with a known token don't wait for it, because
+    /// anybody can keep it locked with wrong ones.
+    reading: tokio::sync::Mutex<()>,
 }
 
 struct Snapshot {
@@ -33,18 +38,27 @@ struct Snapshot {
 
 impl TokenCache {
     pub(crate) fn new(store: Arc<dyn Tokens>) -> Self {
-        Self { store, snapshot: Mutex::default() }
+        Self { store, snapshot: Mutex::default(), reading: tokio::sync::Mutex::default() }
     }
 
-    pub(crate) async fn find(&self, secret: &str) -> Result<Option<Token>, StoreUnavailable> {
+    pub(crate) async fn find(&self, secret: &str) -> Answer {
         let (hash, asked_at) = (tokens::hash(secret), Instant::now());
-        let mut cached = self.snapshot.lock().await;
-        let snapshot = match cached.take() {
-            Some(snapshot) if snapshot.can_answer(&hash, asked_at) => cached.insert(snapshot),
-            _ => cached.insert(self.read().await),
-        };
+        if let Some(answer) = self.find_cached(&hash, asked_at) {
+            return answer;
+        }
 
-        Ok(snapshot.tokens.as_ref().ok_or(StoreUnavailable)?.get(&hash).cloned())
+        let _reading = self.reading.lock().await;
+        if let Some(answer) = self.find_cached(&hash, asked_at) {
+            return answer;
+        }
+
+        let snapshot = self.read().await;
+        self.snapshot.lock().insert(snapshot).find(&hash)
+    }
+
+    fn find_cached(&self, hash: &[u8], asked_at: Instant) -> Option<Answer> {
+        let snapshot = self.snapshot.lock();
+        snapshot.as_ref().filter(|it| it.can_answer(hash, asked_at)).map(|it| it.find(hash))
     }
 
     async fn read(&self) -> Snapshot {
@@ -55,6 +69,10 @@ impl TokenCache {
 }
 
 impl Snapshot {
+    fn find(&self, hash: &[u8]) -> Answer {
+        Ok(self.tokens.as_ref().ok_or(StoreUnavailable)?.get(hash).cloned())
+    }
+
     fn can_answer(&self, hash: &[u8], asked_at: Instant) -> bool {
         let is_unknown = self.tokens.as_ref().is_some_and(|tokens| !tokens.contains_key(hash));
         asked_at < self.read_at + if is_unknown { MAX_AGE_FOR_UNKNOWN } else { MAX_AGE }

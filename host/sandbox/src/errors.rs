@@ -6,7 +6,9 @@ use std::{fmt, io};
 
 use pumphouse_contract::Fault;
 
-use crate::util::format_size;
+use crate::util::{escape, format_size};
+
+const MAX_COMPILER_ERROR_BYTES: usize = 2_000;
 
 /// The sandbox can't be created, so the host can't start.
 #[derive(Debug, thiserror::Error)]
@@ -79,8 +81,8 @@ pub enum ComponentError {
     /// The file contains something else.
     #[error("is not a WebAssembly component: {0}")]
     NotAComponent(&'static str),
-    /// The component is invalid or truncated.
-    #[error("does not compile: {0}")]
+    /// The component is invalid or truncated. The text may quote names from it.
+    #[error("does not compile: {}", escape(.0, MAX_COMPILER_ERROR_BYTES))]
     Invalid(String),
     /// The compiler exceeded its limits or crashed. Other components aren't affected.
     #[error("was not compiled: {0}")]

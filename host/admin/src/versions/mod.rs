@@ -84,7 +84,7 @@ pub(crate) async fn get_history(caller: Caller, Path(path): Path<(String, String
 /// Deploy a component
 ///
 /// The host compiles, checks and starts it first, which can take minutes. If that fails, or the
-/// client disconnects, nothing changes. The rollout shows when all hosts run it.
+/// client disconnects meanwhile, nothing changes. The rollout shows when all hosts run it.
 #[utoipa::path(post, path = "/v1/handlers/{tenant}/{handler}/versions", params(DeployQuery),
     request_body(description = "The component", content(("application/octet-stream"))),
     responses((status = OK, description = "The version is active, or the canary", body = HistoryEntry), Problem))]

@@ -14,7 +14,7 @@ pub type DeploymentResult<'a, T> = BoxFuture<'a, Result<T, DeploymentError>>;
 
 /// Changes the versions of handlers, which are named `tenant/name`.
 ///
-/// Dropping a future before the store has got the change cancels it.
+/// Dropping a future before the version has passed its checks cancels the change.
 pub trait Deployments: Send + Sync {
     /// A handler's recent changes.
     fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History>;

@@ -41,6 +41,7 @@ const TOKEN: &str = "the-token-of-the-tests";
 /// A host whose state the test sets.
 #[derive(Default)]
 struct FakeHost {
+    token: Mutex<Option<Token>>,
     /// The number of tenants. They are named `t0000`, `t0001` and so on, and have three handlers
     /// each.
     tenants: usize,
@@ -187,10 +188,11 @@ impl EffectiveLimits for FakeHost {
     }
 }
 
-/// The end-to-end tests use the tokens of tenants.
+/// Answers once if the test has given it a token, and is silent otherwise.
 impl Tokens for FakeHost {
     fn list(&self) -> StoreResult<'_, Vec<Token>> {
-        Box::pin(pending())
+        let Some(token) = self.token.lock().unwrap().take() else { return Box::pin(pending()) };
+        Box::pin(async { Ok(vec![token]) })
     }
 
     fn add<'a>(&'a self, _: &'a Token) -> StoreResult<'a, bool> {

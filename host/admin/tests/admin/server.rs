@@ -6,12 +6,14 @@ use std::time::Duration;
 use pumphouse_admin::{CONNECTION_TIMEOUT, Readiness, SHUTDOWN_TIMEOUT};
 use pumphouse_contract::activity::{Activity, RecentError};
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
+use pumphouse_contract::tokens::{self, Role, Token};
 use pumphouse_contract::{FaultKind, Timestamp};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
-use crate::{Admin, head};
+use crate::{Admin, Response, head};
 
 /// Stops Tokio's clock, so that no timer can help `future` to finish. Fails after a real minute.
 async fn with_stopped_clock<T>(future: impl Future<Output = T>) -> T {
@@ -225,6 +227,41 @@ async fn slow_clients_do_not_delay_health_checks() {
         })
         .await;
     }
+}
+
+#[tokio::test]
+async fn a_flood_of_wrong_tokens_neither_ends_nor_delays_the_requests_of_others() {
+    let admin = Admin::start().await;
+    let (name, hash) = ("acme/ci".to_owned(), tokens::hash("ph_right"));
+    *admin.host.token.lock().unwrap() =
+        Some(Token { name, role: Role::Read, hash, created_at: Timestamp(0) });
+    let with_token =
+        |token| format!("GET /v1/tenants HTTP/1.1\r\nauthorization: Bearer {token}\r\n\r\n");
+
+    with_stopped_clock(async {
+        assert_eq!(admin.send(with_token("ph_right").as_bytes()).await.status, 200);
+        // From now on, an unknown token waits for the silent store.
+        tokio::time::advance(Duration::from_millis(100)).await;
+
+        let mut open = admin.connect().await;
+        let request = head("POST", "/v1/queues/orders/messages")
+            + "content-type: application/json\r\ncontent-length: 1\r\nexpect: 100-continue\r\n\r\n";
+        open.write_all(request.as_bytes()).await.unwrap();
+        open.read_exact(&mut [0; 25]).await.unwrap();
+
+        let mut flood = JoinSet::new();
+        for _ in 0..200 {
+            let mut stream = admin.connect().await;
+            stream.write_all(with_token("ph_wrong").as_bytes()).await.unwrap();
+            flood.spawn(async move { stream.read_u8().await });
+        }
+        assert!(flood.join_next().await.unwrap().unwrap().is_err(), "the stage wasn't full");
+
+        assert_eq!(admin.send(with_token("ph_right").as_bytes()).await.status, 200);
+        open.write_all(b"x").await.unwrap();
+        assert_eq!(Response::read(&mut open).await.status, 400);
+    })
+    .await;
 }
 
 #[tokio::test]

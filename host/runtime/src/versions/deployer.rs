@@ -58,7 +58,8 @@ impl Deployer {
         Ok(self.services.store.versions.history(handler).await?.value)
     }
 
-    /// Goes on if the client disconnects, so that every change is logged.
+    /// Goes on if the client disconnects, so that every change is logged. A tenant could also fill
+    /// the store otherwise, because only a change removes the components that no history names.
     async fn commit(
         &self,
         candidate: Candidate,
@@ -68,6 +69,10 @@ impl Deployer {
         let (services, registry) = (self.services.clone(), self.registry.clone());
 
         run_to_end(async move {
+            if !matches!(change, VersionChange::Rollback(_)) {
+                candidate.component.publish().await?;
+            }
+
             let (handler, versions) = (candidate.handler.name(), &services.store.versions);
             let entry = versions.change(handler, candidate.expected, change, &author.token).await?;
             log_change(handler, &entry, &author);
@@ -130,9 +135,7 @@ impl Deployments for Deployer {
             self.update_values(name).await;
 
             let candidate = Candidate { handler, component, expected, _permit: permit };
-            let candidate = candidate.check().await?;
-            candidate.component.publish().await?;
-            self.commit(candidate, change, author).await
+            self.commit(candidate.check().await?, change, author).await
         })
     }
 

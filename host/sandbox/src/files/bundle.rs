@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 
 use wasmparser::BinaryReader;
 
-use super::tree::{Entry, Tree, resolve};
+use super::tree::{Entry, MAX_PATH_BYTES, Tree, resolve};
 use super::{ErrorCode, File, is_temporary};
 use crate::util::escape;
 
@@ -89,7 +89,9 @@ fn list(archive: &[u8], storage: &Arc<Storage>) -> io::Result<Tree> {
     let mut path_bytes = 0;
     for entry in tar::Archive::new(io::Cursor::new(archive)).entries_with_seek()? {
         let entry = entry?;
-        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        // A name can fill the whole archive, and each copy of it may be three times as large.
+        let bytes = entry.path_bytes();
+        let name = String::from_utf8_lossy(bytes.get(..=MAX_PATH_BYTES).unwrap_or(&bytes));
         let refuse = |problem: &str| io::Error::other(format!("{problem}: {name}"));
 
         let file = BundledFile {

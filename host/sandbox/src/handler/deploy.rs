@@ -113,7 +113,7 @@ async fn read_in_turn<T: Send + 'static>(
 fn inspect(handler: &Arc<HandlerContext>, path: &Path) -> Result<Content, ComponentError> {
     let HandlerContext { resources, spec, .. } = &**handler;
     let bytes = file::read(path, resources.settings.max_component_bytes)?;
-    precheck::check_header(&bytes).map_err(ComponentError::NotAComponent)?;
+    precheck::check_structure(&bytes)?;
     let (code, archive) = files::split(&bytes);
     let profile = Profile::choose(code);
     compat::check_profile(profile, &spec.grants)?;

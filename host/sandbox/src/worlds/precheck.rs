@@ -14,6 +14,8 @@ use crate::settings::{Grants, SandboxSettings};
 
 /// Limits the memory that a hostile component costs the host.
 const MAX_ITEMS: usize = 100_000;
+/// Each level needs a dozen bytes in the file, but twenty times that in the parser.
+const MAX_DEPTH: usize = 100;
 
 /// Checks a component's file without compiling it. Blocks. Returns the keys of the grants that it
 /// seems to use, such as `http`. Returns none for a component with an interpreter, because those
@@ -29,7 +31,7 @@ pub fn check_component(
 ) -> Result<BTreeSet<&'static str>, DeployError> {
     let check = || {
         let bytes = file::read(path, SandboxSettings::default().max_component_bytes)?;
-        check_header(&bytes).map_err(ComponentError::NotAComponent)?;
+        check_structure(&bytes)?;
         let profile = Profile::choose(&bytes);
         compat::check_profile(profile, &Grants { wasi_async: allow_async, ..Grants::default() })?;
         let imports = check_interfaces(&bytes)?;
@@ -44,9 +46,28 @@ pub fn check_component(
     check().map_err(|error: ComponentError| error.with_path(path))
 }
 
+/// Checks that the bytes are a component, and safe to parse in the host's process. Call this first.
+pub(crate) fn check_structure(bytes: &[u8]) -> Result<(), ComponentError> {
+    check_header(bytes).map_err(ComponentError::NotAComponent)?;
+
+    let mut depth = 0;
+    for payload in Parser::new(0).parse_all(bytes).map_while(Result::ok) {
+        match payload {
+            Payload::Version { .. } => depth += 1,
+            Payload::End(_) => depth -= 1,
+            _ => {}
+        }
+        if depth > MAX_DEPTH {
+            let problem = format!("its components are nested more than {MAX_DEPTH} deep");
+            return Err(ComponentError::Invalid(problem));
+        }
+    }
+    Ok(())
+}
+
 /// A WebAssembly file starts with four magic bytes. The next four tell components from core
 /// modules.
-pub(crate) fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
+fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
     match bytes.strip_prefix(b"\0asm").and_then(|rest| rest.get(..4)) {
         Some([0x0d, 0, 1, 0]) => Ok(()),
         Some([1, 0, 0, 0]) => Err(

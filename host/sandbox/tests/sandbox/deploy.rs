@@ -97,6 +97,31 @@ async fn files_that_are_not_components_are_rejected() {
     assert!(missing.contains("/nowhere/orders.wasm can't be read"), "{missing}");
 }
 
+/// The host's own process parses it, and needs memory for each level.
+#[tokio::test]
+async fn deeply_nested_components_are_rejected() {
+    const HEADER: &[u8] = b"\0asm\x0d\0\x01\0";
+    let nested = (0..100).fold(HEADER.to_vec(), |inner, _| {
+        let [low, high] =
+            [inner.len() % 128, inner.len() / 128].map(|it| u8::try_from(it).unwrap());
+        [HEADER, &[4, low | 0x80, high], &inner].concat()
+    });
+
+    let error = load_error(&file(&nested), Grants::default()).await;
+    assert!(error.contains("nested more than 100 deep"), "{error}");
+}
+
+#[tokio::test]
+async fn the_compilers_error_has_no_control_characters() {
+    let export_section = b"\x0b\x0a\x01\0\x04\x1b[2J\x05\0\0".to_vec();
+    let ack = component(&handler_with(&common::read_wat("handlers/ack.wat")));
+    let bytes = [fs::read(&ack).unwrap(), export_section].concat();
+
+    let error = load_error(&file(&bytes), Grants::default()).await;
+    assert!(error.contains("does not compile") && error.contains(r"\u{1b}[2J"), "{error:?}");
+    assert!(!error.contains(char::is_control), "{error:?}");
+}
+
 /// A limit that the pool can't provide must be rejected, not ignored.
 #[tokio::test]
 async fn a_memory_limit_above_the_pools_is_rejected() {

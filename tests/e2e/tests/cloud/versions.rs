@@ -1,6 +1,8 @@
 //! Deploys versions to hosts that share PostgreSQL.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
 
 use pumphouse_e2e::{Host, Output, Signal, TIMEOUT, TestEnv, digest, guest};
 use pumphouse_test_brokers::Postgres;
@@ -11,6 +13,7 @@ use crate::common::block_on;
 pumphouse_e2e::tests! {
     every_host_gets_the_active_version_from_postgres,
     deploy_fails_unless_every_host_on_postgres_runs_the_version,
+    a_client_that_disconnects_leaves_no_unused_component_in_postgres,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command,
 }
 
@@ -107,6 +110,37 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
         let output = waiting.join().unwrap();
         assert!(output.code == 1 && output.stderr.contains("has replaced"), "{output:#?}");
     });
+}
+
+fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let env = machine(&url, "");
+    let host = start(&env);
+    let database = block_on(Postgres::connect(&url)).unwrap();
+    block_on(database.batch_execute("BEGIN; LOCK pumphouse.component_chunks")).unwrap();
+
+    let component = fs::read(guest(ONE)).unwrap();
+    let head = format!(
+        "POST /v1/handlers/{ORDERS}/versions?digest={} HTTP/1.1\r\n\
+         authorization: Bearer {}\r\ncontent-length: {}\r\n\r\n",
+        digest(&guest(ONE)),
+        env.token(),
+        component.len()
+    );
+    let mut stream = TcpStream::connect(("127.0.0.1", env.port())).unwrap();
+    stream.write_all(&[head.as_bytes(), &component].concat()).unwrap();
+
+    let waiting = "SELECT FROM pg_locks
+        WHERE NOT granted AND relation = 'pumphouse.component_chunks'::regclass";
+    host.wait_until(TIMEOUT, "the first chunk", || {
+        !block_on(database.query(waiting, &[])).unwrap().is_empty()
+    });
+    stream.shutdown(Shutdown::Write).unwrap();
+    assert_eq!(stream.read(&mut [0]).unwrap_or(0), 0, "the host has answered");
+
+    block_on(database.batch_execute("COMMIT")).unwrap();
+    host.wait_until(TIMEOUT, "the version", || runs(&host, ONE));
 }
 
 /// Neither host sees enough messages for a verdict alone.

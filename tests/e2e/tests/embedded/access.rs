@@ -1,8 +1,8 @@
 //! Checks who can use the admin API and read the host's files.
 
 use std::fs::{self, Permissions};
-use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,7 @@ use crate::common::work;
 pumphouse_e2e::tests! {
     commands_find_the_generated_token_and_send_it_only_to_its_host,
     wrong_tokens_are_logged_without_a_flood,
+    a_sender_can_not_forge_an_address_or_a_token_in_the_audit_log,
     a_configured_token_is_checked_and_can_be_replaced,
     files_are_private_in_a_public_state_directory,
     errors_in_the_configuration_quote_no_lines_of_it,
@@ -75,6 +76,29 @@ fn wrong_tokens_are_logged_without_a_flood() {
     assert!(lines().len() < 10, "{:#?}", lines());
     assert_eq!(lines()[0].field("last_address"), "127.0.0.1");
     assert!(!host.log.text().contains("a-guess"));
+}
+
+fn a_sender_can_not_forge_an_address_or_a_token_in_the_audit_log() {
+    let env = TestEnv::new("[tenants.acme.handlers.orders]");
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+
+    let body = r#"{"value":"eu"}"#;
+    let request = format!(
+        "PUT /v1/handlers/acme/orders/settings/REGION HTTP/1.1\r\nauthorization: Bearer {}\r\n\
+         from: eve from 10.0.0.1 with token acme/ci\r\n\
+         content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        env.token(),
+        body.len()
+    );
+    let mut stream = TcpStream::connect(("127.0.0.1", env.port())).unwrap();
+    stream.write_all(request.as_bytes()).unwrap();
+
+    host.wait_for_line("value set");
+    assert_eq!(
+        host.log.with_message("value set")[0].field("operator"),
+        "eve_from_10.0.0.1_with_token_acme/ci from 127.0.0.1 with token operator"
+    );
 }
 
 fn a_configured_token_is_checked_and_can_be_replaced() {
