@@ -15,20 +15,28 @@ const OTHERS: u32 = 0o077;
 const OTHERS_READ: u32 = 0o055;
 
 /// What a host keeps in its state directory, except the cache.
-const ENTRIES: [&str; 13] = [
+const ENTRIES: [&str; 21] = [
     TOKEN_FILE,
     ADDRESS_FILE,
     "broker",
+    "components",
     "dead-letters.db",
     "dead-letters.db-shm",
     "dead-letters.db-wal",
     "dead-letters.reserve",
     "host.lock",
+    "last-known-hosts",
+    "last-known-pauses",
+    "last-known-values",
+    "moved-to-store",
     "paused",
     "state.db",
     "state.db-shm",
     "state.db-wal",
     "state.opening",
+    "tenants.db",
+    "tenants.db-shm",
+    "tenants.db-wal",
 ];
 
 /// Makes the host's existing files private, and all files that this process creates from now on.
