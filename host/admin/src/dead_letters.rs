@@ -100,7 +100,6 @@ pub(crate) async fn list_dead_letters(
     responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
 pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
-    let operator = &caller.description;
     let Some(DeadLetter { entry, message, .. }) =
         in_time(ports.dead_letters.get(id.clone())).await?
     else {
@@ -109,7 +108,7 @@ pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> A
     };
     tracing::info!(
         target: "pumphouse::audit",
-        operator,
+        caller = caller.description,
         subscription = entry.subscription,
         entry = entry.id,
         message_id = entry.message_id,

@@ -113,9 +113,9 @@ pub(crate) async fn scan(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let operator = caller.description.clone();
+    let started_by = caller.description.clone();
     let ScanRequest { filter } = parse(body)?;
-    let request = JobRequest { operation: Operation::Scan, filter, dry_run: false, operator };
+    let request = JobRequest { operation: Operation::Scan, filter, dry_run: false, started_by };
     start(ports, request, query?.0).await
 }
 
@@ -130,7 +130,7 @@ pub(crate) async fn redrive(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let operator = caller.description.clone();
+    let started_by = caller.description.clone();
     let RedriveRequest { filter, all, dry_run, rate, via, to, body_base64 } = parse(body)?;
     check_selection(&filter, all)?;
     if body_base64.is_some() && filter.ids.as_ref().is_none_or(|ids| ids.len() != 1) {
@@ -151,7 +151,7 @@ pub(crate) async fn redrive(
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
     let via = via.unwrap_or_default();
     let operation = Operation::Redrive(Redrive { rate, via, to, body: body.map(Into::into) });
-    start(ports, JobRequest { operation, filter, dry_run, operator }, query?.0).await
+    start(ports, JobRequest { operation, filter, dry_run, started_by }, query?.0).await
 }
 
 /// Removes dead letters permanently
@@ -166,10 +166,10 @@ pub(crate) async fn discard(
     body: JsonObject,
 ) -> ApiResult<JobResponse> {
     let ports = caller.ports(Role::Operate)?;
-    let operator = caller.description.clone();
+    let started_by = caller.description.clone();
     let DiscardRequest { filter, all, dry_run } = parse(body)?;
     check_selection(&filter, all)?;
-    let request = JobRequest { operation: Operation::Discard, filter, dry_run, operator };
+    let request = JobRequest { operation: Operation::Discard, filter, dry_run, started_by };
     start(ports, request, query?.0).await
 }
 

@@ -53,7 +53,6 @@ pub(crate) async fn peek(
     query: Result<Query<PeekQuery>, QueryRejection>,
 ) -> ApiResult {
     let ports = caller.operator_ports()?;
-    let operator = &caller.description;
     let queues = queues(ports)?;
     let max = query?.max.unwrap_or(MAX_PEEKED_MESSAGES).min(MAX_PEEKED_MESSAGES);
     let Ok(_permit) = PEEK_PERMITS.try_acquire() else {
@@ -62,7 +61,7 @@ pub(crate) async fn peek(
     };
     let messages = queues.peek(&queue, max).await?;
     let count = messages.len();
-    tracing::info!(target: "pumphouse::audit", operator, queue, messages = count, "queue read");
+    tracing::info!(target: "pumphouse::audit", caller = caller.description, queue, messages = count, "queue read");
 
     let messages = messages.into_iter().map(|queued| JsonMessage {
         state: Some(queued.state.to_owned()),

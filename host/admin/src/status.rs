@@ -182,7 +182,7 @@ pub(crate) async fn status(
 ) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
     let Query(StatusQuery { waiting, local }) = query?;
-    let depths = if waiting { ports.subscriptions.depths().await } else { BTreeMap::new() };
+    let depths = if waiting { ports.subscriptions.depths(None).await } else { BTreeMap::new() };
     let subscriptions = ports.subscriptions.list();
     let concurrency = ports.limits.concurrency();
 
@@ -238,14 +238,14 @@ pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResul
 }
 
 async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> ApiResult<StatusCode> {
-    let (ports, operator) = (caller.ports(Role::Operate)?, &caller.description);
+    let ports = caller.ports(Role::Operate)?;
     if !ports.subscriptions.list().iter().any(|status| status.name == subscription) {
         let error = format!("unknown subscription {subscription:?}; `pumphouse status` lists them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
     let event = if is_paused { "subscription paused" } else { "subscription resumed" };
-    tracing::info!(target: "pumphouse::audit", subscription, operator, "{event}");
+    tracing::info!(target: "pumphouse::audit", subscription, caller = caller.description, "{event}");
     ports.subscriptions.set_paused(subscription, is_paused).await.map_err(|error| {
         let error = format!(
             "{event} on this host, but the store didn't confirm it; repeat the command when the store works: {error}"

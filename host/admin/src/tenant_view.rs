@@ -80,13 +80,8 @@ impl Subscriptions for TenantView {
         None
     }
 
-    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
-        Box::pin(async {
-            let (own, mut depths) =
-                (self.subscription_names(), self.all.subscriptions.depths().await);
-            depths.retain(|name, _| own.contains(name));
-            depths
-        })
+    fn depths<'a>(&'a self, _: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>> {
+        self.all.subscriptions.depths(Some(&self.tenant))
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {

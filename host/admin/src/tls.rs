@@ -25,7 +25,7 @@ const READ_INTERVAL: Duration = Duration::from_secs(2);
 /// The first byte that a TLS client sends.
 const HANDSHAKE: u8 = 0x16;
 const USE_HTTPS: &[u8] = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n\
-    this host needs https://; if the request had a token, revoke it, because it wasn't encrypted\n";
+    this host requires https://; if the request had a token, it was sent unencrypted, so revoke it\n";
 
 pub(crate) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 

@@ -94,7 +94,7 @@ pub(crate) async fn create_token(
 
     tracing::info!(
         target: "pumphouse::audit",
-        operator = caller.description,
+        caller = caller.description,
         token = token.name,
         role = role.label(),
         "token created"
@@ -117,8 +117,7 @@ pub(crate) async fn revoke_token(
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
-    let operator = &caller.description;
-    tracing::info!(target: "pumphouse::audit", operator, token, "token revoked");
+    tracing::info!(target: "pumphouse::audit", caller = caller.description, token, "token revoked");
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -198,8 +198,8 @@ async fn set(
     let key = ValueKey { handler: &handler, kind, name: &name };
     ports.values.set(key, value, caller.name.clone()).await?;
 
-    let (operator, kind) = (&caller.description, kind.label());
-    tracing::info!(target: "pumphouse::audit", operator, handler, kind, name, "value set");
+    let kind = kind.label();
+    tracing::info!(target: "pumphouse::audit", caller = caller.description, handler, kind, name, "value set");
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -211,7 +211,7 @@ async fn unset(
     let (ports, handler) = caller.handler(Role::Deploy, &(tenant, handler))?;
     ports.values.unset(ValueKey { handler: &handler, kind, name: &name }).await?;
 
-    let (operator, kind) = (&caller.description, kind.label());
-    tracing::info!(target: "pumphouse::audit", operator, handler, kind, name, "value unset");
+    let kind = kind.label();
+    tracing::info!(target: "pumphouse::audit", caller = caller.description, handler, kind, name, "value unset");
     Ok(StatusCode::NO_CONTENT)
 }

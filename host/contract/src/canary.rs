@@ -1,7 +1,7 @@
 //! A canary: a new version that gets a share of a handler's messages before it replaces the current
 //! one.
 //!
-//! Only its acknowledgements count. After any other result, the current version gets the message in
+//! Only its acknowledgements count. After any other result, the active version gets the message in
 //! the same delivery. [`is_chosen`] selects the messages, and [`verdict`] ends the trial.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,7 +16,7 @@ use crate::Message;
 use crate::ports::Version;
 use crate::versions::CanaryPlan;
 
-/// A canary is rolled back when it has failed this many messages that the current version handled.
+/// A canary is rolled back when it has failed this many messages that the active version handled.
 pub const MAX_FAILURES: u64 = 3;
 
 /// Whether a canary with this share gets a message. The answer is the same on all hosts and in all
@@ -34,7 +34,7 @@ pub fn is_chosen(message: &Message, percent: u8) -> bool {
 pub enum Verdict {
     /// It's too early to say.
     Continue,
-    /// It replaces the current version.
+    /// It replaces the active version.
     Promote,
     /// It is removed.
     RollBack,
@@ -58,7 +58,7 @@ pub fn verdict(counts: &CanaryCounts, age: Duration, plan: CanaryPlan) -> Verdic
 pub struct CanaryCounts {
     /// The canary acknowledged them.
     pub succeeded: u64,
-    /// The canary didn't acknowledge them, and the current version did.
+    /// The canary didn't acknowledge them, and the active version did.
     pub failed: u64,
     /// The canary didn't acknowledge them, but may not be the cause, as in an outage.
     pub inconclusive: u64,
@@ -103,7 +103,7 @@ pub struct RunningCanary {
 
 impl RunningCanary {
     /// Whether the canary gets this message. One that has failed too often gets no more, even if
-    /// the store is away and its rollback has to wait.
+    /// the store is unavailable and its rollback has to wait.
     #[must_use]
     pub fn accepts(&self, message: &Message) -> bool {
         self.recorder.failed.load(Ordering::Relaxed) < MAX_FAILURES
@@ -127,7 +127,7 @@ impl CanaryRecorder {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a message that only the current version acknowledged.
+    /// Counts a message that only the active version acknowledged.
     pub fn record_failure(&self, failure: CanaryFailure) {
         self.first_failure.get_or_init(|| failure);
         self.failed.fetch_add(1, Ordering::Release);
@@ -138,12 +138,12 @@ impl CanaryRecorder {
         self.inconclusive.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Records whether the current version has acknowledged its latest message.
+    /// Records whether the active version has acknowledged its latest message.
     pub fn record_current(&self, is_ack: bool) {
         self.is_current_failing.store(!is_ack, Ordering::Relaxed);
     }
 
-    /// Whether the current version didn't acknowledge its latest message.
+    /// Whether the active version didn't acknowledge its latest message.
     #[must_use]
     pub fn is_current_failing(&self) -> bool {
         self.is_current_failing.load(Ordering::Relaxed)

@@ -206,7 +206,9 @@ pub enum ChangeError {
     )]
     Conflict,
     /// No entry has this number or digest.
-    #[error("the history has no version {0:?}; it keeps the last {MAX_COMPONENTS} components")]
+    #[error(
+        "the history has no version {0:?}; it keeps the last {MAX_COMPONENTS} versions, which `pumphouse history` lists"
+    )]
     UnknownVersion(String),
     /// Several digests begin with this text.
     #[error("several versions begin with {0:?}; give more digits")]

@@ -204,7 +204,7 @@ impl Job {
             target: AUDIT,
             job = self.id,
             operation,
-            operator = self.request.operator,
+            caller = self.request.started_by,
             replaces_body = self.request.redrive().is_some_and(|redrive| redrive.body.is_some()),
             "dead-letter job started"
         );
@@ -217,7 +217,7 @@ impl Job {
             target: AUDIT,
             job = self.id,
             operation,
-            operator = self.request.operator,
+            caller = self.request.started_by,
             subscription = entry.subscription,
             entry = entry.id,
             message_id = entry.message_id,

@@ -17,7 +17,7 @@
 //!         operation: Operation::Redrive(Redrive::default()),
 //!         filter: Filter { subscription: Some("billing".into()), ..Filter::default() },
 //!         dry_run: false,
-//!         operator: "alice".into(),
+//!         started_by: "alice".into(),
 //!     };
 //!     let Some(job) = service.start(request).await? else { return Ok(()) };
 //!

@@ -23,7 +23,7 @@ use crate::report::own_report;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the writes of handlers that ask for holds all the time.
 const MIN_HOLD_INTERVAL: Duration = Duration::from_millis(100);
-/// The number of living hosts, for a start while the store is away.
+/// The number of living hosts, for a start while the store is unavailable.
 const CACHE_FILE: &str = "last-known-hosts";
 
 /// What a host knows about the other hosts, and what it still has to tell them.

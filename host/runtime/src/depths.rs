@@ -10,6 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use pumphouse_config::Subscription;
 use pumphouse_contract::Destination;
 use pumphouse_contract::ports::{Depth, PublishError, Sink, UnreadQueue};
+use pumphouse_contract::tokens::tenant_of;
 use pumphouse_transport::SinkConfig;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -93,11 +94,18 @@ async fn watch(
 }
 
 /// The number of messages in each subscription's source, if its broker reports it.
-pub(crate) async fn of_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
+pub(crate) async fn of_sources(
+    active: &ActiveConfig,
+    tenant: Option<&str>,
+) -> BTreeMap<String, u64> {
     let (mut depths, mut requests) = (of_embedded_sources(active), Vec::new());
     for subscription in &active.config.subscriptions {
         let (name, source) = (subscription.name.clone(), &subscription.source);
-        if !source.endpoint.connection.is_embedded() && source.endpoint.transport().reports_depth {
+        if tenant.is_some_and(|tenant| tenant != tenant_of(&subscription.handler)) {
+            depths.remove(&name);
+        } else if !source.endpoint.connection.is_embedded()
+            && source.endpoint.transport().reports_depth
+        {
             requests.push(async { Some((name, active.connections.depth(source).await?)) });
         }
     }

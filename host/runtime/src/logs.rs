@@ -107,7 +107,7 @@ impl Writer {
             host: self.services.host_name.to_string(),
             level: "warn".to_owned(),
             text: format!(
-                "dropped lines: {count}; the tenant logged too much, or the store was slow or away"
+                "dropped lines: {count}; the tenant logged too much, or the store was slow or unavailable"
             ),
             context: None,
             version: None,

@@ -8,7 +8,7 @@ use pumphouse_contract::store::{PauseState, Store};
 
 use crate::error::{Error, Result};
 
-/// A copy of a shared store's pauses, for a start while the store is away. Each line has a
+/// A copy of a shared store's pauses, for a start while the store is unavailable. Each line has a
 /// revision, `true` or `false`, and the name of a subscription.
 const CACHE_FILE: &str = "last-known-pauses";
 

@@ -232,8 +232,8 @@ impl Subscriptions for Registry {
         self.reload_error.lock().clone()
     }
 
-    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>> {
-        Box::pin(async { depths::of_sources(&self.active()).await })
+    fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>> {
+        Box::pin(async move { depths::of_sources(&self.active(), tenant).await })
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {

@@ -18,7 +18,7 @@ pub struct JobRequest {
     /// Whether it only reports what it would do.
     pub dry_run: bool,
     /// Who started it, for the audit log (D-9).
-    pub operator: String,
+    pub started_by: String,
 }
 
 /// The tenant that started the job with this id. `None` for the operator.

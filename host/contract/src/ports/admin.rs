@@ -89,7 +89,9 @@ pub trait Subscriptions: Send + Sync {
 
     /// Asks the brokers how many messages each subscription's source has, including those in
     /// progress. Omits subscriptions whose brokers don't report it, or not within a few seconds.
-    fn depths(&self) -> BoxFuture<'_, BTreeMap<String, u64>>;
+    ///
+    /// With a tenant, it asks only about that tenant's sources, because brokers may charge for it.
+    fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>>;
 
     /// The embedded queues whose messages no subscription reads, sorted by name.
     fn unread_queues(&self) -> Vec<UnreadQueue>;

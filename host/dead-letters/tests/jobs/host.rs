@@ -159,7 +159,7 @@ impl Host {
 pub(crate) fn job(operation: Operation, entries: &[&Entry]) -> JobRequest {
     let ids = (!entries.is_empty()).then(|| entries.iter().map(|entry| entry.id.clone()).collect());
     let filter = Filter { ids, ..Filter::default() };
-    JobRequest { operation, filter, dry_run: false, operator: "alice".into() }
+    JobRequest { operation, filter, dry_run: false, started_by: "alice".into() }
 }
 
 fn settings() -> Settings {

@@ -174,7 +174,7 @@ impl WatchedFile {
     }
 }
 
-/// A component must start before it replaces another. Checking the others too would make a host's
+/// A component must start before it replaces another. Testing every component would make a host's
 /// start slow.
 async fn activate(
     handler: &LoadedHandler,

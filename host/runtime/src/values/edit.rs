@@ -61,7 +61,7 @@ impl TenantValues {
         let has_unreadable = all.iter().any(|values| !values.unreadable.is_empty());
         if has_unreadable && all.iter().all(|values| values.secrets.is_empty()) {
             return Err(ValueError::Conflict(
-                "this host's key doesn't fit the secrets in the store; the operator must correct \
+                "this host's key can't decrypt the secrets in the store; the operator must correct \
                  host.secrets_key, or unset all secrets if their key is lost"
                     .to_owned(),
             ));
@@ -74,15 +74,22 @@ impl TenantValues {
     pub(super) async fn encrypt_with_current_key(&self) -> Result<(), ValueError> {
         let Some(key) = &self.key else { return Ok(()) };
 
+        let mut is_complete = true;
         for handler in self.store.revisions().await?.into_keys() {
             match self.edit(&handler, |document| encrypt_again(key, &handler, document)).await {
                 Ok(()) => {}
                 Err(error @ ValueError::Store(_)) => return Err(error),
-                Err(error) => tracing::error!(handler, %error, "secrets keep their earlier key"),
+                Err(error) => {
+                    is_complete = false;
+                    tracing::error!(handler, %error, "secrets not encrypted again; keep the old key");
+                }
             }
         }
 
-        tracing::info!(target: "pumphouse::audit", "secrets encrypted with the current key");
+        // The operator removes the old key after this line.
+        if is_complete {
+            tracing::info!(target: "pumphouse::audit", "secrets encrypted with the current key");
+        }
         Ok(())
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn check_value(kind: ValueKind, value: &str) -> Result<(), ValueError
         "the value contains a zero byte; encode it, for example with base64".to_owned()
     } else if kind == ValueKind::Secret && !can_be_redacted() {
         format!(
-            "a secret needs at least {MIN_SECRET_BYTES} bytes, or the host can't remove it from \
+            "a secret needs a line of at least {MIN_SECRET_BYTES} bytes, or the host can't remove it from \
              logs; use a setting for a shorter value"
         )
     } else {

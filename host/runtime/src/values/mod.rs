@@ -32,7 +32,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Keeps each request short when a host starts.
 const MAX_DOCUMENTS_PER_READ: usize = 100;
 /// The names of the handlers that have values, one on each line. With it, the others can start
-/// while the store is away.
+/// while the store is unavailable.
 const CACHE_FILE: &str = "last-known-values";
 
 /// The values of all handlers, as far as this host knows.
@@ -96,7 +96,9 @@ impl TenantValues {
             let mut must_encrypt = self.key.as_ref().is_some_and(SecretsKey::has_earlier_keys);
             let mut has_failed = false;
             loop {
-                must_encrypt = must_encrypt && self.encrypt_with_current_key().await.is_err();
+                if must_encrypt && self.encrypt_with_current_key().await.is_ok() {
+                    must_encrypt = false;
+                }
                 sleep(INTERVAL).await;
 
                 let result = self.refresh().await;

@@ -1,7 +1,7 @@
 //! The components of one handler on this host's disk.
 //!
 //! A file stays while somebody holds a [`Component`] for it. The one that ran last also stays, for
-//! a start while the store is away. The store has the others.
+//! a start while the store is unavailable. The store has the others.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -92,23 +92,20 @@ impl Component {
 
     /// Writes the file from an upload with this digest.
     pub(super) async fn receive(&self, upload: &mut Upload) -> Result<(), DeploymentError> {
-        let failed = |error| DeploymentError::Unavailable(disk_error(error).to_string());
-
-        let mut new = NewFile::create(&self.file.folder).await.map_err(failed)?;
+        let mut new = NewFile::create(&self.file.folder).await.map_err(disk_unavailable)?;
         while let Some(bytes) = upload.read().await? {
-            new.writer.write_all(&bytes).await.map_err(failed)?;
+            new.writer.write_all(&bytes).await.map_err(disk_unavailable)?;
         }
-        new.persist(self.path()).await.map_err(failed)
+        new.persist(self.path()).await.map_err(disk_unavailable)
     }
 
     /// Copies the file into the store.
-    pub(super) async fn publish(&self) -> Result<(), DeploymentError> {
+    pub(super) async fn copy_to_store(&self) -> Result<(), DeploymentError> {
         let Folder { handler, store, .. } = &*self.file.folder;
-        let failed = |error| DeploymentError::Unavailable(disk_error(error).to_string());
 
-        let mut file = File::open(self.path()).await.map_err(failed)?;
+        let mut file = File::open(self.path()).await.map_err(disk_unavailable)?;
         let mut index = 0;
-        while let Some(chunk) = read_chunk(&mut file).await.map_err(failed)? {
+        while let Some(chunk) = read_chunk(&mut file).await.map_err(disk_unavailable)? {
             store.put_chunk(handler, &self.digest, index, chunk).await?;
             index += 1;
         }
@@ -188,6 +185,10 @@ async fn read_chunk(file: &mut File) -> io::Result<Option<Vec<u8>>> {
     let mut chunk = Vec::with_capacity(CHUNK_BYTES);
     let size = file.take(CHUNK_BYTES as u64).read_to_end(&mut chunk).await?;
     Ok((size > 0).then_some(chunk))
+}
+
+fn disk_unavailable(error: io::Error) -> DeploymentError {
+    DeploymentError::Unavailable(disk_error(error).to_string())
 }
 
 fn disk_error(error: io::Error) -> ComponentError {

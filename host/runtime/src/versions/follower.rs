@@ -14,8 +14,8 @@ use tokio::time::{Instant, sleep};
 
 use super::folder::{Component, Folder};
 
-/// After this many, the rollout counts as failed on this host. The attempts go on.
-const MAX_QUIET_ATTEMPTS: u32 = 3;
+/// After this many attempts, the host reports the rollout as failed, but keeps trying.
+const ATTEMPTS_UNTIL_FAILED: u32 = 3;
 
 /// For example, after a backup was restored.
 const LOST_HISTORY: &str =
@@ -111,7 +111,7 @@ impl Follower {
             };
 
             self.handler.set_problem(Some(format!("{subject} {error}")));
-            if error.is_permanent() || attempt >= MAX_QUIET_ATTEMPTS {
+            if error.is_permanent() || attempt >= ATTEMPTS_UNTIL_FAILED {
                 self.progress.failed.store(wanted.desired.number, Ordering::Relaxed);
             }
 
@@ -143,7 +143,7 @@ impl Follower {
     }
 
     /// Doesn't start an instance. The host that accepted the version has done that, and a service
-    /// that is away now must not leave the hosts on different versions.
+    /// that is unavailable now must not leave the hosts on different versions.
     async fn load(&mut self, digest: &Digest) -> Result<(), ComponentError> {
         let component = self.folder.component(digest);
         if self.handler.current().is_none_or(|version| version.digest() != digest.as_str()) {

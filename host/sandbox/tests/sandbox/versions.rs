@@ -22,7 +22,7 @@ async fn a_prepared_version_is_used_only_after_it_is_activated() {
     let reloaded = common::shared().create(uploads("uploaded")).unwrap();
     assert!(!reloaded.activate(prepared.clone()).unwrap_err().is_permanent());
 
-    handler.set_problem(Some("the store is away".into()));
+    handler.set_problem(Some("the store is unavailable".into()));
     handler.activate(prepared).unwrap();
     assert_eq!(description(&call(&handler, "").await), "0001");
     assert_eq!(handler.status().problem, None);

@@ -183,7 +183,7 @@ async fn audit(fixture: Fixture) -> Result<Verdict> {
     let lines = operator.host.lines(Level::INFO, "dead letter");
     ensure!(!format!("{lines:?}").contains("private"), "{lines:?}");
     let logged =
-        lines.iter().map(|line| ["operator", "entry", "result"].map(|it| line.field(it)).join(" "));
+        lines.iter().map(|line| ["caller", "entry", "result"].map(|it| line.field(it)).join(" "));
     ensure_eq("audit log", logged.collect(), expected)?;
     operator.wait_for_depth(0).await?;
     Ok(Holds)

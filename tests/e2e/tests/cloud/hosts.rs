@@ -210,7 +210,7 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_of_postgres() {
     host_a.wait_until(TIMEOUT, "the other host's problem", || {
         run(&a, "status", &[]).contains("host.secrets_key is wrong")
     });
-    assert!(command(&wrong, &["secrets", "set", "other"]).stderr.contains("key doesn't fit"));
+    assert!(command(&wrong, &["secrets", "set", "other"]).stderr.contains("key can't decrypt"));
     wrong.publish("orders", &json!("log"));
     assert_eq!(wrong_host.wait_for_line("handler failed").field("fault"), "host");
 

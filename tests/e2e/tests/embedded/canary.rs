@@ -108,7 +108,7 @@ fn a_good_canary_survives_a_reload_and_is_promoted() {
     let _ = deploy(&env, ONE, "").ok();
     let options = "--canary 100% --min-time 1s --min-messages 4";
 
-    // For a moment after a reload, the current version gets all messages.
+    // For a moment after a reload, the active version gets all messages.
     let give_two_messages_to_canary = || {
         for _ in 0..2 {
             host.wait_until(TIMEOUT, "a call of the canary", || handling_version(&env, &host) == 2);

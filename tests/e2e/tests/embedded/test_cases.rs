@@ -233,7 +233,7 @@ fn all_mistakes_are_reported_before_the_build() {
     assert_eq!(output.code, 78, "{output:#?}");
     for (place, part) in [
         ("a.toml:1:", "did you mean `body`?"),
-        ("a.toml:3:", "only \"reject\" has this"),
+        ("a.toml:3:", "needs the outcome \"reject\""),
         ("b.toml:1:", "unknown value \"akc\""),
         ("b.toml:3:", "invalid URL"),
         ("b.toml:4:", "put the value in quotes"),

@@ -112,7 +112,7 @@ fn a_wrong_key_blocks_the_handler_and_a_list_of_keys_changes_the_key() {
         env.command("status", &[]).stdout.contains("token, because host.secrets_key is wrong")
     });
     env.publish("orders", &json!("length"));
-    assert_refused(&env, &["secrets", "set", "other"], SECRET, "key doesn't fit");
+    assert_refused(&env, &["secrets", "set", "other"], SECRET, "key can't decrypt");
     assert_eq!(host.stop(), 0);
 
     fs::write(env.path("key"), format!("{NEW_KEY},{KEY}")).unwrap();

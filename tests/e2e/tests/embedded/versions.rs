@@ -170,7 +170,7 @@ fn a_tenant_deploys_and_rolls_back() {
     assert_eq!(newest[..2], ["5", &digest(&one())[..12]]);
     assert_eq!(newest[3..], ["acme/laptop", "rollback", "active"]);
     let audit = setup.host.log.with_message("handler version changed");
-    assert!(audit.len() == 5 && audit[0].field("operator").ends_with("token acme/laptop"));
+    assert!(audit.len() == 5 && audit[0].field("caller").ends_with("token acme/laptop"));
 
     // A reload replaces the handler.
     setup.env.configure(&config("limits.deadline = \"20s\""));

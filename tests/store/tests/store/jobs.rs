@@ -109,7 +109,7 @@ impl Fixture {
 }
 
 fn request(operation: Operation) -> JobRequest {
-    JobRequest { operation, filter: Filter::default(), dry_run: false, operator: "alice".into() }
+    JobRequest { operation, filter: Filter::default(), dry_run: false, started_by: "alice".into() }
 }
 
 async fn start(host: &DeadLetterService, operation: Operation) -> String {

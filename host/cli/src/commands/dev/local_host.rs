@@ -104,7 +104,7 @@ fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerCo
     };
     found.with_context(|| {
         let names: Vec<_> = config.handlers.keys().map(String::as_str).collect();
-        format!("choose a handler of pumphouse.toml with --handler; it has: {}", names.join(", "))
+        format!("--handler must name one of the handlers in pumphouse.toml: {}", names.join(", "))
     })
 }
 

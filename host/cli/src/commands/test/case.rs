@@ -140,7 +140,8 @@ fn read_expected(table: &Table<'_>) -> Option<Expected> {
     let outcome = outcome?;
 
     let contradict = |key, outcomes| {
-        let message = format!("only {outcomes} has this, and the outcome is \"{outcome}\"");
+        let message =
+            format!("this key needs the outcome {outcomes}, but the outcome is \"{outcome}\"");
         table.key_error(key, Problem::new(Code::Contradiction, message));
     };
     if reason.is_some() && outcome != "reject" {

@@ -55,7 +55,7 @@ pub(super) fn of_request(expected: &Exchange, request: &Request<Bytes>) -> Vec<S
             let sent: Vec<_> = sent.iter().map(|value| quote(value)).collect();
             let sent = if sent.is_empty() { "no such header".to_owned() } else { sent.join(", ") };
             differences.push(format!(
-                "has another header `{name}`\nexpected: {}\nactual:   {sent}",
+                "has a wrong or missing header `{name}`\nexpected: {}\nactual:   {sent}",
                 quote(value)
             ));
         }
@@ -86,7 +86,7 @@ fn of_body(expected: &[u8], actual: &[u8]) -> Option<String> {
         lines.truncate(MAX_DIFF_LINES);
         lines.push("…".to_owned());
     }
-    Some(format!("has another body (- expected, + actual)\n{}", lines.join("\n")))
+    Some(format!("has a different body (- expected, + actual)\n{}", lines.join("\n")))
 }
 
 fn normalize_json(body: &[u8]) -> Option<String> {

@@ -68,7 +68,9 @@ impl Runner {
         match tokio::time::timeout(SLOW_LOAD, &mut load).await {
             Ok(result) => result,
             Err(_) => {
-                note("still loading; new runtimes and libraries are compiled once");
+                note(
+                    "still loading; new code is compiled to machine code, which may take a minute",
+                );
                 load.await
             }
         }

@@ -38,10 +38,12 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
 
     let (version, number) = (entry.digest.short(), entry.number);
     if arguments.canary.percent.is_some() {
-        print(format!("deployed version {version} of {handler} as a canary, number {number}"));
+        print(format!(
+            "deployed version {version} of {handler} as a canary (history entry {number})"
+        ));
         wait_for_verdict(&client, &handler, &entry, arguments.wait.timeout)
     } else {
-        print(format!("deployed version {version} of {handler} as number {number}"));
+        print(format!("deployed version {version} of {handler} (history entry {number})"));
         wait_for_hosts(&client, &handler, &entry.digest, arguments.wait.timeout)
     }
 }
@@ -67,7 +69,7 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     drop(spinner);
 
     print(format!(
-        "rolled {handler} back to version {} as number {}",
+        "rolled {handler} back to version {} (history entry {})",
         entry.digest.short(),
         entry.number
     ));
