@@ -66,7 +66,10 @@ impl Caller {
     /// The whole host. Fails for a tenant's token.
     pub(crate) fn operator_ports(&self) -> ApiResult<&AdminPorts> {
         if !self.is_operator() {
-            let error = format!("this needs the operator's token, but {} is a tenant's", self.name);
+            let error = format!(
+                "this needs the operator's token, but {} is a tenant's; ask the operator to do it",
+                self.name
+            );
             return Err(ApiError(StatusCode::FORBIDDEN, error));
         }
         Ok(&self.ports)

@@ -19,7 +19,7 @@ pub(crate) fn logs(arguments: &Logs) -> Result<Exit> {
 
     let mut page: LogPage = client.get(&path)?;
     if page.lines.is_empty() {
-        note(format!("{handler} has logged nothing yet"));
+        note(format!("{handler} has logged nothing yet; new lines take a second or two"));
     }
 
     loop {

@@ -35,13 +35,16 @@ impl Target {
             (None, Some(_)) if options.config.is_given() => return configured(),
             (None, Some(text)) => {
                 let url = parse_url(&text).map_err(|error| anyhow!("{URL_VARIABLE}: {error}"))?;
-                Self::at_url(&url, options)?
+                // A tenant that forgets its token must not act as the operator of a local host.
+                Self { url, token: None, is_configured: false }
             }
             (None, None) => configured()?,
         };
 
         if variable(TOKEN_VARIABLE).is_some() {
-            target.token = Some(Secret::Env(TOKEN_VARIABLE.to_owned()).resolve_token()?);
+            let token = Secret::Env(TOKEN_VARIABLE.to_owned()).resolve_token();
+            let problem = || anyhow!("{TOKEN_VARIABLE} isn't a complete token; copy it again");
+            target.token = Some(token.map_err(|_| problem())?);
         }
         Ok(target)
     }

@@ -147,7 +147,7 @@ async fn a_silent_connection_does_not_hide_the_depths_of_the_others() {
     config.subscriptions.splice(..0, vec![silent; 100]);
     let active =
         ActiveConfig::new(config, connections, BTreeMap::new(), &Membership::default(), None);
-    assert_eq!(depths::of_sources(&active).await, [("a".to_owned(), 0)].into());
+    assert_eq!(depths::of_sources(&active, None).await, [("a".to_owned(), 0)].into());
 }
 
 /// F-3: the open source's report takes precedence over the configuration.

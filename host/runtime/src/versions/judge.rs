@@ -75,7 +75,7 @@ fn explain(counts: &CanaryCounts) -> String {
     let mut lines = vec![failure.error];
     lines.extend(failure.backtrace.iter().map(|line| format!("    {line}")));
     lines.push(format!(
-        "The canary handled {succeeded} of its messages. It failed {failed} that the active version then acknowledged, for example message {}.",
+        "The canary succeeded on {succeeded} messages and failed on {failed}, for example {}. The active version has handled those, and stays.",
         failure.message_id
     ));
     lines.join("\n")

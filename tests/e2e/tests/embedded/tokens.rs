@@ -274,6 +274,9 @@ fn a_role_includes_only_the_roles_before_it() {
         assert!(!host.log.text().contains(&token));
     }
 
+    let without_token = as_tenant(&env, "", &["status"]);
+    assert!(without_token.stderr.contains("401"), "{without_token:#?}");
+
     let again = post(&(env.admin() + "/v1/tokens/other/read"), &json!({ "role": "operate" }));
     assert_eq!(again.status, 409);
 }

@@ -18,6 +18,14 @@ use crate::commands::messages::SavedMessage;
 use crate::commands::test::CASES_FOLDER;
 use crate::exit::{note, print};
 
+const END: &str = "
+
+[expect]
+outcome = \"ack\"
+
+# If the handler needs them, add [secrets], [settings] and [[http]] with invented values.
+";
+
 impl Selected<'_> {
     pub(super) fn save_test(&self, options: &SaveTestOptions) -> Result<()> {
         let Page { entries, withheld, .. } = self.entries(usize::MAX)?;
@@ -86,7 +94,7 @@ fn format_case(saved: &SavedMessage) -> String {
         lines.push(format!("headers.{} = {value}", name.to_toml_key()));
     }
 
-    lines.join("\n") + "\n\n[expect]\noutcome = \"ack\"\n"
+    lines.join("\n") + END
 }
 
 /// Always on one line, because Git and editors may change the line endings of a file.

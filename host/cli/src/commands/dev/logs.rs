@@ -57,6 +57,7 @@ impl Visit for Fields {
         // Writing to a string can't fail.
         let _ = match field.name() {
             "message" => write!(self.others, " {value:?}"),
+            "handler" => Ok(()), // there is only one
             name => write!(self.others, " {name}={value:?}"),
         };
     }

@@ -10,7 +10,7 @@ use pumphouse_contract::{Count, Decision};
 use pumphouse_telemetry::Escaped;
 use tracing::Level;
 
-use crate::commands::render::count;
+use crate::commands::render::{before_value_advice, count};
 use crate::exit::print;
 use crate::host::is_terminal;
 
@@ -59,7 +59,11 @@ pub(super) fn changed(files: &BTreeSet<PathBuf>) {
 }
 
 pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
-    let next = if has_old_version { "the old version keeps running" } else { "save to try again" };
+    let next = if has_old_version {
+        "the old version keeps running"
+    } else {
+        "save to try again, or restart to set a variable"
+    };
     print(paint(Style::Red, format!("✗ {error:#}").trim_end()));
     print(format!("  {next}"));
 }
@@ -96,6 +100,12 @@ pub(super) fn outcome(decision: &Decision, is_fault: bool, text: &str, took: Dur
     };
     let took = paint(Style::Dim, &format!("{:.1}ms", took.as_secs_f64() * 1000.0));
     print(format!("  {}  {took}", paint(style, &format!("{mark} {text}"))));
+
+    if before_value_advice(text).is_some() {
+        print(
+            "    hint: `dev` doesn't get the values on your host; add the line to this project's pumphouse.toml",
+        );
+    }
 }
 
 pub(super) fn backtrace(frames: &[String]) {

@@ -34,14 +34,16 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     let reason = expected.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
     let part = expected.error_contains.as_ref().map(|part| format!(" with {part:?} in its error"));
     let answer = invoke::describe(call, "");
+    let actual = render::result(&answer);
     // The sandbox's advice is for a real host.
-    let lacks_value = ["grants.secrets", "grants.config"].iter().any(|key| error.contains(key));
-    let hint = if lacks_value { VALUES_HINT } else { "" };
+    let (actual, hint) = match render::before_value_advice(&actual) {
+        Some(problem) => (problem, VALUES_HINT),
+        None => (actual.as_str(), ""),
+    };
     Some(format!(
-        "expected: {}{reason}{}\nactual:   {}{}{hint}",
+        "expected: {}{reason}{}\nactual:   {actual}{}{hint}",
         expected.outcome,
         part.unwrap_or_default(),
-        render::result(&answer),
         render::indented(&answer, "backtrace"),
     ))
 }

@@ -15,7 +15,7 @@ use crate::args::versions::{CanaryOptions, Deploy, Rollback};
 use crate::commands::build::build_component;
 use crate::commands::handler_name::connect;
 use crate::commands::read;
-use crate::exit::{Exit, print};
+use crate::exit::{Exit, note, print};
 
 const CHECKING: &str = "the host compiles and checks the version";
 
@@ -23,7 +23,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
     let path = format!("/v1/handlers/{handler}/versions");
     // Fails before a long build if the handler takes no uploads.
-    client.get::<History>(&path)?;
+    let history: History = client.get(&path)?;
 
     let project = Build { folder: ".".into(), entry: arguments.entry.clone(), output: None };
     let file = arguments.file.clone().map_or_else(|| build_component(&project), Ok)?;
@@ -31,6 +31,9 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
 
     let path = format!("{path}?{}", query(&Digest::of(&component), &arguments.canary));
     let size = component.len();
+    if history.entries.is_empty() {
+        note("the host compiles a handler's first version completely, which can take a minute");
+    }
     let mut body = Progress { rest: &component, size, spinner: spinner("uploading") };
     let entry: HistoryEntry =
         client.post_slowly(&path, "application/octet-stream", size, &mut body)?;
