@@ -15,7 +15,7 @@ import { useUnsupported } from "./probe/unsupported.js";
 
 export { handler } from "./probe/lambda.js";
 
-if (process.env.IMPORT_ERROR) throw new Error(process.env.IMPORT_ERROR); // place: import
+if (process.env.IMPORT_ERROR) throw new Error(process.env.IMPORT_ERROR); // place: load
 
 const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 

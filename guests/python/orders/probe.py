@@ -13,7 +13,7 @@ from pricing import price
 from pumphouse import Ack, Message, Reject, fetch, hold, setting
 
 if "IMPORT_ERROR" in os.environ:
-    raise ValueError(os.environ["IMPORT_ERROR"])  # place: import
+    raise ValueError(os.environ["IMPORT_ERROR"])  # place: load
 
 
 def probe(message: Message):

@@ -70,7 +70,7 @@ fn refused() -> Vec<Row> {
             "deep nesting",
             "components within components, 5,000 deep",
             generated::nested,
-            Expected::Refused(&["does not export"]),
+            Expected::Refused(&["nested more than 100 deep"]),
         ),
     ]
 }
