@@ -27,6 +27,7 @@ use pumphouse_sandbox::{
 use tempfile::TempDir;
 
 use common::{call, description, eventually, sha256, starting_with, version};
+use sha2 as _; // for `common`, whose file is in another crate
 
 const SCAN_INTERVAL: Duration = Duration::from_millis(50);
 
