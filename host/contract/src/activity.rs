@@ -51,6 +51,19 @@ pub struct DeliveryRecord {
     pub outcome: Outcome,
     /// `None` if the handler wasn't called, or its call was aborted.
     pub call: Option<CallRecord>,
+    /// The handler's messages that their destinations have confirmed, in the handler's order.
+    pub published: Vec<PublishedMessage>,
+}
+
+/// A message that a handler has published.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PublishedMessage {
+    /// The destination's name in `grants.publish`.
+    pub destination: Arc<str>,
+    /// The message's [identity](crate::copy::names::IDEMPOTENCY_KEY).
+    pub idempotency_key: String,
+    /// The size of the body in bytes.
+    pub body_bytes: usize,
 }
 
 /// A handler's call.

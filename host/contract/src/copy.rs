@@ -1,6 +1,7 @@
 //! The copy of a rejected message that goes to its rejection destination (C-7, C-11).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -60,6 +61,9 @@ pub mod names {
     /// doesn't see them.
     pub const HISTORY: [&str; 2] = [REDRIVE_COUNT, FIRST_REJECTION];
 
+    /// The identity of a message that a handler has published. A repeat has the same one.
+    pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
+
     /// The names that brokers and their clients use for delivery counters. A header with such a
     /// name is an old copy of a counter. It is never read, shown to a handler or published (C-6).
     pub const COUNTERS: [&str; 3] =
@@ -88,6 +92,8 @@ pub struct Outgoing {
     /// A broker that deduplicates drops the second of two messages with the same id. Transports may
     /// hash it.
     pub deduplication_id: Option<String>,
+    /// The broker delivers the message only after this time. Never zero.
+    pub delay: Option<Duration>,
     /// The body.
     pub body: Bytes,
     /// The rejection metadata, if this is a dead letter.
@@ -295,6 +301,7 @@ pub fn to_dead_letter(
         ordering_key: message.ordering_key.clone(),
         deduplication_id: Some(deduplication_id(message, reason, origin)),
         body: message.body.clone(),
+        delay: None,
         rejection: Some(RejectionMetadata {
             original_topic: text(origin.source),
             original_message_type: text(message.headers.text(TYPE_HEADER).unwrap_or_default()),

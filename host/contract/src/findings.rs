@@ -126,6 +126,8 @@ pub struct SubscriptionInfo {
     pub dead_letter: Option<Address>,
     /// `invalid_message`.
     pub invalid_message: Option<Address>,
+    /// The destinations in its handler's `grants.publish`.
+    pub publishes_to: Vec<Address>,
     /// `deduplicate.ttl`.
     pub deduplicate_ttl: Option<Duration>,
     /// How long the source keeps a message, if known.
@@ -201,7 +203,7 @@ pub fn budget_unenforceable(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -
 }
 
 fn reads_dead_letters(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Option<String> {
-    let named = all.iter().find(|other| destinations(other).any(|(_, to)| *to == info.source));
+    let named = all.iter().find(|other| destinations(other).any(|to| *to == info.source));
     match named {
         Some(other) => Some(format!(
             "its source is a rejection destination of `{}`, and a dead letter keeps its delivery count",
@@ -290,12 +292,17 @@ fn marks_expire_early(info: &SubscriptionInfo) -> Option<String> {
     ))
 }
 
-fn destinations(info: &SubscriptionInfo) -> impl Iterator<Item = (&'static str, &Address)> {
-    let dead_letter = info.dead_letter.iter().map(|to| ("dead_letter", to));
-    dead_letter.chain(info.invalid_message.iter().map(|to| ("invalid_message", to)))
+fn destinations(info: &SubscriptionInfo) -> impl Iterator<Item = &Address> {
+    info.dead_letter.iter().chain(&info.invalid_message)
 }
 
-/// A message that is rejected repeatedly must not return to its first source (F-5).
+/// Everywhere that a subscription can send messages, each with the verb for errors.
+fn exits(info: &SubscriptionInfo) -> impl Iterator<Item = (&'static str, &Address)> {
+    let rejected = destinations(info).map(|to| ("rejects", to));
+    rejected.chain(info.publishes_to.iter().map(|to| ("publishes", to)))
+}
+
+/// Messages that are rejected or published must not lead back to their first source (F-5).
 fn loops(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
     let mut seen: Vec<Vec<usize>> = Vec::new();
     let mut findings = Vec::new();
@@ -314,32 +321,37 @@ fn loops(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
 }
 
 fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<Finding> {
-    let links: Vec<String> = chain
-        .iter()
-        .filter_map(|index| subscriptions.get(*index))
-        .map(|info| format!("`{}` (reads {})", info.name, info.source))
-        .collect();
+    let members: Vec<_> = chain.iter().filter_map(|index| subscriptions.get(*index)).collect();
+    let first = *members.first()?;
 
-    let first = subscriptions.get(*chain.first()?)?;
+    let mut links = Vec::new();
+    let mut is_published = false;
+    for (info, next) in members.iter().zip(members.iter().cycle().skip(1)) {
+        let (verb, _) = exits(info).find(|(_, to)| **to == next.source)?;
+        is_published |= info.publishes_to.contains(&next.source);
+        links.push(format!("`{}` (reads {}) {verb}", info.name, info.source));
+    }
+
+    let messages = if is_published { "published messages" } else { "rejected messages" };
     Some(Finding {
         rule: Rule::F5,
         severity: Severity::Error,
         subscription: first.name.clone(),
         text: format!(
-            "rejected messages would go in a loop: {} rejects back to {}",
-            links.join(" rejects to "),
+            "{messages} would go in a loop: {} back to {}",
+            links.join(" to "),
             first.source
         ),
     })
 }
 
-/// The shortest chain of rejection destinations from a subscription back to its own source.
+/// The shortest chain of destinations from a subscription back to its own source.
 fn chain_back_to(start: usize, subscriptions: &[SubscriptionInfo]) -> Option<Vec<usize>> {
     let goal = &subscriptions.get(start)?.source;
     let mut previous: HashMap<usize, usize> = HashMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
     while let Some(at) = queue.pop_front() {
-        for (_, to) in subscriptions.get(at).into_iter().flat_map(destinations) {
+        for (_, to) in subscriptions.get(at).into_iter().flat_map(exits) {
             if to == goal {
                 return Some(trace(start, at, &previous));
             }

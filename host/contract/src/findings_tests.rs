@@ -19,6 +19,7 @@ fn valid(name: &str) -> SubscriptionInfo {
         lease: Duration::from_secs(40),
         dead_letter: Some(queue("dead")),
         invalid_message: None,
+        publishes_to: Vec::new(),
         deduplicate_ttl: None,
         retention: None,
     }
@@ -178,4 +179,18 @@ fn f_5_rejected_messages_must_not_return_to_their_source() {
     let chain = review(&[to("a", "b"), to("b", "a")]).remove(0).text;
     assert!(chain.contains("`a`") && chain.contains("`b`"), "{chain}");
     assert_eq!(found(&[to("a", "b"), to("b", "c")]), []);
+}
+
+#[test]
+fn f_5_a_loop_can_lead_through_published_messages() {
+    let orders = SubscriptionInfo { publishes_to: vec![queue("shipping")], ..valid("orders") };
+    assert_eq!(found(&[orders.clone(), valid("shipping")]), []);
+
+    let shipping = SubscriptionInfo { dead_letter: Some(queue("orders")), ..valid("shipping") };
+    let last = review(&[orders, shipping]).pop().unwrap();
+    assert_eq!((last.rule, last.severity), (Rule::F5, Severity::Error));
+    assert_eq!(
+        last.text,
+        "published messages would go in a loop: `orders` (reads embedded orders) publishes to `shipping` (reads embedded shipping) rejects back to embedded orders"
+    );
 }

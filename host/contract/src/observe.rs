@@ -40,6 +40,15 @@ pub enum Event<'a> {
     Duplicate,
     /// A handler asked for a longer delay than the broker supports (S-2).
     DelayShortened,
+    /// A destination confirmed a handler's message. It is named as in `grants.publish`.
+    Published { destination: &'a str },
+    /// An attempt to publish a handler's message failed.
+    PublishFailed { destination: &'a str },
+    /// A call's transaction ended.
+    TransactionEnded {
+        /// `committed`, `rolled-back`, `conflict` or `outage`.
+        result: &'static str,
+    },
     /// A dead letter was published and confirmed.
     CopyPublished { to: Destination, reason: Reason, took: Duration },
     /// A dead letter couldn't be published.

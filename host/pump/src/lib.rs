@@ -52,6 +52,8 @@ pub use clock::SystemClock;
 pub use pump::{Pump, Stopped};
 pub use rate_limiter::{CallPermit, RateLimiter};
 pub use redrive::RedriveError;
-pub use settings::{CrashGuard, Deduplicate, DeduplicationKey, Settings, Sinks, Subscription};
+pub use settings::{
+    CrashGuard, Deduplicate, DeduplicationKey, EffectGrants, Settings, Sinks, Subscription,
+};
 pub use shared_limit::SharedLimit;
 pub use tail::Tail;

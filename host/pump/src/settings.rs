@@ -1,10 +1,11 @@
 //! The settings and parts of a pump.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
-use pumphouse_contract::ports::{Handler, Observer, Sink, Source, State};
+use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Source, State};
 use pumphouse_contract::settings::CircuitBreaker;
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
@@ -65,6 +66,15 @@ impl Sinks {
     }
 }
 
+/// Where a handler may publish, and its database.
+#[derive(Clone, Default)]
+pub struct EffectGrants {
+    /// `grants.publish`: the destinations by name.
+    pub destinations: BTreeMap<Arc<str>, Arc<dyn Sink>>,
+    /// `grants.database`. If the subscription deduplicates, its marks are here, not in the store.
+    pub database: Option<Arc<dyn Database>>,
+}
+
 /// The settings for deduplication (S-5).
 #[derive(Clone)]
 pub struct Deduplicate {
@@ -104,6 +114,8 @@ pub struct Subscription {
     pub handler: Arc<dyn Handler>,
     /// Where rejected messages go.
     pub sinks: Sinks,
+    /// What the handler may change when it acknowledges a message.
+    pub grants: EffectGrants,
     /// How duplicates are recognized, if they are.
     pub deduplicate: Option<Deduplicate>,
     /// Finds messages that kill the host. Without it, they are retried forever.

@@ -189,6 +189,7 @@ impl Starter {
             handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
             sinks: self.with_index(endpoints.sinks),
             deduplicate: self.deduplicate(&scope),
+            grants: pumphouse_pump::EffectGrants::default(),
             crash_guard: Some(CrashGuard {
                 state: services.store.state.clone(),
                 scope,

@@ -26,6 +26,7 @@
 //!     subscription: "orders".into(),
 //!     count: Count(0),
 //!     receipt_handle: None,
+//!     effects: Default::default(),
 //! };
 //! let report = handler.version().call(invocation).await;
 //! println!("{:?}", report.result);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::ports::{Effects, Invocation};
 use pumphouse_contract::{Count, HeaderValue, Headers, Message, Outgoing, Timestamp};
 
 pub(crate) const HEADER: (&str, &str) = ("type", "bench.message");
@@ -49,5 +49,6 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         subscription: "bench".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }

@@ -77,6 +77,7 @@ impl PumpRun {
             sinks: Sinks::default(),
             deduplicate: None,
             crash_guard: None,
+            grants: pumphouse_pump::EffectGrants::default(),
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{Count, FaultKind, Message};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tokio::runtime::Runtime;
@@ -42,6 +42,7 @@ pub fn guest(data: &[u8]) {
         subscription: "fuzzed".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     };
     let report = FIXTURE.runtime.block_on(async { FIXTURE.handler.version().call(call).await });
     if let Err(fault) = report.result {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{Count, FaultKind, Message, Outcome};
 use pumphouse_sandbox::{HandlerSpec, Sandbox, SandboxSettings};
 use tokio::runtime::Runtime;
@@ -90,5 +90,6 @@ fn invocation() -> Invocation {
         subscription: "fuzzed".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }

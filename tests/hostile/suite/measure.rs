@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{CallReport, Count, Message, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox};
 use rustix::time::{ClockId, clock_gettime};
@@ -282,6 +282,7 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         subscription: "in".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }
 

@@ -56,6 +56,7 @@ impl TestSubscription {
             sinks: Sinks { dead_letter: sink(DEAD)?, invalid_message: sink(INVALID)? },
             deduplicate: None,
             crash_guard: None,
+            grants: pumphouse_pump::EffectGrants::default(),
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

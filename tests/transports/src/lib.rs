@@ -90,6 +90,7 @@ pub fn sample_copy(headers: Headers, body: &'static [u8]) -> Outgoing {
         content_type: Some("text/plain".into()),
         ordering_key: Some("key".into()),
         deduplication_id: Some("orders/m-1/DeliveryError".into()),
+        delay: None,
         body: Bytes::from_static(body),
         rejection: Some(sample_metadata()),
     }
@@ -146,6 +147,7 @@ pub fn any_copy() -> impl Strategy<Value = Outgoing> {
             content_type: None,
             ordering_key,
             deduplication_id: None,
+            delay: None,
             body: Bytes::from(body),
             rejection: Some(RejectionMetadata { message: description, ..sample_metadata() }),
         }

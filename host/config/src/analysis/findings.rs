@@ -52,6 +52,7 @@ fn to_facts(
         lease: handler.map(|handler| handler.lease().length()).unwrap_or_default(),
         dead_letter: subscription.dead_letter.as_ref().map(resolve),
         invalid_message: subscription.invalid_message.as_ref().map(resolve),
+        publishes_to: Vec::new(),
         deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),
         retention: None,
     }

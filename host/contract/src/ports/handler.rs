@@ -1,11 +1,13 @@
 //! What handles messages.
 
+use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use super::Transaction;
 use crate::canary::RunningCanary;
 use crate::future::BoxFuture;
-use crate::{CallReport, Count, Fault, FaultKind, Message, ReceiptHandle};
+use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing, ReceiptHandle};
 
 /// The arguments of a handler's call.
 #[derive(Debug, Clone)]
@@ -20,6 +22,34 @@ pub struct Invocation {
     pub count: Count,
     /// The receipt handle and the queue, if the source is on SQS.
     pub receipt_handle: Option<Arc<ReceiptHandle>>,
+    /// Where the handler's messages and statements go.
+    pub effects: Effects,
+}
+
+/// What the caller lends to one call. The sandbox never publishes or commits: the caller does that
+/// if the handler acknowledges.
+#[derive(Clone, Default)]
+pub struct Effects {
+    /// `None` without `grants.publish`.
+    pub outbox: Option<Arc<dyn Outbox>>,
+    /// `None` without `grants.database`.
+    pub transaction: Option<Arc<dyn Transaction>>,
+}
+
+impl fmt::Debug for Effects {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Effects").finish_non_exhaustive()
+    }
+}
+
+/// Collects the messages that a handler publishes during one call.
+pub trait Outbox: Send + Sync {
+    /// Adds a message for the destination with this name.
+    ///
+    /// # Errors
+    /// The destination isn't granted or would refuse the message, or the outbox is full. The text
+    /// is for the handler's author.
+    fn add(&self, destination: &str, message: Outgoing) -> Result<(), String>;
 }
 
 /// A message handler.

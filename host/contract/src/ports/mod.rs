@@ -2,19 +2,22 @@
 //!
 //! A pump receives from a [`Source`], calls a [`Handler`], and publishes dead letters to a
 //! [`Sink`]. It remembers handled messages in a [`State`], and reports events to an [`Observer`].
-//! The sandbox gets a handler's AWS keys from an [`Sts`].
+//! During a call, the handler adds messages to an [`Outbox`] and runs statements in a
+//! [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys from an [`Sts`].
 //!
 //! The admin API reaches a running host through [`Subscriptions`], [`Handlers`], [`Tenants`],
 //! [`Queues`], [`Deliveries`] and [`EffectiveLimits`].
 
 mod admin;
 mod aws;
+mod database;
 mod handler;
 mod sink;
 mod source;
 
 pub use self::admin::*;
 pub use self::aws::*;
+pub use self::database::*;
 pub use self::handler::*;
 pub use self::sink::*;
 pub use self::source::*;

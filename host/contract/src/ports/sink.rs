@@ -47,6 +47,23 @@ pub trait Sink: Send + Sync {
     /// The message wasn't published, or the host can't know whether it was.
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>>;
 
+    /// Checks a handler's message without a request, so that the handler learns during its call
+    /// what the broker would refuse. By default, it checks the body's size and allows no delay.
+    ///
+    /// # Errors
+    /// Why the broker would refuse the message, for the handler's author.
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        if message.delay.is_some() {
+            return Err("the destination can't delay messages".to_owned());
+        }
+        match self.max_message_bytes() {
+            Some(max) if message.body.len() > max => {
+                Err(format!("the body has {} bytes, but the limit is {max}", message.body.len()))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
     /// Returns how many messages are in the destination.
     ///
     /// # Errors

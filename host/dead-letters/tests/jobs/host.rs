@@ -65,6 +65,7 @@ impl Host {
             sinks: Sinks { dead_letter: Some(indexing_sink.clone()), invalid_message: None },
             deduplicate: None,
             crash_guard: None,
+            grants: pumphouse_pump::EffectGrants::default(),
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

@@ -22,7 +22,7 @@ use futures_util::FutureExt;
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::hold::retries_after_hold;
-use pumphouse_contract::ports::{Call, Event, Invocation, Version};
+use pumphouse_contract::ports::{Call, Effects, Event, Invocation, Version};
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{
     Admission, CallReport, Decision, DeliveryInfo, Fault, JitterSample, Outcome, admit, decide,
@@ -313,6 +313,7 @@ impl Binding {
             subscription,
             count: input.count(),
             receipt_handle: input.receipt_handle(),
+            effects: Effects::default(),
         }
     }
 
@@ -384,6 +385,7 @@ impl Binding {
                 count: input.count(),
                 outcome,
                 call: attempt.call.take(),
+                published: Vec::new(),
             });
         }
     }

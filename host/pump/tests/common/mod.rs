@@ -211,6 +211,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         sinks: Sinks { dead_letter: Some(dead_letter.clone()), invalid_message: None },
         deduplicate: None,
         crash_guard: None,
+        grants: pumphouse_pump::EffectGrants::default(),
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,

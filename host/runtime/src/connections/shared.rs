@@ -58,6 +58,10 @@ impl Sink for SharedSink {
         self.sink.publish(message)
     }
 
+    fn check(&self, message: &Outgoing) -> Result<(), String> {
+        self.sink.check(message)
+    }
+
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             let mut last = self.depth.lock().await;

@@ -10,7 +10,9 @@ mod http;
 mod lambda;
 mod logging;
 mod native;
+mod publisher;
 mod secrets;
+mod sql;
 mod subscription;
 mod wasi;
 
@@ -33,6 +35,8 @@ pub(crate) const ALL: &[Capability] = &[
     logging::CAPABILITY,
     config::CAPABILITY,
     secrets::CAPABILITY,
+    publisher::CAPABILITY,
+    sql::CAPABILITY,
     subscription::CAPABILITY,
     lambda::CAPABILITY,
     native::CAPABILITY,

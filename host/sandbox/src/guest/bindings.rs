@@ -6,6 +6,10 @@ wasmtime::component::bindgen!({
     path: "../../wit",
     world: "handler",
     ownership: Borrowing { duplicate_if_necessary: true },
-    imports: { "pumphouse:handler/http.fetch": async | trappable, default: trappable },
+    imports: {
+        "pumphouse:handler/http.fetch": async | trappable,
+        "pumphouse:handler/sql.query": async | trappable,
+        default: trappable,
+    },
     exports: { default: async },
 });

@@ -268,7 +268,7 @@ impl GuestLog {
 
 impl State {
     fn new(
-        Invocation { subscription, source, message, count, receipt_handle }: &Invocation,
+        Invocation { subscription, source, message, count, receipt_handle, .. }: &Invocation,
     ) -> Self {
         let subscription = subscription.clone();
         let source = source.clone();
@@ -351,6 +351,7 @@ mod tests {
             message: Arc::new(Message::default()),
             count: Count(0),
             receipt_handle: None,
+            effects: pumphouse_contract::ports::Effects::default(),
         };
         let spec = Arc::new(HandlerSpec::new("acme/orders", "orders.wasm"));
         let owner = TenantRegistry::new(1).owner(&spec.name);

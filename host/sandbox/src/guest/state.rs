@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::CallUsage;
-use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::ports::{Effects, Invocation};
 use pumphouse_http::{HttpState, OpenRequests};
 use wasmtime::component::ResourceTable;
 use wasmtime::{Engine, Store, UpdateDeadline};
@@ -48,8 +48,12 @@ pub(crate) struct Guest {
     pub(crate) limiter: Limiter,
     pub(crate) log: Arc<GuestLog>,
     host_calls: u64,
-    /// The size of the settings and secrets that the guest read in this call.
+    /// The size of the settings, secrets and rows that the guest read in this call.
     pub(crate) bytes_read: usize,
+    /// The size of the messages and statements that the guest sent in this call.
+    pub(crate) bytes_written: usize,
+    /// Empty between calls.
+    pub(crate) effects: Effects,
     /// The longest hold that the guest asked for in this call.
     pub(crate) hold: Option<Duration>,
 }
@@ -76,6 +80,8 @@ impl Guest {
             log: Arc::new(GuestLog::new(services, invocation)),
             host_calls: 0,
             bytes_read: 0,
+            bytes_written: 0,
+            effects: invocation.effects.clone(),
             hold: None,
         }
     }
@@ -85,6 +91,8 @@ impl Guest {
         self.deadline = deadline;
         self.host_calls = 0;
         self.bytes_read = 0;
+        self.bytes_written = 0;
+        self.effects = invocation.effects.clone();
         self.hold = None;
         self.limiter.reset();
         self.log.reset(invocation);
@@ -92,6 +100,7 @@ impl Guest {
 
     /// Ends the call's requests, although the guest may keep their handles.
     pub(crate) fn end_call(&mut self) {
+        self.effects = Effects::default();
         if self.http.take().is_some() {
             self.requests.count_handles(&mut self.table);
         }
@@ -116,7 +125,7 @@ impl Guest {
             memory_peak: self.limiter.memory.peak(),
             host_calls: self.host_calls,
             bytes_in: self.bytes_read as u64 + received,
-            bytes_out: self.log.usage().written_bytes + sent,
+            bytes_out: self.log.usage().written_bytes + self.bytes_written as u64 + sent,
             ..CallUsage::default()
         }
     }

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::ports::{Effects, Invocation};
 use pumphouse_contract::{Count, Fault, FaultKind};
 use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
@@ -64,6 +64,7 @@ async fn start(version: &VersionContext) -> Result<(), Fault> {
         meter: &slicer.meter,
         redactor: &services.redactor,
         receipt_handle: None,
+        effects: Effects::default(),
         last_logs: guest.log.last_lines(),
     };
     let mut fault = match result {
@@ -88,5 +89,6 @@ fn no_message() -> Invocation {
         subscription: "".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }

@@ -260,6 +260,7 @@ mod tests {
             subscription: "orders".into(),
             count: Count(2),
             receipt_handle: None,
+            effects: pumphouse_contract::ports::Effects::default(),
         };
         let pairs = metadata(&invocation);
         let pairs: Vec<_> = pairs.iter().map(|(a, b)| (a.as_str(), b.as_str())).collect();

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{Count, FaultKind, HeaderValue, Message, Outcome, Reason, Timestamp};
 use pumphouse_sandbox::{Limits, LoadedHandler};
 
@@ -36,6 +36,7 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
         subscription: "orders".into(),
         count: Count(2),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }
 

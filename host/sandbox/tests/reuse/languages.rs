@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{Count, Message, Outcome, Timestamp};
 use pumphouse_sandbox::{HandlerSpec, InstancePolicy, Limits, LoadedHandler};
 use serde::Deserialize;
@@ -75,6 +75,7 @@ fn invocation(spec: MessageSpec) -> Invocation {
         subscription: "shared".into(),
         count: Count(spec.delivery_count),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }
 

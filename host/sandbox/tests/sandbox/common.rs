@@ -6,7 +6,7 @@ use std::process::Command;
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{CallReport, Count, Fault, Message, Outcome};
 use pumphouse_sandbox::{
     DeployError, Grants, HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSettings,
@@ -143,6 +143,7 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         subscription: "orders".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }
 

@@ -246,6 +246,7 @@ async fn pump(broker: &Broker, queue: &str, handler: Arc<LoadedHandler>) -> (Pum
         sinks: Sinks::default(),
         deduplicate: None,
         crash_guard: None,
+        grants: pumphouse_pump::EffectGrants::default(),
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,

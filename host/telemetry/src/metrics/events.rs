@@ -264,6 +264,9 @@ impl Observer for Recorder {
                 self.deliveries.inc(["duplicate", "", ""]);
                 self.dedup_hits.inc();
             }
+            Event::Published { .. }
+            | Event::PublishFailed { .. }
+            | Event::TransactionEnded { .. } => {}
             Event::DelayShortened => _ = self.delays_shortened.inc(),
             Event::CopyPublished { to, reason, took } => {
                 self.send_duration.observe(took, None);

@@ -57,6 +57,7 @@ fn copy() -> Outgoing {
         content_type: Some("text/plain".into()),
         ordering_key: Some("a key".into()),
         deduplication_id: Some("id".into()),
+        delay: None,
         body: Bytes::from_static(b"plain"),
         rejection: Some(RejectionMetadata {
             original_message_type: String::new(),

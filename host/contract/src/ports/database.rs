@@ -1,0 +1,185 @@
+//! A handler's database: one transaction for each call.
+//!
+//! Values are in PostgreSQL's text format, which loses nothing. The SDKs convert them, so the host
+//! needs to know no types.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::future::BoxFuture;
+
+/// Reads a database's URL, or says why it can't. May block. The error never contains the URL.
+pub type ReadUrl = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
+
+/// `grants.database` of one handler.
+#[derive(Clone)]
+pub struct DatabaseGrant {
+    /// The handler, as `tenant/name`.
+    pub handler: String,
+    /// Called for each new connection, so the password can change while the host runs.
+    pub read_url: ReadUrl,
+    /// The maximum number of connections of this host.
+    pub max_connections: usize,
+    /// The handler's `limits.deadline`. The server ends a transaction that is idle for much longer,
+    /// so a frozen host holds no locks.
+    pub deadline: Duration,
+}
+
+/// Opens the databases of handlers.
+pub trait Databases: Send + Sync {
+    /// Creates a pool of connections. Doesn't connect yet.
+    fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database>;
+}
+
+/// Why no transaction can begin: the server is away, it refuses the connection, or the host refuses
+/// the role. The text says what to do, and never contains the password.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct DatabaseUnavailable(pub String);
+
+/// The row that records that a message was handled (S-5).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mark {
+    /// `tenant/subscription/handler`.
+    pub scope: Arc<str>,
+    /// What the message shares with its duplicates. The sender may choose it: any length, any text.
+    pub key: String,
+    /// The mark lasts at least this long after it was written or last found.
+    pub ttl: Duration,
+}
+
+/// The result of [`Database::begin`].
+pub enum Begun {
+    /// The handler can be called.
+    Open(Arc<dyn Transaction>),
+    /// An earlier transaction has committed the mark, with these outgoing messages. The handler can
+    /// write to the table of marks, so don't trust them.
+    Handled(Bytes),
+}
+
+/// The database of one handler.
+pub trait Database: Send + Sync {
+    /// Waits for a free connection, and begins a transaction. Inserts the mark, if there is one;
+    /// that waits for other transactions with the same mark. Both waits can be long. Cancel-safe.
+    ///
+    /// # Errors
+    /// The database is unavailable. Nothing was changed.
+    fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>>;
+
+    /// Checks that a transaction could begin, with a mark if `needs_marks` is set.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    fn check(&self, needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>>;
+}
+
+/// The transaction of one call. The sandbox runs statements in it, and the pump ends it. Dropping
+/// it is the same as [`roll_back`](Self::roll_back).
+pub trait Transaction: Send + Sync {
+    /// Runs one of the handler's statements. If the future is dropped, the transaction can't be
+    /// committed.
+    ///
+    /// # Errors
+    /// The server or the host refused the statement, its result is too large, or the transaction
+    /// has ended.
+    fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>>;
+
+    /// Why the call may have failed through no fault of the handler, if there was such an event.
+    fn interruption(&self) -> Option<Interruption>;
+
+    /// Stores the outgoing messages in the mark, if there is one, and commits. If the future is
+    /// dropped, the transaction may have been committed.
+    ///
+    /// # Errors
+    /// The transaction wasn't committed, or the host can't know whether it was.
+    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>>;
+
+    /// Cancels a running statement and rolls back, in the background. Does nothing after a commit.
+    fn roll_back(&self);
+}
+
+/// Why a transaction failed, if calling the handler again may help. The texts are for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Interruption {
+    /// The server found a deadlock or a serialization failure.
+    Conflict(String),
+    /// The connection was lost, or the server can't write now. During a commit, this means that the
+    /// transaction may have been committed.
+    Outage(String),
+}
+
+/// Why a commit failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CommitError {
+    /// Calling the handler again may help.
+    Interrupted(Interruption),
+    /// The handler is to blame: it ignored a failed statement, or violated a deferred constraint.
+    /// Nothing was committed.
+    Refused(String),
+}
+
+/// One SQL statement.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Statement {
+    /// The text, with `$1`, `$2` and so on for the parameters.
+    pub text: String,
+    /// The parameters, in order.
+    pub parameters: Vec<Parameter>,
+}
+
+/// A parameter of a statement.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Parameter {
+    /// The OID of its type. With 0, the server infers the type.
+    pub type_oid: u32,
+    /// `None` for `NULL`.
+    pub value: Option<String>,
+}
+
+/// The result of a statement.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct QueryResult {
+    /// Empty if the statement is of a kind that returns no rows.
+    pub columns: Vec<Column>,
+    /// Each row has one value for each column. `None` is `NULL`.
+    pub rows: Vec<Vec<Option<String>>>,
+    /// The first word of the server's command tag, such as `SELECT` or `UPDATE`.
+    pub command: String,
+    /// The number of rows that the statement returned or changed.
+    pub row_count: u64,
+}
+
+/// A column of a result.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Column {
+    /// Its name.
+    pub name: String,
+    /// The OID of its type.
+    pub type_oid: u32,
+}
+
+/// Why a statement failed. The fields are those of PostgreSQL's errors.
+#[derive(Debug, Clone, PartialEq, Eq, Default, thiserror::Error)]
+#[error("{message} (SQLSTATE {code})")]
+pub struct SqlError {
+    /// The SQLSTATE, such as `23505`. The host's own refusals have the nearest standard code.
+    pub code: String,
+    /// What went wrong.
+    pub message: String,
+    /// More about it.
+    pub detail: Option<String>,
+    /// What to do about it.
+    pub hint: Option<String>,
+    /// The name of the violated constraint.
+    pub constraint: Option<String>,
+}
+
+impl SqlError {
+    /// An error with only a code and a message.
+    #[must_use]
+    pub fn new(code: &str, message: impl Into<String>) -> Self {
+        Self { code: code.to_owned(), message: message.into(), ..Self::default() }
+    }
+}
