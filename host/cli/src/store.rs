@@ -1,15 +1,15 @@
-//! Opens the store that several hosts share.
+//! Opens what needs PostgreSQL: the store that several hosts share, and the handlers' databases.
 
 use anyhow::Result;
-use pumphouse_config::{CheckStoreUrl, Secret};
+use pumphouse_config::{CheckDatabaseUrl, Secret};
 use pumphouse_runtime::Store;
 
-/// Checks the URL in `host.store`.
+/// Checks a URL in `host.store` or `grants.database`.
 #[cfg(feature = "postgres")]
-pub(crate) const CHECK_URL: Option<CheckStoreUrl> = Some(pumphouse_postgres::check_url);
+pub(crate) const CHECK_URL: Option<CheckDatabaseUrl> = Some(pumphouse_postgres::check_url);
 
 #[cfg(not(feature = "postgres"))]
-pub(crate) const CHECK_URL: Option<CheckStoreUrl> = None;
+pub(crate) const CHECK_URL: Option<CheckDatabaseUrl> = None;
 
 /// Connects to the database at `host.store`. If it is away, the store's requests fail until it
 /// returns.
@@ -17,9 +17,8 @@ pub(crate) const CHECK_URL: Option<CheckStoreUrl> = None;
 pub(crate) async fn open(url: &Secret) -> Result<Store> {
     use anyhow::Context;
 
-    let url = url.clone();
-    let read_url = move || url.resolve().map_err(|error| pumphouse_contract::with_causes(&error));
-    pumphouse_postgres::open(read_url).await.context("host.store")
+    let read_url = pumphouse_runtime::url_reader(url);
+    pumphouse_postgres::open(move || read_url()).await.context("host.store")
 }
 
 #[cfg(not(feature = "postgres"))]

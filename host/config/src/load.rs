@@ -6,8 +6,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use pumphouse_contract::Severity;
-use pumphouse_reader::SecretError;
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
+use pumphouse_reader::{Secret, SecretError};
 use pumphouse_transport::Transports;
 
 use crate::analysis::{findings, rules, shared_store, sharing};
@@ -15,9 +15,11 @@ use crate::sections::root::Config;
 use crate::sections::tenant::{Grants, HandlerConfig};
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
+const SUBSCRIPTIONS_WAIT: &str = "the handler's subscriptions wait until it is available";
 
-/// Says why the URL in `host.store` is invalid, without quoting it. Must not connect.
-pub type CheckStoreUrl = fn(&str) -> Result<(), &'static str>;
+/// Says why the URL in `host.store` or `grants.database` is invalid, without quoting it. Must not
+/// connect.
+pub type CheckDatabaseUrl = fn(&str) -> Result<(), &'static str>;
 
 /// A valid configuration with its warnings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,23 +41,36 @@ pub fn load(path: &Path, transports: &Transports) -> Result<Loaded, Diagnostics>
 
 /// Does the same as [`load`], and also checks each handler's component and secrets.
 /// `check_component` returns the keys of the grants that the component uses, or why the host can't
-/// run it. `check_store_url` is `None` if the program can't share a store.
+/// run it. `check_url` is `None` if the program can't connect to PostgreSQL.
 ///
 /// # Errors
 /// Those of [`load`], and also missing or unusable components.
 pub fn check(
     path: &Path,
     transports: &Transports,
-    check_store_url: Option<CheckStoreUrl>,
+    check_url: Option<CheckDatabaseUrl>,
     check_component: impl Fn(&HandlerConfig) -> Result<BTreeSet<&'static str>, String>,
 ) -> Result<Loaded, Diagnostics> {
     parse_and_check(&read_text(path)?, path, transports, |config, report| {
         report.check_files();
         check_admin_token(config, report);
-        check_store(config, check_store_url, report);
+        if let Some(url) = &config.host.store {
+            check_database_url(
+                "host.store",
+                url,
+                check_url,
+                "the host can't start without it",
+                report,
+            );
+        }
         for handler in config.handlers.values() {
             let key = handler.key_path("component");
             check_secrets(handler, report);
+            if let Some(database) = &handler.grants.database {
+                let key = handler.key_path("grants.database.url");
+                check_database_url(&key, &database.url, check_url, SUBSCRIPTIONS_WAIT, report);
+            }
+
             let Some(component) = &handler.component else { continue };
             report.check_file(&key, component);
             match component.is_file().then(|| check_component(handler)) {
@@ -76,8 +91,7 @@ fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
         secrets.iter().map(|(name, value)| (join("grants.secrets", name), value.resolve()));
     for (key, value) in settings.chain(secrets) {
         if let Err(error) = value {
-            let message =
-                format!("{error}; the handler's subscriptions wait until it is available");
+            let message = format!("{error}; {SUBSCRIPTIONS_WAIT}");
             report.warn(&handler.key_path(&key), Problem::new(Code::Grant, message));
         }
     }
@@ -93,30 +107,36 @@ fn check_admin_token(config: &Config, report: &Report<'_>) {
 }
 
 /// A URL that can't be read may exist on the host's machine, so that is only a warning.
-fn check_store(config: &Config, check_url: Option<CheckStoreUrl>, report: &Report<'_>) {
-    const KEY: &str = "host.store";
-
-    let Some(secret) = &config.host.store else { return };
+fn check_database_url(
+    key: &str,
+    url: &Secret,
+    check_url: Option<CheckDatabaseUrl>,
+    if_unreadable: &str,
+    report: &Report<'_>,
+) {
     let Some(check_url) = check_url else {
         let message = "this program was built without the feature `postgres`";
-        return report.error(KEY, Problem::new(Code::Unsupported, message));
+        return report.error(key, Problem::new(Code::Unsupported, message));
     };
 
-    match secret.resolve().map(|url| check_url(&url)) {
+    match url.resolve().map(|url| check_url(&url)) {
         Ok(Ok(())) => {}
-        Ok(Err(message)) => report.error(KEY, Problem::wrong_value(message)),
+        Ok(Err(message)) => report.error(key, Problem::wrong_value(message)),
         Err(error) => {
-            let message = format!("{error}; the host can't start without it");
-            report.warn(KEY, Problem::new(Code::Grant, message));
+            report.warn(key, Problem::new(Code::Grant, format!("{error}; {if_unreadable}")))
         }
     }
 }
 
 fn check_grants(handler: &HandlerConfig, used: &BTreeSet<&str>, report: &Report<'_>) {
-    let Grants { config, secrets, http, .. } = &handler.grants;
-    for (key, is_missing) in
-        [("config", config.is_empty()), ("secrets", secrets.is_empty()), ("http", http.is_empty())]
-    {
+    let Grants { config, secrets, http, publish, database, .. } = &handler.grants;
+    for (key, is_missing) in [
+        ("config", config.is_empty()),
+        ("secrets", secrets.is_empty()),
+        ("http", http.is_empty()),
+        ("publish", publish.is_empty()),
+        ("database", database.is_none()),
+    ] {
         if is_missing && used.contains(key) {
             let message =
                 format!("the component imports {key}, but the handler has no `grants.{key}`");

@@ -16,6 +16,7 @@ use pumphouse_telemetry::Metrics;
 use crate::cluster::Membership;
 use crate::components::ComponentWatcher;
 use crate::connections::Connections;
+use crate::databases::DatabasePools;
 use crate::handlers::LoadedHandlers;
 use crate::values::TenantValues;
 use crate::versions::Followers;
@@ -30,6 +31,7 @@ pub(crate) struct Services {
     pub(crate) sandbox: Sandbox,
     pub(crate) watcher: ComponentWatcher,
     pub(crate) store: Store,
+    pub(crate) databases: Arc<DatabasePools>,
     pub(crate) values: Arc<TenantValues>,
     pub(crate) membership: Arc<Membership>,
     pub(crate) followers: Arc<Followers>,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::Sts;
+use pumphouse_contract::ports::{Databases, Sts};
 use pumphouse_contract::store::Store;
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_pump::{Subscription, SystemClock};
@@ -17,6 +17,7 @@ use crate::admin::Listeners;
 use crate::cluster::{self, Membership};
 use crate::components::ComponentWatcher;
 use crate::connections::Connections;
+use crate::databases::DatabasePools;
 use crate::error::{Error, Result};
 use crate::handlers::{self, LoadedHandlers};
 use crate::host::Host;
@@ -38,6 +39,7 @@ pub struct Builder {
     handlers: LoadedHandlers,
     compile_worker: Option<CompileWorker>,
     sts: Option<Arc<dyn Sts>>,
+    databases: Option<Arc<dyn Databases>>,
     customize: Option<Customize>,
     is_paused: bool,
 }
@@ -52,6 +54,7 @@ impl Host {
             handlers: LoadedHandlers::new(),
             compile_worker: None,
             sts: None,
+            databases: None,
             customize: None,
             is_paused: false,
         }
@@ -91,6 +94,13 @@ impl Builder {
     /// `pumphouse_sqs::StsClient`. By default there is none, and handlers with a role wait.
     pub fn sts(mut self, sts: Option<Arc<dyn Sts>>) -> Self {
         self.sts = sts;
+        self
+    }
+
+    /// Opens the databases in `grants.database` with this, such as the result of
+    /// `pumphouse_postgres::databases`. Without it, the subscriptions of those handlers wait.
+    pub fn databases(mut self, databases: Arc<dyn Databases>) -> Self {
+        self.databases = Some(databases);
         self
     }
 
@@ -164,6 +174,7 @@ impl Builder {
             sandbox,
             watcher,
             store,
+            databases: Arc::new(DatabasePools::new(self.databases)),
             values,
             membership,
             followers,

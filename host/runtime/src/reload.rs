@@ -1,15 +1,16 @@
 //! Applies a changed configuration completely, or not at all.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use pumphouse_config::{Changes, Config, Delta};
+use pumphouse_config::{Changes, Config, Delta, Subscription};
 
 use crate::active::{ActiveConfig, Services};
 use crate::error::{Error, Result, run_blocking};
-use crate::handlers;
 use crate::open::{Attempt, open_all};
 use crate::registry::Registry;
+use crate::{databases, handlers};
 
 /// Applies the configuration in the file. Keeps the current one if anything in it is wrong.
 pub(crate) async fn reload(path: &Path, services: &Services, registry: &Registry) -> Result<()> {
@@ -57,7 +58,8 @@ async fn prepare(
     let old = &*registry.active();
     let connections = old.connections.reopen(&config).await?;
     let attempts = open_all(&to_start(&changes.subscriptions), &config, &connections).await;
-    protect_working_subscriptions(&attempts, registry)?;
+    let unreadable_urls = databases::unreadable_urls(&config).await?;
+    protect_working_subscriptions(&attempts, &unreadable_urls, registry)?;
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading
     // fails.
     handlers::set_tenants(&services.sandbox, &config, &changes.tenants);
@@ -78,11 +80,16 @@ async fn prepare(
 
 /// Fails if the reload would stop a subscription that works. Any other subscription that can't be
 /// opened waits, as at the start, so that it doesn't block the changes of other tenants.
-fn protect_working_subscriptions(attempts: &[Attempt], registry: &Registry) -> Result<()> {
+fn protect_working_subscriptions(
+    attempts: &[Attempt],
+    unreadable_urls: &BTreeMap<String, String>,
+    registry: &Registry,
+) -> Result<()> {
     let mut problems = Vec::new();
     for attempt in attempts {
-        let name = &attempt.subscription.name;
-        if let Some(error) = attempt.fatal_error()
+        let Subscription { name, handler, .. } = &attempt.subscription;
+        let url_error = unreadable_urls.get(handler).map(String::as_str);
+        if let Some(error) = attempt.fatal_error().or(url_error)
             && registry.get(name).is_some_and(|running| running.status().is_healthy())
         {
             problems.push(format!("subscription {name}: {error}"));

@@ -1,14 +1,16 @@
-//! Starts the pump of one subscription as soon as its broker and its handler are available.
+//! Starts the pump of one subscription as soon as its broker, its database and its handler are
+//! available.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::findings::budget_unenforceable;
-use pumphouse_contract::ports::{Handler, Sink};
+use pumphouse_contract::ports::{Database, Handler, Sink};
 use pumphouse_contract::{Backoff, Jitter, SubscriptionInfo};
 use pumphouse_dead_letters::IndexingSink;
-use pumphouse_pump::{CrashGuard, Deduplicate, Settings, Sinks, Subscription};
+use pumphouse_pump::{CrashGuard, Deduplicate, EffectGrants, Settings, Sinks, Subscription};
 use pumphouse_transport::{OpenError, Provision, SinkConfig};
+use tokio::time::timeout;
 
 use crate::active::{ActiveConfig, RateOwner, Services};
 use crate::connections::{Endpoints, SharedSinks};
@@ -23,6 +25,8 @@ const OPEN_BACKOFF: Backoff =
 const RECREATE_BACKOFF: Backoff = Backoff { base: Duration::from_secs(2), ..OPEN_BACKOFF };
 /// How often to check whether the handler and the pauses are available.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum duration of one check of the handler's database.
+const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time that a receive waits for messages.
 const RECEIVE_WAIT: Duration = Duration::from_secs(20);
 /// How much longer than its wait a receive may take. Shorter than every transport's own timeout, so
@@ -56,17 +60,24 @@ struct Starter {
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
     async fn run(self, first_attempt: Attempt) -> Option<()> {
+        let handler = self.active.config.handlers.get(&self.subscription.handler)?;
+        let database = self.services.databases.get(handler);
+        let database = database.inspect_err(|problem| self.report_database(problem)).ok()?;
+
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
         log_broker_findings(self.active.facts_of(self.name())?, &self.facts(&endpoints)?);
         self.wait_for_pauses().await?;
+        if let Some(database) = &database {
+            self.wait_for_database(database.as_ref()).await?;
+        }
         self.wait_for_handler().await?;
         self.warn_if_uncounted(&endpoints);
         let stopping = &self.state.stopping;
         depths::spawn(&self.subscription, &endpoints, &self.active, &self.services, stopping);
         validation::spawn(&self.subscription, &self.state, &self.active);
 
-        let mut parts = self.assemble(endpoints)?;
+        let mut parts = self.assemble(endpoints, database)?;
         if let Some(customize) = &self.services.customize {
             customize(&mut parts);
         }
@@ -85,12 +96,38 @@ impl Starter {
                 Ok(endpoints) => return Some(endpoints),
                 Err(error) => error.message,
             };
-            if self.state.set_problem(problem.clone()) {
-                tracing::warn!(subscription = self.name(), problem, "subscription not started");
-            }
+            self.report(&problem);
             self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
             result = self.open().await;
             failures = failures.saturating_add(1);
+        }
+    }
+
+    /// A wrong URL or role must show before the first message arrives.
+    async fn wait_for_database(&self, database: &dyn Database) -> Option<()> {
+        let needs_marks = self.subscription.deduplicate.is_some();
+        let mut failures = 0;
+        loop {
+            let check = timeout(DATABASE_TIMEOUT, database.check(needs_marks));
+            match self.state.stopping.run_until_cancelled(check).await? {
+                Ok(Ok(())) => return Some(()),
+                Ok(Err(error)) => self.report_database(&error.0),
+                Err(_) => self.report_database("it did not answer in time"),
+            }
+            self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
+            failures = failures.saturating_add(1);
+        }
+    }
+
+    fn report_database(&self, problem: &str) {
+        let handler = &self.subscription.handler;
+        self.report(&format!("the database of {handler} can't be used: {problem}"));
+    }
+
+    /// Shows why the subscription waits, and logs each new reason.
+    fn report(&self, problem: &str) {
+        if self.state.set_problem(problem.to_owned()) {
+            tracing::warn!(subscription = self.name(), problem, "subscription not started");
         }
     }
 
@@ -168,7 +205,11 @@ impl Starter {
     }
 
     /// Collects everything that the pump needs.
-    fn assemble(&self, endpoints: Endpoints) -> Option<Subscription> {
+    fn assemble(
+        &self,
+        endpoints: Endpoints,
+        database: Option<Arc<dyn Database>>,
+    ) -> Option<Subscription> {
         let Self { subscription, services, active, .. } = self;
         let pumphouse_config::Subscription { name, tenant, handler, .. } = subscription;
         let system = endpoints.source.capabilities().system;
@@ -189,7 +230,7 @@ impl Starter {
             handler: active.handlers.get(handler)?.clone() as Arc<dyn Handler>,
             sinks: self.with_index(endpoints.sinks),
             deduplicate: self.deduplicate(&scope),
-            grants: pumphouse_pump::EffectGrants::default(),
+            grants: EffectGrants { destinations: endpoints.publishes_to, database },
             crash_guard: Some(CrashGuard {
                 state: services.store.state.clone(),
                 scope,

@@ -60,6 +60,14 @@ impl Transport for FaultyTransport {
         self.inner.read_sink(keys, connection, source)
     }
 
+    fn read_publish_grant(
+        &self,
+        keys: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        self.inner.read_publish_grant(keys, connection)
+    }
+
     fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
         self.inner.read_native(native, source);
     }

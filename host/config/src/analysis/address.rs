@@ -46,6 +46,9 @@ impl<'a> Addresses<'a> {
                 addresses.add(&sink.endpoint);
                 addresses.add_source(&sink.reader);
             }
+            for destination in subscription.publishes_to.values() {
+                addresses.add(destination);
+            }
         }
         addresses
     }

@@ -76,9 +76,11 @@ impl EffectiveSubscription<'_> {
     }
 
     fn describe_guarantee(&self) -> String {
+        let has_database = self.handler.grants.database.is_some();
+        let marks = if has_database { "; the marks are in the handler's database" } else { "" };
         match &self.subscription.deduplicate {
             Some(deduplicate) => format!(
-                "at least once, without duplicates of the same {} for {}",
+                "at least once, without duplicates of the same {} for {}{marks}",
                 deduplicate.key,
                 format_duration(deduplicate.ttl)
             ),
@@ -164,10 +166,20 @@ impl fmt::Display for EffectiveSubscription<'_> {
 
         let ends_in_rejection = self.subscription.delivery_limit().is_some() && !is_native_first;
         match (dead_letter, ends_in_rejection) {
-            (Some(sink), true) => write!(f, ", then {}", sink.endpoint),
-            (Some(sink), false) => write!(f, "; rejected messages go to {}", sink.endpoint),
-            (None, true) => f.write_str(", then discarded"),
-            (None, false) => f.write_str("; rejected messages are discarded"),
+            (Some(sink), true) => write!(f, ", then {}", sink.endpoint)?,
+            (Some(sink), false) => write!(f, "; rejected messages go to {}", sink.endpoint)?,
+            (None, true) => f.write_str(", then discarded")?,
+            (None, false) => f.write_str("; rejected messages are discarded")?,
         }
+
+        let grants = &self.handler.grants;
+        for (index, destination) in grants.publish.values().enumerate() {
+            let before = if index == 0 { "; publishes to" } else { "," };
+            write!(f, "{before} {destination}")?;
+        }
+        if grants.database.is_some() {
+            f.write_str("; uses a database")?;
+        }
+        Ok(())
     }
 }

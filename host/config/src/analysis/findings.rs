@@ -1,6 +1,8 @@
 //! Applies the contract's rules F-1 to F-7, and shows each finding at the key that causes it.
 
-use pumphouse_contract::{Rule, Severity, SubscriptionInfo, review};
+use std::collections::HashSet;
+
+use pumphouse_contract::{Address, Rule, Severity, SubscriptionInfo, review};
 use pumphouse_reader::{Code, Problem, Report, join};
 use pumphouse_transport::SinkConfig;
 
@@ -52,7 +54,7 @@ fn to_facts(
         lease: handler.map(|handler| handler.lease().length()).unwrap_or_default(),
         dead_letter: subscription.dead_letter.as_ref().map(resolve),
         invalid_message: subscription.invalid_message.as_ref().map(resolve),
-        publishes_to: Vec::new(),
+        publishes_to: subscription.publishes_to.values().map(|it| addresses.resolve(it)).collect(),
         deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),
         retention: None,
     }
@@ -72,8 +74,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
         match (finding.severity, finding.rule) {
             // The only error is a loop.
             (Severity::Error, _) => {
-                let key = find_loop_key(&facts, &finding.subscription);
-                report.error(&format!("{table}.{key}"), problem);
+                let key = find_loop_key(config, &facts, &finding.subscription);
+                report.error(key.as_ref().unwrap_or(&table), problem);
             }
             // These warnings are about keys that are missing.
             (Severity::Warning, Rule::F4 | Rule::F5) => report.warn(&table, problem),
@@ -98,11 +100,27 @@ fn related_keys(rule: Rule) -> &'static [&'static str] {
     }
 }
 
-/// The destination that closes a loop: `dead_letter` if a subscription reads it, otherwise
-/// `invalid_message`.
-fn find_loop_key(facts: &[SubscriptionInfo], subscription: &str) -> &'static str {
-    let subscription = facts.iter().find(|it| it.name == subscription);
-    let dead_letter = subscription.and_then(|it| it.dead_letter.as_ref());
-    let is_read = facts.iter().any(|reader| Some(&reader.source) == dead_letter);
-    if is_read { "dead_letter" } else { "invalid_message" }
+/// The full key of the subscription's destination with the shortest way back to its source.
+fn find_loop_key(config: &Config, facts: &[SubscriptionInfo], name: &str) -> Option<String> {
+    let (subscription, info) =
+        config.subscriptions.iter().zip(facts).find(|(_, info)| info.name == name)?;
+    let sink_keys = subscription.sinks().map(|(key, _)| subscription.key_path(key));
+    let keys = sink_keys.chain(subscription.publish_grants().map(|(key, _)| key));
+    let candidates: Vec<_> = keys.zip(outputs(info)).collect();
+
+    let mut lead_back = HashSet::from([&info.source]);
+    for _ in facts {
+        if let Some((key, _)) = candidates.iter().find(|(_, to)| lead_back.contains(to)) {
+            return Some(key.clone());
+        }
+        let earlier = facts.iter().filter(|it| outputs(it).any(|to| lead_back.contains(to)));
+        let earlier: Vec<_> = earlier.map(|it| &it.source).collect();
+        lead_back.extend(earlier);
+    }
+    None
+}
+
+/// The addresses of [`Subscription::outputs`], in the same order.
+fn outputs(info: &SubscriptionInfo) -> impl Iterator<Item = &Address> {
+    info.dead_letter.iter().chain(&info.invalid_message).chain(&info.publishes_to)
 }

@@ -69,6 +69,10 @@ fn list_grants(handler: &HandlerConfig) -> Vec<String> {
     names.extend(grants.config.keys().map(|name| format!("config.{name}")));
     names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
     names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
+    names.extend(grants.publish.iter().map(|(name, to)| format!("publish.{name} ({to})")));
+    if let Some(database) = &grants.database {
+        names.push(format!("database (max_connections {})", database.max_connections));
+    }
     names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
     names.extend(grants.wasi_async.then(|| "async".to_owned()));
     names

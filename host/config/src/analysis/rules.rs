@@ -12,7 +12,7 @@ use super::address::Addresses;
 use super::concurrency;
 use super::effective::EffectiveSubscription;
 use crate::sections::root::Config;
-use crate::sections::subscription::{Semantics, Subscription, sinks};
+use crate::sections::subscription::{Semantics, Subscription, publish_grants, sinks};
 use crate::sections::tenant::HandlerConfig;
 
 /// Calls up to this long are cheap to repeat, so a short shutdown timeout gets no warning.
@@ -29,6 +29,8 @@ pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
             lease: handler.map(|handler| handler.lease().renewable_length()),
             delivery_limit: subscription.delivery_limit(),
             sinks: sinks(&subscription.dead_letter, &subscription.invalid_message).collect(),
+            publishes_to: publish_grants(&subscription.handler, &subscription.publishes_to)
+                .collect(),
             source: &mut subscription.source,
         });
     }

@@ -19,13 +19,15 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
             continue;
         }
 
-        for (key, sink) in subscription.sinks() {
-            if sink.endpoint.connection.is_embedded() {
+        let sinks = subscription.sinks();
+        let sinks = sinks.map(|(key, sink)| (subscription.key_path(key), &sink.endpoint));
+        for (key, destination) in sinks.chain(subscription.publish_grants()) {
+            // Several subscriptions may have the same handler.
+            if destination.connection.is_embedded() && !report.has_error(&key) {
                 let message = format!(
-                    "all hosts read {source}, but {} exists separately on each host's disk; use a destination that all hosts can reach",
-                    sink.endpoint
+                    "all hosts read {source}, but {destination} exists separately on each host's disk; use a destination that all hosts can reach"
                 );
-                report.error(&subscription.key_path(key), Problem::new(Code::Embedded, message));
+                report.error(&key, Problem::new(Code::Embedded, message));
             }
         }
     }

@@ -1,6 +1,7 @@
-//! Finds subscriptions that would get each other's messages, on any broker.
+//! Finds subscriptions that would get each other's messages, on any broker, and tenants that would
+//! get each other's data.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use pumphouse_contract::Address;
 use pumphouse_reader::{Code, Problem, Report};
@@ -22,6 +23,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     check_destinations(&subscriptions, &addresses, report);
     check_connections(&subscriptions, &addresses, report);
     check_topics(&subscriptions, &addresses, report);
+    check_publish_grants(&subscriptions, &addresses, report);
+    check_databases(config, report);
 }
 
 /// A broker gives each message of a source to only one of its readers.
@@ -71,6 +74,50 @@ fn check_destinations(
                 reader.tenant, writer.tenant, writer.name
             );
             report.error(&reader.key_path("source"), Problem::new(Code::Shared, message));
+        }
+    }
+}
+
+/// Only rejected messages belong in a rejection destination. A redrive would take a handler's
+/// messages from there to the subscription that the destination belongs to.
+fn check_publish_grants(
+    subscriptions: &[&Subscription],
+    addresses: &Addresses<'_>,
+    report: &Report<'_>,
+) {
+    let mut owners = HashMap::new();
+    for subscription in subscriptions {
+        for address in destinations(subscription, addresses) {
+            owners.entry(address).or_insert(&subscription.name);
+        }
+    }
+
+    // Several subscriptions may have the same handler.
+    let grants: BTreeMap<_, _> = subscriptions.iter().flat_map(|it| it.publish_grants()).collect();
+    for (key, destination) in grants {
+        if let Some(owner) = owners.get(&addresses.resolve(destination)) {
+            let message = format!(
+                "{destination} has the failed messages of subscription `{owner}`, so handlers can't publish to it; use another destination"
+            );
+            report.error(&key, Problem::new(Code::Shared, message));
+        }
+    }
+}
+
+/// Handlers with the same role can change each other's marks, and the messages that those store.
+fn check_databases(config: &Config, report: &Report<'_>) {
+    let urls =
+        || config.handlers.values().filter_map(|it| Some((it, &it.grants.database.as_ref()?.url)));
+    for (handler, url) in urls() {
+        if let Some((first, _)) = urls().find(|(_, other)| *other == url)
+            && first.tenant != handler.tenant
+        {
+            let message = format!(
+                "handler {} has the same URL, so each tenant can read and change the other's data and marks; give each its own role",
+                first.name
+            );
+            let key = handler.key_path("grants.database.url");
+            report.warn(&key, Problem::new(Code::Shared, message));
         }
     }
 }

@@ -1,9 +1,13 @@
-//! `source`, `dead_letter` and `invalid_message`: where messages come from and where they go.
+//! `source`, `dead_letter`, `invalid_message` and `grants.publish`: where messages come from and
+//! where they go.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pumphouse_reader::{Code, Problem, Table};
-use pumphouse_transport::{ConnectionConfig, SinkConfig, SourceConfig, Transport, TransportInfo};
+use pumphouse_transport::{
+    ConnectionConfig, Endpoint, SinkConfig, SourceConfig, Transport, TransportInfo,
+};
 
 use super::connection::{Broker, check_tables};
 
@@ -17,7 +21,7 @@ pub(super) fn read_source(
         subscription.error("source", problem.with_allowed(syntax()));
     }
 
-    read_one_broker(subscription, "source", brokers, syntax, |transport, keys, connection| {
+    read_key(subscription, "source", brokers, syntax, |transport, keys, connection| {
         transport.read_source(keys, connection)
     })
 }
@@ -29,13 +33,31 @@ pub(super) fn read_sink(
     brokers: &[Broker<'_>],
 ) -> Option<SinkConfig> {
     let syntax = || describe_syntax(brokers, |info| info.sink_keys);
-    read_one_broker(subscription, key, brokers, syntax, |transport, keys, connection| {
+    read_key(subscription, key, brokers, syntax, |transport, keys, connection| {
         transport.read_sink(keys, connection, source)
     })
 }
 
-/// Reads a table that must name exactly one broker. `None` if it's missing or wrong.
-fn read_one_broker<T>(
+pub(super) fn read_publish_grants(
+    grants: &Table<'_>,
+    brokers: &[Broker<'_>],
+) -> BTreeMap<String, Endpoint> {
+    let mut destinations = BTreeMap::new();
+    grants.named_tables("publish", |name, table| {
+        let syntax = || describe_syntax(brokers, |info| info.sink_keys);
+        if let Some(problem) = missing_broker(table, syntax) {
+            table.table_error(problem);
+        }
+
+        let destination = read_one_broker(table, name, brokers, |transport, keys, connection| {
+            transport.read_publish_grant(keys, connection)
+        });
+        destinations.extend(destination.map(|destination| (name.to_owned(), destination)));
+    });
+    destinations
+}
+
+fn read_key<T>(
     subscription: &Table<'_>,
     key: &'static str,
     brokers: &[Broker<'_>],
@@ -43,11 +65,24 @@ fn read_one_broker<T>(
     read: impl Fn(&dyn Transport, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
 ) -> Option<T> {
     let table = subscription.table(key);
-    if table.exists() && table.keys().next().is_none() {
-        let problem = Problem::new(Code::Missing, "the broker is missing");
-        subscription.key_error(key, problem.with_allowed(syntax()));
+    if let Some(problem) = missing_broker(&table, syntax) {
+        subscription.key_error(key, problem);
     }
+    read_one_broker(&table, key, brokers, read)
+}
 
+fn missing_broker(table: &Table<'_>, syntax: impl Fn() -> String) -> Option<Problem> {
+    let is_empty = table.exists() && table.keys().next().is_none();
+    is_empty.then(|| Problem::new(Code::Missing, "the broker is missing").with_allowed(syntax()))
+}
+
+/// Reads a table that must name exactly one broker. `None` if it's missing or wrong.
+fn read_one_broker<T>(
+    table: &Table<'_>,
+    key: &str,
+    brokers: &[Broker<'_>],
+    read: impl Fn(&dyn Transport, &Table<'_>, &Arc<ConnectionConfig>) -> Option<T>,
+) -> Option<T> {
     let mut results = Vec::new();
     for broker in brokers {
         let keys = table.table(broker.key);
@@ -62,7 +97,7 @@ fn read_one_broker<T>(
             table.key_error(broker.key, Problem::new(Code::Contradiction, message));
         }
     }
-    check_tables(&table, brokers);
+    check_tables(table, brokers);
 
     if results.len() == 1 { results.pop()? } else { None }
 }

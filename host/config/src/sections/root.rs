@@ -51,11 +51,11 @@ impl Config {
     pub(crate) fn read(root: &Table<'_>, transports: &Transports) -> Self {
         let host = Host::read(&root.table("host"));
         let brokers = Broker::read_all(root, transports);
-        let (tenants, handlers) = read_tenants(root);
+        let (tenants, handlers) = read_tenants(root, &brokers);
 
         let mut subscriptions = Vec::new();
         root.named_tables("subscriptions", |name, table| {
-            subscriptions.extend(Subscription::read(name, table, &brokers));
+            subscriptions.extend(Subscription::read(name, table, &brokers, &handlers));
         });
 
         let mut connections = Vec::new();
@@ -98,12 +98,16 @@ impl Config {
     }
 }
 
-fn read_tenants(root: &Table<'_>) -> (BTreeMap<String, Tenant>, BTreeMap<String, HandlerConfig>) {
+fn read_tenants(
+    root: &Table<'_>,
+    brokers: &[Broker<'_>],
+) -> (BTreeMap<String, Tenant>, BTreeMap<String, HandlerConfig>) {
     let (mut tenants, mut handlers) = (BTreeMap::new(), BTreeMap::new());
     root.named_tables("tenants", |tenant_name, table| {
         let tenant = Tenant::read(&table.table("limits"));
         table.named_tables("handlers", |name, table| {
-            let handler = HandlerConfig::read(tenant_name, name, table, tenant.handler_defaults);
+            let handler =
+                HandlerConfig::read(tenant_name, name, table, tenant.handler_defaults, brokers);
             handlers.insert(handler.name.clone(), handler);
         });
         tenants.insert(tenant_name.to_owned(), tenant);

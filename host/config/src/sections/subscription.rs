@@ -1,5 +1,6 @@
 //! `[subscriptions.<subscription>]`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_contract::ports::Ordering;
@@ -12,6 +13,7 @@ use pumphouse_reader::{Parser, Table};
 use pumphouse_transport::{Endpoint, SinkConfig, SourceConfig};
 
 use super::connection::Broker;
+use super::tenant::{HandlerConfig, handler_key_path};
 use super::{endpoint, native};
 
 /// The key of the broker's own dead-letter policy.
@@ -42,6 +44,8 @@ pub struct Subscription {
     pub dead_letter: Option<SinkConfig>,
     /// The destination of messages that are rejected as `unacceptable`.
     pub invalid_message: Option<SinkConfig>,
+    /// `grants.publish` of its handler.
+    pub publishes_to: BTreeMap<String, Endpoint>,
     /// `None` if duplicates are handled like other messages.
     pub deduplicate: Option<Deduplicate>,
     /// Whether the source contains rejected messages, which keep their delivery counts (C-7). True
@@ -55,7 +59,12 @@ pub struct Subscription {
 
 impl Subscription {
     /// `None` if the source is missing or wrong.
-    pub(super) fn read(name: &str, table: &Table<'_>, brokers: &[Broker<'_>]) -> Option<Self> {
+    pub(super) fn read(
+        name: &str,
+        table: &Table<'_>,
+        brokers: &[Broker<'_>],
+        handlers: &BTreeMap<String, HandlerConfig>,
+    ) -> Option<Self> {
         let mut source = endpoint::read_source(table, brokers);
         let handler = table.required("handler", handler_name()).unwrap_or_default();
         let semantics =
@@ -64,6 +73,10 @@ impl Subscription {
         Some(Self {
             name: name.to_owned(),
             tenant: handler.split('/').next().unwrap_or_default().to_owned(),
+            publishes_to: handlers
+                .get(&handler)
+                .map(|it| it.grants.publish.clone())
+                .unwrap_or_default(),
             handler,
             concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
             messages_rate: table.optional("messages_rate", rate()),
@@ -99,9 +112,19 @@ impl Subscription {
         self.sinks().chain(self.source.native_dead_letter().map(|sink| (NATIVE, sink)))
     }
 
-    /// Its source and its sinks.
+    /// Where its handler may publish, each with the full path of its key.
+    pub(crate) fn publish_grants(&self) -> impl Iterator<Item = (String, &Endpoint)> {
+        publish_grants(&self.handler, &self.publishes_to)
+    }
+
+    /// Everywhere that the host sends messages for it: its sinks, and its handler's destinations.
+    pub fn outputs(&self) -> impl Iterator<Item = &Endpoint> {
+        self.sinks().map(|(_, sink)| &sink.endpoint).chain(self.publishes_to.values())
+    }
+
+    /// Its source and its outputs.
     pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
-        [&self.source.endpoint].into_iter().chain(self.sinks().map(|(_, sink)| &sink.endpoint))
+        [&self.source.endpoint].into_iter().chain(self.outputs())
     }
 
     /// The maximum number of deliveries according to `native`, including the first.
@@ -152,6 +175,15 @@ pub(crate) fn sinks<'a>(
 ) -> impl Iterator<Item = (&'static str, &'a SinkConfig)> {
     let sinks = [("dead_letter", dead_letter), ("invalid_message", invalid_message)];
     sinks.into_iter().filter_map(|(key, sink)| Some((key, sink.as_ref()?)))
+}
+
+/// A handler's destinations, each with the full path of its key.
+pub(crate) fn publish_grants<'a>(
+    handler: &'a str,
+    destinations: &'a BTreeMap<String, Endpoint>,
+) -> impl Iterator<Item = (String, &'a Endpoint)> {
+    let path = move |name: &str| handler_key_path(handler, &join("grants.publish", name));
+    destinations.iter().map(move |(name, destination)| (path(name), destination))
 }
 
 fn read_policy(table: &Table<'_>) -> Policy {

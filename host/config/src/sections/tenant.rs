@@ -11,8 +11,12 @@ use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, SECOND, format_durati
 use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
+use pumphouse_transport::Endpoint;
 
-const PLANNED_GRANTS: [&str; 2] = ["publish", "key_value"];
+use super::connection::Broker;
+use super::endpoint::read_publish_grants;
+
+const PLANNED_GRANTS: [&str; 1] = ["key_value"];
 
 /// `[tenants.<tenant>.limits]`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,14 +90,20 @@ pub struct HandlerConfig {
 }
 
 impl HandlerConfig {
-    pub(super) fn read(tenant: &str, name: &str, table: &Table<'_>, defaults: Limits) -> Self {
+    pub(super) fn read(
+        tenant: &str,
+        name: &str,
+        table: &Table<'_>,
+        defaults: Limits,
+        brokers: &[Broker<'_>],
+    ) -> Self {
         Self {
             name: format!("{tenant}/{name}"),
             tenant: tenant.to_owned(),
             component: table.optional("component", path(table.directory())),
             reuse_instances: table.optional("reuse_instances", boolean()),
             limits: read_limits(&table.table("limits"), defaults),
-            grants: Grants::read(&table.table("grants")),
+            grants: Grants::read(&table.table("grants"), brokers),
         }
     }
 
@@ -122,9 +132,14 @@ impl HandlerConfig {
 
     /// The full path of one of its keys.
     pub(crate) fn key_path(&self, key: &str) -> String {
-        let (_, name) = self.name.split_once('/').unwrap_or_default();
-        format!("{}.{}.{key}", join("tenants", &self.tenant), join("handlers", name))
+        handler_key_path(&self.name, key)
     }
+}
+
+/// The full path of a key of the handler with this full name.
+pub(crate) fn handler_key_path(handler: &str, key: &str) -> String {
+    let (tenant, name) = handler.split_once('/').unwrap_or_default();
+    format!("{}.{}.{key}", join("tenants", tenant), join("handlers", name))
 }
 
 /// `grants`. Contains references to secrets, not their values. Only logging is granted by default.
@@ -138,6 +153,10 @@ pub struct Grants {
     pub secrets: BTreeMap<String, Secret>,
     /// The allowed outgoing requests.
     pub http: Vec<HttpRule>,
+    /// The queues and topics that it may publish to, by the names that it uses for them.
+    pub publish: BTreeMap<String, Endpoint>,
+    /// Its PostgreSQL database.
+    pub database: Option<DatabaseConfig>,
     /// The ARN of the AWS role whose keys the handler gets.
     pub aws_role: Option<String>,
     /// Whether the component may use async functions and WASI 0.3.
@@ -145,12 +164,14 @@ pub struct Grants {
 }
 
 impl Grants {
-    fn read(table: &Table<'_>) -> Self {
+    fn read(table: &Table<'_>, brokers: &[Broker<'_>]) -> Self {
         let grants = Self {
             logging: table.optional("logging", boolean()).unwrap_or(true),
             config: table.named_values("config", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
+            publish: read_publish_grants(table, brokers),
+            database: DatabaseConfig::read(&table.table("database")),
             aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
             wasi_async: table.optional("async", boolean()).unwrap_or(false),
         };
@@ -161,6 +182,23 @@ impl Grants {
             }
         }
         grants
+    }
+}
+
+/// `grants.database`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DatabaseConfig {
+    /// Where to find its URL. Only the host reads it.
+    pub url: Secret,
+    /// Maximum number of connections of one host.
+    pub max_connections: usize,
+}
+
+impl DatabaseConfig {
+    fn read(table: &Table<'_>) -> Option<Self> {
+        let url = table.required("url", Secret::parser(table.directory()));
+        let max_connections = table.optional("max_connections", integer(1..=1_000)).unwrap_or(10);
+        Some(Self { url: url?, max_connections })
     }
 }
 

@@ -35,6 +35,9 @@ pub(crate) fn row_path(key: &str) -> String {
         ["subscriptions", name, table, _, "connection"] => {
             format!("subscriptions.{name}.{table}.{ANY_NAME}.connection")
         }
+        ["tenants", .., "publish", _, _, "connection"] => {
+            format!("{GRANTS}.publish.{ANY_NAME}.{ANY_NAME}.connection")
+        }
         _ => key.replace(&format!(".connections.{ANY_NAME}"), ""),
     }
 }
@@ -80,6 +83,7 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
     }
 }
 
+const GRANTS: &str = "tenants.NAME.handlers.NAME.grants";
 const DEDUPLICATE: &str = "subscriptions.NAME.deduplicate = {}\n";
 const BREAKER: &str = "subscriptions.NAME.circuit_breaker = {}\n";
 
@@ -97,6 +101,12 @@ fn minimal_config(path: &str) -> String {
     );
     if path.contains("rocketmq.") {
         text += "rocketmq.name_servers = [\"mq:9876\"]\n";
+    }
+    if path.contains(".database.") {
+        text += &format!("{GRANTS}.database.url.env = \"URL\"\n");
+    }
+    if path.contains(".publish.NAME.rocketmq.") {
+        text += &format!("{GRANTS}.publish.NAME.rocketmq.topic = \"events\"\n");
     }
     for key in source_keys {
         text += &format!("subscriptions.NAME.source.{key} = \"orders\"\n");

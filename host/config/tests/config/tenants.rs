@@ -22,9 +22,17 @@ fn a_tenant_without_limits_has_the_defaults() {
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
-    let pumphouse_config::Grants { logging, config, secrets, http, aws_role, wasi_async } =
-        &handler.grants;
-    assert!(!wasi_async && aws_role.is_none());
+    let pumphouse_config::Grants {
+        logging,
+        config,
+        secrets,
+        http,
+        publish,
+        database,
+        aws_role,
+        wasi_async,
+    } = &handler.grants;
+    assert!(!wasi_async && aws_role.is_none() && publish.is_empty() && database.is_none());
     assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
 
@@ -137,7 +145,7 @@ http = [
         ("limits.messages_rate", Code::WrongValue),
         ("limits.log_rate", Code::WrongValue),
         ("handlers.a.limits.cpu", Code::Contradiction),
-        ("handlers.b.grants.publish", Code::Unsupported),
+        ("handlers.b.grants.publish", Code::WrongType),
         ("handlers.b.grants.key-value", Code::Unsupported),
         ("handlers.b.grants.loging", Code::UnknownKey),
         ("handlers.b.grants.secrets.token", Code::LiteralSecret),

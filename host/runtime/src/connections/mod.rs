@@ -30,6 +30,8 @@ pub(crate) struct Endpoints {
     pub(crate) source: Arc<dyn Source>,
     pub(crate) broker_info: BrokerInfo,
     pub(crate) sinks: Sinks,
+    /// `grants.publish` of its handler.
+    pub(crate) publishes_to: BTreeMap<Arc<str>, Arc<dyn Sink>>,
     /// The queue of the broker's own dead-letter policy. The host only measures its depth (S-7).
     pub(crate) native_queue: Option<Arc<dyn Sink>>,
 }
@@ -200,6 +202,16 @@ impl Connections {
         };
         warn_about_smaller_destinations(subscription, &info, &sinks);
 
+        let mut publishes_to = BTreeMap::new();
+        for (name, destination) in &subscription.publishes_to {
+            let sink = shared.get_or_open(destination, Box::pin(self.open_sink(destination))).await;
+            let sink = sink.map_err(|error| OpenError {
+                message: format!("grants.publish.{name}: {}", error.message),
+                ..error
+            })?;
+            publishes_to.insert(name.as_str().into(), sink);
+        }
+
         let native_queue = match self.share_sink(native_queue(subscription, &info), shared).await {
             Err(OpenError { is_retryable: false, message: problem }) => {
                 tracing::warn!(
@@ -211,7 +223,7 @@ impl Connections {
             }
             result => result?,
         };
-        Ok(Endpoints { source, broker_info: info, sinks, native_queue })
+        Ok(Endpoints { source, broker_info: info, sinks, publishes_to, native_queue })
     }
 
     async fn share_sink(

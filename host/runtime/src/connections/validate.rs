@@ -67,8 +67,8 @@ impl Connections {
         max_age: Duration,
     ) -> Validity {
         let mut worst = self.validate_source(&subscription.source).await;
-        for (_, sink) in subscription.sinks() {
-            worst = worst.max(self.validate_sink(&sink.endpoint, max_age).await);
+        for sink in subscription.outputs() {
+            worst = worst.max(self.validate_sink(sink, max_age).await);
         }
         worst
     }

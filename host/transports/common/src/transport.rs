@@ -8,7 +8,8 @@ use pumphouse_contract::ports::BoxFuture;
 use pumphouse_reader::{Code, Problem, Report, Table};
 
 use crate::{
-    ConnectContext, Connection, ConnectionConfig, OpenError, Section, SinkConfig, SourceConfig,
+    ConnectContext, Connection, ConnectionConfig, Endpoint, OpenError, Section, SinkConfig,
+    SourceConfig,
 };
 
 /// The key of the embedded broker. It has one connection, which stays open until the host stops.
@@ -44,6 +45,15 @@ pub trait Transport: Send + Sync {
     ) -> Option<SinkConfig> {
         let reader = self.read_source(keys, connection)?;
         Some(SinkConfig { endpoint: reader.endpoint.clone(), reader, has_custom_reader: false })
+    }
+
+    /// Reads `grants.publish.NAME.KEY` of a handler. By default, it has the keys of `dead_letter`.
+    fn read_publish_grant(
+        &self,
+        keys: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        Some(self.read_sink(keys, connection, None)?.endpoint)
     }
 
     /// Reads `native`, and adds the policy to the source. `source` is `None` unless the table
@@ -142,6 +152,8 @@ pub struct SubscriptionView<'a> {
     pub source: &'a mut SourceConfig,
     /// Its destinations, each with its key.
     pub sinks: Vec<(&'static str, &'a SinkConfig)>,
+    /// Where its handler may publish, each with the path of its table.
+    pub publishes_to: Vec<(String, &'a Endpoint)>,
     /// The maximum number of messages that are handled concurrently.
     pub concurrency: usize,
     /// The lease that its handler needs if leases can be renewed. `None` if it has no handler.

@@ -76,8 +76,17 @@ pub(crate) fn read_sink(
 ) -> Option<SinkConfig> {
     let topic = table.required("topic", resource("topic"));
     let subscription = table.optional("subscription", resource("subscription"));
-    let spec = SinkSpec { topic: topic?, subscription, provision: connection.provision };
+    let spec = SinkSpec { subscription, ..SinkSpec::new(topic?, connection.provision) };
     Some(to_sink(connection, spec))
+}
+
+pub(crate) fn read_publish_grant(
+    table: &Table<'_>,
+    connection: &Arc<ConnectionConfig>,
+) -> Option<Endpoint> {
+    let topic = table.required("topic", resource("topic"))?;
+    let spec = SinkSpec { is_for_handlers: true, ..SinkSpec::new(topic, connection.provision) };
+    Some(to_topic(connection, &spec))
 }
 
 pub(crate) fn read_native(table: &Table<'_>, source: Option<&mut SourceConfig>) -> Option<()> {

@@ -147,7 +147,7 @@ impl Pubsub {
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         let pubsub = self.with_project(&spec.topic)?;
         provision::sink(&pubsub, &spec).await?;
-        if spec.provision != Provision::Assume {
+        if spec.provision != Provision::Assume && !spec.is_for_handlers {
             warn_if_expiring(&pubsub, &spec.topic, spec.subscription.as_deref()).await;
         }
         Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))

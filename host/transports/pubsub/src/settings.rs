@@ -119,6 +119,9 @@ pub struct SinkSpec {
     /// The subscription from which its dead letters are read. By default, the one with the topic's
     /// id.
     pub subscription: Option<String>,
+    /// Whether handlers publish to it. The host then creates no subscription for it, because
+    /// nobody would read that one.
+    pub is_for_handlers: bool,
     /// What to do at startup. Publishing never creates the topic.
     pub provision: Provision,
 }
@@ -127,7 +130,7 @@ impl SinkSpec {
     /// A topic with default settings.
     #[must_use]
     pub fn new(topic: impl Into<String>, provision: Provision) -> Self {
-        Self { topic: topic.into(), subscription: None, provision }
+        Self { topic: topic.into(), subscription: None, is_for_handlers: false, provision }
     }
 }
 

@@ -62,6 +62,14 @@ impl Transport for PubsubTransport {
         config::read_sink(keys, connection)
     }
 
+    fn read_publish_grant(
+        &self,
+        keys: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        config::read_publish_grant(keys, connection)
+    }
+
     fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
         config::read_native(native, source);
     }
@@ -117,7 +125,17 @@ impl Connection for PubsubConnection {
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async { Ok(self.0.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
+        Box::pin(async {
+            let spec: &SinkSpec = sink.settings()?;
+            self.0.sink(spec.clone()).await.map_err(|error| {
+                // The next stage of a pipeline may be creating the topic's subscription right now.
+                let may_appear = spec.is_for_handlers
+                    && spec.provision == Provision::Create
+                    && matches!(error, ProvisionError::Differs { .. });
+                let error = OpenError::from(error);
+                OpenError { is_retryable: error.is_retryable || may_appear, ..error }
+            })
+        })
     }
 
     /// Tries both kinds of subscription, because the configuration doesn't say whether it's

@@ -85,10 +85,9 @@ pub(crate) fn read_source(
     let group = table
         .required("group", string("consumer group", parse_group))
         .inspect(|group| check_length(table, "group", namespace, group, MAX_GROUP_LEN));
-    let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
     let starts = one_of([("earliest", Start::Earliest), ("latest", Start::Latest)]);
     let spec = SourceSpec {
-        kind: table.optional("kind", kinds).unwrap_or_default(),
+        kind: read_kind(table),
         tags: table.optional("tags", string("tags, two vertical bars between them", parse_tags)),
         start: table.optional("start", starts).unwrap_or_default(),
         ..SourceSpec::new(topic?, group?, connection.provision)
@@ -132,6 +131,21 @@ pub(crate) fn read_sink(
     })
 }
 
+pub(crate) fn read_publish_grant(
+    table: &Table<'_>,
+    connection: &Arc<ConnectionConfig>,
+) -> Option<Endpoint> {
+    let (topic, kind) = (read_topic(table, namespace(connection)), read_kind(table));
+    let topic = topic?;
+    if let Some((_, group)) = split_group_topic(&topic) {
+        let message =
+            format!("{topic} has the failed messages of group {group}; use another topic");
+        table.error("topic", Problem::wrong_value(message));
+        return None;
+    }
+    Some(to_topic(connection, SinkSpec { kind, ..SinkSpec::new(topic, connection.provision) }))
+}
+
 pub(crate) fn namespace(connection: &ConnectionConfig) -> Option<&str> {
     connection.section.settings.get::<RocketmqSection>()?.settings.namespace.as_deref()
 }
@@ -163,6 +177,11 @@ fn to_topic(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Endpoint {
         settings: Settings::new(spec.clone()),
         ..Endpoint::new(connection, &spec.topic)
     }
+}
+
+fn read_kind(table: &Table<'_>) -> Kind {
+    let kinds = one_of([("normal", Kind::Normal), ("fifo", Kind::Fifo)]);
+    table.optional("kind", kinds).unwrap_or_default()
 }
 
 fn read_topic(table: &Table<'_>, namespace: Option<&str>) -> Option<String> {

@@ -1,13 +1,13 @@
 //! Checks the topics and consumer groups that several subscriptions use on RocketMQ.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use pumphouse_reader::{Code, Problem, Report};
 use pumphouse_transport::{ConnectionConfig, Endpoint, Settings, SubscriptionView};
 
 use crate::config::namespace;
 use crate::settings::{RETRY_PREFIX, full_name, split_tags};
-use crate::{Kind, SourceSpec};
+use crate::{Kind, SinkSpec, SourceSpec};
 
 /// A topic and the group that reads it: a source, or the reader of a destination.
 struct Consumer<'a> {
@@ -64,6 +64,7 @@ pub(crate) fn check(subscriptions: &[SubscriptionView<'_>], report: &Report<'_>)
         check_tags(&consumers, report);
         check_retry_topics(&consumers, report);
     }
+    check_kinds_of_grants(subscriptions, report);
 }
 
 /// Tells each source which topics of its group the configuration doesn't use.
@@ -117,6 +118,35 @@ fn check_kinds(consumers: &[Consumer<'_>], report: &Report<'_>) {
                 first.key
             );
             report.error(&format!("{key}.kind"), Problem::new(Code::Contradiction, message));
+        }
+    }
+}
+
+/// A handler must publish to a topic with the kind that its readers and other handlers expect.
+fn check_kinds_of_grants(subscriptions: &[SubscriptionView<'_>], report: &Report<'_>) {
+    let kind_of = |topic: &Endpoint| topic.settings.get::<SinkSpec>().map(|spec| spec.kind);
+    let grants: BTreeMap<_, _> =
+        subscriptions.iter().flat_map(|it| it.publishes_to.iter().cloned()).collect();
+    let read = subscriptions
+        .iter()
+        .filter_map(|it| Some((format!("{}.source", it.path), it.source.publisher.as_ref()?)));
+    let mut seen: Vec<_> = read.collect();
+
+    for (key, topic) in grants.into_iter().filter(|(_, topic)| kind_of(topic).is_some()) {
+        let first = seen.iter().find(|(_, other)| {
+            other.resource == topic.resource && other.connection.has_same_broker(&topic.connection)
+        });
+        match first {
+            Some((first_key, first)) if kind_of(first) != kind_of(topic) => {
+                let message = format!(
+                    "topic {} has a different `kind` at `{first_key}.rocketmq`; use the same in both",
+                    topic.name
+                );
+                let problem = Problem::new(Code::Contradiction, message);
+                report.error(&format!("{key}.rocketmq.kind"), problem);
+            }
+            Some(_) => {}
+            None => seen.push((key, topic)),
         }
     }
 }

@@ -58,6 +58,14 @@ impl Transport for RocketmqTransport {
         config::read_sink(keys, connection, source)
     }
 
+    fn read_publish_grant(
+        &self,
+        keys: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        config::read_publish_grant(keys, connection)
+    }
+
     fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
         if source.is_some() {
             let message = "`rocketmq` has no native dead-letter policy: the broker ignores a group's retry maximum for POP consumers; use `max_deliveries` and `dead_letter`";

@@ -14,6 +14,7 @@ mod connections;
 mod documentation;
 mod effective;
 mod errors;
+mod grants;
 #[path = "../../../../host/config/tests/config/keys.rs"]
 mod keys;
 mod pubsub;

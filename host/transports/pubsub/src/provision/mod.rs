@@ -77,7 +77,12 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     }
     let topic = pubsub.topic_name(&spec.topic);
     let admin = Admin::new(pubsub, &topic).await?;
-    let may_create = spec.provision == Provision::Create;
+    let is_create = spec.provision == Provision::Create;
+    if is_create && spec.is_for_handlers && admin.find_topic(&topic).await?.is_none() {
+        admin.create_topic(&topic).await?;
+    }
+
+    let may_create = is_create && !spec.is_for_handlers;
     let problem =
         destination::ensure(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
             .await?;
