@@ -32,6 +32,11 @@ pub trait Backend: Send + Sync {
     /// The value of `dead_letter` for this queue, as an inline table. The queue may be missing.
     fn sink_value(&self, queue: &str) -> String;
 
+    /// The value of `grants.publish.NAME` for this queue, as an inline table.
+    fn publish_value(&self, queue: &str) -> String {
+        self.sink_value(queue)
+    }
+
     /// Creates the source, both destinations, and the extras in `options`.
     async fn create(&self, names: &QueueNames, _options: QueueOptions) -> Result<()> {
         for role in [Role::Source, Role::DeadLetter, Role::Invalid] {

@@ -13,6 +13,8 @@ pub struct Configuration {
     pub queue_suffix: &'static str,
     /// Whether a queue drops a second message with the same deduplication id.
     pub deduplicates: bool,
+    /// Whether a queue can delay a message that is published to it.
+    pub delays_messages: bool,
     /// Whether there is no body encoding that could be invalid.
     pub decodes_everything: bool,
     /// Whether a host can't publish to the source, because its messages need an envelope.
@@ -50,6 +52,7 @@ impl Configuration {
             name,
             queue_suffix: "",
             deduplicates: false,
+            delays_messages: false,
             decodes_everything: true,
             needs_envelope: false,
             has_typed_headers: false,

@@ -92,11 +92,17 @@ impl Fixture {
     }
 
     pub(crate) async fn create_queues_with(&self, options: QueueOptions) -> Result<Queues> {
+        let queues = self.name_queues();
+        self.backend().create(&queues.names, options).await.context("creating the queues")?;
+        Ok(queues)
+    }
+
+    /// Chooses the names of a source and its destinations, without creating them.
+    pub(crate) fn name_queues(&self) -> Queues {
         let number = self.0.next_number.fetch_add(1, Ordering::SeqCst);
         let prefix = format!("{}-{number}", self.0.prefix);
         let names = QueueNames { prefix, suffix: self.configuration().queue_suffix };
-        self.backend().create(&names, options).await.context("creating the queues")?;
-        Ok(Queues { fixture: self.clone(), names })
+        Queues { fixture: self.clone(), names }
     }
 
     pub(crate) fn register_host(&self, host: &Arc<Host>) {
@@ -284,7 +290,7 @@ pub(crate) fn request(max: usize, wait: Duration) -> ReceiveRequest {
 }
 
 /// Receives the available messages and removes them.
-async fn receive_and_ack(source: &dyn Source, wait: Duration) -> Result<Vec<Delivery>> {
+pub(crate) async fn receive_and_ack(source: &dyn Source, wait: Duration) -> Result<Vec<Delivery>> {
     let capabilities = *source.capabilities();
     let max = if capabilities.ordering == Order::Key { 1 } else { capabilities.receive_batch };
     let received = source.receive(request(max, wait)).await?;

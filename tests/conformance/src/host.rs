@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_config::Config;
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Capabilities, Condition, Source, SubscriptionStatus};
 use pumphouse_pump::Subscription;
 use pumphouse_transport::Transports;
@@ -161,6 +162,11 @@ impl Host {
     pub(crate) async fn wait_for_events(&self, prefix: &str, times: usize) -> Result<()> {
         let what = format!("{times} events {prefix}");
         wait_until(&what, || self.events.count(prefix) >= times).await
+    }
+
+    /// Every message that the host has tried to publish to a queue.
+    pub(crate) fn attempts(&self, role: Role) -> Vec<Outgoing> {
+        self.faults.sink(&self.queues.queue(role)).attempts.lock().clone()
     }
 
     /// Makes the next publishes to a destination fail before they reach it.

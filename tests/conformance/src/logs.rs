@@ -44,9 +44,9 @@ pub(crate) fn capture() -> anyhow::Result<()> {
     Ok(tracing::subscriber::set_global_default(registry().with(Capture))?)
 }
 
-/// Returns all lines about a subscription so far.
-pub(crate) fn lines_of(subscription: &str) -> Vec<Line> {
-    lines().get(subscription).cloned().unwrap_or_default()
+/// Returns all lines about a subscription so far. With a handler's full name, returns its lines.
+pub(crate) fn lines_of(subject: &str) -> Vec<Line> {
+    lines().get(subject).cloned().unwrap_or_default()
 }
 
 struct Capture;
@@ -59,10 +59,11 @@ impl<S: Subscriber> Layer<S> for Capture {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut fields = Fields(BTreeMap::new());
         event.record(&mut fields);
-        let Some(subscription) = fields.0.remove("subscription") else { return };
+        let subject = fields.0.remove("subscription").or_else(|| fields.0.remove("handler"));
+        let Some(subject) = subject else { return };
         let message = fields.0.remove("message").unwrap_or_default();
         let line = Line { level: *event.metadata().level(), message, fields: fields.0 };
-        lines().entry(subscription).or_default().push(line);
+        lines().entry(subject).or_default().push(line);
     }
 }
 

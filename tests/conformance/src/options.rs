@@ -43,6 +43,8 @@ pub(crate) struct HostOptions {
     pub(crate) on_fault: OnFault,
     pub(crate) dead_letter: Option<Role>,
     pub(crate) invalid_message: Option<Role>,
+    /// `grants.publish`.
+    pub(crate) publishes_to: Vec<(&'static str, Role)>,
     /// The queue to receive from. A destination is read as a source of rejected copies, which keep
     /// their delivery counts (C-7).
     pub(crate) reads: Role,
@@ -72,6 +74,7 @@ impl Default for HostOptions {
             on_fault: OnFault::Defer,
             dead_letter: Some(Role::DeadLetter),
             invalid_message: Some(Role::Invalid),
+            publishes_to: Vec::new(),
             reads: Role::Source,
             short_lease: false,
             loses_first_response: false,
@@ -114,6 +117,7 @@ impl HostOptions {
             format!("component = {:?}", self.guest.component()),
             format!("limits.deadline = '{deadline}'"),
             "grants.config.greeting = 'Hello'".to_owned(),
+            self.publish_keys(queues),
             format!("[subscriptions.{name}]"),
             backend.source_keys(&queues.names, self.reads),
             format!("handler = 'test/{name}'"),
@@ -136,6 +140,14 @@ impl HostOptions {
             lines.push(backend.source_keys(&queues.names, role));
         }
         lines.join("\n")
+    }
+
+    fn publish_keys(&self, queues: &Queues) -> String {
+        let lines = self.publishes_to.iter().map(|(name, role)| {
+            let value = queues.fixture.backend().publish_value(&queues.queue(*role));
+            format!("grants.publish.{name} = {value}")
+        });
+        lines.collect::<Vec<_>>().join("\n")
     }
 
     fn policy_keys(&self) -> Vec<String> {

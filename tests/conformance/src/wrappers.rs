@@ -43,6 +43,8 @@ pub(crate) struct SourceFaults {
     pub(crate) drop_settlements: AtomicUsize,
     /// Acknowledgements that fail without calling the source.
     pub(crate) fail_acks: AtomicUsize,
+    /// Acknowledgements that release the message instead, so it comes back immediately.
+    pub(crate) release_acks: AtomicUsize,
     /// Releases that fail without calling the source.
     pub(crate) fail_releases: AtomicUsize,
     /// Responses whose messages are dropped.
@@ -132,7 +134,10 @@ impl RecordingSource {
     async fn settle_and_record(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         let mut answers: Vec<Option<Result<(), SettleError>>> = Vec::new();
         let mut forwarded = Vec::new();
-        for settlement in batch.clone() {
+        for mut settlement in batch.clone() {
+            if settlement.action == Action::Ack && decrement(&self.faults.release_acks) {
+                settlement.action = Action::Release(Duration::ZERO);
+            }
             let answer = self.simulated_result(&settlement);
             if answer.is_none() {
                 forwarded.push(settlement);
@@ -225,6 +230,10 @@ pub(crate) struct SinkFaults {
     pub(crate) refuse: AtomicUsize,
     /// Publishes that reach the sink but report a failure.
     pub(crate) unconfirmed: AtomicUsize,
+    /// While true, messages reach the sink, but their confirmations don't reach the pump.
+    pub(crate) holds_confirmations: AtomicBool,
+    /// The messages of all publishes, also the failed ones.
+    pub(crate) attempts: Mutex<Vec<Outgoing>>,
 }
 
 /// A sink whose publishes can fail.
@@ -239,10 +248,14 @@ impl FaultySink {
     }
 
     async fn publish_or_fail(&self, message: Outgoing) -> Result<String, PublishError> {
+        self.faults.attempts.lock().push(message.clone());
         if decrement(&self.faults.refuse) {
             return Err(self.error("simulated failure"));
         }
         let published = self.inner.publish(message).await;
+        while self.faults.holds_confirmations.load(Ordering::SeqCst) {
+            sleep(Duration::from_millis(5)).await;
+        }
         if decrement(&self.faults.unconfirmed) {
             return Err(self.error("simulated loss of the confirmation"));
         }

@@ -13,6 +13,7 @@ mod failing;
 mod findings;
 mod jobs;
 mod ordering;
+mod publishing;
 mod redriving;
 mod rejecting;
 mod retrying;
@@ -92,6 +93,7 @@ pub(crate) fn all() -> Vec<Case> {
         crashes::CASES,
         jobs::CASES,
         ordering::CASES,
+        publishing::CASES,
         redriving::CASES,
         rejecting::CASES,
         retrying::CASES,

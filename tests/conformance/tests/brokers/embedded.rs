@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 const MEMORY: Configuration = Configuration {
     deduplicates: true,
+    delays_messages: true,
     has_typed_headers: true,
     max_headers: 40,
     max_unshortened_bytes: Some(Limits::MEMORY.message_bytes),

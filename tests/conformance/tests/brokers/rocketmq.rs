@@ -50,13 +50,15 @@ const PERIODIC_CALLS: [i32; 4] = [
 
 /// RocketMQ limits only the total size of the headers, to 32 KiB.
 const NORMAL: Configuration = Configuration {
+    delays_messages: true,
     decodes_everything: false,
     max_headers: 1_000,
     delivery_limit: DeliveryLimit::Advisory,
     reports_first_receive_late: true,
     ..Configuration::new("RocketMQ normal")
 };
-const FIFO: Configuration = Configuration { name: "RocketMQ FIFO", ..NORMAL };
+const FIFO: Configuration =
+    Configuration { name: "RocketMQ FIFO", delays_messages: false, ..NORMAL };
 
 pub(crate) const CONFIGURATIONS: &[Configuration] = &[NORMAL, FIFO];
 
@@ -179,6 +181,11 @@ impl Backend for Rocketmq {
 
     fn sink_value(&self, queue: &str) -> String {
         format!("{{ rocketmq.topic = '{queue}' }}")
+    }
+
+    fn publish_value(&self, queue: &str) -> String {
+        let kind = if self.is_fifo { "fifo" } else { "normal" };
+        format!("{{ rocketmq = {{ topic = '{queue}', kind = '{kind}' }} }}")
     }
 
     async fn create(&self, names: &QueueNames, options: QueueOptions) -> Result<()> {

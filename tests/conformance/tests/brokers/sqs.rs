@@ -43,14 +43,20 @@ const OPERATIONS: Operations = Operations {
 const PERIODIC_CALLS: [&str; 2] = ["GetQueueAttributes", "GetQueueUrl"];
 
 const STANDARD_QUEUE: Configuration = Configuration {
+    delays_messages: true,
     decodes_everything: false,
     has_typed_headers: true,
     delivery_limit: DeliveryLimit::Moves,
     reports_depth: true,
     ..Configuration::new("SQS standard")
 };
-const FIFO_QUEUE: Configuration =
-    Configuration { name: "SQS FIFO", queue_suffix: ".fifo", deduplicates: true, ..STANDARD_QUEUE };
+const FIFO_QUEUE: Configuration = Configuration {
+    name: "SQS FIFO",
+    queue_suffix: ".fifo",
+    deduplicates: true,
+    delays_messages: false,
+    ..STANDARD_QUEUE
+};
 const SNS_RAW: Configuration = Configuration { name: "SNS→SQS standard raw", ..STANDARD_QUEUE };
 const SNS_ENVELOPED: Configuration =
     Configuration { name: "SNS→SQS standard enveloped", needs_envelope: true, ..STANDARD_QUEUE };
