@@ -48,13 +48,21 @@ fn check_prints_subscriptions_and_warnings() {
     let text = work("max_deliveries = 3\nretry = { backoff = \"0s\" }\nordering = \"key\"");
     let env = TestEnv::new(&(text + &subscription("endless", "e", "e-dead")));
     let printed = env.command("check", &[]).ok().stdout;
-    for part in ["F-4", "F-5", "F-6", "endless: embedded e → acme/work", "0 errors, 3 warnings"] {
+    for part in [
+        "F-4",
+        "F-5",
+        "F-6",
+        "no `grants.publish`",
+        "no `grants.database`",
+        "endless: embedded e → acme/work",
+        "0 errors, 5 warnings",
+    ] {
         assert!(printed.contains(part), "{part} in {printed}");
     }
     let all = env.command("check", &["--verbose"]).ok().stdout;
     assert!(all.contains("at least once") && !printed.contains("at least once"), "{all}");
     let json: Value = serde_json::from_str(&env.command("check", &["--json"]).ok().stdout).unwrap();
-    assert_eq!(json["findings"].as_array().unwrap().len(), 3, "{json:#}");
+    assert_eq!(json["findings"].as_array().unwrap().len(), 5, "{json:#}");
     let subscriptions = json["subscriptions"].as_array().unwrap();
     let work = subscriptions.iter().find(|entry| entry["subscription"] == "work").unwrap();
     // The deadline of 2 s and a margin.
