@@ -64,7 +64,6 @@ async fn start(version: &VersionContext) -> Result<(), Fault> {
         meter: &slicer.meter,
         redactor: &services.redactor,
         receipt_handle: None,
-        effects: Effects::default(),
         last_logs: guest.log.last_lines(),
     };
     let mut fault = match result {
