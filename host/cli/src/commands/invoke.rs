@@ -10,7 +10,7 @@ use pumphouse_admin::outcome_json;
 use pumphouse_config::{Config, HandlerConfig, Host, Secret};
 use pumphouse_contract::CallReport;
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
-use pumphouse_contract::ports::{Handler, Invocation, Version};
+use pumphouse_contract::ports::{Effects, Handler, Invocation, Version};
 use pumphouse_sandbox::{
     CompileMode, CompileWorker, Grants, HandlerSpec, HttpGrant, HttpRule, Limits, LoadedHandler,
     Sandbox, SandboxError, SandboxSettings, SecretText,
@@ -89,6 +89,7 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         source: source.into(),
         subscription: "invoke".into(),
         receipt_handle: None,
+        effects: Effects::default(),
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::join_all;
-use pumphouse_contract::ports::{Action, Invocation, ReceiveRequest, Settlement, Source};
+use pumphouse_contract::ports::{Action, Effects, Invocation, ReceiveRequest, Settlement, Source};
 use pumphouse_contract::{Count, Delivery};
 use tokio::time::timeout;
 use tokio_postgres::{Client, Statement};
@@ -165,5 +165,6 @@ async fn call(handler: &CountingHandler, delivery: &Delivery) {
         subscription: "bench".into(),
         count: Count(0),
         receipt_handle: None,
+        effects: Effects::default(),
     });
 }
